@@ -74,7 +74,7 @@ void quo_holes_free(struct quo_hole_list *list)
 
 /* Writing: a line for each hole, and a checksum at the end. */
 
-static void print_key(FILE *out, struct quo_slice key)
+static void print_hex_key(FILE *out, struct quo_slice key)
 {
     fputc(' ', out);
     /* An empty key must not vanish from the line. */
@@ -83,20 +83,20 @@ static void print_key(FILE *out, struct quo_slice key)
         fprintf(out, "%02x", key.data[i]);
 }
 
-static void print(const struct quo_hole_list *list, FILE *out)
+static void print_hole_list(const struct quo_hole_list *list, FILE *out)
 {
     fputs(TITLE, out);
     for (const struct quo_hole_entry *at = list->first; at != NULL; at = at->next) {
         fprintf(out, "%d %s %" PRIu64 " %" PRIu64 " %d", (int)at->hole.family, at->block.file,
                 at->block.offset, at->block.size, at->emptied);
-        print_key(out, at->hole.lo);
-        print_key(out, at->hole.hi);
+        print_hex_key(out, at->hole.lo);
+        print_hex_key(out, at->hole.hi);
         fputc('\n', out);
     }
 }
 
 /* Returns false with errno. */
-static bool write_text(int directory, const char *text, size_t len)
+static bool replace_holes_file(int directory, const char *text, size_t len)
 {
     int fd = openat(directory, NEW_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     bool written;
@@ -118,11 +118,11 @@ enum quo_status quo_holes_write(const struct quo_hole_list *list, int directory)
 
     if (out == NULL)
         return QUO_NO_MEMORY;
-    print(list, out);
+    print_hole_list(list, out);
     if (fflush(out) == 0) {
         fprintf(out, "crc32c %08" PRIx32 "\n", quo_crc32c(quo_slice(text, len)));
         if (fclose(out) == 0)
-            status = write_text(directory, text, len) ? QUO_OK : QUO_IO_ERROR;
+            status = replace_holes_file(directory, text, len) ? QUO_OK : QUO_IO_ERROR;
     } else {
         fclose(out);
     }
@@ -133,7 +133,7 @@ enum quo_status quo_holes_write(const struct quo_hole_list *list, int directory)
 /* Reading */
 
 /* Decodes " x0123..." into `out`; returns its length, or SIZE_MAX. */
-static size_t parse_key(const char *text, uint8_t *out)
+static size_t parse_hex_key(const char *text, uint8_t *out)
 {
     size_t len = 0;
     unsigned byte;
@@ -145,7 +145,7 @@ static size_t parse_key(const char *text, uint8_t *out)
     return *text == '\0' ? len : SIZE_MAX;
 }
 
-static enum quo_status parse_line(struct quo_hole_list *list, const char *line)
+static enum quo_status parse_hole_line(struct quo_hole_list *list, const char *line)
 {
     static const char form[] = "%d %31s %" SCNu64 " %" SCNu64 " %d %16383s %16383s";
     char lo_text[KEY_TEXT_MAX], hi_text[KEY_TEXT_MAX];
@@ -158,8 +158,8 @@ static enum quo_status parse_line(struct quo_hole_list *list, const char *line)
     if (sscanf(line, form, &family, block.file, &block.offset, &block.size, &emptied, lo_text,
                hi_text) != 7)
         return QUO_CORRUPT;
-    lo_len = parse_key(lo_text, lo);
-    hi_len = parse_key(hi_text, hi);
+    lo_len = parse_hex_key(lo_text, lo);
+    hi_len = parse_hex_key(hi_text, hi);
     if (lo_len == SIZE_MAX || hi_len == SIZE_MAX || hi_len == 0 || family < 0 ||
         family >= QUO_FAMILY_COUNT)
         return QUO_CORRUPT;
@@ -174,7 +174,7 @@ static enum quo_status parse_line(struct quo_hole_list *list, const char *line)
     return QUO_OK;
 }
 
-static enum quo_status parse(struct quo_hole_list *list, char *text, size_t len)
+static enum quo_status parse_holes_file(struct quo_hole_list *list, char *text, size_t len)
 {
     static const size_t end_len = sizeof("crc32c 01234567\n") - 1;
     uint32_t checksum;
@@ -191,7 +191,7 @@ static enum quo_status parse(struct quo_hole_list *list, char *text, size_t len)
         if (next == NULL)
             return QUO_CORRUPT;
         *next++ = '\0';
-        status = parse_line(list, line);
+        status = parse_hole_line(list, line);
     }
     return status;
 }
@@ -214,7 +214,7 @@ enum quo_status quo_holes_read(struct quo_hole_list *list, int directory)
     }
     len = getdelim(&text, &room, '\0', in);
     if (len >= 0)
-        status = parse(list, text, (size_t)len);
+        status = parse_holes_file(list, text, (size_t)len);
     else if (feof(in))
         status = QUO_CORRUPT;
     fclose(in);

@@ -21,7 +21,7 @@ struct file_id {
     uint32_t born_ns;
 };
 
-static bool id_of(int fd, struct file_id *ret)
+static bool read_file_id(int fd, struct file_id *ret)
 {
     struct statx found;
 
@@ -35,7 +35,7 @@ static bool id_of(int fd, struct file_id *ret)
     return true;
 }
 
-static bool same_file(const struct file_id *a, const struct file_id *b)
+static bool is_same_file(const struct file_id *a, const struct file_id *b)
 {
     if (a->born_s != 0 && b->born_s != 0)
         return a->born_s == b->born_s && a->born_ns == b->born_ns;
@@ -43,7 +43,7 @@ static bool same_file(const struct file_id *a, const struct file_id *b)
 }
 
 /* Returns the length, which is always the same. */
-static size_t format_text(struct quo_boot boot, const struct file_id *id, char text[TEXT_MAX])
+static size_t format_life_file(struct quo_boot boot, const struct file_id *id, char text[TEXT_MAX])
 {
     int len = snprintf(text, TEXT_MAX,
                        "quorate-life 1\nnumber %016" PRIx64 "\nrandom %016" PRIx64
@@ -57,8 +57,8 @@ static size_t format_text(struct quo_boot boot, const struct file_id *id, char t
 }
 
 /* The text has only one valid form, so it is verified by formatting the parsed values again. */
-static bool parse_text(const char *text, size_t len, struct quo_boot *ret_boot,
-                       struct file_id *ret_id)
+static bool parse_life_file(const char *text, size_t len, struct quo_boot *ret_boot,
+                            struct file_id *ret_id)
 {
     char again[TEXT_MAX];
 
@@ -68,11 +68,11 @@ static bool parse_text(const char *text, size_t len, struct quo_boot *ret_boot,
                   &ret_boot->number, &ret_boot->random, &ret_id->inode, &ret_id->born_s,
                   &ret_id->born_ns) == 5 &&
            quo_slice_equal(quo_slice(text, len),
-                           quo_slice(again, format_text(*ret_boot, ret_id, again)));
+                           quo_slice(again, format_life_file(*ret_boot, ret_id, again)));
 }
 
-static enum quo_status failed(const char *what, const char *directory, const char *name, char *why,
-                              size_t why_size)
+static enum quo_status describe_io_error(const char *what, const char *directory, const char *name,
+                                         char *why, size_t why_size)
 {
     snprintf(why, why_size, "cannot %s %s/%s: %s", what, directory, name, strerror(errno));
     return QUO_IO_ERROR;
@@ -98,13 +98,13 @@ enum quo_status quo_mark_read(const char *directory, struct quo_mark *ret, char 
         mark.is_there = false;
         goto out;
     }
-    if (fd < 0 || !id_of(fd, &found) || (len = pread(fd, text, sizeof text - 1, 0)) < 0) {
-        status = failed("read", directory, FILE_NAME, why, why_size);
+    if (fd < 0 || !read_file_id(fd, &found) || (len = pread(fd, text, sizeof text - 1, 0)) < 0) {
+        status = describe_io_error("read", directory, FILE_NAME, why, why_size);
         goto out;
     }
     text[len] = '\0';
-    if (parse_text(text, (size_t)len, &mark.boot, &written))
-        mark.is_copy = !same_file(&written, &found);
+    if (parse_life_file(text, (size_t)len, &mark.boot, &written))
+        mark.is_copy = !is_same_file(&written, &found);
     else
         mark = (struct quo_mark){.is_there = true, .is_copy = true};
 out:
@@ -118,14 +118,14 @@ out:
 }
 
 /* Uses a single write, which stays within one sector. Returns false with errno. */
-static bool write_text(int fd, struct quo_boot boot)
+static bool write_life_file(int fd, struct quo_boot boot)
 {
     struct file_id id;
     char text[TEXT_MAX];
 
-    if (!id_of(fd, &id))
+    if (!read_file_id(fd, &id))
         return false;
-    size_t len = format_text(boot, &id, text);
+    size_t len = format_life_file(boot, &id, text);
     ssize_t written = pwrite(fd, text, len, 0);
     if (written >= 0 && (size_t)written != len)
         errno = ENOSPC;
@@ -141,11 +141,11 @@ enum quo_status quo_mark_write(const char *directory, struct quo_boot boot, char
 
     if (is_new)
         fd = openat(at, NEW_NAME, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    done = fd >= 0 && write_text(fd, boot);
+    done = fd >= 0 && write_life_file(fd, boot);
     if (done && is_new)
         done = renameat(at, NEW_NAME, at, FILE_NAME) == 0 && fsync(at) == 0;
     if (!done)
-        (void)failed("write", directory, FILE_NAME, why, why_size);
+        (void)describe_io_error("write", directory, FILE_NAME, why, why_size);
     if (fd >= 0)
         close(fd);
     if (at >= 0)
@@ -160,7 +160,7 @@ enum quo_status quo_mark_accept_loss(const char *directory, char *why, size_t wh
     bool done = fd >= 0 && fsync(fd) == 0 && fsync(at) == 0;
 
     if (!done)
-        (void)failed("write", directory, WORD_NAME, why, why_size);
+        (void)describe_io_error("write", directory, WORD_NAME, why, why_size);
     if (fd >= 0)
         close(fd);
     if (at >= 0)

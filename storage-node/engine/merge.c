@@ -36,7 +36,7 @@ size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out)
     return head.len + lo.len;
 }
 
-static struct quo_slice tail(const struct quo_merge *merge, struct quo_slice key)
+static struct quo_slice strip_prefix(const struct quo_merge *merge, struct quo_slice key)
 {
     return quo_slice(key.data + merge->range->head_len, key.len - merge->range->head_len);
 }
@@ -46,7 +46,7 @@ bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head, s
     const struct quo_slice hi = merge->range->hi;
 
     return key.len >= head.len && memcmp(key.data, head.data, head.len) == 0 &&
-           (hi.len == 0 || quo_key_compare(tail(merge, key), hi) < 0);
+           (hi.len == 0 || quo_key_compare(strip_prefix(merge, key), hi) < 0);
 }
 
 size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *out)
@@ -54,8 +54,8 @@ size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *ou
     const struct quo_range_filter *filter = merge->range->filter;
     const uint32_t head_len = merge->range->head_len;
 
-    if (filter == NULL || quo_key_compare(tail(merge, key), filter->gap_hi) >= 0 ||
-        quo_key_compare(tail(merge, key), filter->gap_lo) < 0)
+    if (filter == NULL || quo_key_compare(strip_prefix(merge, key), filter->gap_hi) >= 0 ||
+        quo_key_compare(strip_prefix(merge, key), filter->gap_lo) < 0)
         return 0;
     const struct quo_slice hi = filter->gap_hi;
     QUO_REQUIRE(head_len + hi.len <= QUO_STORAGE_KEY_MAX + 1u);
@@ -66,31 +66,31 @@ size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *ou
 
 /* The heap */
 
-static int order(const struct quo_merge *merge, const struct quo_merge_entry *a,
-                 const struct quo_merge_entry *b)
+static int compare_entries(const struct quo_merge *merge, const struct quo_merge_entry *a,
+                           const struct quo_merge_entry *b)
 {
-    return quo_key_compare(tail(merge, quo_slice(a->bytes, a->key_len)),
-                           tail(merge, quo_slice(b->bytes, b->key_len)));
+    return quo_key_compare(strip_prefix(merge, quo_slice(a->bytes, a->key_len)),
+                           strip_prefix(merge, quo_slice(b->bytes, b->key_len)));
 }
 
-static void swap(struct quo_merge *merge, uint32_t a, uint32_t b)
+static void swap_heap_entries(struct quo_merge *merge, uint32_t a, uint32_t b)
 {
     struct quo_merge_entry *entry = merge->heap[a];
     merge->heap[a] = merge->heap[b];
     merge->heap[b] = entry;
 }
 
-static void push(struct quo_merge *merge, struct quo_merge_entry *entry)
+static void push_onto_heap(struct quo_merge *merge, struct quo_merge_entry *entry)
 {
     uint32_t at = merge->count++;
 
     merge->heap[at] = entry;
-    for (; at > 0 && order(merge, merge->heap[at], merge->heap[(at - 1) / 2]) > 0;
+    for (; at > 0 && compare_entries(merge, merge->heap[at], merge->heap[(at - 1) / 2]) > 0;
          at = (at - 1) / 2)
-        swap(merge, at, (at - 1) / 2);
+        swap_heap_entries(merge, at, (at - 1) / 2);
 }
 
-static struct quo_merge_entry *pop(struct quo_merge *merge)
+static struct quo_merge_entry *pop_greatest_entry(struct quo_merge *merge)
 {
     struct quo_merge_entry *greatest = merge->heap[0];
     uint32_t at = 0;
@@ -99,56 +99,57 @@ static struct quo_merge_entry *pop(struct quo_merge *merge)
     for (;;) {
         uint32_t next = at;
         for (uint32_t child = 2 * at + 1; child <= 2 * at + 2 && child < merge->count; child++) {
-            if (order(merge, merge->heap[child], merge->heap[next]) > 0)
+            if (compare_entries(merge, merge->heap[child], merge->heap[next]) > 0)
                 next = child;
         }
         if (next == at)
             return greatest;
-        swap(merge, at, next);
+        swap_heap_entries(merge, at, next);
         at = next;
     }
 }
 
-static size_t size_of(const struct quo_merge_entry *entry)
+static size_t entry_size(const struct quo_merge_entry *entry)
 {
     return QUO_RANGE_ENTRY_HEADER + entry->key_len + entry->here;
 }
 
 /* Taking */
 
-static bool is_full(const struct quo_merge *merge)
+static bool is_result_full(const struct quo_merge *merge)
 {
     return merge->is_cut || merge->count == merge->range->count_max ||
            merge->bytes >= merge->range->bytes_max;
 }
 
-static void drop_greatest(struct quo_merge *merge)
+static void drop_greatest_entry(struct quo_merge *merge)
 {
-    struct quo_merge_entry *greatest = pop(merge);
+    struct quo_merge_entry *greatest = pop_greatest_entry(merge);
 
-    merge->bytes -= size_of(greatest);
+    merge->bytes -= entry_size(greatest);
     merge->more = true;
     free(greatest);
 }
 
 /* Drops the greatest entries for as long as the others still fill the range. */
-static void shrink(struct quo_merge *merge)
+static void trim_heap_to_limits(struct quo_merge *merge)
 {
-    while (merge->count > merge->range->count_max ||
-           (merge->count > 1 && merge->bytes - size_of(merge->heap[0]) >= merge->range->bytes_max))
-        drop_greatest(merge);
+    while (
+        merge->count > merge->range->count_max ||
+        (merge->count > 1 && merge->bytes - entry_size(merge->heap[0]) >= merge->range->bytes_max))
+        drop_greatest_entry(merge);
 }
 
-static bool is_past_all(const struct quo_merge *merge, struct quo_slice key)
+static bool is_key_above_all_entries(const struct quo_merge *merge, struct quo_slice key)
 {
     const struct quo_merge_entry *greatest = merge->heap[0];
 
-    return quo_key_compare(tail(merge, key),
-                           tail(merge, quo_slice(greatest->bytes, greatest->key_len))) > 0;
+    return quo_key_compare(strip_prefix(merge, key),
+                           strip_prefix(merge, quo_slice(greatest->bytes, greatest->key_len))) > 0;
 }
 
 /* Returns false when out of memory. */
-static bool take(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
+static bool copy_to_heap(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
 {
     const size_t here = QUO_MIN(value.len, (size_t)merge->range->value_max);
     struct quo_merge_entry *entry = malloc(sizeof *entry + key.len + here);
@@ -160,24 +161,25 @@ static bool take(struct quo_merge *merge, struct quo_slice key, struct quo_slice
     memcpy(entry->bytes, key.data, key.len);
     if (here > 0)
         memcpy(entry->bytes + key.len, value.data, here);
-    merge->bytes += size_of(entry);
+    merge->bytes += entry_size(entry);
     merge->taken++;
-    push(merge, entry);
+    push_onto_heap(merge, entry);
     return true;
 }
 
 /* Ends the range at this key: the run was read no further, so greater keys may be missing. */
-static void cut(struct quo_merge *merge, struct quo_slice key)
+static void truncate_result_at(struct quo_merge *merge, struct quo_slice key)
 {
-    while (quo_key_compare(tail(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len)),
-                           tail(merge, key)) > 0)
-        drop_greatest(merge);
+    while (quo_key_compare(
+               strip_prefix(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len)),
+               strip_prefix(merge, key)) > 0)
+        drop_greatest_entry(merge);
     merge->is_cut = merge->more = true;
 }
 
 bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key)
 {
-    if (!is_full(merge) || !is_past_all(merge, key))
+    if (!is_result_full(merge) || !is_key_above_all_entries(merge, key))
         return false;
     merge->more = true;
     return true;
@@ -195,11 +197,11 @@ bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_sli
         if (merge->passed < filter->passed_max)
             return true;
     }
-    if (!take(merge, key, value))
+    if (!copy_to_heap(merge, key, value))
         return false;
     if (!is_wanted)
-        cut(merge, key);
-    shrink(merge);
+        truncate_result_at(merge, key);
+    trim_heap_to_limits(merge);
     return is_wanted;
 }
 
@@ -214,7 +216,7 @@ bool quo_merge_look_up(struct quo_merge *merge,
     for (uint32_t i = 0; filter != NULL && i < filter->key_count; i++) {
         if (find(context, filter->keys[i], &value) && !quo_merge_add(merge, filter->keys[i], value))
             return range->load.status == QUO_OK &&
-                   quo_key_compare(range->lo, tail(merge, filter->keys[i])) <= 0;
+                   quo_key_compare(range->lo, strip_prefix(merge, filter->keys[i])) <= 0;
     }
     return range->hi.len == 0 || quo_key_compare(range->lo, range->hi) < 0;
 }
@@ -223,12 +225,12 @@ struct quo_slice quo_merge_cut_at(const struct quo_merge *merge)
 {
     if (!merge->is_cut)
         return quo_slice(NULL, 0);
-    return tail(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len));
+    return strip_prefix(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len));
 }
 
 bool quo_merge_cut_if_full(struct quo_merge *merge)
 {
-    if (merge->is_cut || !is_full(merge))
+    if (merge->is_cut || !is_result_full(merge))
         return false;
     merge->is_cut = merge->more = true;
     return true;
@@ -236,10 +238,10 @@ bool quo_merge_cut_if_full(struct quo_merge *merge)
 
 void quo_merge_stand_in(struct quo_merge *merge, struct quo_slice key)
 {
-    if (quo_merge_refuses(merge, key) || !take(merge, key, merge->range->filter->stand_in))
+    if (quo_merge_refuses(merge, key) || !copy_to_heap(merge, key, merge->range->filter->stand_in))
         return;
-    cut(merge, key);
-    shrink(merge);
+    truncate_result_at(merge, key);
+    trim_heap_to_limits(merge);
 }
 
 void quo_merge_end(struct quo_merge *merge)
@@ -249,7 +251,7 @@ void quo_merge_end(struct quo_merge *merge)
 
     /* Heapsort: moving each greatest entry to the end leaves the array in ascending order. */
     while (merge->count > 0) {
-        struct quo_merge_entry *greatest = pop(merge);
+        struct quo_merge_entry *greatest = pop_greatest_entry(merge);
         merge->heap[merge->count] = greatest;
     }
     for (uint32_t i = 0; i < count; i++) {

@@ -14,7 +14,7 @@ struct name_reader {
 };
 
 /* Seeks to the first name of this length that is not below `from`, or else to a longer name. */
-static void seek_name(struct name_reader *r, size_t length, struct quo_slice from)
+static void seek_to_name_of_length(struct name_reader *r, size_t length, struct quo_slice from)
 {
     const size_t len = QUO_MIN(from.len, length);
 
@@ -25,7 +25,7 @@ static void seek_name(struct name_reader *r, size_t length, struct quo_slice fro
 }
 
 /* Seeks past all names of this length that begin with `name`. */
-static void seek_past(struct name_reader *r, size_t length, struct quo_slice name)
+static void seek_past_name_prefix(struct name_reader *r, size_t length, struct quo_slice name)
 {
     uint8_t *bytes = r->at + r->head.len;
     size_t len = 2 + name.len;
@@ -45,7 +45,7 @@ struct name_entry {
 };
 
 /* Returns false at the end of the run. */
-static bool read_place(const struct name_reader *r, struct name_entry *ret)
+static bool parse_at_cursor(const struct name_reader *r, struct name_entry *ret)
 {
     const struct quo_slice head = r->head;
 
@@ -59,7 +59,7 @@ static bool read_place(const struct name_reader *r, struct name_entry *ret)
     return true;
 }
 
-static bool is_name(const struct name_entry *place)
+static bool has_valid_name(const struct name_entry *place)
 {
     return place->name.len > 0 && place->name.len <= QUO_COLLECTION_NAME_MAX &&
            quo_get_u16(place->key.data) == place->name.len;
@@ -67,13 +67,14 @@ static bool is_name(const struct name_entry *place)
 
 /* Advances through the name's records until one shows that the name exists, or looks_max of them
  * have not. Returns false if the records run out first. */
-static bool find_record(const struct name_reader *r, struct quo_slice name,
-                        struct name_entry *place)
+static bool find_live_record(const struct name_reader *r, struct quo_slice name,
+                             struct name_entry *place)
 {
     const struct quo_range_names *names = r->merge->range->names;
     uint32_t looks = 0;
 
-    while (read_place(r, place) && is_name(place) && quo_key_compare(place->name, name) == 0) {
+    while (parse_at_cursor(r, place) && has_valid_name(place) &&
+           quo_key_compare(place->name, name) == 0) {
         const uint8_t mark = place->tail.len > 0 ? place->tail.data[0] : 0;
         if (names->mark != 0 && mark > names->mark)
             return false;
@@ -87,7 +88,8 @@ static bool find_record(const struct name_reader *r, struct quo_slice name,
 }
 
 /* Adds the name to the merge. Like quo_merge_add, returns false if no greater name is needed. */
-static bool add(const struct name_reader *r, struct quo_slice name, const struct name_entry *place)
+static bool add_name_to_merge(const struct name_reader *r, struct quo_slice name,
+                              const struct name_entry *place)
 {
     uint8_t key[QUO_STORAGE_KEY_PREFIX + QUO_COLLECTION_NAME_MAX], value[2 + HEAD_MAX];
     const size_t len = QUO_MIN(place->value.len, HEAD_MAX);
@@ -101,22 +103,22 @@ static bool add(const struct name_reader *r, struct quo_slice name, const struct
 }
 
 /* Takes the name that the cursor stands at, and moves past it. */
-static void take(struct name_reader *r, struct quo_slice found)
+static void collect_name_and_advance(struct name_reader *r, struct quo_slice found)
 {
     uint8_t bytes[QUO_COLLECTION_NAME_MAX];
     const struct quo_slice name = quo_slice(bytes, found.len);
     struct name_entry place;
 
     memcpy(bytes, found.data, found.len);
-    if (find_record(r, name, &place) && !add(r, name, &place)) {
-        seek_past(r, name.len, quo_slice(NULL, 0));
+    if (find_live_record(r, name, &place) && !add_name_to_merge(r, name, &place)) {
+        seek_past_name_prefix(r, name.len, quo_slice(NULL, 0));
         return;
     }
     /* Most names have few records, so try one step first, which is cheaper than a seek. */
-    if (read_place(r, &place) && quo_key_compare(place.name, name) == 0)
+    if (parse_at_cursor(r, &place) && quo_key_compare(place.name, name) == 0)
         r->cursor->next(r->cursor->context);
-    if (read_place(r, &place) && quo_key_compare(place.name, name) == 0)
-        seek_past(r, name.len, name);
+    if (parse_at_cursor(r, &place) && quo_key_compare(place.name, name) == 0)
+        seek_past_name_prefix(r, name.len, name);
 }
 
 void quo_names_read(struct quo_merge *merge, uint32_t run, const struct quo_cursor *cursor)
@@ -128,17 +130,17 @@ void quo_names_read(struct quo_merge *merge, uint32_t run, const struct quo_curs
     QUO_REQUIRE(r.head.len <= QUO_STORAGE_KEY_PREFIX);
     memcpy(r.at, r.head.data, r.head.len);
     cursor->seek(cursor->context, r.head);
-    while (merge->range->load.status == QUO_OK && read_place(&r, &place)) {
+    while (merge->range->load.status == QUO_OK && parse_at_cursor(&r, &place)) {
         const size_t length = place.name.len;
-        if (!is_name(&place))
+        if (!has_valid_name(&place))
             cursor->next(cursor->context);
         else if (quo_key_compare(place.name, lo) < 0 && lo.len <= length)
-            seek_name(&r, length, lo);
+            seek_to_name_of_length(&r, length, lo);
         else if (quo_key_compare(place.name, lo) < 0)
-            seek_past(&r, length, quo_slice(lo.data, length));
+            seek_past_name_prefix(&r, length, quo_slice(lo.data, length));
         else if (hi.len > 0 && quo_key_compare(place.name, hi) >= 0)
-            seek_past(&r, length, quo_slice(NULL, 0));
+            seek_past_name_prefix(&r, length, quo_slice(NULL, 0));
         else
-            take(&r, place.name);
+            collect_name_and_advance(&r, place.name);
     }
 }

@@ -15,10 +15,10 @@ static const char remedy[] =
 
 /* Reporting */
 
-static void tell(const struct quo_damage *damage, const char *event, const char *format, ...)
+static void log_event(const struct quo_damage *damage, const char *event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static void tell(const struct quo_damage *damage, const char *event, const char *format, ...)
+static void log_event(const struct quo_damage *damage, const char *event, const char *format, ...)
 {
     char sentence[QUO_DAMAGE_TEXT_MAX];
     va_list arguments;
@@ -32,7 +32,7 @@ static void tell(const struct quo_damage *damage, const char *event, const char 
 }
 
 /* Reports a table that cannot be repaired, once. Returns whether it is new. Requires the mutex. */
-static bool give_up(struct quo_damage *damage, const char *file, const char *why)
+static bool report_unrepairable(struct quo_damage *damage, const char *file, const char *why)
 {
     for (uint32_t i = 0; i < damage->lasting_count; i++)
         if (strcmp(damage->lasting_files[i], file) == 0)
@@ -43,7 +43,7 @@ static bool give_up(struct quo_damage *damage, const char *file, const char *why
     snprintf(damage->lasting, sizeof(damage->lasting),
              "the table %s/%s is damaged and cannot be mended in place (%s): %s", damage->path,
              file, why, remedy);
-    tell(damage, "storage.damaged", "%s", damage->lasting);
+    log_event(damage, "storage.damaged", "%s", damage->lasting);
     return true;
 }
 
@@ -111,7 +111,7 @@ struct probe {
     size_t hidden_len;
 };
 
-static bool is_in_table(const struct probe *probe, struct quo_slice key)
+static bool is_key_in_table(const struct probe *probe, struct quo_slice key)
 {
     return quo_key_compare(key, quo_slice(probe->table.lo, probe->table.lo_len)) >= 0 &&
            quo_key_compare(key, quo_slice(probe->table.hi, probe->table.hi_len)) <= 0;
@@ -130,7 +130,7 @@ static int find_table(const rocksdb_livefiles_t *files, const char *name)
 
 /* If several tables are unreadable at a key, RocksDB reports the one with the lowest level number,
  * and within a level the newest. */
-static bool is_named_before(const struct probe *probe, const char *other)
+static bool is_other_table_reported_first(const struct probe *probe, const char *other)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(probe->database->db);
     const int own = find_table(files, probe->block->file), at = find_table(files, other);
@@ -143,7 +143,7 @@ static bool is_named_before(const struct probe *probe, const char *other)
 }
 
 /* Begins a scan at the key. Returns the message if that fails, or NULL. */
-static char *seek(const struct probe *probe, struct quo_slice key)
+static char *seek_and_get_error(const struct probe *probe, struct quo_slice key)
 {
     rocksdb_iterator_t *iterator =
         rocksdb_create_iterator_cf(probe->database->db, probe->options, probe->family);
@@ -157,15 +157,16 @@ static char *seek(const struct probe *probe, struct quo_slice key)
 
 /* Returns whether a scan from the key fails at the block. If damage in another table hides the
  * answer, records that in the probe and returns false. */
-static bool meets_block(struct probe *probe, struct quo_slice key)
+static bool seek_hits_damaged_block(struct probe *probe, struct quo_slice key)
 {
     struct quo_table_block met = {0};
-    char *message = seek(probe, key);
+    char *message = seek_and_get_error(probe, key);
 
     if (message == NULL)
         return false;
     quo_damage_parse(message, &met);
-    if (probe->hidden_by == NULL && is_in_table(probe, key) && is_named_before(probe, met.file)) {
+    if (probe->hidden_by == NULL && is_key_in_table(probe, key) &&
+        is_other_table_reported_first(probe, met.file)) {
         probe->hidden_by = message;
         memcpy(probe->hidden, quo_database_chars(key), key.len);
         probe->hidden_len = key.len;
@@ -175,22 +176,22 @@ static bool meets_block(struct probe *probe, struct quo_slice key)
     return strcmp(met.file, probe->block->file) == 0 && met.offset == probe->block->offset;
 }
 
-static bool is_before(struct probe *probe, struct quo_slice key)
+static bool is_key_before_block(struct probe *probe, struct quo_slice key)
 {
-    return quo_key_compare(key, probe->from) < 0 && !meets_block(probe, key);
+    return quo_key_compare(key, probe->from) < 0 && !seek_hits_damaged_block(probe, key);
 }
 
-static bool is_not_behind(struct probe *probe, struct quo_slice key)
+static bool is_key_not_past_block(struct probe *probe, struct quo_slice key)
 {
     return quo_key_compare(key, probe->from) <= 0 ||
-           (is_in_table(probe, key) && meets_block(probe, key));
+           (is_key_in_table(probe, key) && seek_hits_damaged_block(probe, key));
 }
 
 /* Writes the highest key for which `holds` is true, and returns its length. `holds` must be true
  * for all lower keys. Each byte in turn is found by binary search, until no byte can follow. */
-static size_t find_highest(struct probe *probe,
-                           bool (*holds)(struct probe *probe, struct quo_slice key),
-                           uint8_t out[QUO_DATABASE_KEY_MAX])
+static size_t search_highest_key_where(struct probe *probe,
+                                       bool (*holds)(struct probe *probe, struct quo_slice key),
+                                       uint8_t out[QUO_DATABASE_KEY_MAX])
 {
     size_t len = 0;
 
@@ -213,7 +214,7 @@ static size_t find_highest(struct probe *probe,
 }
 
 /* Returns false if the database no longer has the table. */
-static bool find_bounds(const struct probe *probe, struct bounds *ret)
+static bool read_table_key_range(const struct probe *probe, struct bounds *ret)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(probe->database->db);
     const int at = find_table(files, probe->block->file);
@@ -234,9 +235,9 @@ static bool find_bounds(const struct probe *probe, struct bounds *ret)
 
 /* Finds the first key that the block covers, and the first key after it. Returns false if the table
  * is gone, or if other damage is in the way (`hidden_by`). */
-static bool measure(struct probe *probe, struct bounds *ret)
+static bool find_block_key_range(struct probe *probe, struct bounds *ret)
 {
-    if (!find_bounds(probe, &probe->table))
+    if (!read_table_key_range(probe, &probe->table))
         return false;
     /* A scan reads the first block of a table before it comes to the table's keys. */
     const struct quo_slice first = quo_slice(probe->table.lo, probe->table.lo_len);
@@ -247,8 +248,8 @@ static bool measure(struct probe *probe, struct bounds *ret)
     rocksdb_readoptions_set_ignore_range_deletions(probe->options, 1);
     rocksdb_readoptions_set_total_order_seek(probe->options, 1);
     ret->lo_len = 0;
-    if (is_before(probe, quo_slice(ret->lo, 0))) {
-        ret->lo_len = find_highest(probe, is_before, ret->lo);
+    if (is_key_before_block(probe, quo_slice(ret->lo, 0))) {
+        ret->lo_len = search_highest_key_where(probe, is_key_before_block, ret->lo);
         ret->lo[ret->lo_len++] = 0;
     }
     /* Scans that start below the table also fail at its first block, which cannot hold their
@@ -257,7 +258,7 @@ static bool measure(struct probe *probe, struct bounds *ret)
         ret->lo_len = first.len;
         memcpy(ret->lo, first.data, first.len);
     }
-    ret->hi_len = find_highest(probe, is_not_behind, ret->hi);
+    ret->hi_len = search_highest_key_where(probe, is_key_not_past_block, ret->hi);
     ret->hi[ret->hi_len++] = 0;
     rocksdb_readoptions_destroy(probe->options);
     return probe->hidden_by == NULL;
@@ -265,44 +266,45 @@ static bool measure(struct probe *probe, struct bounds *ret)
 
 /* Finding */
 
-static bool add(struct quo_damage *damage, const struct quo_hole *hole,
-                const struct quo_table_block *block)
+static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *hole,
+                            const struct quo_table_block *block)
 {
     struct quo_hole_entry *entry = quo_holes_add(&damage->holes, hole, block);
 
     if (entry == NULL)
-        return give_up(damage, block->file, "too much else is damaged");
+        return report_unrepairable(damage, block->file, "too much else is damaged");
     if (quo_holes_write(&damage->holes, damage->directory) != QUO_OK) {
         quo_holes_remove(&damage->holes, entry->id);
-        return give_up(damage, block->file, "what is missing cannot be written down");
+        return report_unrepairable(damage, block->file, "what is missing cannot be written down");
     }
     atomic_fetch_add(&damage->blocks, 1);
     if (hole->family == QUO_FAMILY_CHANGES) {
-        tell(damage, "storage.damaged",
-             "a block of the table %s/%s at byte %" PRIu64 " cannot be read: it is a part of the "
-             "list of changes, and followers who have not passed it must start again",
-             damage->path, block->file, block->offset);
+        log_event(damage, "storage.damaged",
+                  "a block of the table %s/%s at byte %" PRIu64
+                  " cannot be read: it is a part of the "
+                  "list of changes, and followers who have not passed it must start again",
+                  damage->path, block->file, block->offset);
         return true;
     }
-    tell(damage, "storage.damaged",
-         "a block of the table %s/%s at byte %" PRIu64
-         " cannot be read: its records, in partitions "
-         "%u to %u, are taken from the other replicas",
-         damage->path, block->file, block->offset,
-         hole->lo.len >= 2 ? quo_get_u16(hole->lo.data) : 0, quo_get_u16(hole->hi.data));
+    log_event(damage, "storage.damaged",
+              "a block of the table %s/%s at byte %" PRIu64
+              " cannot be read: its records, in partitions "
+              "%u to %u, are taken from the other replicas",
+              damage->path, block->file, block->offset,
+              hole->lo.len >= 2 ? quo_get_u16(hole->lo.data) : 0, quo_get_u16(hole->hi.data));
     return true;
 }
 
 /* Corrects a block that no other replica can replace, or that its table needs in order to be read.
  * Returns whether that succeeded. */
-static bool correct(struct quo_damage *damage, const struct quo_table_block *block)
+static bool repair_block_and_log(struct quo_damage *damage, const struct quo_table_block *block)
 {
     if (quo_table_block_correct(damage->directory, block) != QUO_OK)
         return false;
     atomic_fetch_add(&damage->blocks, 1);
-    tell(damage, "storage.damaged",
-         "a block of the table %s/%s at byte %" PRIu64 " was damaged, and was set right",
-         damage->path, block->file, block->offset);
+    log_event(damage, "storage.damaged",
+              "a block of the table %s/%s at byte %" PRIu64 " was damaged, and was set right",
+              damage->path, block->file, block->offset);
     return true;
 }
 
@@ -311,25 +313,26 @@ bool quo_damage_correct(struct quo_damage *damage, const char *message)
     struct quo_table_block block;
 
     return quo_damage_parse(message, &block) &&
-           !quo_table_block_is_data(damage->directory, &block) && correct(damage, &block);
+           !quo_table_block_is_data(damage->directory, &block) &&
+           repair_block_and_log(damage, &block);
 }
 
 /* Returns whether the block is a new hole that can be repaired in place. If it cannot be repaired,
  * reports that, and sets *ret_told to whether the report was new. */
-static bool is_new(struct quo_damage *damage, enum quo_family family,
-                   const struct quo_table_block *block, bool *ret_told)
+static bool triage_damaged_block(struct quo_damage *damage, enum quo_family family,
+                                 const struct quo_table_block *block, bool *ret_told)
 {
     bool is_data = quo_table_block_is_data(damage->directory, block), ret = false;
 
-    if ((!is_data || family == QUO_FAMILY_META) && correct(damage, block))
+    if ((!is_data || family == QUO_FAMILY_META) && repair_block_and_log(damage, block))
         return false;
     pthread_mutex_lock(&damage->mutex);
     if (block->size == 0)
-        *ret_told = give_up(damage, block->file, "the disk does not read it");
+        *ret_told = report_unrepairable(damage, block->file, "the disk does not read it");
     else if (!is_data)
-        *ret_told = give_up(damage, block->file, "it is not in a block of data");
+        *ret_told = report_unrepairable(damage, block->file, "it is not in a block of data");
     else if (family == QUO_FAMILY_META)
-        *ret_told = give_up(damage, block->file, "no other node has what it held");
+        *ret_told = report_unrepairable(damage, block->file, "no other node has what it held");
     else
         ret = quo_holes_find(&damage->holes, block) == NULL;
     pthread_mutex_unlock(&damage->mutex);
@@ -338,27 +341,28 @@ static bool is_new(struct quo_damage *damage, enum quo_family family,
 
 /* Implements quo_damage_found. If several tables are damaged at the same keys, only the one that
  * RocksDB meets first can be measured, so this follows up to `others` further tables. */
-static bool find(struct quo_damage *damage, const struct quo_database *database,
-                 enum quo_family family, struct quo_slice key, const char *message, uint32_t others)
+static bool record_damage(struct quo_damage *damage, const struct quo_database *database,
+                          enum quo_family family, struct quo_slice key, const char *message,
+                          uint32_t others)
 {
     struct quo_table_block block;
     struct bounds bounds;
     bool news = false;
 
-    if (!quo_damage_parse(message, &block) || !is_new(damage, family, &block, &news))
+    if (!quo_damage_parse(message, &block) || !triage_damaged_block(damage, family, &block, &news))
         return news;
     struct probe probe = {
         .database = database, .family = database->families[family], .block = &block, .from = key};
-    if (measure(&probe, &bounds)) {
+    if (find_block_key_range(&probe, &bounds)) {
         const struct quo_hole hole = {family, quo_slice(bounds.lo, bounds.lo_len),
                                       quo_slice(bounds.hi, bounds.hi_len)};
         pthread_mutex_lock(&damage->mutex);
         if (quo_holes_find(&damage->holes, &block) == NULL)
-            news = add(damage, &hole, &block);
+            news = record_new_hole(damage, &hole, &block);
         pthread_mutex_unlock(&damage->mutex);
     } else if (probe.hidden_by != NULL && others > 0) {
-        news = find(damage, database, family, quo_slice(probe.hidden, probe.hidden_len),
-                    probe.hidden_by, others - 1);
+        news = record_damage(damage, database, family, quo_slice(probe.hidden, probe.hidden_len),
+                             probe.hidden_by, others - 1);
     }
     rocksdb_free(probe.hidden_by);
     return news;
@@ -367,13 +371,14 @@ static bool find(struct quo_damage *damage, const struct quo_database *database,
 bool quo_damage_found(struct quo_damage *damage, const struct quo_database *database,
                       enum quo_family family, struct quo_slice key, const char *message)
 {
-    return find(damage, database, family, key, message, OTHERS_MAX);
+    return record_damage(damage, database, family, key, message, OTHERS_MAX);
 }
 
 /* Scans from `first` to `last`. If that fails, returns RocksDB's message, with the failing key in
  * `at` and its length in *ret_len. Otherwise returns NULL. */
-static char *read_through(const struct quo_database *database, int family, struct quo_slice first,
-                          struct quo_slice last, uint8_t at[QUO_DATABASE_KEY_MAX], size_t *ret_len)
+static char *scan_until_error(const struct quo_database *database, int family,
+                              struct quo_slice first, struct quo_slice last,
+                              uint8_t at[QUO_DATABASE_KEY_MAX], size_t *ret_len)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_iterator_t *iterator;
@@ -418,8 +423,8 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
         const char *first = rocksdb_livefiles_smallestkey(files, table, &first_len);
         const char *last = rocksdb_livefiles_largestkey(files, table, &last_len);
         if (first_len < QUO_DATABASE_KEY_MAX)
-            found = read_through(database, family, quo_slice(first, first_len),
-                                 quo_slice(last, last_len), at, &len);
+            found = scan_until_error(database, family, quo_slice(first, first_len),
+                                     quo_slice(last, last_len), at, &len);
     }
     rocksdb_livefiles_destroy(files);
     if (found != NULL)
@@ -433,18 +438,18 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
 
 /* Hints are best effort, and readers of the list of changes notice its gaps. So holes in these
  * families are neither healed nor announced. */
-static bool is_expendable(const struct quo_hole *hole)
+static bool needs_no_healing(const struct quo_hole *hole)
 {
     return hole->family == QUO_FAMILY_HINTS || hole->family == QUO_FAMILY_CHANGES;
 }
 
-static void forget_expendable(struct quo_hole_list *holes)
+static void drop_best_effort_holes(struct quo_hole_list *holes)
 {
     struct quo_hole_entry *next;
 
     for (struct quo_hole_entry *at = holes->first; at != NULL; at = next) {
         next = at->next;
-        if (at->emptied && is_expendable(&at->hole))
+        if (at->emptied && needs_no_healing(&at->hole))
             quo_holes_remove(holes, at->id);
     }
 }
@@ -466,9 +471,9 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
         if (status == QUO_OK || status == QUO_NOT_FOUND)
             at->emptied = changed = true;
         else
-            give_up(damage, at->block.file, why);
+            report_unrepairable(damage, at->block.file, why);
     }
-    forget_expendable(&damage->holes);
+    drop_best_effort_holes(&damage->holes);
     if (changed)
         quo_holes_write(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);
@@ -476,7 +481,7 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
 
 /* Marks the newest unannounced hole as announced and returns it, or NULL if there is none. Only
  * this thread removes holes, so the pointer stays valid. */
-static const struct quo_hole_entry *take_news(struct quo_damage *damage)
+static const struct quo_hole_entry *take_unannounced_hole(struct quo_damage *damage)
 {
     struct quo_hole_entry *at;
 
@@ -493,8 +498,8 @@ void quo_damage_announce(struct quo_damage *damage, struct quo_hole_watcher *wat
 {
     const struct quo_hole_entry *entry;
 
-    while ((entry = take_news(damage)) != NULL) {
-        if (!is_expendable(&entry->hole))
+    while ((entry = take_unannounced_hole(damage)) != NULL) {
+        if (!needs_no_healing(&entry->hole))
             watcher->on_hole(watcher, entry->id, &entry->hole);
     }
 }

@@ -29,7 +29,7 @@ static const unsigned family_share[QUO_FAMILY_COUNT] = {
 };
 
 /* Copies RocksDB's message to `why`, frees it, and returns the matching status. */
-static enum quo_status fail(char *message, char *why, size_t why_size)
+static enum quo_status consume_rocksdb_error(char *message, char *why, size_t why_size)
 {
     const bool is_corrupt = strncmp(message, "Corruption", strlen("Corruption")) == 0;
 
@@ -40,7 +40,7 @@ static enum quo_status fail(char *message, char *why, size_t why_size)
 
 /* Options. */
 
-static rocksdb_block_based_table_options_t *table_options(rocksdb_cache_t *cache)
+static rocksdb_block_based_table_options_t *make_table_options(rocksdb_cache_t *cache)
 {
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
 
@@ -66,7 +66,7 @@ static rocksdb_block_based_table_options_t *table_options(rocksdb_cache_t *cache
     return table;
 }
 
-static rocksdb_cache_t *make_cache(uint64_t bytes)
+static rocksdb_cache_t *make_block_cache(uint64_t bytes)
 {
     rocksdb_lru_cache_options_t *options = rocksdb_lru_cache_options_create();
     int bits = 0;
@@ -80,7 +80,7 @@ static rocksdb_cache_t *make_cache(uint64_t bytes)
     return cache;
 }
 
-static void set_options(rocksdb_options_t *options, const struct quo_engine_options *wanted)
+static void set_db_options(rocksdb_options_t *options, const struct quo_engine_options *wanted)
 {
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
@@ -125,7 +125,7 @@ static void set_options(rocksdb_options_t *options, const struct quo_engine_opti
  * for this many bytes. */
 #define PROMISE_BUCKET_BYTES 128u
 
-static void hash_promises(struct quo_database *database, uint64_t table_bytes)
+static void set_promise_memtable(struct quo_database *database, uint64_t table_bytes)
 {
     rocksdb_options_t *options = database->family_options[QUO_FAMILY_PROMISE];
 
@@ -144,7 +144,7 @@ static void compress_last_level(rocksdb_options_t *options)
 /* Later releases of RocksDB stop all writes if a compaction finds fewer records in a table than it
  * once had, which happens after a block is removed (table_block.h). Releases without this check do
  * not know the option, and leave the options unchanged. */
-static void allow_mended_tables(rocksdb_options_t *options)
+static void disable_record_count_check(rocksdb_options_t *options)
 {
     char *message = NULL;
 
@@ -168,14 +168,14 @@ enum quo_status quo_database_tune(struct quo_database *database,
                                     database->options, &message);
     rocksdb_options_destroy(basic);
     if (message != NULL) {
-        (void)fail(message, why, why_size);
+        (void)consume_rocksdb_error(message, why, why_size);
         return QUO_IO_ERROR;
     }
-    allow_mended_tables(database->options);
-    set_options(database->options, wanted);
+    disable_record_count_check(database->options);
+    set_db_options(database->options, wanted);
     database->cache_bytes = wanted->block_cache_bytes;
-    database->cache = make_cache(database->cache_bytes);
-    table = table_options(database->cache);
+    database->cache = make_block_cache(database->cache_bytes);
+    table = make_table_options(database->cache);
     rocksdb_options_set_block_based_table_factory(database->options, table);
     rocksdb_block_based_options_destroy(table);
     for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
@@ -188,7 +188,7 @@ enum quo_status quo_database_tune(struct quo_database *database,
     /* Only tables below level 0 can be trimmed (trim_rocksdb.h). */
     rocksdb_options_set_level0_file_num_compaction_trigger(
         database->family_options[QUO_FAMILY_CHANGES], 1);
-    hash_promises(database, wanted->write_buffer_bytes / family_share[QUO_FAMILY_PROMISE]);
+    set_promise_memtable(database, wanted->write_buffer_bytes / family_share[QUO_FAMILY_PROMISE]);
     return QUO_OK;
 }
 
@@ -207,7 +207,7 @@ enum quo_status quo_database_open(struct quo_database *database, const char *pat
     if (message == NULL)
         return QUO_OK;
     database->db = NULL;
-    return fail(message, why, why_size);
+    return consume_rocksdb_error(message, why, why_size);
 }
 
 /* All families are opened, although only one is read: when some releases of RocksDB close a
@@ -227,7 +227,7 @@ enum quo_status quo_database_open_read_only(struct quo_database *database, const
     if (message == NULL)
         return QUO_OK;
     database->db = NULL;
-    return fail(message, why, why_size);
+    return consume_rocksdb_error(message, why, why_size);
 }
 
 void quo_database_close(struct quo_database *database)

@@ -12,14 +12,14 @@
 /* Room for a manifest, a log and a small table, on top of what recovery writes out. */
 #define REOPEN_SLACK_BYTES (8u * 1024 * 1024)
 
-static bool says(const char *text, const char *what)
+static bool has_text(const char *text, const char *what)
 {
     return strstr(text, what) != NULL;
 }
 
 bool quo_full_disk_said(const char *message)
 {
-    return says(message, QUO_NO_SPACE) || says(message, NO_QUOTA);
+    return has_text(message, QUO_NO_SPACE) || has_text(message, NO_QUOTA);
 }
 
 /* Parses the messages of RocksDB 7.8.3, because the C interface offers nothing else. DISK_FULL
@@ -31,16 +31,17 @@ enum quo_attempt quo_attempt_judge(const char *message)
 {
     const char *file = strrchr(message, '/');
     struct quo_table_block block;
-    bool append = says(message, "While appending to file") || says(message, "While open a file");
+    bool append =
+        has_text(message, "While appending to file") || has_text(message, "While open a file");
 
     if (quo_damage_parse(message, &block))
         return QUO_ATTEMPT_DAMAGED;
-    if (!quo_full_disk_said(message) || file == NULL || says(file, "MANIFEST"))
+    if (!quo_full_disk_said(message) || file == NULL || has_text(file, "MANIFEST"))
         return QUO_ATTEMPT_UNKNOWN;
     /* RocksDB recovers from a full disk by itself, but treats an exceeded quota as permanent. */
-    if (says(file, ".sst"))
-        return says(message, NO_QUOTA) ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_NO_ROOM;
-    return append && says(file, ".log") ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
+    if (has_text(file, ".sst"))
+        return has_text(message, NO_QUOTA) ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_NO_ROOM;
+    return append && has_text(file, ".log") ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
 }
 
 bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size)
@@ -55,7 +56,7 @@ bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size
 }
 
 /* Returns the free bytes, or 0 if they cannot be measured. */
-static uint64_t measure_free(int directory)
+static uint64_t free_disk_bytes(int directory)
 {
     uint64_t disk_free, disk_size;
 
@@ -70,14 +71,14 @@ bool quo_full_disk_take_room(int directory, uint64_t reserve, uint64_t bytes, ui
         *allowance -= bytes;
         return true;
     }
-    const uint64_t disk_free = measure_free(directory), needed = reserve + bytes;
+    const uint64_t disk_free = free_disk_bytes(directory), needed = reserve + bytes;
 
     *allowance = disk_free >= needed + QUO_DISK_PLENTY_BYTES ? QUO_DISK_UNSEEN_BYTES : 0;
     return disk_free >= needed;
 }
 
 /* Returns whether a file of this size can be created, which is the only way to detect a quota. */
-static bool can_allocate(int directory, uint64_t bytes)
+static bool can_allocate_file(int directory, uint64_t bytes)
 {
     int fd = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
     bool full = false;
@@ -96,5 +97,5 @@ bool quo_full_disk_may_reopen(const struct quo_database *database, int directory
     const uint64_t bytes =
         REOPEN_SLACK_BYTES + quo_database_sum(database, "rocksdb.cur-size-all-mem-tables");
 
-    return measure_free(directory) >= reserve + bytes && can_allocate(directory, bytes);
+    return free_disk_bytes(directory) >= reserve + bytes && can_allocate_file(directory, bytes);
 }

@@ -36,12 +36,12 @@ struct walk {
     uint8_t end[QUO_STORAGE_KEY_MAX + 2]; /* the iterator's upper bound */
 };
 
-static bool is_over(const struct walk *walk)
+static bool has_read_failed(const struct walk *walk)
 {
     return walk->message != NULL || walk->reading->merge.range->load.status != QUO_OK;
 }
 
-static void count_steps(struct walk *walk)
+static void update_step_count(struct walk *walk)
 {
     struct quo_rocksdb_merge *reading = walk->reading;
     const uint64_t marks =
@@ -53,36 +53,36 @@ static void count_steps(struct walk *walk)
     reading->steps = walk->moves + marks;
 }
 
-static void check_budget(struct walk *walk)
+static void stop_if_over_step_budget(struct walk *walk)
 {
-    count_steps(walk);
-    if (!is_over(walk) && !walk->reading->may_go_on(walk->reading))
+    update_step_count(walk);
+    if (!has_read_failed(walk) && !walk->reading->may_go_on(walk->reading))
         walk->reading->merge.range->load.status = QUO_BUSY;
 }
 
 /* The cursor */
 
-static void note_move(struct walk *walk)
+static void check_iterator_after_move(struct walk *walk)
 {
     if (!rocksdb_iter_valid(walk->iterator))
         rocksdb_iter_get_error(walk->iterator, &walk->message);
     if (++walk->moves % ASK_EVERY == 0)
-        check_budget(walk);
+        stop_if_over_step_budget(walk);
 }
 
 static void seek_key(void *context, struct quo_slice key)
 {
     struct walk *walk = context;
 
-    if (is_over(walk))
+    if (has_read_failed(walk))
         return;
     memcpy(walk->reading->at, key.data, key.len);
     walk->reading->at_len = key.len;
     rocksdb_iter_seek(walk->iterator, (const char *)key.data, key.len);
-    note_move(walk);
+    check_iterator_after_move(walk);
 }
 
-static void next_key(void *context)
+static void advance_iterator(void *context)
 {
     struct walk *walk = context;
     size_t len;
@@ -94,14 +94,14 @@ static void next_key(void *context)
         walk->reading->at_len = len + 1;
     }
     rocksdb_iter_next(walk->iterator);
-    note_move(walk);
+    check_iterator_after_move(walk);
 }
 
-static bool read_pair(void *context, struct quo_slice *ret_key, struct quo_slice *ret_value)
+static bool read_key_value(void *context, struct quo_slice *ret_key, struct quo_slice *ret_value)
 {
     const struct walk *walk = context;
 
-    if (is_over(walk) || !rocksdb_iter_valid(walk->iterator))
+    if (has_read_failed(walk) || !rocksdb_iter_valid(walk->iterator))
         return false;
     ret_key->data = (const uint8_t *)rocksdb_iter_key(walk->iterator, &ret_key->len);
     ret_value->data = (const uint8_t *)rocksdb_iter_value(walk->iterator, &ret_value->len);
@@ -112,7 +112,7 @@ static bool read_pair(void *context, struct quo_slice *ret_key, struct quo_slice
 
 /* Ends the run at the key with this tail, inclusive if `is_through`. The iterator uses the new
  * bound from its next seek on. */
-static void end_at(struct walk *walk, struct quo_slice tail, bool is_through)
+static void set_upper_bound(struct walk *walk, struct quo_slice tail, bool is_through)
 {
     const size_t len = walk->head.len + tail.len;
 
@@ -125,7 +125,7 @@ static void end_at(struct walk *walk, struct quo_slice tail, bool is_through)
 }
 
 /* Without an upper bound, a seek would skip deletion marks through all later runs. */
-static void set_end(struct walk *walk, uint32_t run)
+static void set_run_upper_bound(struct walk *walk, uint32_t run)
 {
     const struct quo_merge *merge = &walk->reading->merge;
     const struct quo_slice hi = merge->range->hi, cut = quo_merge_cut_at(merge);
@@ -133,9 +133,9 @@ static void set_end(struct walk *walk, uint32_t run)
     walk->head = quo_merge_head(merge, run);
     memcpy(walk->end, walk->head.data, walk->head.len);
     if (cut.len > 0) {
-        end_at(walk, cut, true);
+        set_upper_bound(walk, cut, true);
     } else if (hi.len > 0 && merge->range->names == NULL) {
-        end_at(walk, hi, false);
+        set_upper_bound(walk, hi, false);
     } else { /* longer than any key */
         memset(walk->end + walk->head.len, UINT8_MAX, sizeof walk->end - walk->head.len);
         rocksdb_readoptions_set_iterate_upper_bound(walk->options, (const char *)walk->end,
@@ -144,7 +144,7 @@ static void set_end(struct walk *walk, uint32_t run)
 }
 
 /* The upper bound keeps the seek from skipping the deletion marks behind a key that is absent. */
-static bool find_key(void *context, struct quo_slice key, struct quo_slice *ret)
+static bool look_up_exact_key(void *context, struct quo_slice key, struct quo_slice *ret)
 {
     struct walk *walk = context;
     const size_t head_len = walk->reading->merge.range->head_len;
@@ -152,9 +152,9 @@ static bool find_key(void *context, struct quo_slice key, struct quo_slice *ret)
 
     walk->head = quo_slice(key.data, head_len);
     memcpy(walk->end, key.data, head_len);
-    end_at(walk, quo_slice(key.data + head_len, key.len - head_len), true);
+    set_upper_bound(walk, quo_slice(key.data + head_len, key.len - head_len), true);
     seek_key(walk, key);
-    return read_pair(walk, &found, ret);
+    return read_key_value(walk, &found, ret);
 }
 
 /* Reads that meet too many deletion marks. RocksDB does not say where it gave up, so a binary
@@ -165,12 +165,12 @@ struct tail {
     uint8_t bytes[QUO_STORAGE_KEY_MAX + 2];
 };
 
-static void keep_tail(struct tail *tail, struct quo_slice bytes)
+static void copy_key_suffix(struct tail *tail, struct quo_slice bytes)
 {
     tail->len = quo_slice_copy(tail->bytes, bytes).len;
 }
 
-static uint64_t eight_bytes(const struct tail *tail, size_t at)
+static uint64_t read_padded_u64(const struct tail *tail, size_t at)
 {
     uint8_t bytes[8] = {0};
 
@@ -180,13 +180,13 @@ static uint64_t eight_bytes(const struct tail *tail, size_t at)
 
 /* Invents a key halfway between, with an ending that no real key has. Returns false if none
  * fits. */
-static bool find_middle(const struct tail *lo, const struct tail *hi, struct tail *ret)
+static bool make_midpoint_key(const struct tail *lo, const struct tail *hi, struct tail *ret)
 {
     size_t same = 0;
 
     while (same < lo->len && same < hi->len && lo->bytes[same] == hi->bytes[same])
         same++;
-    const uint64_t from = eight_bytes(lo, same), to = eight_bytes(hi, same);
+    const uint64_t from = read_padded_u64(lo, same), to = read_padded_u64(hi, same);
     if (to <= from || to - from < 2 || same + 16 > QUO_KEY_MAX)
         return false;
     memcpy(ret->bytes, lo->bytes, same);
@@ -197,7 +197,7 @@ static bool find_middle(const struct tail *lo, const struct tail *hi, struct tai
 }
 
 /* Returns whether RocksDB gave up after too many skipped entries, and if so clears the error. */
-static bool has_skipped_too_many(struct walk *walk)
+static bool clear_skip_limit_error(struct walk *walk)
 {
     static const char incomplete[] = "Result incomplete";
 
@@ -210,7 +210,7 @@ static bool has_skipped_too_many(struct walk *walk)
 }
 
 /* Ends the range at a key up to which the run has only deletion marks, preferably many of them. */
-static void cut_among_marks(struct walk *walk)
+static void end_range_among_tombstones(struct walk *walk)
 {
     struct quo_rocksdb_merge *reading = walk->reading;
     struct quo_slice end = quo_merge_cut_at(&reading->merge);
@@ -218,22 +218,23 @@ static void cut_among_marks(struct walk *walk)
     struct tail from, lo, hi, middle;
     bool has_come = false, is_far = false;
 
-    keep_tail(&from, quo_slice(reading->at, reading->at_len));
-    keep_tail(&lo, quo_slice(from.bytes + head_len, from.len - head_len));
+    copy_key_suffix(&from, quo_slice(reading->at, reading->at_len));
+    copy_key_suffix(&lo, quo_slice(from.bytes + head_len, from.len - head_len));
     if (end.len == 0)
         end = reading->merge.range->hi;
-    keep_tail(&hi, end.len > 0 ? end : quo_slice_of("\xff\xff\xff\xff\xff\xff\xff\xff"));
-    for (uint32_t i = 0; i < HALVINGS_MAX && !is_far && find_middle(&lo, &hi, &middle); i++) {
-        count_steps(walk);
+    copy_key_suffix(&hi, end.len > 0 ? end : quo_slice_of("\xff\xff\xff\xff\xff\xff\xff\xff"));
+    for (uint32_t i = 0; i < HALVINGS_MAX && !is_far && make_midpoint_key(&lo, &hi, &middle); i++) {
+        update_step_count(walk);
         const uint64_t before = walk->marks;
-        end_at(walk, quo_slice(middle.bytes, middle.len), true);
+        set_upper_bound(walk, quo_slice(middle.bytes, middle.len), true);
         seek_key(walk, quo_slice(from.bytes, from.len));
-        count_steps(walk);
-        if (has_skipped_too_many(walk) || (!is_over(walk) && rocksdb_iter_valid(walk->iterator))) {
+        update_step_count(walk);
+        if (clear_skip_limit_error(walk) ||
+            (!has_read_failed(walk) && rocksdb_iter_valid(walk->iterator))) {
             hi = middle;
             continue;
         }
-        if (is_over(walk))
+        if (has_read_failed(walk))
             return;
         lo = middle;
         has_come = true;
@@ -249,7 +250,7 @@ static void cut_among_marks(struct walk *walk)
 }
 
 /* Returns false when out of memory. */
-static bool leave_run(struct walk *walk, uint32_t run, struct quo_slice key)
+static bool save_run_resume_key(struct walk *walk, uint32_t run, struct quo_slice key)
 {
     struct stop *stop = malloc(sizeof *stop + key.len);
 
@@ -262,7 +263,7 @@ static bool leave_run(struct walk *walk, uint32_t run, struct quo_slice key)
 }
 
 /* Without `stop`, reads the run's share from its beginning. With it, reads on from that key. */
-static void read_run(struct walk *walk, uint32_t run, const struct stop *stop)
+static void merge_run_entries(struct walk *walk, uint32_t run, const struct stop *stop)
 {
     struct quo_merge *merge = &walk->reading->merge;
     const uint32_t share = merge->range->count_max / merge->range->head_count + SHARE_EXTRA;
@@ -271,28 +272,28 @@ static void read_run(struct walk *walk, uint32_t run, const struct stop *stop)
 
     key = quo_slice(from, quo_merge_first(merge, run, from));
     seek_key(walk, stop != NULL ? quo_slice(stop->key, stop->len) : key);
-    while (read_pair(walk, &key, &value) && quo_merge_is_within(merge, walk->head, key)) {
+    while (read_key_value(walk, &key, &value) && quo_merge_is_within(merge, walk->head, key)) {
         const size_t len = quo_merge_jump(merge, key, from);
         if (len > 0) {
             seek_key(walk, quo_slice(from, len));
             continue;
         }
-        if ((stop == NULL && merge->taken == share && leave_run(walk, run, key)) ||
+        if ((stop == NULL && merge->taken == share && save_run_resume_key(walk, run, key)) ||
             !quo_merge_add(merge, key, value))
             return;
-        next_key(walk);
+        advance_iterator(walk);
     }
-    if (!has_skipped_too_many(walk))
+    if (!clear_skip_limit_error(walk))
         return;
     /* If the range is already full, most of the marks may lie beyond its end. */
     if (!quo_merge_cut_if_full(merge) ||
-        !leave_run(walk, run, quo_slice(walk->reading->at, walk->reading->at_len)))
-        cut_among_marks(walk);
+        !save_run_resume_key(walk, run, quo_slice(walk->reading->at, walk->reading->at_len)))
+        end_range_among_tombstones(walk);
 }
 
 /* Looked-up keys may have filled the range below where the runs begin. Then the runs only tell
  * whether there is more, and the first that has an entry settles that. */
-static bool is_settled(struct quo_merge *merge, uint32_t run)
+static bool can_skip_remaining_runs(struct quo_merge *merge, uint32_t run)
 {
     uint8_t first[QUO_STORAGE_KEY_MAX + 1];
 
@@ -300,27 +301,27 @@ static bool is_settled(struct quo_merge *merge, uint32_t run)
            quo_merge_refuses(merge, quo_slice(first, quo_merge_first(merge, run, first)));
 }
 
-static void read_runs(struct walk *walk)
+static void merge_runs_in_two_passes(struct walk *walk)
 {
     struct quo_merge *merge = &walk->reading->merge;
-    const struct quo_cursor cursor = {walk, seek_key, next_key, read_pair};
+    const struct quo_cursor cursor = {walk, seek_key, advance_iterator, read_key_value};
 
-    for (uint32_t run = 0; run < merge->range->head_count && !is_over(walk); run++) {
-        if (is_settled(merge, run))
+    for (uint32_t run = 0; run < merge->range->head_count && !has_read_failed(walk); run++) {
+        if (can_skip_remaining_runs(merge, run))
             break;
-        set_end(walk, run);
+        set_run_upper_bound(walk, run);
         if (merge->range->names != NULL)
             quo_names_read(merge, run, &cursor);
         else
-            read_run(walk, run, NULL);
+            merge_run_entries(walk, run, NULL);
         if (run + 1 < merge->range->head_count)
-            check_budget(walk);
+            stop_if_over_step_budget(walk);
     }
     for (struct stop *stop; (stop = walk->stops) != NULL; free(stop)) {
         walk->stops = stop->next;
-        if (!is_over(walk) && !quo_merge_refuses(merge, quo_slice(stop->key, stop->len))) {
-            set_end(walk, stop->run);
-            read_run(walk, stop->run, stop);
+        if (!has_read_failed(walk) && !quo_merge_refuses(merge, quo_slice(stop->key, stop->len))) {
+            set_run_upper_bound(walk, stop->run);
+            merge_run_entries(walk, stop->run, stop);
         }
     }
 }
@@ -341,15 +342,15 @@ char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
         walk.options, walk.skipped_max > 0 ? walk.skipped_max : reading->marks_max);
     if (reading->snapshot != NULL)
         rocksdb_readoptions_set_snapshot(walk.options, reading->snapshot);
-    set_end(&walk, 0);
+    set_run_upper_bound(&walk, 0);
     rocksdb_set_perf_level(rocksdb_enable_count);
     walk.counters = rocksdb_perfcontext_create();
     rocksdb_perfcontext_reset(walk.counters);
     /* All runs share one iterator, because creating one costs more than a seek. */
     walk.iterator = rocksdb_create_iterator_cf(reading->db, walk.options, reading->family);
-    if (quo_merge_look_up(&reading->merge, find_key, &walk))
-        read_runs(&walk);
-    count_steps(&walk);
+    if (quo_merge_look_up(&reading->merge, look_up_exact_key, &walk))
+        merge_runs_in_two_passes(&walk);
+    update_step_count(&walk);
     rocksdb_iter_destroy(walk.iterator);
     rocksdb_perfcontext_destroy(walk.counters);
     rocksdb_set_perf_level(rocksdb_disable);

@@ -9,7 +9,7 @@
  * wrote every promise have left one for each key. */
 #define KEYS_MAX 1000000u
 
-static uint32_t hash_of(struct quo_slice key)
+static uint32_t filter_bit_for_key(struct quo_slice key)
 {
     return (uint32_t)XXH3_64bits(key.data, key.len) % QUO_PROMISED_KEYS;
 }
@@ -30,7 +30,7 @@ static void set_bit(_Atomic uint64_t *words, uint32_t number)
 void quo_promise_filter_add(struct quo_promise_filter *promised, struct quo_slice key)
 {
     set_bit(promised->partitions, quo_database_partition(key));
-    set_bit(promised->keys, hash_of(key));
+    set_bit(promised->keys, filter_bit_for_key(key));
 }
 
 static void seek_partition(rocksdb_iterator_t *iterator, uint32_t partition)
@@ -42,7 +42,8 @@ static void seek_partition(rocksdb_iterator_t *iterator, uint32_t partition)
 }
 
 /* Adds the first KEYS_MAX keys, and after those only the first key of each partition. */
-static void add_all(struct quo_promise_filter *promised, rocksdb_iterator_t *iterator)
+static void add_stored_keys_to_filter(struct quo_promise_filter *promised,
+                                      rocksdb_iterator_t *iterator)
 {
     uint32_t count = 0;
 
@@ -74,7 +75,7 @@ void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
     rocksdb_readoptions_set_fill_cache(options, 0);
     rocksdb_readoptions_set_total_order_seek(options, 1);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(db, options, promises);
-    add_all(promised, iterator);
+    add_stored_keys_to_filter(promised, iterator);
     rocksdb_iter_get_error(iterator, &message);
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(options);
@@ -86,7 +87,7 @@ void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
 bool quo_promise_filter_lacks(const struct quo_promise_filter *promised, struct quo_slice key)
 {
     return atomic_load(&promised->complete) && !atomic_load(&promised->too_many) &&
-           !has_bit(promised->keys, hash_of(key));
+           !has_bit(promised->keys, filter_bit_for_key(key));
 }
 
 bool quo_promise_filter_any(struct quo_promise_filter *promised, rocksdb_t *db,

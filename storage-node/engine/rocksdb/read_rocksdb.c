@@ -11,26 +11,26 @@
  * compacted. */
 #define MARKS_PER_STEP 4u
 
-/* See is_worth_trying(). */
+/* See should_try_cached_read(). */
 #define MISSES_MAX 64u
 #define MISSES_TRUSTED 48u
 #define HIT_WEIGHT 3u
 #define TRY_EVERY 8u
 
 /* Whether RocksDB's message is of this class ("Corruption: ..."). */
-static bool is_of(const char *message, const char *class)
+static bool has_error_class(const char *message, const char *class)
 {
     return strncmp(message, class, strlen(class)) == 0;
 }
 
 /* Returns the status of a read that failed at the key, records any damage, and frees the
  * message. */
-static enum quo_status read_status(struct rocks_store *s, enum quo_family family,
-                                   struct quo_slice key, char *message)
+static enum quo_status handle_read_error(struct rocks_store *s, enum quo_family family,
+                                         struct quo_slice key, char *message)
 {
-    enum quo_status status = is_of(message, "Result incomplete") ? QUO_WOULD_BLOCK
-                             : is_of(message, "Corruption")      ? QUO_CORRUPT
-                                                                 : QUO_IO_ERROR;
+    enum quo_status status = has_error_class(message, "Result incomplete") ? QUO_WOULD_BLOCK
+                             : has_error_class(message, "Corruption")      ? QUO_CORRUPT
+                                                                           : QUO_IO_ERROR;
     if (status != QUO_WOULD_BLOCK &&
         quo_damage_found(&s->damage, &s->database, family, key, message))
         atomic_store(&s->damage_found, true);
@@ -40,9 +40,9 @@ static enum quo_status read_status(struct rocks_store *s, enum quo_family family
 
 /* A thread other than the event loop must hold the lock `s->gate`, so that the database is not
  * reopened meanwhile. */
-static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readoptions_t *options,
-                                   enum quo_family family, struct quo_slice key,
-                                   struct quo_pinned *ret)
+static enum quo_status get_pinned_value(struct rocks_store *s, const rocksdb_readoptions_t *options,
+                                        enum quo_family family, struct quo_slice key,
+                                        struct quo_pinned *ret)
 {
     char *message = NULL;
     rocksdb_pinnableslice_t *pinned;
@@ -53,7 +53,7 @@ static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readopti
     pinned = rocksdb_get_pinned_cf(s->database.db, options, s->database.families[family],
                                    quo_database_chars(key), key.len, &message);
     if (message != NULL)
-        return read_status(s, family, key, message);
+        return handle_read_error(s, family, key, message);
     if (pinned == NULL)
         return QUO_NOT_FOUND;
     const char *data = rocksdb_pinnableslice_value(pinned, &len);
@@ -70,7 +70,7 @@ static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readopti
 
 /* If the loop finds that a record is not in memory, a reader looks it up a second time. While that
  * happens to more than three reads in four, the loop tries only now and then. */
-static bool is_worth_trying(struct rocks_store *s)
+static bool should_try_cached_read(struct rocks_store *s)
 {
     return s->misses < MISSES_TRUSTED || ++s->untried % TRY_EVERY == 0;
 }
@@ -81,10 +81,10 @@ enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, s
     struct rocks_store *s = rocks_of(store);
 
     if (family != QUO_FAMILY_DATA)
-        return read_pinned(s, s->read_cached, family, key, ret);
-    if (!is_worth_trying(s))
+        return get_pinned_value(s, s->read_cached, family, key, ret);
+    if (!should_try_cached_read(s))
         return QUO_WOULD_BLOCK;
-    const enum quo_status status = read_pinned(s, s->read_cached, family, key, ret);
+    const enum quo_status status = get_pinned_value(s, s->read_cached, family, key, ret);
     if (status == QUO_WOULD_BLOCK)
         s->misses = QUO_MIN(s->misses + 1, MISSES_MAX);
     else
@@ -167,16 +167,16 @@ void quo_rocks_snapshot_free(struct quo_store *store, struct quo_store_snapshot 
     free(snapshot);
 }
 
-static const rocksdb_snapshot_t *snapshot_of(const struct quo_range *range)
+static const rocksdb_snapshot_t *native_snapshot_of(const struct quo_range *range)
 {
     return range->snapshot != NULL ? range->snapshot->native : NULL;
 }
 
-/* Like read_status(), for a scan. If it met too many deletion marks, requests a compaction. */
-static enum quo_status scan_status(struct rocks_store *s, enum quo_family family,
-                                   struct quo_slice key, char *message)
+/* Like handle_read_error(), for a scan. After too many deletion marks, requests a compaction. */
+static enum quo_status handle_scan_error(struct rocks_store *s, enum quo_family family,
+                                         struct quo_slice key, char *message)
 {
-    const enum quo_status status = read_status(s, family, key, message);
+    const enum quo_status status = handle_read_error(s, family, key, message);
 
     if (status != QUO_WOULD_BLOCK)
         return status;
@@ -194,7 +194,7 @@ static enum quo_status run_scan(struct rocks_store *s, enum quo_family family,
     scan->db = s->database.db;
     scan->family = s->database.families[family];
     char *message = quo_scan_rocksdb(scan);
-    return message == NULL ? QUO_OK : scan_status(s, family, scan->at, message);
+    return message == NULL ? QUO_OK : handle_scan_error(s, family, scan->at, message);
 }
 
 enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, struct quo_slice lo,
@@ -209,14 +209,14 @@ enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, 
 
 /* Returns how many deletion marks in a row a scan may skip. There is no limit (0) if no compaction
  * will remove them, or if a snapshot keeps them. */
-static uint64_t marks_allowed(struct rocks_store *s)
+static uint64_t max_skipped_tombstones(struct rocks_store *s)
 {
     const bool can_go = s->reclaim.every_ms > 0 && may_compact(s) && s->snapshots == NULL;
 
     return can_go ? (uint64_t)s->range_steps_max * MARKS_PER_STEP : 0;
 }
 
-static bool may_go_on(const struct quo_rocksdb_merge *reading)
+static bool may_continue_range_read(const struct quo_rocksdb_merge *reading)
 {
     struct rocks_store *s = reading->context;
 
@@ -224,22 +224,22 @@ static bool may_go_on(const struct quo_rocksdb_merge *reading)
            (reading->steps < s->range_steps_max || !quo_readers_are_short(&s->range_readers));
 }
 
-static void note_marks(const struct quo_rocksdb_merge *reading, struct quo_slice head,
-                       uint64_t count)
+static void note_skipped_tombstones(const struct quo_rocksdb_merge *reading, struct quo_slice head,
+                                    uint64_t count)
 {
     quo_reclaim_note_passed(&((struct rocks_store *)reading->context)->reclaim, head, count);
 }
 
 /* Returns whether the read must be repeated with `needs_all_marks` set. */
-static bool read_merged(struct rocks_store *s, struct quo_range *range, bool needs_all_marks)
+static bool read_merged_range(struct rocks_store *s, struct quo_range *range, bool needs_all_marks)
 {
     struct quo_rocksdb_merge reading = {
         .db = s->database.db,
         .family = s->database.families[range->load.family],
-        .snapshot = snapshot_of(range),
-        .marks_max = marks_allowed(s),
-        .may_go_on = may_go_on,
-        .note_marks = note_marks,
+        .snapshot = native_snapshot_of(range),
+        .marks_max = max_skipped_tombstones(s),
+        .may_go_on = may_continue_range_read,
+        .note_marks = note_skipped_tombstones,
         .context = s,
         .needs_all_marks = needs_all_marks,
     };
@@ -250,18 +250,18 @@ static bool read_merged(struct rocks_store *s, struct quo_range *range, bool nee
         return false;
     char *message = quo_merge_rocksdb(&reading);
     if (message != NULL)
-        range->load.status =
-            scan_status(s, range->load.family, quo_slice(reading.at, reading.at_len), message);
+        range->load.status = handle_scan_error(s, range->load.family,
+                                               quo_slice(reading.at, reading.at_len), message);
     quo_merge_end(&reading.merge);
     return reading.needs_all_marks;
 }
 
-static bool take_entry(void *range, struct quo_slice key, struct quo_slice value)
+static bool add_entry_to_range(void *range, struct quo_slice key, struct quo_slice value)
 {
     return quo_range_add(range, key, value);
 }
 
-static bool is_one_key(const struct quo_range *range)
+static bool is_single_key_range(const struct quo_range *range)
 {
     return range->hi.len == range->lo.len + 1 && range->hi.data[range->lo.len] == 0 &&
            quo_slice_equal(range->lo, quo_slice(range->hi.data, range->lo.len));
@@ -273,8 +273,9 @@ static void read_key_of_snapshot(struct rocks_store *s, struct quo_range *range)
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     struct quo_pinned found = {0};
 
-    rocksdb_readoptions_set_snapshot(options, snapshot_of(range));
-    const enum quo_status status = read_pinned(s, options, range->load.family, range->lo, &found);
+    rocksdb_readoptions_set_snapshot(options, native_snapshot_of(range));
+    const enum quo_status status =
+        get_pinned_value(s, options, range->load.family, range->lo, &found);
     if (status == QUO_OK)
         (void)quo_range_add(range, range->lo, found.bytes);
     else if (status != QUO_NOT_FOUND)
@@ -286,14 +287,14 @@ static void read_key_of_snapshot(struct rocks_store *s, struct quo_range *range)
 static void read_range(struct rocks_store *s, struct quo_range *range)
 {
     if (range->heads != NULL) {
-        if (read_merged(s, range, false)) {
+        if (read_merged_range(s, range, false)) {
             range->load.status = QUO_OK;
             range->more = false;
-            (void)read_merged(s, range, true);
+            (void)read_merged_range(s, range, true);
         }
         return;
     }
-    if (range->snapshot != NULL && is_one_key(range)) {
+    if (range->snapshot != NULL && is_single_key_range(range)) {
         read_key_of_snapshot(s, range);
         return;
     }
@@ -303,9 +304,9 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         return;
     struct quo_rocksdb_scan scan = {.lo = range->lo,
                                     .hi = range->hi,
-                                    .snapshot = snapshot_of(range),
-                                    .marks_max = marks_allowed(s),
-                                    .visit = take_entry,
+                                    .snapshot = native_snapshot_of(range),
+                                    .marks_max = max_skipped_tombstones(s),
+                                    .visit = add_entry_to_range,
                                     .context = range};
     const enum quo_status status = run_scan(s, range->load.family, &scan);
 
@@ -320,7 +321,7 @@ void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load)
     pthread_rwlock_rdlock(&s->gate);
     if (atomic_load(&load->range->is_abandoned))
         load->status = QUO_BUSY;
-    else if (load->range->snapshot != NULL && snapshot_of(load->range) == NULL)
+    else if (load->range->snapshot != NULL && native_snapshot_of(load->range) == NULL)
         load->status = QUO_GONE;
     else
         read_range(s, load->range);
@@ -334,11 +335,11 @@ void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first)
 
     pthread_rwlock_rdlock(&s->gate);
     for (struct quo_load *load = first; load != NULL; load = load->engine)
-        load->status = read_pinned(s, s->read_disk, load->family, load->key, &load->value);
+        load->status = get_pinned_value(s, s->read_disk, load->family, load->key, &load->value);
     pthread_rwlock_unlock(&s->gate);
 }
 
-static void finish_loads(struct rocks_store *s, struct quo_readers *readers)
+static void run_finished_load_callbacks(struct rocks_store *s, struct quo_readers *readers)
 {
     struct quo_load *load = quo_readers_take_done(readers), *next;
 
@@ -355,11 +356,11 @@ static void finish_loads(struct rocks_store *s, struct quo_readers *readers)
 void quo_rocks_finish_keys(struct quo_task *task)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, key_readers.done_task);
-    finish_loads(s, &s->key_readers);
+    run_finished_load_callbacks(s, &s->key_readers);
 }
 
 void quo_rocks_finish_ranges(struct quo_task *task)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, range_readers.done_task);
-    finish_loads(s, &s->range_readers);
+    run_finished_load_callbacks(s, &s->range_readers);
 }

@@ -22,7 +22,7 @@ static void move_loads(struct quo_load_list *from, uint32_t count, struct quo_lo
 
 /* A device serves several threads at once, so while reads go to the device each thread takes only
  * one load. Requires the mutex. */
-static uint32_t group_size(const struct quo_readers *readers)
+static uint32_t max_loads_per_thread(const struct quo_readers *readers)
 {
     return readers->is_from_disk ? 1 : readers->group_max;
 }
@@ -36,7 +36,7 @@ static long count_device_reads(void)
 }
 
 /* Returns false when the thread shall end. */
-static bool take_group(struct quo_readers *readers, struct quo_load_list *ret)
+static bool wait_and_take_loads(struct quo_readers *readers, struct quo_load_list *ret)
 {
     *ret = (struct quo_load_list){0};
     pthread_mutex_lock(&readers->mutex);
@@ -45,7 +45,8 @@ static bool take_group(struct quo_readers *readers, struct quo_load_list *ret)
         pthread_cond_wait(&readers->came, &readers->mutex);
     readers->idle--;
     if (readers->waiting.count > 0)
-        move_loads(&readers->waiting, QUO_MIN(readers->waiting.count, group_size(readers)), ret);
+        move_loads(&readers->waiting,
+                   QUO_MIN(readers->waiting.count, max_loads_per_thread(readers)), ret);
     const bool wakes_next = readers->waiting.count > 0 && readers->idle > 0;
     pthread_mutex_unlock(&readers->mutex);
     if (wakes_next)
@@ -53,8 +54,8 @@ static bool take_group(struct quo_readers *readers, struct quo_load_list *ret)
     return ret->count > 0;
 }
 
-static void return_group(struct quo_readers *readers, struct quo_load_list *group,
-                         bool is_from_disk)
+static void post_finished_loads(struct quo_readers *readers, struct quo_load_list *group,
+                                bool is_from_disk)
 {
     pthread_mutex_lock(&readers->mutex);
     const bool is_first = readers->done.count == 0;
@@ -66,18 +67,18 @@ static void return_group(struct quo_readers *readers, struct quo_load_list *grou
         readers->mailbox->ops->post(readers->mailbox, &readers->done_task);
 }
 
-static void *run_reader(void *context)
+static void *run_reader_thread(void *context)
 {
     struct quo_readers *readers = context;
     struct quo_load_list group;
     long device_reads = 0;
 
     readers->begin();
-    while (take_group(readers, &group)) {
+    while (wait_and_take_loads(readers, &group)) {
         const long before = device_reads;
         readers->serve(readers, group.first);
         device_reads = count_device_reads();
-        return_group(readers, &group, device_reads != before);
+        post_finished_loads(readers, &group, device_reads != before);
     }
     return NULL;
 }
@@ -91,8 +92,8 @@ void quo_readers_init(struct quo_readers *readers)
 bool quo_readers_start(struct quo_readers *readers, uint32_t count)
 {
     QUO_REQUIRE(count >= 1 && count <= QUO_READERS_MAX);
-    while (readers->thread_count < count &&
-           pthread_create(&readers->threads[readers->thread_count], NULL, run_reader, readers) == 0)
+    while (readers->thread_count < count && pthread_create(&readers->threads[readers->thread_count],
+                                                           NULL, run_reader_thread, readers) == 0)
         readers->thread_count++;
     return readers->thread_count == count;
 }

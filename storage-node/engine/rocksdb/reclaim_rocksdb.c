@@ -27,13 +27,13 @@
 
 /* Accounting */
 
-static uint32_t account_of(enum quo_family family, struct quo_slice key)
+static uint32_t garbage_account_of(enum quo_family family, struct quo_slice key)
 {
     return family == QUO_FAMILY_DATA ? QUO_FAMILY_COUNT + quo_database_partition(key)
                                      : (uint32_t)family;
 }
 
-static _Atomic uint64_t *open_account(struct quo_reclaim *reclaim, uint32_t account)
+static _Atomic uint64_t *use_garbage_account(struct quo_reclaim *reclaim, uint32_t account)
 {
     uint32_t count = atomic_load(&reclaim->account_count);
 
@@ -43,7 +43,7 @@ static _Atomic uint64_t *open_account(struct quo_reclaim *reclaim, uint32_t acco
     return &reclaim->accounts[account];
 }
 
-static void note_unseen(struct quo_reclaim *reclaim, uint64_t bytes)
+static void wake_if_enough_new_garbage(struct quo_reclaim *reclaim, uint64_t bytes)
 {
     if (atomic_fetch_add(&reclaim->unseen, bytes) + bytes >= reclaim->least &&
         atomic_exchange(&reclaim->is_asleep, false))
@@ -60,8 +60,9 @@ void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family famil
         return;
     if (is_data)
         atomic_fetch_add(&reclaim->total, bytes);
-    atomic_fetch_add(open_account(reclaim, account_of(family, key)), is_data ? bytes : 1);
-    note_unseen(reclaim, is_data ? bytes : reclaim->least / ENTRIES_LEAST);
+    atomic_fetch_add(use_garbage_account(reclaim, garbage_account_of(family, key)),
+                     is_data ? bytes : 1);
+    wake_if_enough_new_garbage(reclaim, is_data ? bytes : reclaim->least / ENTRIES_LEAST);
 }
 
 void quo_reclaim_note_passed(struct quo_reclaim *reclaim, struct quo_slice key, uint64_t marks)
@@ -73,14 +74,14 @@ void quo_reclaim_urge(struct quo_reclaim *reclaim, enum quo_family family, struc
 {
     if (reclaim->accounts == NULL)
         return;
-    atomic_fetch_or(open_account(reclaim, account_of(family, key)), URGENT);
-    note_unseen(reclaim, reclaim->least);
+    atomic_fetch_or(use_garbage_account(reclaim, garbage_account_of(family, key)), URGENT);
+    wake_if_enough_new_garbage(reclaim, reclaim->least);
 }
 
 /* The file has a be64 for each account. It is only advisory, so it is not synced: a wrong number
  * causes an extra compaction, or delays one. */
 
-static void write_accounts(const struct quo_reclaim *reclaim)
+static void save_garbage_counts(const struct quo_reclaim *reclaim)
 {
     const uint32_t count = atomic_load(&reclaim->account_count);
     uint8_t *bytes = count > 0 ? malloc(count * sizeof(uint64_t)) : NULL;
@@ -97,7 +98,7 @@ static void write_accounts(const struct quo_reclaim *reclaim)
     free(bytes);
 }
 
-static void read_accounts(struct quo_reclaim *reclaim)
+static void load_garbage_counts(struct quo_reclaim *reclaim)
 {
     const int fd = openat(reclaim->directory, FILE_NAME, O_RDONLY | O_CLOEXEC);
     uint8_t *bytes = fd >= 0 ? malloc(ACCOUNTS * sizeof(uint64_t)) : NULL;
@@ -106,7 +107,7 @@ static void read_accounts(struct quo_reclaim *reclaim)
     for (uint32_t i = 0; len > 0 && i < (size_t)len / sizeof(uint64_t); i++) {
         const uint64_t amount =
             QUO_MIN(quo_get_u64(bytes + i * sizeof(uint64_t)), URGENT / ACCOUNTS);
-        atomic_store(open_account(reclaim, i), amount);
+        atomic_store(use_garbage_account(reclaim, i), amount);
         atomic_fetch_add(&reclaim->total, i >= QUO_FAMILY_COUNT ? amount : 0);
     }
     free(bytes);
@@ -123,7 +124,7 @@ struct table {
     uint32_t first, last; /* the accounts of its first and last keys */
 };
 
-static struct table table_at(const rocksdb_livefiles_t *files, int number)
+static struct table describe_table(const rocksdb_livefiles_t *files, int number)
 {
     const char *name = rocksdb_livefiles_name(files, number);
     struct table table = {
@@ -134,28 +135,28 @@ static struct table table_at(const rocksdb_livefiles_t *files, int number)
     struct quo_slice key;
 
     key.data = (const uint8_t *)rocksdb_livefiles_smallestkey(files, number, &key.len);
-    table.first = account_of((enum quo_family)table.family, key);
+    table.first = garbage_account_of((enum quo_family)table.family, key);
     key.data = (const uint8_t *)rocksdb_livefiles_largestkey(files, number, &key.len);
-    table.last = account_of((enum quo_family)table.family, key);
+    table.last = garbage_account_of((enum quo_family)table.family, key);
     return table;
 }
 
 /* Counts the tables of earlier releases, and with `urges` marks them for compaction. */
-static void find_old_tables(struct quo_reclaim *reclaim, const struct quo_database *database,
-                            bool urges)
+static void count_old_format_tables(struct quo_reclaim *reclaim,
+                                    const struct quo_database *database, bool urges)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
     struct quo_table_facts facts;
     uint64_t count = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        const struct table table = table_at(files, i);
+        const struct table table = describe_table(files, i);
         if (table.family >= QUO_FAMILY_COUNT ||
             !quo_table_read_facts(reclaim->directory, table.file, &facts) || !facts.is_old)
             continue;
         count++;
         for (uint32_t account = table.first; urges && account <= table.last; account++)
-            atomic_fetch_or(open_account(reclaim, account), URGENT);
+            atomic_fetch_or(use_garbage_account(reclaim, account), URGENT);
     }
     rocksdb_livefiles_destroy(files);
     atomic_store(&reclaim->old_tables, count);
@@ -173,8 +174,8 @@ struct layout {
     uint64_t bytes, raw_bytes; /* a span's size, on disk and before compression */
 };
 
-static struct layout measure_data(const struct quo_reclaim *reclaim,
-                                  const struct quo_database *database)
+static struct layout divide_data_into_spans(const struct quo_reclaim *reclaim,
+                                            const struct quo_database *database)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
     struct layout layout = {
@@ -184,7 +185,7 @@ static struct layout measure_data(const struct quo_reclaim *reclaim,
     uint64_t bytes = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        const struct table table = table_at(files, i);
+        const struct table table = describe_table(files, i);
         if (table.family != QUO_FAMILY_DATA)
             continue;
         bytes += table.bytes;
@@ -206,7 +207,7 @@ static struct layout measure_data(const struct quo_reclaim *reclaim,
 /* Choosing */
 
 /* Returns whether deleting has slowed down. Until then, a compaction would soon be needed again. */
-static bool has_settled(uint64_t amount, uint64_t *seen)
+static bool check_deletes_slowed(uint64_t amount, uint64_t *seen)
 {
     const uint64_t before = *seen;
 
@@ -214,11 +215,11 @@ static bool has_settled(uint64_t amount, uint64_t *seen)
     return amount <= before + before / SHARE;
 }
 
-static bool choose_partitions(const struct quo_reclaim *reclaim,
-                              const struct quo_database *database, bool is_settled,
-                              struct compacted_span *ret)
+static bool choose_partitions_to_compact(const struct quo_reclaim *reclaim,
+                                         const struct quo_database *database, bool is_settled,
+                                         struct compacted_span *ret)
 {
-    const struct layout layout = measure_data(reclaim, database);
+    const struct layout layout = divide_data_into_spans(reclaim, database);
     const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / reclaim->share);
 
     for (uint32_t first = QUO_MAX(reclaim->next, (uint32_t)QUO_FAMILY_COUNT); first < layout.end;
@@ -238,8 +239,8 @@ static bool choose_partitions(const struct quo_reclaim *reclaim,
     return false;
 }
 
-static uint64_t family_figure(const struct quo_database *database, uint32_t family,
-                              const char *name)
+static uint64_t family_property(const struct quo_database *database, uint32_t family,
+                                const char *name)
 {
     uint64_t value;
 
@@ -249,17 +250,18 @@ static uint64_t family_figure(const struct quo_database *database, uint32_t fami
 }
 
 /* Sets *is_growing if a family may become due without further deletes. */
-static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database *database,
-                          bool *is_growing, struct compacted_span *ret)
+static bool choose_family_to_compact(struct quo_reclaim *reclaim,
+                                     const struct quo_database *database, bool *is_growing,
+                                     struct compacted_span *ret)
 {
     for (uint32_t family = QUO_MAX(reclaim->next, QUO_FAMILY_DATA + 1u); family < QUO_FAMILY_COUNT;
          family++) {
         const uint64_t amount = atomic_load(&reclaim->accounts[family]), count = amount & ~URGENT;
-        const uint64_t bytes = family_figure(database, family, "rocksdb.total-sst-files-size");
-        const bool is_settled = has_settled(count, &reclaim->seen[family]);
+        const uint64_t bytes = family_property(database, family, "rocksdb.total-sst-files-size");
+        const bool is_settled = check_deletes_slowed(count, &reclaim->seen[family]);
         const bool is_due = count >= ENTRIES_LEAST && bytes >= reclaim->least &&
                             count * SHARE_OF_ENTRIES >=
-                                family_figure(database, family, "rocksdb.estimate-num-keys");
+                                family_property(database, family, "rocksdb.estimate-num-keys");
         if (amount >= URGENT || (is_due && is_settled)) {
             *ret = (struct compacted_span){family, family + 1};
             return true;
@@ -272,7 +274,7 @@ static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database
 /* Compacting */
 
 /* RocksDB deletes a write-ahead log only when all families have flushed its contents. */
-static bool flush_all(const struct quo_database *database)
+static bool flush_all_families(const struct quo_database *database)
 {
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     char *message = NULL;
@@ -285,7 +287,7 @@ static bool flush_all(const struct quo_database *database)
     return is_flushed;
 }
 
-static void compact_span(const struct quo_database *database, struct compacted_span span)
+static void run_manual_compaction(const struct quo_database *database, struct compacted_span span)
 {
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     const bool is_data = span.first >= QUO_FAMILY_COUNT;
@@ -305,9 +307,10 @@ static void compact_span(const struct quo_database *database, struct compacted_s
 
 /* New tables are written before the old ones are deleted, but only of what stays. So the more has
  * been deleted, the less room is needed. Flushing needs little, because it frees the log. */
-static bool has_room(const struct quo_reclaim *reclaim, const struct quo_database *database)
+static bool has_disk_room_to_compact(const struct quo_reclaim *reclaim,
+                                     const struct quo_database *database)
 {
-    const struct layout layout = measure_data(reclaim, database);
+    const struct layout layout = divide_data_into_spans(reclaim, database);
     const double raw_bytes =
         (double)layout.raw_bytes * (layout.end - QUO_FAMILY_COUNT) / layout.width;
     const double stays = 1 - (double)atomic_load(&reclaim->total) / (raw_bytes + 1);
@@ -320,8 +323,8 @@ static bool has_room(const struct quo_reclaim *reclaim, const struct quo_databas
 }
 
 /* Returns false if it has to be done again. RocksDB does not say how a compaction has ended. */
-static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database *database,
-                         struct compacted_span span)
+static bool compact_and_deduct(struct quo_reclaim *reclaim, const struct quo_database *database,
+                               struct compacted_span span)
 {
     const uint64_t errors = quo_database_figure(database, "rocksdb.background-errors");
     uint64_t *amounts = calloc(span.end - span.first, sizeof *amounts);
@@ -330,13 +333,13 @@ static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database 
     /* Only these amounts are subtracted: later deletes may not be in the compacted tables. */
     for (uint32_t i = span.first; is_done && i < span.end; i++)
         amounts[i - span.first] = atomic_load(&reclaim->accounts[i]);
-    is_done = is_done && (reclaim->next > 0 || flush_all(database));
+    is_done = is_done && (reclaim->next > 0 || flush_all_families(database));
     if (is_done)
-        compact_span(database, span);
+        run_manual_compaction(database, span);
     is_done = is_done && !atomic_load(&reclaim->is_interrupted) &&
               quo_database_figure(database, "rocksdb.background-errors") == errors;
     if (is_done && atomic_load(&reclaim->old_tables) > 0)
-        find_old_tables(reclaim, database, false);
+        count_old_format_tables(reclaim, database, false);
     for (uint32_t i = span.first; is_done && i < span.end; i++) {
         const uint64_t amount = amounts[i - span.first];
         atomic_fetch_sub(&reclaim->accounts[i], amount);
@@ -346,7 +349,7 @@ static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database 
     return is_done;
 }
 
-static int fall_asleep(struct quo_reclaim *reclaim)
+static int mark_asleep_and_get_timeout(struct quo_reclaim *reclaim)
 {
     atomic_store(&reclaim->is_asleep, true);
     return atomic_load(&reclaim->unseen) < reclaim->least ? -1 : (int)reclaim->every_ms;
@@ -363,19 +366,19 @@ int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *dat
         return (int)reclaim->every_ms;
     const bool is_passing = reclaim->next > 0;
     if (atomic_exchange(&reclaim->unseen, 0) > 0 || is_passing)
-        write_accounts(reclaim);
+        save_garbage_counts(reclaim);
     const uint64_t total = atomic_load(&reclaim->total);
     const bool has_ended = total < reclaim->seen_total + reclaim->least;
-    const bool is_settled = has_settled(total, &reclaim->seen_total) || is_passing;
+    const bool is_settled = check_deletes_slowed(total, &reclaim->seen_total) || is_passing;
     bool is_growing =
         (!is_settled && total >= reclaim->least) || (reclaim->may_take_rest && !has_ended);
     if (!is_passing)
         reclaim->share = reclaim->may_take_rest && has_ended ? SHARE_OF_REST : SHARE;
-    if (choose_family(reclaim, database, &is_growing, &span) ||
-        choose_partitions(reclaim, database, is_settled, &span)) {
-        if (!has_room(reclaim, database))
+    if (choose_family_to_compact(reclaim, database, &is_growing, &span) ||
+        choose_partitions_to_compact(reclaim, database, is_settled, &span)) {
+        if (!has_disk_room_to_compact(reclaim, database))
             return (int)reclaim->every_ms;
-        const bool is_done = reclaim_span(reclaim, database, span);
+        const bool is_done = compact_and_deduct(reclaim, database, span);
         reclaim->next = is_done ? span.end : 0;
         if (is_done && span.first >= QUO_FAMILY_COUNT)
             reclaim->may_take_rest = reclaim->share == SHARE;
@@ -385,10 +388,10 @@ int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *dat
     reclaim->next = 0;
     /* This is also needed after a pass, which may have moved a table without rewriting it. */
     if (atomic_load(&reclaim->old_tables) > 0)
-        find_old_tables(reclaim, database, true);
+        count_old_format_tables(reclaim, database, true);
     return is_passing || is_growing || atomic_load(&reclaim->old_tables) > 0
                ? (int)reclaim->every_ms
-               : fall_asleep(reclaim);
+               : mark_asleep_and_get_timeout(reclaim);
 }
 
 void quo_reclaim_interrupt(struct quo_reclaim *reclaim, const struct quo_database *database)
@@ -415,13 +418,13 @@ bool quo_reclaim_open(struct quo_reclaim *reclaim, const struct quo_engine_optio
     reclaim->every_ms = options->reclaim_every_ms;
     reclaim->span_bytes = options->write_buffer_bytes * SPAN_BUFFERS;
     reclaim->least = options->write_buffer_bytes / LEAST_PER_BUFFER;
-    find_old_tables(reclaim, database, false);
+    count_old_format_tables(reclaim, database, false);
     if (reclaim->every_ms == 0)
         return true;
     reclaim->accounts = calloc(ACCOUNTS, sizeof *reclaim->accounts);
     if (reclaim->accounts == NULL)
         return false;
-    read_accounts(reclaim);
+    load_garbage_counts(reclaim);
     return true;
 }
 
@@ -429,6 +432,6 @@ void quo_reclaim_free(struct quo_reclaim *reclaim)
 {
     if (reclaim->accounts == NULL)
         return;
-    write_accounts(reclaim);
+    save_garbage_counts(reclaim);
     free((void *)reclaim->accounts);
 }

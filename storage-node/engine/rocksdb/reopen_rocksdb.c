@@ -8,7 +8,7 @@
 #define CORRECTIONS_MAX 16u /* indexes and filters corrected during one open */
 
 /* Locks the gate for writing, after interrupting any compaction by the keeper. */
-static void close_gate(struct rocks_store *s)
+static void lock_database_exclusively(struct rocks_store *s)
 {
     quo_reclaim_interrupt(&s->reclaim, &s->database);
     pthread_rwlock_wrlock(&s->gate);
@@ -28,8 +28,8 @@ static void close_database(struct rocks_store *s)
 }
 
 /* Checks the logs, so that RocksDB either recovers all acknowledged writes or is not opened. */
-static enum quo_status prepare_logs(const struct rocks_store *s, uint64_t *ret_last,
-                                    char *ret_message)
+static enum quo_status check_wal_and_cut_torn_tail(const struct rocks_store *s, uint64_t *ret_last,
+                                                   char *ret_message)
 {
     char sentence[MESSAGE_MAX];
     struct quo_wal_tail tail;
@@ -49,7 +49,7 @@ static enum quo_status prepare_logs(const struct rocks_store *s, uint64_t *ret_l
 enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message)
 {
     uint64_t last = 0;
-    enum quo_status status = prepare_logs(s, &last, ret_message);
+    enum quo_status status = check_wal_and_cut_torn_tail(s, &last, ret_message);
 
     if (status != QUO_OK)
         return status;
@@ -79,7 +79,7 @@ enum quo_status quo_rocks_open_anew(struct rocks_store *s)
     if (atomic_load(&s->pins) != 0 ||
         !quo_full_disk_may_reopen(&s->database, s->directory, s->floor))
         return QUO_DISK_FULL;
-    close_gate(s);
+    lock_database_exclusively(s);
     if (atomic_load(&s->pins) == 0) {
         close_database(s);
         status = quo_rocks_open_database(s, s->attempt_message);
@@ -106,7 +106,7 @@ void quo_rocks_mend_damage(struct rocks_store *s)
 {
     if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0)
         return;
-    close_gate(s);
+    lock_database_exclusively(s);
     if (atomic_load(&s->pins) == 0) {
         s->wants_mending = false;
         close_database(s);

@@ -1,7 +1,7 @@
 #include "storage-node/engine/rocksdb/scan_rocksdb.h"
 
 /* Advances `at` past a key that has been visited. */
-static void pass(struct quo_rocksdb_scan *scan, struct quo_slice key)
+static void set_position_after_key(struct quo_rocksdb_scan *scan, struct quo_slice key)
 {
     if (key.len > QUO_DATABASE_KEY_MAX)
         return;
@@ -10,7 +10,7 @@ static void pass(struct quo_rocksdb_scan *scan, struct quo_slice key)
     scan->at = quo_slice(scan->next, key.len + 1);
 }
 
-static rocksdb_readoptions_t *make_options(const struct quo_rocksdb_scan *scan)
+static rocksdb_readoptions_t *make_read_options(const struct quo_rocksdb_scan *scan)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
 
@@ -30,7 +30,7 @@ static rocksdb_readoptions_t *make_options(const struct quo_rocksdb_scan *scan)
 
 char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
 {
-    rocksdb_readoptions_t *options = make_options(scan);
+    rocksdb_readoptions_t *options = make_read_options(scan);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(scan->db, options, scan->family);
     char *message = NULL;
     bool more = true;
@@ -45,7 +45,7 @@ char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
         more = scan->visit(scan->context, key, value);
         if (!more)
             break;
-        pass(scan, key);
+        set_position_after_key(scan, key);
         rocksdb_iter_next(iterator);
     }
     rocksdb_iter_get_error(iterator, &message);

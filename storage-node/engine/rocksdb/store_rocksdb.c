@@ -39,7 +39,7 @@ const char *__tsan_default_suppressions(void)
 
 /* Looks for the damage that stopped a compaction, if asked to. Once it is found, or has
  * disappeared, the database can be reopened. */
-static void survey(struct rocks_store *s)
+static void locate_damage_if_requested(struct rocks_store *s)
 {
     char message[MESSAGE_MAX];
 
@@ -57,7 +57,7 @@ static void survey(struct rocks_store *s)
 
 /* RocksDB would retry a compaction that does not fit for ever, fill the disk each time, and stall
  * deletes while it is behind. Reclaiming goes on, because it knows how much will stay. */
-static void pause_compactions(struct rocks_store *s)
+static void pause_or_resume_compactions(struct rocks_store *s)
 {
     const bool is_cramped = atomic_load(&s->is_cramped);
     const char *const name = "disable_auto_compactions", *const value =
@@ -72,7 +72,7 @@ static void pause_compactions(struct rocks_store *s)
     rocksdb_free(message);
 }
 
-static void *run_keeper(void *store)
+static void *run_maintenance_thread(void *store)
 {
     struct rocks_store *s = store;
     struct pollfd bell = {.fd = s->keeper_bell, .events = POLLIN};
@@ -91,21 +91,21 @@ static void *run_keeper(void *store)
         if (atomic_load(&s->stopping))
             return NULL;
         pthread_rwlock_rdlock(&s->gate);
-        survey(s);
-        pause_compactions(s);
+        locate_damage_if_requested(s);
+        pause_or_resume_compactions(s);
         wait_ms = quo_reclaim_step(&s->reclaim, may_compact(s) ? &s->database : NULL);
         pthread_rwlock_unlock(&s->gate);
     }
 }
 
-static void rocks_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+static void rocks_note_dead_bytes(struct quo_store *store, struct quo_slice key, uint64_t bytes)
 {
     quo_reclaim_note_deleted(&rocks_of(store)->reclaim, QUO_FAMILY_DATA, key, bytes);
 }
 
 /* Damage. */
 
-static bool go_on(void *context, struct quo_slice key, struct quo_slice value)
+static bool ignore_entry(void *context, struct quo_slice key, struct quo_slice value)
 {
     (void)context;
     (void)key;
@@ -114,13 +114,13 @@ static bool go_on(void *context, struct quo_slice key, struct quo_slice value)
 }
 
 /* A start needs all of META. Reading it once in advance corrects any flipped bits. */
-static void read_meta(struct rocks_store *s)
+static void scan_meta_to_repair_it(struct rocks_store *s)
 {
-    quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2), go_on,
-                   NULL);
+    quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2),
+                   ignore_entry, NULL);
 }
 
-static void rocks_watch_holes(struct quo_store *store, struct quo_hole_watcher *watcher)
+static void rocks_set_hole_watcher(struct quo_store *store, struct quo_hole_watcher *watcher)
 {
     struct rocks_store *s = rocks_of(store);
 
@@ -128,25 +128,25 @@ static void rocks_watch_holes(struct quo_store *store, struct quo_hole_watcher *
     quo_damage_announce(&s->damage, watcher);
 }
 
-static void rocks_close_hole(struct quo_store *store, uint64_t id)
+static void rocks_forget_healed_hole(struct quo_store *store, uint64_t id)
 {
     quo_damage_close_hole(&rocks_of(store)->damage, id);
 }
 
 /* Space. */
 
-static uint64_t measure_live(const struct rocks_store *s)
+static uint64_t estimate_live_bytes(const struct rocks_store *s)
 {
     return quo_database_sum(&s->database, "rocksdb.estimate-live-data-size");
 }
 
-static bool rocks_space(struct quo_store *store, struct quo_store_space *ret)
+static bool rocks_measure_space(struct quo_store *store, struct quo_store_space *ret)
 {
     struct rocks_store *s = rocks_of(store);
     /* What is still in memory is on the disk too, in the write-ahead log. */
     struct quo_store_space space = {
-        .held =
-            measure_live(s) + quo_database_sum(&s->database, "rocksdb.cur-size-all-mem-tables")};
+        .held = estimate_live_bytes(s) +
+                quo_database_sum(&s->database, "rocksdb.cur-size-all-mem-tables")};
     const uint64_t compaction = s->reserve > 0 ? quo_database_compaction_bytes(&s->database) : 0;
 
     if (!quo_full_disk_measure(s->directory, &space.free, &space.size))
@@ -177,7 +177,7 @@ static void stop_threads(struct rocks_store *s)
     pthread_join(s->keeper, NULL);
 }
 
-static void free_options(struct rocks_store *s)
+static void free_read_write_options(struct rocks_store *s)
 {
     if (s->read_cached == NULL)
         return;
@@ -192,7 +192,7 @@ static void free_store(struct rocks_store *s)
     stop_threads(s);
     quo_reclaim_free(&s->reclaim);
     quo_database_free(&s->database);
-    free_options(s);
+    free_read_write_options(s);
     quo_damage_free(&s->damage);
     if (s->directory >= 0)
         close(s->directory);
@@ -236,10 +236,10 @@ static const struct quo_store_ops rocks_ops = {
     .batch_delete = quo_rocks_batch_delete,
     .commit = quo_rocks_commit,
     .scan = quo_rocks_scan,
-    .watch_holes = rocks_watch_holes,
-    .close_hole = rocks_close_hole,
-    .space = rocks_space,
-    .outdate = rocks_outdate,
+    .watch_holes = rocks_set_hole_watcher,
+    .close_hole = rocks_forget_healed_hole,
+    .space = rocks_measure_space,
+    .outdate = rocks_note_dead_bytes,
     .end_turn = quo_rocks_end_turn,
     .close = rocks_close,
 };
@@ -251,7 +251,7 @@ static enum quo_status start_threads(struct rocks_store *s,
     s->keeper_runs =
         s->keeper_bell >= 0 &&
         quo_reclaim_open(&s->reclaim, options, &s->database, s->directory, s->keeper_bell) &&
-        pthread_create(&s->keeper, NULL, run_keeper, s) == 0;
+        pthread_create(&s->keeper, NULL, run_maintenance_thread, s) == 0;
     s->writer_runs =
         s->keeper_runs && pthread_create(&s->writer, NULL, quo_rocks_run_writer, s) == 0;
     if (s->writer_runs && quo_readers_start(&s->key_readers, options->reader_threads) &&
@@ -261,7 +261,7 @@ static enum quo_status start_threads(struct rocks_store *s,
     return QUO_IO_ERROR;
 }
 
-static void make_options(struct rocks_store *s)
+static void make_read_write_options(struct rocks_store *s)
 {
     s->read_cached = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(s->read_cached, READ_CACHED_ONLY);
@@ -271,7 +271,7 @@ static void make_options(struct rocks_store *s)
     s->write_unsynced = rocksdb_writeoptions_create();
 }
 
-static struct rocks_store *make_store(const struct quo_engine_options *options)
+static struct rocks_store *allocate_store(const struct quo_engine_options *options)
 {
     struct rocks_store *s = calloc(1, sizeof(*s));
     if (s == NULL)
@@ -317,7 +317,7 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     enum quo_status status;
 
     count_nothing();
-    s = make_store(options);
+    s = allocate_store(options);
     if (s == NULL) {
         snprintf(why, why_size, "out of memory");
         return QUO_NO_MEMORY;
@@ -329,12 +329,12 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     if (status == QUO_OK)
         status = quo_database_tune(&s->database, options, s->failure, MESSAGE_MAX);
     if (status == QUO_OK) {
-        make_options(s);
+        make_read_write_options(s);
         quo_damage_mend(&s->damage, true);
         status = quo_rocks_open_database(s, s->failure);
     }
     if (status == QUO_OK)
-        read_meta(s);
+        scan_meta_to_repair_it(s);
     if (status == QUO_OK)
         status = start_threads(s, options, s->failure);
     if (status != QUO_OK) {
@@ -361,7 +361,7 @@ enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **r
     const struct quo_engine_options wanted = {.path = path,
                                               .block_cache_bytes = INSPECTION_BYTES,
                                               .write_buffer_bytes = INSPECTION_BYTES};
-    struct rocks_store *s = make_store(&wanted);
+    struct rocks_store *s = allocate_store(&wanted);
     struct quo_wal_tail tail;
     uint64_t last;
 
@@ -404,7 +404,7 @@ void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures
     struct quo_store_space space = {0};
 
     QUO_REQUIRE(store->ops == &rocks_ops);
-    (void)rocks_space(store, &space);
+    (void)rocks_measure_space(store, &space);
     *ret = (struct quo_store_figures){
         .disk_free_bytes = space.free,
         .disk_bytes = space.size,
@@ -412,7 +412,7 @@ void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures
         .cache_bytes = rocksdb_cache_get_usage(s->database.cache),
         .cache_pinned_bytes = rocksdb_cache_get_pinned_usage(s->database.cache),
         .table_bytes = quo_database_sum(&s->database, "rocksdb.total-sst-files-size"),
-        .live_bytes = measure_live(s),
+        .live_bytes = estimate_live_bytes(s),
         .keys = quo_database_sum(&s->database, "rocksdb.estimate-num-keys"),
         .compaction_pending_bytes =
             quo_database_sum(&s->database, "rocksdb.estimate-pending-compaction-bytes"),

@@ -79,7 +79,7 @@ static bool read_footer(int fd, struct quo_table_block *ret)
 
 /* Fills the block with one deletion, padded by a value of zeros. Returns false if it does not
  * fit. */
-static bool fill(uint8_t *block, size_t size, struct quo_slice key)
+static bool fill_with_one_deletion(uint8_t *block, size_t size, struct quo_slice key)
 {
     size_t used = ENTRY_LENGTHS + key.len + INTERNAL_KEY_TAIL + RESTARTS;
     uint8_t *out = block + 1; /* nothing is shared with a key before */
@@ -108,7 +108,7 @@ static uint32_t stored_checksum(const uint8_t *block, size_t size)
 }
 
 /* Drops the block from the page cache, because only that copy may be damaged. */
-static void forget_copy(int fd, const struct quo_table_block *block)
+static void evict_from_page_cache(int fd, const struct quo_table_block *block)
 {
     posix_fadvise(fd, (off_t)block->offset, (off_t)(block->size + TRAILER), POSIX_FADV_DONTNEED);
 }
@@ -126,7 +126,7 @@ static uint8_t *read_block(int fd, const struct quo_table_block *block)
 }
 
 /* Works like read_block(), but also returns NULL if the block is damaged. */
-static uint8_t *read_sound_block(int fd, const struct quo_table_block *block)
+static uint8_t *read_verified_block(int fd, const struct quo_table_block *block)
 {
     uint8_t *bytes = read_block(fd, block);
 
@@ -136,10 +136,10 @@ static uint8_t *read_sound_block(int fd, const struct quo_table_block *block)
     return NULL;
 }
 
-static bool is_sound(int fd, const struct quo_table_block *block)
+static bool is_block_intact_on_disk(int fd, const struct quo_table_block *block)
 {
-    forget_copy(fd, block);
-    uint8_t *bytes = read_sound_block(fd, block);
+    evict_from_page_cache(fd, block);
+    uint8_t *bytes = read_verified_block(fd, block);
     const bool is_read = bytes != NULL;
 
     free(bytes);
@@ -147,7 +147,7 @@ static bool is_sound(int fd, const struct quo_table_block *block)
 }
 
 /* Adds the trailer, for which `bytes` has room. Returns false with errno. */
-static bool write_block(int fd, const struct quo_table_block *block, uint8_t *bytes)
+static bool write_block_with_trailer(int fd, const struct quo_table_block *block, uint8_t *bytes)
 {
     bytes[block->size] = NOT_COMPRESSED;
     put_le32(bytes + block->size + 1, checksum_of(bytes, block->size));
@@ -160,7 +160,7 @@ static bool write_block(int fd, const struct quo_table_block *block, uint8_t *by
 
 /* Finds the block's first entry whose key begins with `name`, and reads `count` varints from its
  * value. Returns false if there is none. */
-static bool find_numbers(struct quo_slice block, const char *name, size_t count, uint64_t *ret)
+static bool read_named_ints(struct quo_slice block, const char *name, size_t count, uint64_t *ret)
 {
     const size_t name_len = strlen(name);
     size_t at = 0, matched = 0; /* bytes of the name that the last key begins with */
@@ -192,22 +192,22 @@ static bool find_numbers(struct quo_slice block, const char *name, size_t count,
 static bool read_properties(int fd, const struct quo_table_block *block,
                             struct quo_table_facts *facts)
 {
-    uint8_t *bytes = block->size <= CORRECTED_MAX ? read_sound_block(fd, block) : NULL;
+    uint8_t *bytes = block->size <= CORRECTED_MAX ? read_verified_block(fd, block) : NULL;
     const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block->size : 0);
     uint64_t keys, values, parts;
-    const bool is_read = find_numbers(entries, OWN ".data.size", 1, &facts->data_end) &&
-                         find_numbers(entries, OWN ".raw.key.size", 1, &keys) &&
-                         find_numbers(entries, OWN ".raw.value.size", 1, &values);
+    const bool is_read = read_named_ints(entries, OWN ".data.size", 1, &facts->data_end) &&
+                         read_named_ints(entries, OWN ".raw.key.size", 1, &keys) &&
+                         read_named_ints(entries, OWN ".raw.value.size", 1, &values);
 
     if (is_read) {
         facts->raw_bytes = keys + values;
-        facts->is_old = !find_numbers(entries, OWN ".index.partitions", 1, &parts);
+        facts->is_old = !read_named_ints(entries, OWN ".index.partitions", 1, &parts);
     }
     free(bytes);
     return is_read;
 }
 
-static bool read_facts(int fd, struct quo_table_facts *ret)
+static bool read_table_metadata(int fd, struct quo_table_facts *ret)
 {
     struct quo_table_facts facts = {0};
     struct quo_table_block block;
@@ -215,11 +215,11 @@ static bool read_facts(int fd, struct quo_table_facts *ret)
 
     if (!read_footer(fd, &block) || block.size > CORRECTED_MAX)
         return false;
-    uint8_t *bytes = read_sound_block(fd, &block);
+    uint8_t *bytes = read_verified_block(fd, &block);
     const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block.size : 0);
     /* The index of a filter's parts comes right after them, so its offset is their end. */
-    (void)find_numbers(entries, "partitionedfilter.", 1, &facts.filters_end);
-    const bool has_properties = find_numbers(entries, OWN ".properties", 2, place);
+    (void)read_named_ints(entries, "partitionedfilter.", 1, &facts.filters_end);
+    const bool has_properties = read_named_ints(entries, OWN ".properties", 2, place);
     free(bytes);
     if (!has_properties ||
         !read_properties(fd, &(struct quo_table_block){.offset = place[0], .size = place[1]},
@@ -232,14 +232,14 @@ static bool read_facts(int fd, struct quo_table_facts *ret)
 bool quo_table_read_facts(int directory, const char *file, struct quo_table_facts *ret)
 {
     const int fd = openat(directory, file, O_RDONLY | O_CLOEXEC);
-    const bool is_read = fd >= 0 && read_facts(fd, ret);
+    const bool is_read = fd >= 0 && read_table_metadata(fd, ret);
 
     if (fd >= 0)
         close(fd);
     return is_read;
 }
 
-static bool is_between(const struct quo_table_block *block, uint64_t begin, uint64_t end)
+static bool is_block_in_range(const struct quo_table_block *block, uint64_t begin, uint64_t end)
 {
     return block->size > 0 && block->size <= UINT32_MAX && block->offset >= begin &&
            block->offset < end && block->size + TRAILER <= end - block->offset;
@@ -248,7 +248,7 @@ static bool is_between(const struct quo_table_block *block, uint64_t begin, uint
 /* Repair */
 
 /* Returns the index of the one flipped bit that explains the checksum, or SIZE_MAX if none does. */
-static size_t find_changed_bit(uint8_t *bytes, size_t size)
+static size_t find_flipped_bit(uint8_t *bytes, size_t size)
 {
     uint32_t stored = stored_checksum(bytes, size), difference = checksum_of(bytes, size) ^ stored;
 
@@ -266,18 +266,20 @@ static size_t find_changed_bit(uint8_t *bytes, size_t size)
 }
 
 /* A damaged part of a filter is zeroed, which RocksDB reads as "any key may be there". */
-static enum quo_status correct(int fd, const struct quo_table_block *block, uint8_t *bytes)
+static enum quo_status fix_bit_or_zero_filter(int fd, const struct quo_table_block *block,
+                                              uint8_t *bytes)
 {
     struct quo_table_facts facts;
     size_t bit;
 
     if (checksum_of(bytes, block->size) == stored_checksum(bytes, block->size))
         return QUO_OK;
-    if (read_facts(fd, &facts) && is_between(block, facts.data_end, facts.filters_end)) {
+    if (read_table_metadata(fd, &facts) &&
+        is_block_in_range(block, facts.data_end, facts.filters_end)) {
         memset(bytes, 0, block->size);
-        return write_block(fd, block, bytes) ? QUO_OK : QUO_IO_ERROR;
+        return write_block_with_trailer(fd, block, bytes) ? QUO_OK : QUO_IO_ERROR;
     }
-    bit = find_changed_bit(bytes, block->size);
+    bit = find_flipped_bit(bytes, block->size);
     if (bit == SIZE_MAX)
         return QUO_UNSUPPORTED;
     bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
@@ -295,11 +297,11 @@ enum quo_status quo_table_block_correct(int directory, const struct quo_table_bl
 
     if (fd < 0)
         return QUO_IO_ERROR;
-    forget_copy(fd, block);
+    evict_from_page_cache(fd, block);
     if (block->size > 0 && block->size <= CORRECTED_MAX && read_footer(fd, &list))
         bytes = read_block(fd, block);
     if (bytes != NULL)
-        status = correct(fd, block, bytes);
+        status = fix_bit_or_zero_filter(fd, block, bytes);
     free(bytes);
     close(fd);
     return status;
@@ -310,31 +312,31 @@ bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
     struct quo_table_facts facts;
 
     return quo_table_read_facts(directory, block->file, &facts) &&
-           is_between(block, 0, facts.data_end);
+           is_block_in_range(block, 0, facts.data_end);
 }
 
-static enum quo_status replace(int fd, const struct quo_table_block *block, struct quo_slice key,
-                               const char **ret_why)
+static enum quo_status overwrite_damaged_block(int fd, const struct quo_table_block *block,
+                                               struct quo_slice key, const char **ret_why)
 {
     uint8_t *bytes;
     struct quo_table_facts facts;
     bool written;
 
     *ret_why = "it is not in a data block";
-    if (!read_facts(fd, &facts) || !is_between(block, 0, facts.data_end))
+    if (!read_table_metadata(fd, &facts) || !is_block_in_range(block, 0, facts.data_end))
         return QUO_UNSUPPORTED;
-    if (is_sound(fd, block))
+    if (is_block_intact_on_disk(fd, block))
         return QUO_OK;
     *ret_why = "out of memory";
     bytes = malloc(block->size + TRAILER);
     if (bytes == NULL)
         return QUO_IO_ERROR;
-    if (!fill(bytes, block->size, key)) {
+    if (!fill_with_one_deletion(bytes, block->size, key)) {
         free(bytes);
         *ret_why = "the block is too small";
         return QUO_UNSUPPORTED;
     }
-    written = write_block(fd, block, bytes);
+    written = write_block_with_trailer(fd, block, bytes);
     free(bytes);
     *ret_why = strerror(errno);
     return written ? QUO_OK : QUO_IO_ERROR;
@@ -350,7 +352,7 @@ enum quo_status quo_table_block_replace(int directory, const struct quo_table_bl
     if (fd < 0 && errno == ENOENT)
         return QUO_NOT_FOUND;
     if (fd >= 0) {
-        status = replace(fd, block, key, &reason);
+        status = overwrite_damaged_block(fd, block, key, &reason);
         close(fd);
     }
     if (status != QUO_OK)

@@ -20,7 +20,7 @@ static int compare_newest_first(const void *one, const void *other)
 
 /* Returns the highest key of the tables that are beyond the limits, or 0 if none is. The newest
  * table stays, because it may hold the end of the list. */
-static uint64_t find_excess(const rocksdb_livefiles_t *files, uint64_t bytes_max)
+static uint64_t find_last_key_to_trim(const rocksdb_livefiles_t *files, uint64_t bytes_max)
 {
     struct trimmed_table *tables =
         calloc((size_t)rocksdb_livefiles_count(files) + 1, sizeof *tables);
@@ -60,7 +60,8 @@ void quo_trim_changes(struct quo_trim *trim, const struct quo_database *database
     trim->left_bytes = trim->every_bytes;
     (void)quo_full_disk_measure(directory, &disk_free, &disk_size);
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
-    const uint64_t last = find_excess(files, QUO_MIN(trim->bytes_max, disk_size / DISK_SHARE));
+    const uint64_t last =
+        find_last_key_to_trim(files, QUO_MIN(trim->bytes_max, disk_size / DISK_SHARE));
     rocksdb_livefiles_destroy(files);
     if (last == 0)
         return;

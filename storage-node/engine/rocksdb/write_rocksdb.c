@@ -102,7 +102,7 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 #define BEHIND_TABLES 14u
 #define BEHIND_CHECK_BYTES (1u << 20)
 
-static void check_backlog(struct rocks_store *s)
+static void update_backlog_flag(struct rocks_store *s)
 {
     rocksdb_column_family_handle_t *data = s->database.families[QUO_FAMILY_DATA];
     uint64_t memtables = 0;
@@ -135,7 +135,7 @@ void *quo_rocks_run_writer(void *store)
             return NULL;
         s->attempt = write_batch(s, s->commit);
         if (s->attempt == QUO_ATTEMPT_OK)
-            check_backlog(s);
+            update_backlog_flag(s);
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
     }
 }
@@ -160,7 +160,7 @@ void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit)
     sem_post(&s->commit_came);
 }
 
-static enum quo_status attempt_status(enum quo_attempt attempt)
+static enum quo_status write_attempt_to_status(enum quo_attempt attempt)
 {
     switch (attempt) {
     case QUO_ATTEMPT_OK:
@@ -176,7 +176,7 @@ static enum quo_status attempt_status(enum quo_attempt attempt)
     QUO_UNREACHABLE();
 }
 
-static void request_survey(struct rocks_store *s)
+static void request_damage_search(struct rocks_store *s)
 {
     pthread_mutex_lock(&s->mutex);
     s->survey = true;
@@ -189,14 +189,14 @@ void quo_rocks_finish_commit(struct quo_task *task)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, commit_task);
     struct quo_commit *commit = s->commit;
-    enum quo_status status = attempt_status(s->attempt);
+    enum quo_status status = write_attempt_to_status(s->attempt);
 
     if (status != QUO_OK && !s->failed)
         memcpy(s->failure, s->attempt_message, MESSAGE_MAX);
     if (s->attempt == QUO_ATTEMPT_LOG_BROKEN)
         s->log_broken = true;
     if (s->attempt == QUO_ATTEMPT_DAMAGED)
-        request_survey(s);
+        request_damage_search(s);
     if (s->attempt == QUO_ATTEMPT_UNKNOWN)
         s->failed = true;
     atomic_fetch_add_explicit(&s->commits, status == QUO_OK, memory_order_relaxed);
