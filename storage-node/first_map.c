@@ -30,7 +30,7 @@ struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, u
     return kept;
 }
 
-static void path_of_note(const char *data, char out[QUO_CONFIG_TEXT_MAX + 16])
+static void format_removed_marker_path(const char *data, char out[QUO_CONFIG_TEXT_MAX + 16])
 {
     snprintf(out, QUO_CONFIG_TEXT_MAX + 16, "%s/REMOVED", data);
 }
@@ -39,7 +39,7 @@ bool quo_node_was_removed(const char *data)
 {
     char path[QUO_CONFIG_TEXT_MAX + 16];
 
-    path_of_note(data, path);
+    format_removed_marker_path(data, path);
     return access(path, F_OK) == 0;
 }
 
@@ -47,7 +47,7 @@ void quo_node_note_removal(const char *data, bool is_removed)
 {
     char path[QUO_CONFIG_TEXT_MAX + 16];
 
-    path_of_note(data, path);
+    format_removed_marker_path(data, path);
     if (!is_removed) {
         unlink(path);
         return;

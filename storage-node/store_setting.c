@@ -52,7 +52,7 @@ void quo_node_engine_advice(void *context, struct quo_text *text)
     quo_metric_head(text, metric, type, help);                                                     \
     quo_metric_value(text, metric, "", figures.field);
 
-static void cache_metrics(struct quo_text *text)
+static void write_record_cache_metrics(struct quo_text *text)
 {
     const struct quo_store_cached_figures figures = quo_store_cached_figures(store);
 #include "storage-node/engine/cache/cached.def"
@@ -66,13 +66,13 @@ void quo_node_engine_metrics(void *context, struct quo_text *text)
     if (!quo_node_uses_rocksdb())
         return;
     if (store != engine)
-        cache_metrics(text);
+        write_record_cache_metrics(text);
     quo_store_rocksdb_figures(engine, &figures);
 #include "storage-node/engine/figures.def"
 }
 #undef QUO_FIGURE
 
-static void tell_of_engine(const char *event, const char *sentence)
+static void log_engine_warning(const char *event, const char *sentence)
 {
     char quoted[1280];
 
@@ -97,7 +97,7 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
         .reclaim_every_ms = RECLAIM_EVERY_MS,
         .saves_space = strcmp(settings->compression, "small") == 0,
         .has_turns = true,
-        .tell = tell_of_engine,
+        .tell = log_engine_warning,
     };
 
     if (strcmp(settings->engine, "memory") == 0)

@@ -7,20 +7,20 @@
 
 #define LOOK_US 100000u
 
-static const char *name_of(const struct quo_map *map, uint64_t replica)
+static const char *node_name(const struct quo_map *map, uint64_t replica)
 {
     int index = quo_map_node(map, replica);
     return index < 0 ? "another node" : map->nodes[index].name;
 }
 
-static void add_returning(struct quo_text *text, const struct quo_server_voting *voting,
-                          const struct quo_map *map)
+static void describe_catch_up(struct quo_text *text, const struct quo_server_voting *voting,
+                              const struct quo_map *map)
 {
     quo_text_add(text, "does not vote in %" PRIu32 " partitions: %s; ", voting->partitions,
                  quo_loss_text(voting->loss));
     if (voting->missing != 0)
         quo_text_add(text, "it waits for %s, with which it has to compare its data",
-                     name_of(map, voting->missing));
+                     node_name(map, voting->missing));
     else if (voting->wait_ms > 0)
         quo_text_add(text,
                      "it copies what it lacks from the other nodes, and votes in %" PRIu64
@@ -39,9 +39,9 @@ bool quo_voting_text(const struct quo_server_voting *voting, const struct quo_ma
     if (voting->met_twin != 0)
         quo_text_add(text,
                      "does not vote: %s is connected to another process with the same identity",
-                     name_of(map, voting->met_twin));
+                     node_name(map, voting->met_twin));
     else if (voting->partitions > 0)
-        add_returning(text, voting, map);
+        describe_catch_up(text, voting, map);
     else if (voting->asks)
         quo_text_add(text, "does not vote yet: it asks the other nodes what they remember of it");
     else
@@ -49,8 +49,8 @@ bool quo_voting_text(const struct quo_server_voting *voting, const struct quo_ma
     return true;
 }
 
-static void tell_twins(struct quo_voting_log *log, const struct quo_server_voting *voting,
-                       const struct quo_map *map)
+static void log_duplicate_node(struct quo_voting_log *log, const struct quo_server_voting *voting,
+                               const struct quo_map *map)
 {
     if (voting->twins == log->twins)
         return;
@@ -60,7 +60,7 @@ static void tell_twins(struct quo_voting_log *log, const struct quo_server_votin
             "node=%s why=\"a second process with this identity has connected while the first is "
             "still there; was its data directory copied?\" do=\"stop the copy, and give it its own "
             "identity with --init\"",
-            name_of(map, voting->last_twin));
+            node_name(map, voting->last_twin));
     log->twins = voting->twins;
     log->last_twin = voting->last_twin;
 }
@@ -73,12 +73,12 @@ void quo_voting_log_turn(struct quo_voting_log *log, const struct quo_server *se
         return;
     log->look_us = now_us + LOOK_US;
     quo_server_voting(server, &voting);
-    tell_twins(log, &voting, map);
+    log_duplicate_node(log, &voting, map);
     if (voting.met_twin != log->met_twin && voting.met_twin != 0)
         quo_log(QUO_LOG_ERROR, "identity.twice",
                 "refused_by=%s why=\"another process with the identity of this data directory is "
                 "running: this one takes no part\" do=\"stop one of them\"",
-                name_of(map, voting.met_twin));
+                node_name(map, voting.met_twin));
     log->met_twin = voting.met_twin;
     if (voting.partitions > 0 && voting.loss != log->loss)
         quo_log(QUO_LOG_WARN, "voting.stopped",
@@ -89,7 +89,7 @@ void quo_voting_log_turn(struct quo_voting_log *log, const struct quo_server *se
     if (voting.missing != log->missing && voting.missing != 0)
         quo_log(QUO_LOG_WARN, "voting.waits",
                 "for=%s partitions=%" PRIu32 " do=\"start that node\"",
-                name_of(map, voting.missing), voting.partitions);
+                node_name(map, voting.missing), voting.partitions);
     log->missing = voting.missing;
     if (voting.partitions == 0 && log->loss != QUO_LOSS_NONE)
         quo_log(QUO_LOG_INFO, "voting.resumed", "why=\"caught up with all other replicas\"");

@@ -6,7 +6,7 @@
 #define SETTLE_US 20000u /* ignored at the start of a rest, while earlier repairs finish */
 
 /* At most 5 ms of unused budget accumulates, so that the work comes in small pieces. */
-static int64_t burst_of(const struct quo_pace *pace)
+static int64_t max_burst_bytes(const struct quo_pace *pace)
 {
     return (int64_t)(pace->rate / 200 + 1);
 }
@@ -16,24 +16,24 @@ void quo_pace_init(struct quo_pace *pace, uint64_t rate_max, uint64_t now_us)
     QUO_REQUIRE(rate_max > 0);
     *pace = (struct quo_pace){
         .rate_max = rate_max, .rate = rate_max, .budget_us = now_us, .period_us = now_us};
-    pace->budget = burst_of(pace);
+    pace->budget = max_burst_bytes(pace);
 }
 
-static void learn_usual(struct quo_pace *pace, uint64_t now_us)
+static void update_usual_latency(struct quo_pace *pace, uint64_t now_us)
 {
     pace->usual_us =
         pace->usual_us == 0 ? pace->worst_us : (3 * pace->usual_us + pace->worst_us) / 4;
     pace->learned_us = now_us;
 }
 
-static void end_period(struct quo_pace *pace, uint64_t now_us)
+static void adjust_rate_if_due(struct quo_pace *pace, uint64_t now_us)
 {
     const uint64_t passed_us = now_us - pace->period_us;
     if (passed_us < QUO_PACE_PERIOD_US)
         return;
     const bool mended = !pace->rests && pace->spent >= QUIET_BYTES;
     if (!mended && pace->worst_us != 0)
-        learn_usual(pace, now_us);
+        update_usual_latency(pace, now_us);
     /* Halve the rate actually used: halving a limit that is never reached would change nothing. */
     if (mended && pace->usual_us != 0 && pace->worst_us > 2 * pace->usual_us)
         pace->rate = QUO_MAX(QUO_MIN(pace->rate, pace->spent * SECOND_US / passed_us) / 2,
@@ -50,9 +50,9 @@ static void end_period(struct quo_pace *pace, uint64_t now_us)
 uint64_t quo_pace_wait_us(struct quo_pace *pace, uint64_t now_us)
 {
     const uint64_t passed_us = QUO_MIN(now_us - pace->budget_us, 60 * SECOND_US);
-    end_period(pace, now_us);
-    pace->budget =
-        QUO_MIN(pace->budget + (int64_t)(passed_us * pace->rate / SECOND_US), burst_of(pace));
+    adjust_rate_if_due(pace, now_us);
+    pace->budget = QUO_MIN(pace->budget + (int64_t)(passed_us * pace->rate / SECOND_US),
+                           max_burst_bytes(pace));
     pace->budget_us = now_us;
     if (pace->rests)
         return pace->period_us + QUO_PACE_PERIOD_US - now_us;
@@ -70,7 +70,7 @@ void quo_pace_spend(struct quo_pace *pace, size_t bytes)
 
 void quo_pace_observe(struct quo_pace *pace, uint64_t latency_us, uint64_t now_us)
 {
-    end_period(pace, now_us);
+    adjust_rate_if_due(pace, now_us);
     if (!pace->rests || now_us - pace->period_us >= SETTLE_US)
         pace->worst_us = QUO_MAX(pace->worst_us, latency_us + 1);
 }

@@ -5,7 +5,7 @@ struct quo_boot quo_boots_last(const struct quo_boots *boots)
     return boots->count == 0 ? QUO_BOOT_NONE : boots->at[boots->count - 1];
 }
 
-static bool covers_boot(struct quo_boot seen, struct quo_boot boot)
+static bool seen_boot_includes(struct quo_boot seen, struct quo_boot boot)
 {
     bool all = seen.random == QUO_BOOT_ALL_UP_TO(0).random;
     return boot.number <= seen.number && (all || boot.random == seen.random);
@@ -14,7 +14,7 @@ static bool covers_boot(struct quo_boot seen, struct quo_boot boot)
 bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot)
 {
     for (uint32_t i = boots->count; i-- > 0;)
-        if (covers_boot(boots->at[i], boot))
+        if (seen_boot_includes(boots->at[i], boot))
             return true;
     return quo_boot_is_none(boot);
 }
@@ -114,7 +114,7 @@ enum quo_loss quo_boots_judge(const struct quo_mark *mark, const struct quo_boot
 }
 
 /* Returns the replica's bit, or 0 if it is not in the entry. */
-static uint8_t bit_of(const struct quo_entry *entry, uint64_t replica)
+static uint8_t replica_bit(const struct quo_entry *entry, uint64_t replica)
 {
     for (uint8_t i = 0; i < entry->n; i++)
         if (entry->replicas[i] == replica)
@@ -122,7 +122,7 @@ static uint8_t bit_of(const struct quo_entry *entry, uint64_t replica)
     return 0;
 }
 
-static uint8_t caught_under(const struct quo_return *at, const struct quo_entry *entry)
+static uint8_t caught_up_replicas_mask(const struct quo_return *at, const struct quo_entry *entry)
 {
     return at->epoch == entry->epoch ? at->caught : 0;
 }
@@ -131,17 +131,18 @@ void quo_return_note(struct quo_return *at, const struct quo_entry *entry, uint6
 {
     *at = (struct quo_return){
         .epoch = entry->epoch,
-        .caught = (uint8_t)(caught_under(at, entry) | bit_of(entry, replica)),
+        .caught = (uint8_t)(caught_up_replicas_mask(at, entry) | replica_bit(entry, replica)),
     };
 }
 
 bool quo_return_needs(const struct quo_return *at, const struct quo_entry *entry, uint64_t replica)
 {
-    return (bit_of(entry, replica) & ~caught_under(at, entry)) != 0;
+    return (replica_bit(entry, replica) & ~caught_up_replicas_mask(at, entry)) != 0;
 }
 
 bool quo_return_is_over(const struct quo_return *at, const struct quo_entry *entry, uint64_t self)
 {
-    const uint8_t own = bit_of(entry, self), all = (uint8_t)((1u << entry->n) - 1u);
-    return entry->state == QUO_ENTRY_NORMAL && own != 0 && (caught_under(at, entry) | own) == all;
+    const uint8_t own = replica_bit(entry, self), all = (uint8_t)((1u << entry->n) - 1u);
+    return entry->state == QUO_ENTRY_NORMAL && own != 0 &&
+           (caught_up_replicas_mask(at, entry) | own) == all;
 }

@@ -16,7 +16,7 @@ bool quo_replica_comes(const struct quo_entry *entry, uint64_t self)
 }
 
 /* Returns whether this is still the same move, with the leaving replica now marked as gone. */
-static bool goes_on(const struct quo_entry *previous, const struct quo_entry *next)
+static bool is_same_move_marked_gone(const struct quo_entry *previous, const struct quo_entry *next)
 {
     return previous->state == QUO_ENTRY_JOINT && next->state == QUO_ENTRY_GONE &&
            previous->n == next->n && previous->n_next == next->n_next &&
@@ -27,7 +27,7 @@ static bool goes_on(const struct quo_entry *previous, const struct quo_entry *ne
 bool quo_replica_arrives(const struct quo_entry *previous, const struct quo_entry *next,
                          uint64_t self)
 {
-    return quo_replica_comes(next, self) && !goes_on(previous, next) &&
+    return quo_replica_comes(next, self) && !is_same_move_marked_gone(previous, next) &&
            !QUO_MUTANT(JOINS_WITH_LEFTOVERS);
 }
 

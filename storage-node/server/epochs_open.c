@@ -16,10 +16,10 @@ struct epochs_load {
     size_t why_size;
 };
 
-static bool stop(struct epochs_load *opening, enum quo_status status, const char *format, ...)
+static bool fail_open(struct epochs_load *opening, enum quo_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static bool stop(struct epochs_load *opening, enum quo_status status, const char *format, ...)
+static bool fail_open(struct epochs_load *opening, enum quo_status status, const char *format, ...)
 {
     va_list arguments;
     opening->status = status;
@@ -29,30 +29,31 @@ static bool stop(struct epochs_load *opening, enum quo_status status, const char
     return false;
 }
 
-static bool stop_for_count(struct epochs_load *opening)
+static bool reject_partition_count(struct epochs_load *opening)
 {
     const uint32_t count = opening->map->partition_count;
-    return stop(opening, QUO_INVALID,
-                "the map has %s partitions (%" PRIu32 ") than this node's data: their number is "
-                "chosen once, with the cluster",
-                opening->stored < count ? "more" : "fewer", count);
+    return fail_open(opening, QUO_INVALID,
+                     "the map has %s partitions (%" PRIu32
+                     ") than this node's data: their number is "
+                     "chosen once, with the cluster",
+                     opening->stored < count ? "more" : "fewer", count);
 }
 
-static bool visit(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_entry_or_horizon(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct epochs_load *opening = context;
     struct quo_server *server = opening->server;
     struct quo_entry entry;
     if (quo_slice_equal(key, quo_slice_of(QUO_HORIZON_KEY)))
         return quo_horizon_read(&server->horizon, value) == QUO_OK ||
-               stop(opening, QUO_CORRUPT, "the stored horizon of promises cannot be read");
+               fail_open(opening, QUO_CORRUPT, "the stored horizon of promises cannot be read");
     if (key.len != QUO_EPOCH_KEY_LEN || quo_entry_decode(value, &entry) != QUO_OK)
-        return stop(opening, QUO_CORRUPT, "partition %" PRIu32 ": the stored epoch cannot be read",
-                    opening->stored);
+        return fail_open(opening, QUO_CORRUPT,
+                         "partition %" PRIu32 ": the stored epoch cannot be read", opening->stored);
     uint16_t partition = quo_get_u16(key.data + QUO_EPOCH_PREFIX_LEN);
     if (partition >= server->partition_count) {
         opening->stored = partition + 1u;
-        return stop_for_count(opening);
+        return reject_partition_count(opening);
     }
     server->partitions[partition].entry = entry;
     opening->stored++;
@@ -60,8 +61,8 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
 }
 
 /* Returns the name of the first replica that is in `with` but not in `without`, or "none". */
-static const char *name_difference(const struct quo_map *map, const struct quo_entry *with,
-                                   const struct quo_entry *without, char out[17])
+static const char *name_missing_replica(const struct quo_map *map, const struct quo_entry *with,
+                                        const struct quo_entry *without, char out[17])
 {
     for (uint8_t i = 0; i < with->n; i++) {
         if (quo_entry_has(without, with->replicas[i]))
@@ -75,8 +76,8 @@ static const char *name_difference(const struct quo_map *map, const struct quo_e
 
 /* Returns whether every strong write acknowledged under `ours` is on a replica that stays in
  * `next`. Each namespace is checked separately, because it uses only the first n replicas. */
-static bool keeps_writes(const struct quo_map *map, const struct quo_entry *ours,
-                         const struct quo_entry *next)
+static bool keeps_acked_writes(const struct quo_map *map, const struct quo_entry *ours,
+                               const struct quo_entry *next)
 {
     if (next->epoch <= ours->epoch || next->n != ours->n || ours->state != QUO_ENTRY_NORMAL ||
         next->state != QUO_ENTRY_NORMAL)
@@ -94,20 +95,20 @@ static bool keeps_writes(const struct quo_map *map, const struct quo_entry *ours
     return true;
 }
 
-static bool stop_for_replicas(struct epochs_load *opening, uint32_t partition,
-                              const struct quo_entry *from_map)
+static bool reject_changed_replicas(struct epochs_load *opening, uint32_t partition,
+                                    const struct quo_entry *from_map)
 {
     const struct quo_entry *ours = &opening->server->partitions[partition].entry;
-    const bool keeps = keeps_writes(opening->map, ours, from_map);
+    const bool keeps = keeps_acked_writes(opening->map, ours, from_map);
     char left[17], came[17];
-    return stop(
+    return fail_open(
         opening, QUO_INVALID,
         "partition %" PRIu32
         ": the map names other replicas than this node has stored (without: %s; new: %s), and a "
         "higher epoch does not help: a map file moves no data, so acknowledged writes would be "
         "missing. Name the nodes as before, with the same replica ids and weights%s",
-        partition, name_difference(opening->map, ours, from_map, left),
-        name_difference(opening->map, from_map, ours, came),
+        partition, name_missing_replica(opening->map, ours, from_map, left),
+        name_missing_replica(opening->map, from_map, ours, came),
         keeps ? "; or, if a node is gone for good, stop all nodes and start them with this "
                 "map and --new-replicas: they take it, and serve when they are equal"
               : "");
@@ -115,8 +116,8 @@ static bool stop_for_replicas(struct epochs_load *opening, uint32_t partition,
 
 /* Compares the map's entry of a partition with the stored one, whose epoch is 0 when there is none.
  */
-static bool take_from_map(struct epochs_load *opening, uint32_t partition,
-                          const struct quo_entry *from_map)
+static bool check_and_adopt_map_entry(struct epochs_load *opening, uint32_t partition,
+                                      const struct quo_entry *from_map)
 {
     struct quo_server *server = opening->server;
     struct quo_partition *ours = &server->partitions[partition];
@@ -126,11 +127,11 @@ static bool take_from_map(struct epochs_load *opening, uint32_t partition,
         if (from_map->epoch < ours->entry.epoch)
             return true;
         if (server->may_take_replicas && quo_replica_unmoved(&ours->entry, from_map) &&
-            keeps_writes(opening->map, &ours->entry, from_map))
+            keeps_acked_writes(opening->map, &ours->entry, from_map))
             server->took_replicas = true;
         else if (!quo_replica_may_follow(&ours->entry, from_map) ||
                  (server->fixed_replicas && quo_replica_unmoved(&ours->entry, from_map)))
-            return stop_for_replicas(opening, partition, from_map);
+            return reject_changed_replicas(opening, partition, from_map);
         if (from_map->epoch == ours->entry.epoch)
             return true;
         ours->moved = !quo_floors_outlive(&ours->entry, from_map);
@@ -145,7 +146,7 @@ static bool take_from_map(struct epochs_load *opening, uint32_t partition,
 }
 
 /* Requires that the server's partitions have the entries that the node had before. */
-static enum quo_status take_map(struct epochs_load *opening)
+static enum quo_status check_and_adopt_map(struct epochs_load *opening)
 {
     struct quo_server *server = opening->server;
     const struct quo_map *map = opening->map;
@@ -154,9 +155,9 @@ static enum quo_status take_map(struct epochs_load *opening)
     server->took_replicas = server->fresh && server->may_take_replicas;
     /* All entries of a map are stored at once, so what is stored tells how many there were. */
     if (opening->status == QUO_OK && !server->fresh && opening->stored != map->partition_count)
-        stop_for_count(opening);
+        reject_partition_count(opening);
     for (uint32_t i = 0; i < map->partition_count && opening->status == QUO_OK; i++)
-        take_from_map(opening, i, &map->entries[i]);
+        check_and_adopt_map_entry(opening, i, &map->entries[i]);
     return opening->status;
 }
 
@@ -167,20 +168,20 @@ enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map 
     struct epochs_load opening = {
         .server = server, .map = map, .status = QUO_OK, .why = why, .why_size = why_size};
     struct quo_store *store = server->store;
-    enum quo_status status =
-        store->ops->scan(store, QUO_FAMILY_META, quo_slice(QUO_EPOCH_PREFIX, QUO_EPOCH_PREFIX_LEN),
-                         quo_slice(past_prefix, sizeof past_prefix), visit, &opening);
+    enum quo_status status = store->ops->scan(
+        store, QUO_FAMILY_META, quo_slice(QUO_EPOCH_PREFIX, QUO_EPOCH_PREFIX_LEN),
+        quo_slice(past_prefix, sizeof past_prefix), load_entry_or_horizon, &opening);
     if (status != QUO_OK) {
         snprintf(why, why_size, "the stored epochs cannot be read: %s", quo_status_text(status));
         return status;
     }
     quo_horizon_open(server);
-    return take_map(&opening);
+    return check_and_adopt_map(&opening);
 }
 
 /* Returns just enough of a server to compare entries, or NULL when out of memory. */
-static struct quo_server *make_checker(const struct quo_map *map, uint64_t replica,
-                                       bool new_replicas, char *why, size_t why_size)
+static struct quo_server *make_stub_server(const struct quo_map *map, uint64_t replica,
+                                           bool new_replicas, char *why, size_t why_size)
 {
     struct quo_server *server = calloc(1, sizeof *server);
     struct quo_partition *partitions = calloc(map->partition_count, sizeof *partitions);
@@ -198,7 +199,7 @@ static struct quo_server *make_checker(const struct quo_map *map, uint64_t repli
     return server;
 }
 
-static void free_checker(struct quo_server *server)
+static void free_stub_server(struct quo_server *server)
 {
     free(server->partitions);
     free(server);
@@ -208,12 +209,12 @@ enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_m
                                      uint64_t replica, bool new_replicas, char *why,
                                      size_t why_size)
 {
-    struct quo_server *server = make_checker(map, replica, new_replicas, why, why_size);
+    struct quo_server *server = make_stub_server(map, replica, new_replicas, why, why_size);
     if (server == NULL)
         return QUO_NO_MEMORY;
     server->store = store;
     const enum quo_status status = quo_epochs_open(server, map, why, why_size);
-    free_checker(server);
+    free_stub_server(server);
     return status;
 }
 
@@ -221,7 +222,7 @@ enum quo_status quo_server_check_next_map(const struct quo_map *current, const s
                                           uint64_t replica, bool new_replicas, char *why,
                                           size_t why_size)
 {
-    struct quo_server *server = make_checker(map, replica, new_replicas, why, why_size);
+    struct quo_server *server = make_stub_server(map, replica, new_replicas, why, why_size);
     if (server == NULL)
         return QUO_NO_MEMORY;
     struct epochs_load opening = {.server = server,
@@ -232,7 +233,7 @@ enum quo_status quo_server_check_next_map(const struct quo_map *current, const s
                                   .why_size = why_size};
     for (uint32_t i = 0; i < QUO_MIN(current->partition_count, map->partition_count); i++)
         server->partitions[i].entry = current->entries[i];
-    const enum quo_status status = take_map(&opening);
-    free_checker(server);
+    const enum quo_status status = check_and_adopt_map(&opening);
+    free_stub_server(server);
     return status;
 }

@@ -7,7 +7,7 @@
 
 #define WANT_US 1000000u /* the pause before retrying entries that could not be written */
 
-static struct quo_namespace *find(struct quo_server *server, uint32_t id)
+static struct quo_namespace *find_namespace(struct quo_server *server, uint32_t id)
 {
     for (uint32_t i = 0; i < server->namespace_count; i++) {
         if (server->namespaces_known[i].id == id)
@@ -29,7 +29,7 @@ static void add_namespace(struct quo_server *server, const struct quo_namespace 
 void quo_follow_namespaces(struct quo_server *server, const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->namespace_count; i++) {
-        struct quo_namespace *known = find(server, map->namespaces[i].id);
+        struct quo_namespace *known = find_namespace(server, map->namespaces[i].id);
         if (known != NULL)
             *known = map->namespaces[i];
         else
@@ -57,7 +57,8 @@ void quo_follow_want(struct quo_server *server, uint32_t partition, const struct
     server->want_us = quo_mono_us(server->env) + WANT_US;
 }
 
-static void take_entry(struct quo_server *server, uint32_t partition, const struct quo_entry *entry)
+static void adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
+                                 const struct quo_entry *entry)
 {
     if (entry->epoch > server->partitions[partition].entry.epoch &&
         quo_epochs_fence(server, partition, entry).adopt &&
@@ -75,13 +76,13 @@ void quo_follow_settle(struct quo_server *server)
     server->stored = server->followed;
 }
 
-static void follow_entries(struct quo_server *server, const struct quo_map *map)
+static void adopt_map_entries(struct quo_server *server, const struct quo_map *map)
 {
     server->followed = (struct quo_followed){map->epoch, map->entries_digest};
     if (quo_map_has_entries(map)) {
         server->fixed_replicas = false;
         for (uint32_t i = 0; i < server->partition_count; i++)
-            take_entry(server, i, &map->entries[i]);
+            adopt_entry_if_newer(server, i, &map->entries[i]);
         QUO_TASKS_CALL(server, map_followed, server);
     }
     quo_follow_settle(server);
@@ -94,7 +95,7 @@ void quo_follow_end_turn(struct quo_server *server)
         return;
     server->wanted = NULL;
     for (uint32_t i = 0; i < server->partition_count; i++)
-        take_entry(server, i, &wanted[i]);
+        adopt_entry_if_newer(server, i, &wanted[i]);
     free(wanted);
     quo_follow_settle(server);
 }
@@ -116,5 +117,5 @@ void quo_server_follow_map(struct quo_server *server, const struct quo_map *map,
         .has_new_namespaces = server->namespace_count > count,
     };
     QUO_TASKS_CALL(server, follow_map, server, &change);
-    follow_entries(server, map);
+    adopt_map_entries(server, map);
 }

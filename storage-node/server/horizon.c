@@ -30,7 +30,7 @@ void quo_horizon_open(struct quo_server *server)
 }
 
 /* Returns the horizon of an earlier crash, which must stay even after a normal stop. */
-static uint64_t lasting_horizon(const struct quo_server *server)
+static uint64_t highest_crash_horizon(const struct quo_server *server)
 {
     uint64_t highest = 0;
     for (uint32_t i = 0; i < server->partition_count; i++)
@@ -40,13 +40,13 @@ static uint64_t lasting_horizon(const struct quo_server *server)
 
 bool quo_horizon_is_far(const struct quo_server *server)
 {
-    const struct quo_version horizon = {.hlc = lasting_horizon(server)};
+    const struct quo_version horizon = {.hlc = highest_crash_horizon(server)};
     return quo_version_ms(horizon) > quo_wall_ms(server->env) + QUO_SKEW_MAX_MS;
 }
 
 /* Promising */
 
-static struct quo_version horizon_version(uint64_t hlc)
+static struct quo_version horizon_as_version(uint64_t hlc)
 {
     return hlc == 0 ? QUO_VERSION_NONE : (struct quo_version){.hlc = hlc, .node = UINT64_MAX};
 }
@@ -61,10 +61,10 @@ void quo_horizon_show(const struct quo_server *server, const struct quo_data_req
         return;
     /* The horizon is not a promise stored for this key, so it only raises `promised`. */
     view->promised = quo_version_max(
-        view->promised, horizon_version(server->partitions[request->partition].horizon));
+        view->promised, horizon_as_version(server->partitions[request->partition].horizon));
 }
 
-static void put_horizon(struct quo_group *group, uint64_t hlc)
+static void save_horizon(struct quo_group *group, uint64_t hlc)
 {
     struct quo_horizon *horizon = &group->server->horizon;
     uint8_t value[VALUE_LEN];
@@ -82,15 +82,16 @@ static void put_horizon(struct quo_group *group, uint64_t hlc)
 /* Returns whether the promise may stay in memory [U4]. On a full disk, only a write shows whether
  * it is still full. A horizon far ahead of the clock would keep this replica from accepting
  * anything after a crash. */
-static bool may_promise(const struct quo_server *server, uint32_t partition,
-                        struct quo_version ballot)
+static bool may_promise_in_memory(const struct quo_server *server, uint32_t partition,
+                                  struct quo_version ballot)
 {
     return server->pause == QUO_OK && !server->failed && !server->horizon.is_left &&
            !quo_replica_fills(&server->partitions[partition].entry, server->replica) &&
            quo_version_ms(ballot) <= quo_wall_ms(server->env) + QUO_HORIZON_AHEAD_MS;
 }
 
-static bool put_promise(struct quo_server *server, struct quo_slice key, struct quo_version ballot)
+static bool keep_promise_in_memory(struct quo_server *server, struct quo_slice key,
+                                   struct quo_version ballot)
 {
     struct quo_horizon *horizon = &server->horizon;
     if (!quo_promises_put(&horizon->promises, key, ballot, quo_mono_us(server->env)))
@@ -105,14 +106,14 @@ bool quo_horizon_promise(struct quo_server *server, const struct quo_data_reques
     struct quo_horizon *horizon = &server->horizon;
     const uint64_t hlc = request->version.hlc;
     struct quo_group *group = NULL;
-    if (!may_promise(server, request->partition, request->version))
+    if (!may_promise_in_memory(server, request->partition, request->version))
         return false;
     if (hlc > horizon->coming && (group = quo_group_gather(server, ROW_BYTES)) == NULL)
         return false;
-    if (!put_promise(server, request->key, request->version))
+    if (!keep_promise_in_memory(server, request->key, request->version))
         return false;
     if (group != NULL)
-        put_horizon(group, hlc + LEAD);
+        save_horizon(group, hlc + LEAD);
     *ret_holder = hlc > horizon->stored ? horizon->group : NULL;
     return true;
 }
@@ -120,17 +121,17 @@ bool quo_horizon_promise(struct quo_server *server, const struct quo_data_reques
 bool quo_horizon_promise_next(struct quo_group *group, const struct quo_data_request *request)
 {
     struct quo_server *server = group->server;
-    if (!may_promise(server, request->partition, request->next) ||
-        !put_promise(server, request->key, request->next))
+    if (!may_promise_in_memory(server, request->partition, request->next) ||
+        !keep_promise_in_memory(server, request->key, request->next))
         return false;
     if (request->next.hlc > server->horizon.coming)
-        put_horizon(group, request->next.hlc + LEAD);
+        save_horizon(group, request->next.hlc + LEAD);
     return true;
 }
 
 /* Groups */
 
-static void write_promise(struct quo_group *group, struct quo_promised *promised)
+static void persist_promise(struct quo_group *group, struct quo_promised *promised)
 {
     uint8_t value[QUO_VERSION_SIZE];
     QUO_PROBE(PROMISE_LEFT);
@@ -144,12 +145,12 @@ static void write_promise(struct quo_group *group, struct quo_promised *promised
 }
 
 /* Promises from before this replica joined the partition are dropped with the other leftovers. */
-static bool is_outdated(const struct quo_server *server, const struct quo_promised *promised)
+static bool is_stale_promise(const struct quo_server *server, const struct quo_promised *promised)
 {
     return server->partitions[quo_get_u16(promised->entry.key.data)].has_leftovers;
 }
 
-static void write_due(struct quo_group *group)
+static void persist_old_promises(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     struct quo_promises *promises = &server->horizon.promises;
@@ -158,10 +159,10 @@ static void write_due(struct quo_group *group)
         struct quo_promised *oldest = quo_promises_oldest(promises);
         if (oldest == NULL || now_us < oldest->since_us + KEPT_US)
             return;
-        if (is_outdated(server, oldest))
+        if (is_stale_promise(server, oldest))
             quo_promises_renew(promises, oldest, now_us);
         else
-            write_promise(group, oldest);
+            persist_promise(group, oldest);
     }
 }
 
@@ -170,10 +171,10 @@ static void write_due(struct quo_group *group)
 void quo_horizon_commit(struct quo_group *group)
 {
     const struct quo_horizon *horizon = &group->server->horizon;
-    write_due(group);
+    persist_old_promises(group);
     if (horizon->newest != 0 && horizon->newest + LEAD / 2 > horizon->coming && !horizon->is_left &&
         (horizon->group == NULL || horizon->group == group))
-        put_horizon(group, horizon->newest + LEAD);
+        save_horizon(group, horizon->newest + LEAD);
 }
 
 /* A record made by consensus replaces the promises up to its version [U3]. */
@@ -209,7 +210,7 @@ void quo_horizon_forget(struct quo_server *server, uint32_t partition)
 /* At the end */
 
 /* Returns false when out of memory. */
-static bool write_all(struct quo_server *server)
+static bool persist_all_promises(struct quo_server *server)
 {
     struct quo_promises *promises = &server->horizon.promises;
     struct quo_promised *oldest;
@@ -218,10 +219,10 @@ static bool write_all(struct quo_server *server)
             quo_group_gather(server, oldest->entry.key.len + QUO_VERSION_SIZE);
         if (group == NULL)
             return false;
-        if (is_outdated(server, oldest))
+        if (is_stale_promise(server, oldest))
             quo_promises_end(promises, oldest->entry.key, oldest->promised);
         else
-            write_promise(group, oldest);
+            persist_promise(group, oldest);
     }
     return true;
 }
@@ -234,12 +235,12 @@ void quo_horizon_end_turn(struct quo_server *server)
     if (!server->draining || horizon->is_left || is_busy || server->readings != NULL)
         return;
     horizon->is_left = true;
-    const uint64_t lasting = lasting_horizon(server);
-    if (server->failed || horizon->stored == lasting || !write_all(server))
+    const uint64_t lasting = highest_crash_horizon(server);
+    if (server->failed || horizon->stored == lasting || !persist_all_promises(server))
         return;
     struct quo_group *group = quo_group_gather(server, ROW_BYTES);
     if (group != NULL)
-        put_horizon(group, lasting);
+        save_horizon(group, lasting);
 }
 
 bool quo_horizon_is_idle(const struct quo_server *server)

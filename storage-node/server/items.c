@@ -5,8 +5,8 @@
 #include "storage-node/server/storage_key.h"
 
 /* Makes the item for a name from the record that shows whether the name exists. */
-static bool read_name(const struct quo_range_entry *entry, struct quo_slice name,
-                      struct quo_scan_item *ret)
+static bool decode_name_item(const struct quo_range_entry *entry, struct quo_slice name,
+                             struct quo_scan_item *ret)
 {
     struct quo_record record;
 
@@ -21,15 +21,15 @@ static bool read_name(const struct quo_range_entry *entry, struct quo_slice name
 /* Makes an item from an entry, whose record may be cut off within its value. Returns false if the
  * entry is not a record. A record with an intent is omitted as if it were too long, so that it is
  * fetched separately and older releases learn only that it exists. */
-static bool read_item(const struct quo_range *range, const struct quo_range_entry *entry,
-                      uint32_t value_max, struct quo_scan_item *ret)
+static bool decode_item(const struct quo_range *range, const struct quo_range_entry *entry,
+                        uint32_t value_max, struct quo_scan_item *ret)
 {
     const struct quo_slice key = quo_user_key(entry->key);
     struct quo_record record;
     uint32_t value_len;
 
     if (range->names != NULL)
-        return read_name(entry, key, ret);
+        return decode_name_item(entry, key, ret);
     if (quo_record_decode_start(entry->value, entry->value_len, &record, &value_len) != QUO_OK)
         return false;
     quo_scan_item_of(key, &record, ret);
@@ -52,7 +52,7 @@ enum quo_status quo_items_measure(const struct quo_range *range, uint32_t value_
 
     *ret = (struct quo_items_page){0};
     while (quo_range_next(range, &at, &entry)) {
-        if (!read_item(range, &entry, value_max, &item))
+        if (!decode_item(range, &entry, value_max, &item))
             return QUO_CORRUPT;
         if (ret->count == 0 && quo_scan_item_size(&item) > QUO_SCAN_BYTES_MAX)
             item.record = quo_slice(NULL, 0);
@@ -74,7 +74,7 @@ void quo_items_fill(const struct quo_range *range, uint32_t value_max,
 
     for (uint32_t i = 0; i < page->count; i++) {
         QUO_INVARIANT(quo_range_next(range, &at, &entry) &&
-                      read_item(range, &entry, value_max, &item));
+                      decode_item(range, &entry, value_max, &item));
         if (quo_scan_item_size(&item) > left)
             item.record = quo_slice(NULL, 0);
         quo_scan_item_encode(&item, out);

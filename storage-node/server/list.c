@@ -32,15 +32,15 @@ struct quo_key_list {
     uint8_t lo[QUO_KEY_MAX + 1], hi[QUO_KEY_MAX + 1];
 };
 
-static void reply(struct quo_server *server, uint64_t peer, uint64_t id,
-                  const struct quo_msg_listed *message)
+static void send_list_reply(struct quo_server *server, uint64_t peer, uint64_t id,
+                            const struct quo_msg_listed *message)
 {
     if (quo_send_listed(server->transport, peer, id, message) == QUO_BUSY)
         quo_count(&server->stats.dropped, 1);
 }
 
-static bool is_held(const struct quo_server *server, uint32_t partition,
-                    const struct quo_namespace *ns)
+static bool holds_partition(const struct quo_server *server, uint32_t partition,
+                            const struct quo_namespace *ns)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
 
@@ -48,8 +48,8 @@ static bool is_held(const struct quo_server *server, uint32_t partition,
 }
 
 /* Refuses with WRONG_EPOCH and this node's entries, so that the proxy can update its own. */
-static void reply_entries(struct quo_server *server, const struct quo_key_list *list,
-                          const struct quo_namespace *ns)
+static void reply_wrong_epoch(struct quo_server *server, const struct quo_key_list *list,
+                              const struct quo_namespace *ns)
 {
     uint8_t *entries = malloc(QUO_LIST_ENTRIES_MAX);
     size_t len = 0;
@@ -57,21 +57,22 @@ static void reply_entries(struct quo_server *server, const struct quo_key_list *
     for (uint32_t i = 0; entries != NULL && i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         const size_t size = PARTITION_SIZE + quo_entry_size(entry);
-        if (!is_held(server, i, ns) || 1 + size > QUO_LIST_ENTRIES_MAX - len)
+        if (!holds_partition(server, i, ns) || 1 + size > QUO_LIST_ENTRIES_MAX - len)
             continue;
         entries[len] = (uint8_t)size;
         quo_put_u16(entries + len + 1, (uint16_t)i);
         quo_entry_encode(entry, entries + len + 1 + PARTITION_SIZE);
         len += 1 + size;
     }
-    reply(server, list->peer, list->id,
-          &(struct quo_msg_listed){.status = QUO_WRONG_EPOCH, .entries = quo_slice(entries, len)});
+    send_list_reply(
+        server, list->peer, list->id,
+        &(struct quo_msg_listed){.status = QUO_WRONG_EPOCH, .entries = quo_slice(entries, len)});
     free(entries);
 }
 
 /* Admitting */
 
-static bool votes_in(const struct quo_server *server, uint64_t peer, uint32_t partition)
+static bool votes_in_partition(const struct quo_server *server, uint64_t peer, uint32_t partition)
 {
     const struct quo_data_request query = {
         .peer = peer, .op = QUO_OP_QUERY, .partition = (uint16_t)partition};
@@ -79,8 +80,9 @@ static bool votes_in(const struct quo_server *server, uint64_t peer, uint32_t pa
     return quo_partition_votes(server, &query);
 }
 
-static enum quo_status judge(const struct quo_server *server, const struct quo_key_list *list,
-                             const struct quo_namespace *ns)
+static enum quo_status check_partitions_listable(const struct quo_server *server,
+                                                 const struct quo_key_list *list,
+                                                 const struct quo_namespace *ns)
 {
     const bool is_judged = list->judged_at == server->adoptions;
     uint64_t digest = 0;
@@ -91,9 +93,9 @@ static enum quo_status judge(const struct quo_server *server, const struct quo_k
         return QUO_CORRUPT;
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        if (!is_held(server, i, ns))
+        if (!holds_partition(server, i, ns))
             continue;
-        if (!votes_in(server, list->peer, i))
+        if (!votes_in_partition(server, list->peer, i))
             return QUO_BUSY;
         /* Unlike BUSY, this tells the proxy that it is worth asking again in a moment. */
         if (server->partitions[i].adopting != NULL)
@@ -106,7 +108,7 @@ static enum quo_status judge(const struct quo_server *server, const struct quo_k
 }
 
 /* Returns false when it was refused and answered. */
-static bool admit(struct quo_server *server, struct quo_key_list *list)
+static bool admit_or_refuse_list(struct quo_server *server, struct quo_key_list *list)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, list->ns);
     enum quo_status status = quo_replica_kind(ns, list->kind, QUO_OP_QUERY);
@@ -114,15 +116,16 @@ static bool admit(struct quo_server *server, struct quo_key_list *list)
     if (status == QUO_OK)
         status = quo_request_check_removed(server, list->peer, ns, list->kind);
     if (status == QUO_OK && list->snapshot == NULL)
-        status = judge(server, list, ns);
+        status = check_partitions_listable(server, list, ns);
     else if (status == QUO_OK && !quo_snapshot_has_namespace(server, list->snapshot, ns))
         status = QUO_GONE;
     if (status == QUO_OK)
         list->judged_at = server->adoptions;
     else if (status == QUO_WRONG_EPOCH)
-        reply_entries(server, list, ns);
+        reply_wrong_epoch(server, list, ns);
     else
-        reply(server, list->peer, list->id, &(struct quo_msg_listed){.status = (uint8_t)status});
+        send_list_reply(server, list->peer, list->id,
+                        &(struct quo_msg_listed){.status = (uint8_t)status});
     return status == QUO_OK;
 }
 
@@ -138,12 +141,12 @@ bool quo_list_admit(struct quo_server *server, uint64_t peer, uint64_t id,
                                 .kind = asked->kind,
                                 .snapshot = snapshot};
 
-    return admit(server, &list);
+    return admit_or_refuse_list(server, &list);
 }
 
 /* Answering */
 
-static void answer(struct quo_key_list *list)
+static void send_listed_keys(struct quo_key_list *list)
 {
     struct quo_server *server = list->server;
     const struct quo_range *range = &list->range;
@@ -160,11 +163,11 @@ static void answer(struct quo_key_list *list)
         message.more = range->more || page.count < range->count;
         quo_count(&server->stats.scanned, page.count);
     }
-    reply(server, list->peer, list->id, &message);
+    send_list_reply(server, list->peer, list->id, &message);
     free(items);
 }
 
-static void free_list(struct quo_key_list *list)
+static void free_list_request(struct quo_key_list *list)
 {
     struct quo_server *server = list->server;
 
@@ -178,7 +181,7 @@ static void free_list(struct quo_key_list *list)
     free(list);
 }
 
-static void was_read(struct quo_load *load)
+static void on_range_read(struct quo_load *load)
 {
     struct quo_key_list *list = load->context;
     struct quo_server *server = list->server;
@@ -186,21 +189,22 @@ static void was_read(struct quo_load *load)
     if (load->status == QUO_IO_ERROR)
         quo_count(&server->stats.io_errors, 1);
     if (load->status != QUO_OK)
-        reply(server, list->peer, list->id,
-              &(struct quo_msg_listed){
-                  .status = load->status == QUO_NO_MEMORY ? QUO_BUSY : (uint8_t)load->status});
-    else if (admit(server, list)) { /* entries may have changed meanwhile */
+        send_list_reply(server, list->peer, list->id,
+                        &(struct quo_msg_listed){.status = load->status == QUO_NO_MEMORY
+                                                               ? QUO_BUSY
+                                                               : (uint8_t)load->status});
+    else if (admit_or_refuse_list(server, list)) { /* entries may have changed meanwhile */
         if (list->now_ms != 0)
             quo_passing_learn(server, &list->passing);
-        answer(list);
+        send_listed_keys(list);
     }
-    free_list(list);
+    free_list_request(list);
 }
 
 /* Reading */
 
 /* Builds a head for each partition to read, and returns how many. The caller frees *ret. */
-static uint32_t make_heads(const struct quo_key_list *list, uint8_t **ret)
+static uint32_t make_partition_prefixes(const struct quo_key_list *list, uint8_t **ret)
 {
     const struct quo_server *server = list->server;
     const uint32_t ns_id = list->ns;
@@ -213,7 +217,7 @@ static uint32_t make_heads(const struct quo_key_list *list, uint8_t **ret)
         if (list->snapshot != NULL
                 ? !quo_snapshot_shows(list->snapshot, i,
                                       quo_entry_count_holders(&server->partitions[i].entry, ns))
-                : !is_held(server, i, ns))
+                : !holds_partition(server, i, ns))
             continue;
         quo_put_u16(head, (uint16_t)i);
         quo_put_u32(head + 2, ns_id);
@@ -223,7 +227,7 @@ static uint32_t make_heads(const struct quo_key_list *list, uint8_t **ret)
 }
 
 /* The first key past those with the prefix; empty: there is none. */
-static struct quo_slice past(struct quo_slice prefix, uint8_t *out)
+static struct quo_slice prefix_upper_bound(struct quo_slice prefix, uint8_t *out)
 {
     size_t len = prefix.len;
 
@@ -236,12 +240,13 @@ static struct quo_slice past(struct quo_slice prefix, uint8_t *out)
     return quo_slice(out, len);
 }
 
-static bool is_there(const struct quo_range_names *names, struct quo_slice value)
+static bool is_record_live(const struct quo_range_names *names, struct quo_slice value)
 {
     return quo_passing_shows(value, names->now_ms);
 }
 
-static void start(struct quo_key_list *list, const struct quo_msg_list *message, uint32_t heads)
+static void start_range_read(struct quo_key_list *list, const struct quo_msg_list *message,
+                             uint32_t heads)
 {
     struct quo_server *server = list->server;
     const struct quo_slice from = message->after.len > 0 ? message->after : message->prefix;
@@ -249,9 +254,9 @@ static void start(struct quo_key_list *list, const struct quo_msg_list *message,
     quo_slice_copy(list->lo, from);
     list->lo[from.len] = 0; /* `after` plus a 0 is the next possible key */
     list->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = list},
+        .load = {.family = QUO_FAMILY_DATA, .done = on_range_read, .context = list},
         .lo = quo_slice(list->lo, from.len + (message->after.len > 0)),
-        .hi = past(message->prefix, list->hi),
+        .hi = prefix_upper_bound(message->prefix, list->hi),
         .snapshot = list->snapshot != NULL ? list->snapshot->of : NULL,
         .heads = list->heads,
         .head_count = heads,
@@ -271,7 +276,7 @@ static void start(struct quo_key_list *list, const struct quo_msg_list *message,
     server->store->ops->range(server->store, &list->range);
 }
 
-static bool is_proper(const struct quo_msg_list *message)
+static bool is_valid_list_request(const struct quo_msg_list *message)
 {
     const struct quo_slice prefix = message->prefix, after = message->after;
 
@@ -282,7 +287,7 @@ static bool is_proper(const struct quo_msg_list *message)
 
 /* Returns the number that the proxy sent for a replica id: for ours, the digest of our entries; for
  * id 0, its clock. Returns 0, the digest of no entries, if it sent none. */
-static uint64_t find_beside(struct quo_slice entries, uint64_t replica)
+static uint64_t find_value_for_replica(struct quo_slice entries, uint64_t replica)
 {
     for (size_t at = 0; at + 16 <= entries.len; at += 16) {
         if (quo_get_u64(entries.data + at) == replica)
@@ -292,20 +297,20 @@ static uint64_t find_beside(struct quo_slice entries, uint64_t replica)
 }
 
 /* Proxies of earlier releases do not say how long they wait. */
-static uint32_t find_patience_ms(struct quo_slice entries)
+static uint32_t read_proxy_timeout_ms(struct quo_slice entries)
 {
     return entries.len % 16 == 4 ? quo_get_u32(entries.data + entries.len - 4) : QUO_TIMEOUT_MAX_MS;
 }
 
 void quo_list_refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status)
 {
-    reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
+    send_list_reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
 }
 
 /* Returns true if the read has begun and now owns the snapshot, or false if it was refused. */
-static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
-                       const struct quo_msg_list *message, const struct quo_range_names *names,
-                       struct quo_snapshot *snapshot)
+static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint64_t id,
+                                 const struct quo_msg_list *message,
+                                 const struct quo_range_names *names, struct quo_snapshot *snapshot)
 {
     struct quo_key_list *list =
         server->list_count < QUO_NODE_LISTS_MAX ? malloc(sizeof *list) : NULL;
@@ -319,20 +324,20 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
     list->id = id;
     list->snapshot = snapshot;
     list->expires_us =
-        quo_mono_us(server->env) + find_patience_ms(message->entries) * UINT64_C(1000);
+        quo_mono_us(server->env) + read_proxy_timeout_ms(message->entries) * UINT64_C(1000);
     list->judged_at = UINT64_MAX; /* not checked yet */
-    list->entries = find_beside(message->entries, server->replica);
+    list->entries = find_value_for_replica(message->entries, server->replica);
     list->ns = message->ns;
     list->kind = message->kind;
     list->value_max = QUO_MIN(message->value_max, QUO_SCAN_BYTES_MAX);
     list->names = *names;
     list->heads = NULL;
-    list->now_ms = names->is_there == NULL ? find_beside(message->entries, 0) : 0;
-    if (!admit(server, list)) {
+    list->now_ms = names->is_there == NULL ? find_value_for_replica(message->entries, 0) : 0;
+    if (!admit_or_refuse_list(server, list)) {
         free(list);
         return false;
     }
-    const uint32_t heads = make_heads(list, &list->heads);
+    const uint32_t heads = make_partition_prefixes(list, &list->heads);
     if (list->heads == NULL) {
         free(list);
         quo_list_refuse(server, peer, id, QUO_BUSY);
@@ -341,13 +346,13 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
     list->next = server->lists;
     server->lists = list;
     server->list_count++;
-    start(list, message, heads);
+    start_range_read(list, message, heads);
     return true;
 }
 
 /* Decodes NAMES into a LIST message, with its extra fields in *ret_names. */
-static bool read_names(struct quo_slice body, struct quo_msg_list *ret,
-                       struct quo_range_names *ret_names)
+static bool decode_names_request(struct quo_slice body, struct quo_msg_list *ret,
+                                 struct quo_range_names *ret_names)
 {
     struct quo_msg_names message;
 
@@ -363,25 +368,25 @@ static bool read_names(struct quo_slice body, struct quo_msg_list *ret,
         .after = message.after,
     };
     *ret_names = (struct quo_range_names){
-        .mark = message.mark, .looks_max = QUO_NAME_LOOKS_MAX, .is_there = is_there};
+        .mark = message.mark, .looks_max = QUO_NAME_LOOKS_MAX, .is_there = is_record_live};
     return true;
 }
 
-static bool read_list(const struct quo_msg_as_of *question, struct quo_msg_list *ret,
-                      struct quo_range_names *ret_names)
+static bool decode_list_request(const struct quo_msg_as_of *question, struct quo_msg_list *ret,
+                                struct quo_range_names *ret_names)
 {
     const bool is_read = question->type == QUO_MESSAGE_LIST
                              ? quo_msg_list_decode(question->body, ret) == QUO_OK
-                             : read_names(question->body, ret, ret_names);
+                             : decode_names_request(question->body, ret, ret_names);
 
-    return is_read && is_proper(ret);
+    return is_read && is_valid_list_request(ret);
 }
 
 bool quo_list_decode(const struct quo_msg_as_of *question, struct quo_msg_list *ret)
 {
     struct quo_range_names names;
 
-    return read_list(question, ret, &names);
+    return decode_list_request(question, ret, &names);
 }
 
 void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
@@ -392,7 +397,7 @@ void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
         is_of_now ? NULL : quo_snapshot_acquire(server, question->snapshot);
     struct quo_range_names names = {.is_there = NULL};
     struct quo_msg_list message;
-    const bool is_read = read_list(question, &message, &names);
+    const bool is_read = decode_list_request(question, &message, &names);
 
     quo_count(&server->stats.scans, 1);
     names.now_ms = is_of_now ? quo_wall_ms(server->env) : quo_version_ms(question->snapshot);
@@ -400,7 +405,7 @@ void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
         quo_list_refuse(server, peer, id, QUO_MALFORMED);
     else if (!is_of_now && snapshot == NULL)
         quo_list_refuse(server, peer, id, QUO_GONE);
-    else if (begin_list(server, peer, id, &message, &names, snapshot))
+    else if (admit_and_start_list(server, peer, id, &message, &names, snapshot))
         return;
     quo_snapshot_release(server, snapshot);
 }
@@ -439,7 +444,7 @@ void quo_lists_free(struct quo_server *server)
 {
     for (struct quo_key_list *list = server->lists, *next; list != NULL; list = next) {
         next = list->next;
-        free_list(list);
+        free_list_request(list);
     }
     quo_live_index_free(server->live_index);
     server->live_index = NULL;

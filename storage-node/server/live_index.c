@@ -49,14 +49,14 @@ struct quo_live_index {
     uint64_t logged;
 };
 
-static uint64_t number_of(struct quo_passing_place place)
+static uint64_t pack_ns_and_partition(struct quo_passing_place place)
 {
     return (uint64_t)place.ns << 32 | place.partition;
 }
 
 #define SLICE(of) quo_slice((of)->bytes, (of)->len)
 
-static bool is_below(struct quo_slice a, struct quo_slice b)
+static bool sorts_before(struct quo_slice a, struct quo_slice b)
 {
     return quo_scan_key_compare(a, b) < 0;
 }
@@ -66,7 +66,7 @@ static void set_bound(struct bound *bound, struct quo_slice name)
     bound->len = quo_slice_copy(bound->bytes, name).len;
 }
 
-static struct key *new_key(const struct quo_live_write *write)
+static struct key *new_key_from_write(const struct quo_live_write *write)
 {
     struct key *key = malloc(sizeof *key + write->key.len);
 
@@ -96,8 +96,8 @@ static uint32_t find_key(const struct span *span, struct quo_slice name, uint16_
 }
 
 /* Removes those of the keys in [from, to) that are gone by this time. */
-static void remove_gone(struct quo_live_index *index, struct span *span, uint32_t from, uint32_t to,
-                        uint64_t gone_ms)
+static void remove_keys_gone_by(struct quo_live_index *index, struct span *span, uint32_t from,
+                                uint32_t to, uint64_t gone_ms)
 {
     uint32_t kept = from;
 
@@ -119,22 +119,22 @@ static void remove_gone(struct quo_live_index *index, struct span *span, uint32_
 }
 
 /* Removes keys that expired so long ago that no reader's clock should be behind that. */
-static void remove_expired(struct quo_live_index *index, struct span *span, uint32_t from,
-                           uint32_t to, uint64_t now_ms)
+static void remove_long_expired_keys(struct quo_live_index *index, struct span *span, uint32_t from,
+                                     uint32_t to, uint64_t now_ms)
 {
     const uint32_t before = span->count;
 
-    remove_gone(index, span, from, to, now_ms - QUO_MIN(now_ms, (uint64_t)QUO_SKEW_MAX_MS));
+    remove_keys_gone_by(index, span, from, to, now_ms - QUO_MIN(now_ms, (uint64_t)QUO_SKEW_MAX_MS));
     span->saved += before - span->count;
 }
 
-static void end_span_at(struct quo_live_index *index, struct span *span, struct quo_slice name)
+static void truncate_span_at(struct quo_live_index *index, struct span *span, struct quo_slice name)
 {
     set_bound(&span->hi, name);
-    remove_gone(index, span, find_key(span, SLICE(&span->hi), 0), span->count, UINT64_MAX);
+    remove_keys_gone_by(index, span, find_key(span, SLICE(&span->hi), 0), span->count, UINT64_MAX);
 }
 
-static bool reserve_keys(struct span *span, uint32_t more)
+static bool reserve_key_capacity(struct span *span, uint32_t more)
 {
     const uint32_t room = 2 * (span->count + more);
 
@@ -148,26 +148,26 @@ static bool reserve_keys(struct span *span, uint32_t more)
     return true;
 }
 
-static void apply_write(struct quo_live_index *index, struct span *span,
-                        const struct quo_live_write *write)
+static void apply_to_span(struct quo_live_index *index, struct span *span,
+                          const struct quo_live_write *write)
 {
     const struct quo_slice name = quo_user_key(write->key);
 
-    if (!is_below(name, SLICE(&span->hi)))
+    if (!sorts_before(name, SLICE(&span->hi)))
         return;
     const uint32_t at = find_key(span, name, quo_get_u16(write->key.data));
     if (at < span->count && quo_slice_equal(SLICE(span->keys[at]), write->key)) {
         struct key *key = span->keys[at];
         if (write->is_newest || write->gone_ms > key->gone_ms)
             key->gone_ms = write->gone_ms;
-        remove_gone(index, span, at, at + 1, 0);
+        remove_keys_gone_by(index, span, at, at + 1, 0);
         return;
     }
     if (write->gone_ms == 0)
         return;
-    struct key *key = reserve_keys(span, 1) ? new_key(write) : NULL;
+    struct key *key = reserve_key_capacity(span, 1) ? new_key_from_write(write) : NULL;
     if (key == NULL) {
-        end_span_at(index, span, name);
+        truncate_span_at(index, span, name);
         return;
     }
     memmove(span->keys + at + 1, span->keys + at, (span->count++ - at) * sizeof(struct key *));
@@ -187,7 +187,7 @@ static uint32_t find_span(const struct quo_live_index *index, uint64_t place, st
     while (lo < hi) {
         const uint32_t at = (lo + hi) / 2;
         const struct span *span = index->spans[at];
-        if (span->place < place || (span->place == place && !is_below(name, SLICE(&span->hi))))
+        if (span->place < place || (span->place == place && !sorts_before(name, SLICE(&span->hi))))
             lo = at + 1;
         else
             hi = at;
@@ -204,7 +204,7 @@ static void drop_span(struct quo_live_index *index, uint32_t at)
 {
     struct span *span = index->spans[at];
 
-    remove_gone(index, span, 0, span->count, UINT64_MAX);
+    remove_keys_gone_by(index, span, 0, span->count, UINT64_MAX);
     index->by_place[span->place % PLACE_HASHES]--;
     free(span->keys);
     free(span);
@@ -229,32 +229,32 @@ static void evict_span(struct quo_live_index *index)
 
 /* Returns whether the span has this many eighths of its limits. One limit is the number of keys at
  * which looking them up would cost more than reading the range. */
-static bool is_filled(const struct span *span, uint32_t eighths)
+static bool is_span_fuller_than(const struct span *span, uint32_t eighths)
 {
     return span->count > (span->head_count + span->saved / SKIPS_PER_LOOKUP) * eighths / 8 ||
            span->bytes > (size_t)SPAN_BYTES_MAX / 8 * eighths;
 }
 
 /* Frees an eighth of a full span at once, so that the next writes need not do this again. */
-static void enforce_limits(struct quo_live_index *index, uint32_t at, uint64_t now_ms)
+static void enforce_size_limits(struct quo_live_index *index, uint32_t at, uint64_t now_ms)
 {
     struct span *span = index->spans[at];
 
-    if (is_filled(span, 8)) {
-        remove_expired(index, span, 0, span->count, now_ms);
-        while (is_filled(span, 7))
-            end_span_at(index, span, quo_user_key(SLICE(span->keys[span->count - 1])));
+    if (is_span_fuller_than(span, 8)) {
+        remove_long_expired_keys(index, span, 0, span->count, now_ms);
+        while (is_span_fuller_than(span, 7))
+            truncate_span_at(index, span, quo_user_key(SLICE(span->keys[span->count - 1])));
     }
-    if (!is_below(SLICE(&span->lo), SLICE(&span->hi)))
+    if (!sorts_before(SLICE(&span->lo), SLICE(&span->hi)))
         drop_span(index, at);
     while (index->count > SPANS_MAX || index->bytes > BYTES_MAX)
         evict_span(index);
 }
 
 /* Moves the keys of `old` behind those of `span`, which is widened to include it. */
-static void absorb_span(struct span *span, struct span *old)
+static void merge_span_into(struct span *span, struct span *old)
 {
-    if (old->heads != span->heads || !reserve_keys(span, old->count + 1))
+    if (old->heads != span->heads || !reserve_key_capacity(span, old->count + 1))
         return;
     QUO_INVARIANT(span->keys != NULL);
     for (uint32_t i = 0; i < old->count; i++)
@@ -263,9 +263,9 @@ static void absorb_span(struct span *span, struct span *old)
     span->bytes += old->bytes;
     span->saved += old->saved;
     span->since_ms = QUO_MAX(span->since_ms, old->since_ms);
-    if (is_below(SLICE(&old->lo), SLICE(&span->lo)))
+    if (sorts_before(SLICE(&old->lo), SLICE(&span->lo)))
         span->lo = old->lo;
-    if (is_below(SLICE(&span->hi), SLICE(&old->hi)))
+    if (sorts_before(SLICE(&span->hi), SLICE(&old->hi)))
         span->hi = old->hi;
 }
 
@@ -274,7 +274,7 @@ static void absorb_span(struct span *span, struct span *old)
 static struct span *add_span(struct quo_live_index *index, const struct quo_passing *passing,
                              struct quo_slice hi, uint32_t *at)
 {
-    const uint64_t place = number_of(passing->place);
+    const uint64_t place = pack_ns_and_partition(passing->place);
     struct span *span = malloc(sizeof *span), *old;
 
     if (span == NULL)
@@ -288,8 +288,8 @@ static struct span *add_span(struct quo_live_index *index, const struct quo_pass
     set_bound(&span->hi, hi);
     old = *at > 0 ? span_at(index, *at - 1, place) : NULL;
     *at -= old != NULL && quo_slice_equal(SLICE(&old->hi), passing->lo);
-    while ((old = span_at(index, *at, place)) != NULL && !is_below(hi, SLICE(&old->lo))) {
-        absorb_span(span, old);
+    while ((old = span_at(index, *at, place)) != NULL && !sorts_before(hi, SLICE(&old->lo))) {
+        merge_span_into(span, old);
         drop_span(index, *at);
     }
     memmove(index->spans + *at + 1, index->spans + *at,
@@ -314,23 +314,24 @@ void quo_live_index_free(struct quo_live_index *index)
 
 /* Reading */
 
-static int compare_heads(const void *a, const void *b)
+static int compare_key_prefixes(const void *a, const void *b)
 {
     return memcmp(a, b, QUO_STORAGE_KEY_PREFIX);
 }
 
 /* A span also lists keys that were written while the node held other partitions. */
-static bool is_needed(const struct quo_passing *passing, const struct key *key)
+static bool read_needs_key(const struct quo_passing *passing, const struct key *key)
 {
     const struct quo_range *range = passing->range;
 
     return key->gone_ms > passing->filter.now_ms &&
-           bsearch(key->bytes, range->heads, range->head_count, range->head_len, compare_heads);
+           bsearch(key->bytes, range->heads, range->head_count, range->head_len,
+                   compare_key_prefixes);
 }
 
 void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passing)
 {
-    const uint64_t place = number_of(passing->place);
+    const uint64_t place = pack_ns_and_partition(passing->place);
     struct span *span = span_at(index, find_span(index, place, passing->lo), place);
     struct quo_range_filter *filter = &passing->filter;
     uint32_t count = 0;
@@ -338,13 +339,13 @@ void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passi
 
     passing->log_start = index->logged;
     if (span == NULL || span->heads != passing->heads || span->since_ms > filter->now_ms ||
-        !is_below(SLICE(&span->lo), passing->hi))
+        !sorts_before(SLICE(&span->lo), passing->hi))
         return;
     const uint32_t from = find_key(span, passing->lo, 0), last = find_key(span, passing->hi, 0);
     uint32_t to = from;
     for (; to < last && count < passing->range->count_max + SPARE_KEYS; to++) {
-        count += is_needed(passing, span->keys[to]);
-        bytes += is_needed(passing, span->keys[to]) ? span->keys[to]->len : 0;
+        count += read_needs_key(passing, span->keys[to]);
+        bytes += read_needs_key(passing, span->keys[to]) ? span->keys[to]->len : 0;
     }
     /* The engine reads in another thread, so it gets a copy. */
     if ((passing->keys = malloc(count * sizeof *passing->keys + bytes)) == NULL)
@@ -355,28 +356,28 @@ void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passi
     filter->gap_hi =
         quo_slice_put(&out, to < last ? quo_user_key(SLICE(span->keys[to])) : SLICE(&span->hi));
     passing->since_ms = span->since_ms;
-    for (uint32_t i = from; i < to && is_below(quo_user_key(SLICE(span->keys[i])), filter->gap_hi);
-         i++)
-        if (is_needed(passing, span->keys[i]))
+    for (uint32_t i = from;
+         i < to && sorts_before(quo_user_key(SLICE(span->keys[i])), filter->gap_hi); i++)
+        if (read_needs_key(passing, span->keys[i]))
             passing->keys[filter->key_count++] = quo_slice_put(&out, SLICE(span->keys[i]));
         else if (span->keys[i]->gone_ms <= filter->now_ms)
             passing->since_ms = QUO_MAX(passing->since_ms, span->keys[i]->gone_ms);
     span->credit = span->head_count + span->saved;
 }
 
-static bool is_in_read(const struct quo_passing *passing, struct quo_slice stored)
+static bool read_covers_key(const struct quo_passing *passing, struct quo_slice stored)
 {
     return passing->place.ns == quo_get_u32(stored.data + 2) &&
            (passing->place.partition == QUO_PASSING_EVERYWHERE ||
             passing->place.partition == quo_get_u16(stored.data)) &&
-           !is_below(quo_user_key(stored), passing->lo) &&
-           is_below(quo_user_key(stored), passing->hi);
+           !sorts_before(quo_user_key(stored), passing->lo) &&
+           sorts_before(quo_user_key(stored), passing->hi);
 }
 
 /* Replaces the span's keys below `hi` with those that were read. The read may or may not have seen
  * the writes since it began, so they are applied again. */
-static void take_result(struct quo_live_index *index, struct span *span,
-                        const struct quo_passing *passing, struct quo_slice hi)
+static void refill_span_from_read(struct quo_live_index *index, struct span *span,
+                                  const struct quo_passing *passing, struct quo_slice hi)
 {
     struct quo_range_entry entry;
     size_t at = 0;
@@ -386,13 +387,13 @@ static void take_result(struct quo_live_index *index, struct span *span,
     for (uint32_t i = find_key(span, passing->lo, 0); i < to; i++)
         span->keys[i]->gone_ms = QUO_MIN(span->keys[i]->gone_ms, passing->filter.now_ms);
     while (quo_range_next(passing->range, &at, &entry))
-        apply_write(index, span,
-                    &(struct quo_live_write){entry.key, quo_floors_gone_ms(entry.value), true});
+        apply_to_span(index, span,
+                      &(struct quo_live_write){entry.key, quo_floors_gone_ms(entry.value), true});
     for (uint64_t i = passing->log_start; i < index->logged; i++) {
         const struct key *key = index->log[i % LOG_MAX];
-        if (is_in_read(passing, SLICE(key)) && !QUO_MUTANT(INDEX_MISSES_RACING_WRITE))
-            apply_write(index, span,
-                        &(struct quo_live_write){SLICE(key), key->gone_ms, key->is_newest});
+        if (read_covers_key(passing, SLICE(key)) && !QUO_MUTANT(INDEX_MISSES_RACING_WRITE))
+            apply_to_span(index, span,
+                          &(struct quo_live_write){SLICE(key), key->gone_ms, key->is_newest});
     }
 }
 
@@ -400,7 +401,7 @@ void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing
                           uint64_t wall_ms)
 {
     const struct quo_range *range = passing->range;
-    const uint64_t place = number_of(passing->place);
+    const uint64_t place = pack_ns_and_partition(passing->place);
     const uint64_t now_ms = QUO_MIN(wall_ms, passing->filter.now_ms);
     struct quo_range_entry entry;
     struct bound end;
@@ -411,13 +412,14 @@ void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing
         end.bytes[end.len++] = 0;
     }
     /* A reader whose clock is far ahead would make the span useless for all others. */
-    if (index->logged - passing->log_start > LOG_MAX || !is_below(passing->lo, SLICE(&end)) ||
+    if (index->logged - passing->log_start > LOG_MAX || !sorts_before(passing->lo, SLICE(&end)) ||
         passing->since_ms > wall_ms + QUO_SKEW_MAX_MS)
         return;
     uint32_t at = find_span(index, place, passing->lo);
     struct span *span = span_at(index, at, place);
-    if (span == NULL || span->heads != passing->heads || is_below(passing->lo, SLICE(&span->lo)) ||
-        is_below(SLICE(&span->hi), SLICE(&end))) {
+    if (span == NULL || span->heads != passing->heads ||
+        sorts_before(passing->lo, SLICE(&span->lo)) ||
+        sorts_before(SLICE(&span->hi), SLICE(&end))) {
         /* A full page without tombstones is not kept, or paging would fill the index. But a first
          * page is often read again, and a short one takes fewer lookups than there are runs. */
         const uint32_t if_full = passing->is_first_page ? range->head_count / 2 : 0;
@@ -427,27 +429,27 @@ void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing
             (span = add_span(index, passing, SLICE(&end), &at)) == NULL)
             return;
     }
-    take_result(index, span, passing, SLICE(&end));
-    remove_expired(index, span, find_key(span, passing->lo, 0), find_key(span, SLICE(&end), 0),
-                   now_ms);
+    refill_span_from_read(index, span, passing, SLICE(&end));
+    remove_long_expired_keys(index, span, find_key(span, passing->lo, 0),
+                             find_key(span, SLICE(&end), 0), now_ms);
     span->credit = span->head_count + span->saved;
-    enforce_limits(index, at, now_ms);
+    enforce_size_limits(index, at, now_ms);
 }
 
 /* Writing */
 
-static void note_in_place(struct quo_live_index *index, uint64_t place,
-                          const struct quo_live_write *write, uint64_t wall_ms)
+static void update_covering_span(struct quo_live_index *index, uint64_t place,
+                                 const struct quo_live_write *write, uint64_t wall_ms)
 {
     const uint32_t at = find_span(index, place, quo_user_key(write->key));
     struct span *span = span_at(index, at, place);
 
-    if (span == NULL || is_below(quo_user_key(write->key), SLICE(&span->lo)))
+    if (span == NULL || sorts_before(quo_user_key(write->key), SLICE(&span->lo)))
         return;
     span->saved += write->gone_ms == 0;
     span->credit += write->gone_ms == 0;
-    apply_write(index, span, write);
-    enforce_limits(index, at, wall_ms);
+    apply_to_span(index, span, write);
+    enforce_size_limits(index, at, wall_ms);
 }
 
 void quo_live_index_note(struct quo_live_index *index, const struct quo_passing *reads,
@@ -456,18 +458,18 @@ void quo_live_index_note(struct quo_live_index *index, const struct quo_passing 
     const uint32_t partitions[] = {quo_get_u16(write->key.data), QUO_PASSING_EVERYWHERE};
 
     for (size_t i = 0; i < QUO_COUNT(partitions); i++) {
-        const uint64_t place =
-            number_of((struct quo_passing_place){quo_get_u32(write->key.data + 2), partitions[i]});
+        const uint64_t place = pack_ns_and_partition(
+            (struct quo_passing_place){quo_get_u32(write->key.data + 2), partitions[i]});
         if (index->by_place[place % PLACE_HASHES] > 0 && !QUO_MUTANT(INDEX_MISSES_WRITE))
-            note_in_place(index, place, write, wall_ms);
+            update_covering_span(index, place, write, wall_ms);
     }
-    while (reads != NULL && !is_in_read(reads, write->key))
+    while (reads != NULL && !read_covers_key(reads, write->key))
         reads = reads->next;
     if (reads == NULL)
         return;
     struct key **slot = &index->log[index->logged++ % LOG_MAX];
     free(*slot);
     /* An incomplete log must look too long to all reads under way. */
-    if ((*slot = new_key(write)) == NULL)
+    if ((*slot = new_key_from_write(write)) == NULL)
         index->logged += LOG_MAX;
 }

@@ -44,7 +44,7 @@ struct quo_overload_limits quo_overload_limits_for(uint32_t reader_threads)
 }
 
 /* Returns QUO_RESOURCES for a message that never waits. */
-static enum quo_resource resource_of(uint8_t type)
+static enum quo_resource resource_for_message(uint8_t type)
 {
     switch (type) {
     case QUO_MESSAGE_STORE:
@@ -69,7 +69,7 @@ static enum quo_resource resource_of(uint8_t type)
 }
 
 /* [B2] The next commit is kept small, so that a write that joins it is on disk soon. */
-static bool has_gathered_enough(const struct quo_server *server)
+static bool is_next_commit_full(const struct quo_server *server)
 {
     const struct quo_overload *overload = &server->overload;
     const struct quo_group *writing = server->committing ? server->groups : NULL;
@@ -92,18 +92,18 @@ static bool is_congested(const struct quo_server *server, enum quo_resource reso
         return server->scan_count + SCANS_PER_LIST * server->list_count >= limits->scans;
     /* A write reads its key first, so it needs room among the loads too. */
     return server->reading_count >= limits->loads ||
-           (resource == QUO_RESOURCE_COMMITS && has_gathered_enough(server));
+           (resource == QUO_RESOURCE_COMMITS && is_next_commit_full(server));
 }
 
 /* Sets the namespace and the cost. Returns false if the message is malformed. */
-static bool measure_frame(const struct quo_frame *frame, struct queued_frame *ret)
+static bool read_namespace_and_cost(const struct quo_frame *frame, struct queued_frame *ret)
 {
     struct quo_msg_as_of question = {.type = frame->type, .body = frame->body};
     struct quo_msg_scan_live scan;
     struct quo_msg_list list;
     uint32_t keys;
 
-    if (resource_of(frame->type) != QUO_RESOURCE_SCANS) {
+    if (resource_for_message(frame->type) != QUO_RESOURCE_SCANS) {
         /* These messages begin with partition and namespace, a HINT after its target. */
         const size_t at = frame->type == QUO_MESSAGE_HINT ? 10 : 2;
 
@@ -125,14 +125,14 @@ static bool measure_frame(const struct quo_frame *frame, struct queued_frame *re
     return true;
 }
 
-static void handle_frame(struct quo_server *server, const struct queued_frame *queued)
+static void dispatch_queued_frame(struct quo_server *server, const struct queued_frame *queued)
 {
     const struct quo_frame *frame = &queued->frame;
 
     server->handlers[frame->type](server, queued->peer, frame->id, frame->body);
 }
 
-static void refuse_frame(struct quo_server *server, const struct queued_frame *queued)
+static void refuse_frame_as_busy(struct quo_server *server, const struct queued_frame *queued)
 {
     QUO_PROBE(OVERLOAD_REFUSED);
     quo_count(&server->stats.queue_refused, 1);
@@ -141,7 +141,7 @@ static void refuse_frame(struct quo_server *server, const struct queued_frame *q
     else
         quo_reply_status(server, queued->peer, queued->frame.id, QUO_BUSY);
     if (QUO_MUTANT(REFUSED_RUNS_LATER))
-        handle_frame(server, queued);
+        dispatch_queued_frame(server, queued);
 }
 
 static bool enqueue_frame(struct quo_server *server, struct quo_fair_queue *queue,
@@ -163,14 +163,14 @@ static bool enqueue_frame(struct quo_server *server, struct quo_fair_queue *queu
 }
 
 /* A message that is malformed, or names no namespace, is left to its handler, which refuses it. */
-static bool defer_frame(struct quo_server *server, uint64_t peer, const struct quo_frame *frame,
-                        enum quo_resource resource)
+static bool defer_frame_if_congested(struct quo_server *server, uint64_t peer,
+                                     const struct quo_frame *frame, enum quo_resource resource)
 {
     struct quo_fair_queue *queue = &server->overload.queues[resource];
     const uint64_t now_us = quo_mono_us(server->env);
     struct queued_frame queued = {.peer = peer, .since_us = now_us, .frame = *frame};
     const struct quo_namespace *ns =
-        measure_frame(frame, &queued)
+        read_namespace_and_cost(frame, &queued)
             ? quo_request_namespace(server, quo_collection_base(queued.ns))
             : NULL;
 
@@ -185,23 +185,23 @@ static bool defer_frame(struct quo_server *server, uint64_t peer, const struct q
     if (quo_fair_pass(queue, &queued.item, is_congested(server, resource), now_us))
         return false;
     if (!enqueue_frame(server, queue, &queued))
-        refuse_frame(server, &queued);
+        refuse_frame_as_busy(server, &queued);
     return true;
 }
 
 bool quo_overload_defers(struct quo_server *server, uint64_t peer, const struct quo_frame *frame)
 {
-    const enum quo_resource resource = resource_of(frame->type);
+    const enum quo_resource resource = resource_for_message(frame->type);
 
     return resource != QUO_RESOURCES &&
            (server->overload.queues[resource].count > 0 || is_congested(server, resource)) &&
-           defer_frame(server, peer, frame, resource);
+           defer_frame_if_congested(server, peer, frame, resource);
 }
 
 /* [B4] The warning goes to the sender of whichever request is next, so each proxy gets warnings in
  * proportion to what it sends. */
-static void warn_proxy(struct quo_server *server, const struct queued_frame *queued,
-                       enum quo_resource resource, uint64_t now_us)
+static void warn_proxy_of_congestion(struct quo_server *server, const struct queued_frame *queued,
+                                     enum quo_resource resource, uint64_t now_us)
 {
     uint64_t *warned_us = &server->overload.warned_us[queued->item.flow];
     const struct quo_msg_congested warning = {.ns = queued->ns,
@@ -215,7 +215,7 @@ static void warn_proxy(struct quo_server *server, const struct queued_frame *que
     (void)quo_send_congested(server->transport, queued->peer, 0, &warning);
 }
 
-static void run_queue(struct quo_server *server, enum quo_resource resource, uint64_t now_us)
+static void serve_queue(struct quo_server *server, enum quo_resource resource, uint64_t now_us)
 {
     struct quo_fair_queue *queue = &server->overload.queues[resource];
     struct quo_fair_item *item = quo_fair_take_expired(queue, now_us), *next;
@@ -223,14 +223,14 @@ static void run_queue(struct quo_server *server, enum quo_resource resource, uin
     for (; item != NULL; item = next) {
         next = item->next;
         server->overload.waiting--;
-        refuse_frame(server, (struct queued_frame *)item);
+        refuse_frame_as_busy(server, (struct queued_frame *)item);
         free(item);
     }
     while ((item = quo_fair_take(queue, is_congested(server, resource), now_us, NULL, NULL))) {
         QUO_PROBE(OVERLOAD_WAITED);
         server->overload.waiting--;
-        warn_proxy(server, (struct queued_frame *)item, resource, now_us);
-        handle_frame(server, (struct queued_frame *)item);
+        warn_proxy_of_congestion(server, (struct queued_frame *)item, resource, now_us);
+        dispatch_queued_frame(server, (struct queued_frame *)item);
         free(item);
     }
 }
@@ -244,7 +244,7 @@ void quo_overload_run(struct quo_server *server)
         return;
     overload->first = (overload->first + 1) % QUO_RESOURCES;
     for (uint32_t i = 0; i < QUO_RESOURCES; i++)
-        run_queue(server, (overload->first + i) % QUO_RESOURCES, quo_mono_us(server->env));
+        serve_queue(server, (overload->first + i) % QUO_RESOURCES, quo_mono_us(server->env));
 }
 
 static bool is_from_peer(void *peer, const struct quo_fair_item *item)

@@ -25,7 +25,7 @@ bool quo_passing_shows_intent(const struct quo_range *range, uint8_t flags)
 
 /* A malformed record is not skipped, so that the reply reports it. A deleted key whose intent is
  * shown is not skipped either, because the intent may hold its value. */
-static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice value)
+static bool filter_live_record(const struct quo_range_filter *filter, struct quo_slice value)
 {
     struct quo_passing *passing = QUO_CONTAINER_OF(filter, struct quo_passing, filter);
     struct quo_version version;
@@ -43,7 +43,7 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
 }
 
 /* Makes the stand-in: a tombstone older than any real record, which proxies skip like any other. */
-static struct quo_slice oldest_tombstone(struct quo_passing *passing)
+static struct quo_slice make_stand_in_tombstone(struct quo_passing *passing)
 {
     const struct quo_record record = {.flags = QUO_RECORD_TOMBSTONE | QUO_RECORD_BLIND,
                                       .version = {.hlc = 1, .node = 1}};
@@ -55,7 +55,7 @@ static struct quo_slice oldest_tombstone(struct quo_passing *passing)
 
 /* The index describes current data, so it does not apply to snapshots. After a failed commit, the
  * store may show records that the index has not heard of. */
-static bool may_use_index(const struct quo_server *server, const struct quo_range *range)
+static bool may_use_live_index(const struct quo_server *server, const struct quo_range *range)
 {
     return server->live_index != NULL && range->snapshot == NULL && !server->failed;
 }
@@ -71,7 +71,7 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
         .range = range,
         .lo = range->lo,
         .hi = range->hi.len > 0 ? range->hi : quo_slice(passing->top, sizeof passing->top),
-        .filter = {.is_wanted = is_wanted,
+        .filter = {.is_wanted = filter_live_record,
                    .now_ms = now_ms,
                    .passed_max = QUO_LIST_PASSED_MAX / QUO_MAX(range->head_count, 1u)},
         .heads = quo_overlay_digest(
@@ -79,13 +79,13 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
     };
     memset(passing->top, UINT8_MAX, sizeof passing->top);
     if (range->head_count > 1)
-        filter->stand_in = oldest_tombstone(passing);
+        filter->stand_in = make_stand_in_tombstone(passing);
     range->filter = filter;
     /* A read under way has missed the writes before the index was made, and must not add to it. */
     if (server->live_index == NULL && server->passings == NULL)
         server->live_index = quo_live_index_new();
     server->passings = passing;
-    if (may_use_index(server, range))
+    if (may_use_live_index(server, range))
         quo_live_index_plan(server->live_index, passing);
     if (filter->keys == NULL || quo_scan_key_compare(filter->gap_lo, range->lo) > 0)
         return;
@@ -98,7 +98,7 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
 
 void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing)
 {
-    if (may_use_index(server, passing->range))
+    if (may_use_live_index(server, passing->range))
         quo_live_index_learn(server->live_index, passing, quo_wall_ms(server->env));
 }
 
@@ -110,7 +110,7 @@ void quo_passing_end(struct quo_server *server, struct quo_passing *passing)
 }
 
 /* Returns whether the write makes the key visible, unlike a delete or a drop. */
-static bool shows_key(const struct quo_unsynced *unsynced)
+static bool write_leaves_key_visible(const struct quo_unsynced *unsynced)
 {
     return !quo_version_is_none(unsynced->view.version) &&
            unsynced->after.gone_ms > quo_version_ms(unsynced->view.version);
@@ -126,7 +126,8 @@ void quo_passing_committed(struct quo_group *group)
     const uint64_t wall_ms = quo_wall_ms(server->env);
     /* The group's writes come newest first, so only a key's newest one may remove it. */
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        const struct quo_live_write write = {at->entry.key, shows_key(at) ? at->after.gone_ms : 0,
+        const struct quo_live_write write = {at->entry.key,
+                                             write_leaves_key_visible(at) ? at->after.gone_ms : 0,
                                              at->newest || QUO_MUTANT(INDEX_TAKES_OLDER_DELETE)};
         if (at->brings_record)
             quo_live_index_note(server->live_index, server->passings, &write, wall_ms);

@@ -25,25 +25,25 @@ void quo_promises_free(struct quo_promises *promises)
 
 /* Lists */
 
-static struct quo_promised_list *list_of(struct quo_promises *promises,
-                                         const struct quo_promised *promised)
+static struct quo_promised_list *list_holding_promise(struct quo_promises *promises,
+                                                      const struct quo_promised *promised)
 {
     return promised->sequence == 0 ? &promises->kept : &promises->leaving;
 }
 
-static void link_last(struct quo_promised_list *list, struct quo_promised *promised)
+static void append_promise(struct quo_promised_list *list, struct quo_promised *promised)
 {
     QUO_QUEUE_APPEND(list->first, list->last, promised);
 }
 
-static void unlink_promised(struct quo_promised_list *list, struct quo_promised *promised)
+static void unlink_promise(struct quo_promised_list *list, struct quo_promised *promised)
 {
     QUO_QUEUE_REMOVE(list->first, list->last, promised);
 }
 
 /* Making and dropping */
 
-static struct quo_promised *make_promised(struct quo_promises *promises, struct quo_slice key)
+static struct quo_promised *allocate_promise(struct quo_promises *promises, struct quo_slice key)
 {
     struct quo_promised *made = promises->spare;
     if (key.len <= SHORT_KEY && made != NULL) {
@@ -63,9 +63,9 @@ static struct quo_promised *make_promised(struct quo_promises *promises, struct 
     return made;
 }
 
-static void drop_promised(struct quo_promises *promises, struct quo_promised *promised)
+static void drop_promise(struct quo_promises *promises, struct quo_promised *promised)
 {
-    unlink_promised(list_of(promises, promised), promised);
+    unlink_promise(list_holding_promise(promises, promised), promised);
     quo_overlay_remove(&promises->table, &promised->entry);
     if (promised->room != SHORT_KEY || promises->spare_count == SPARE_MAX) {
         free(promised);
@@ -78,7 +78,7 @@ static void drop_promised(struct quo_promises *promises, struct quo_promised *pr
 
 /* The table */
 
-static struct quo_promised *find_promised(const struct quo_promises *promises, struct quo_slice key)
+static struct quo_promised *find_promise(const struct quo_promises *promises, struct quo_slice key)
 {
     struct quo_overlay_entry *entry = quo_overlay_find(&promises->table, key);
     return entry != NULL ? QUO_CONTAINER_OF(entry, struct quo_promised, entry) : NULL;
@@ -86,24 +86,24 @@ static struct quo_promised *find_promised(const struct quo_promises *promises, s
 
 struct quo_version quo_promises_find(const struct quo_promises *promises, struct quo_slice key)
 {
-    const struct quo_promised *found = find_promised(promises, key);
+    const struct quo_promised *found = find_promise(promises, key);
     return found != NULL ? found->promised : QUO_VERSION_NONE;
 }
 
 bool quo_promises_put(struct quo_promises *promises, struct quo_slice key,
                       struct quo_version promised, uint64_t now_us)
 {
-    struct quo_promised *at = find_promised(promises, key);
+    struct quo_promised *at = find_promise(promises, key);
     if (at != NULL) {
         at->promised = quo_version_max(at->promised, promised);
         quo_promises_renew(promises, at, now_us);
         return true;
     }
-    if (promises->table.count >= QUO_PROMISES_MAX || (at = make_promised(promises, key)) == NULL)
+    if (promises->table.count >= QUO_PROMISES_MAX || (at = allocate_promise(promises, key)) == NULL)
         return false;
     at->promised = promised;
     at->since_us = now_us;
-    link_last(&promises->kept, at);
+    append_promise(&promises->kept, at);
     quo_overlay_insert(&promises->table, &at->entry);
     return true;
 }
@@ -111,9 +111,9 @@ bool quo_promises_put(struct quo_promises *promises, struct quo_slice key,
 void quo_promises_end(struct quo_promises *promises, struct quo_slice key,
                       struct quo_version version)
 {
-    struct quo_promised *at = find_promised(promises, key);
+    struct quo_promised *at = find_promise(promises, key);
     if (at != NULL && quo_version_compare(at->promised, version) <= 0)
-        drop_promised(promises, at);
+        drop_promise(promises, at);
 }
 
 /* Writing to disk */
@@ -127,15 +127,15 @@ void quo_promises_write(struct quo_promises *promises, struct quo_promised *prom
                         uint64_t sequence)
 {
     QUO_REQUIRE(sequence != 0);
-    unlink_promised(list_of(promises, promised), promised);
+    unlink_promise(list_holding_promise(promises, promised), promised);
     promised->sequence = sequence;
-    link_last(&promises->leaving, promised);
+    append_promise(&promises->leaving, promised);
 }
 
 void quo_promises_replace(struct quo_promises *promises, struct quo_slice key,
                           struct quo_version promised, uint64_t sequence)
 {
-    struct quo_promised *at = find_promised(promises, key);
+    struct quo_promised *at = find_promise(promises, key);
     if (at == NULL)
         return;
     at->promised = quo_version_max(at->promised, promised);
@@ -145,17 +145,17 @@ void quo_promises_replace(struct quo_promises *promises, struct quo_slice key,
 void quo_promises_renew(struct quo_promises *promises, struct quo_promised *promised,
                         uint64_t now_us)
 {
-    unlink_promised(list_of(promises, promised), promised);
+    unlink_promise(list_holding_promise(promises, promised), promised);
     promised->sequence = 0;
     promised->since_us = now_us;
-    link_last(&promises->kept, promised);
+    append_promise(&promises->kept, promised);
 }
 
 /* Groups reach the disk in order. A promise queued behind one of a later group leaves with it. */
 void quo_promises_settle(struct quo_promises *promises, uint64_t sequence)
 {
     while (promises->leaving.first != NULL && promises->leaving.first->sequence <= sequence)
-        drop_promised(promises, promises->leaving.first);
+        drop_promise(promises, promises->leaving.first);
 }
 
 /* They go to the front of `kept`, because they are older than all promises there. */
@@ -163,24 +163,24 @@ void quo_promises_revert(struct quo_promises *promises)
 {
     while (promises->leaving.last != NULL) {
         struct quo_promised *at = promises->leaving.last;
-        unlink_promised(&promises->leaving, at);
+        unlink_promise(&promises->leaving, at);
         at->sequence = 0;
         QUO_QUEUE_PUSH(promises->kept.first, promises->kept.last, at);
     }
 }
 
-static void drop_promises(struct quo_promises *promises, struct quo_promised *first,
-                          uint32_t partition)
+static void drop_partition_promises(struct quo_promises *promises, struct quo_promised *first,
+                                    uint32_t partition)
 {
     for (struct quo_promised *at = first, *next; at != NULL; at = next) {
         next = at->next;
         if (quo_get_u16(at->key) == partition)
-            drop_promised(promises, at);
+            drop_promise(promises, at);
     }
 }
 
 void quo_promises_forget(struct quo_promises *promises, uint32_t partition)
 {
-    drop_promises(promises, promises->kept.first, partition);
-    drop_promises(promises, promises->leaving.first, partition);
+    drop_partition_promises(promises, promises->kept.first, partition);
+    drop_partition_promises(promises, promises->leaving.first, partition);
 }

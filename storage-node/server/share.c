@@ -6,7 +6,7 @@
 
 /* Rounds an expiry up by at most a second or an eighth of the record's life, so that few moments
  * stand for all records. */
-static uint64_t round_expiry(uint64_t written_ms, uint64_t gone_ms)
+static uint64_t round_expiry_up(uint64_t written_ms, uint64_t gone_ms)
 {
     uint64_t step_ms = 1024;
 
@@ -25,7 +25,7 @@ struct quo_share quo_share_of(struct quo_slice key, struct quo_slice record)
     return (struct quo_share){
         .hash = quo_tree_hash(key, version, flags),
         .gone_ms = gone_ms,
-        .free_ms = round_expiry(quo_version_ms(version), gone_ms),
+        .free_ms = round_expiry_up(quo_version_ms(version), gone_ms),
         .bytes = (flags & QUO_RECORD_TOMBSTONE) != 0 ? 0 : (uint32_t)(key.len + record.len),
     };
 }

@@ -26,13 +26,13 @@ static struct quo_snapshot *find_snapshot(const struct quo_server *server, struc
     return at;
 }
 
-static bool is_pausing(const struct quo_snapshot *snapshot)
+static bool pauses_commits(const struct quo_snapshot *snapshot)
 {
     return snapshot->state <= QUO_SNAPSHOT_PAUSED &&
            !(QUO_MUTANT(SNAPSHOT_OF_RESUMED) && snapshot->peer == 0);
 }
 
-static uint64_t measure_room(const struct quo_server *server)
+static uint64_t measure_disk_room(const struct quo_server *server)
 {
     struct quo_store_space space = {.room = 0};
 
@@ -45,14 +45,14 @@ static uint64_t measure_room(const struct quo_server *server)
 
 /* When a pause ends, the gathered writes are committed at once, so that back-to-back pauses cannot
  * starve them. */
-static void review_pause(struct quo_server *server)
+static void update_commit_pause(struct quo_server *server)
 {
     const bool was_paused = server->snapshots.is_paused;
     uint64_t kept = 0;
 
     server->snapshots.is_paused = false;
     for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
-        server->snapshots.is_paused |= is_pausing(at) && !QUO_MUTANT(SNAPSHOT_UNPAUSED);
+        server->snapshots.is_paused |= pauses_commits(at) && !QUO_MUTANT(SNAPSHOT_UNPAUSED);
         kept += at->state == QUO_SNAPSHOT_KEPT;
     }
     atomic_store_explicit(&server->stats.snapshots, kept, memory_order_relaxed);
@@ -60,7 +60,7 @@ static void review_pause(struct quo_server *server)
         quo_group_commit(server);
 }
 
-static void free_unread(struct quo_server *server, struct quo_snapshot *snapshot)
+static void free_if_ended_and_unused(struct quo_server *server, struct quo_snapshot *snapshot)
 {
     if (snapshot->state != QUO_SNAPSHOT_ENDED || snapshot->readers > 0)
         return;
@@ -74,13 +74,13 @@ static void end_snapshot(struct quo_server *server, struct quo_snapshot *snapsho
 {
     QUO_CHAIN_REMOVE(server->snapshots.first, snapshot);
     snapshot->state = QUO_SNAPSHOT_ENDED;
-    free_unread(server, snapshot);
+    free_if_ended_and_unused(server, snapshot);
 }
 
 void quo_snapshots_abandon(struct quo_server *server, uint64_t peer)
 {
     for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next)
-        if (is_pausing(at) && at->peer == peer)
+        if (pauses_commits(at) && at->peer == peer)
             at->ends_us = 0;
 }
 
@@ -101,7 +101,7 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
     uint32_t count = 0, owned = 0;
 
     for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
-        ends_us = is_pausing(at) ? QUO_MIN(ends_us, at->ends_us) : ends_us;
+        ends_us = pauses_commits(at) ? QUO_MIN(ends_us, at->ends_us) : ends_us;
         count++;
         owned += owner != 0 && at->id.node >> QUO_SNAPSHOT_OWNER_SHIFT == owner;
     }
@@ -125,7 +125,7 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
 }
 
 /* This node counts itself in each partition where it could answer a strong read from its disk. */
-static size_t write_own_read_set(const struct quo_server *server, uint64_t peer, uint8_t *out)
+static size_t encode_own_read_set(const struct quo_server *server, uint64_t peer, uint8_t *out)
 {
     size_t len = 0;
 
@@ -158,22 +158,22 @@ static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
         snapshot->last_line = server->last_line;
         snapshot->taken_us = quo_mono_us(server->env);
         snapshot->ends_us = snapshot->taken_us + UNKEPT_MS * MS;
-        review_pause(server);
-        snapshot->room = measure_room(server);
+        update_commit_pause(server);
+        snapshot->room = measure_disk_room(server);
         send_answer(server, peer, id, QUO_OK,
-                    quo_slice(read_set, write_own_read_set(server, peer, read_set)));
+                    quo_slice(read_set, encode_own_read_set(server, peer, read_set)));
     }
     free(read_set);
 }
 
-static void renew_snapshot(const struct quo_server *server, struct quo_snapshot *snapshot)
+static void extend_snapshot_expiry(const struct quo_server *server, struct quo_snapshot *snapshot)
 {
     snapshot->ends_us = QUO_MIN(quo_mono_us(server->env) + QUO_SNAPSHOT_IDLE_MS * MS,
                                 snapshot->taken_us + QUO_SNAPSHOT_LIFE_MS * MS);
 }
 
-static enum quo_status keep_snapshot(struct quo_server *server, struct quo_snapshot *snapshot,
-                                     struct quo_slice read_set)
+static enum quo_status keep_with_read_set(struct quo_server *server, struct quo_snapshot *snapshot,
+                                          struct quo_slice read_set)
 {
     uint8_t *least_n = malloc(server->partition_count + read_set.len);
     struct quo_read_set_row row;
@@ -195,11 +195,11 @@ static enum quo_status keep_snapshot(struct quo_server *server, struct quo_snaps
     snapshot->least_n = least_n;
     snapshot->read_set = memcpy(least_n + server->partition_count, read_set.data, read_set.len);
     snapshot->read_set_len = read_set.len;
-    renew_snapshot(server, snapshot);
+    extend_snapshot_expiry(server, snapshot);
     return QUO_OK;
 }
 
-static void list_snapshots(struct quo_server *server, uint64_t peer, uint64_t id)
+static void send_snapshot_list(struct quo_server *server, uint64_t peer, uint64_t id)
 {
     const uint64_t now_us = quo_mono_us(server->env);
     uint8_t items[QUO_SNAPSHOTS_MAX * QUO_SNAPSHOT_ITEM_SIZE];
@@ -215,8 +215,8 @@ static void list_snapshots(struct quo_server *server, uint64_t peer, uint64_t id
     send_answer(server, peer, id, QUO_OK, quo_slice(items, len));
 }
 
-static void do_step(struct quo_server *server, uint64_t peer, uint64_t id,
-                    const struct quo_msg_snapshot *message)
+static void handle_snapshot_step(struct quo_server *server, uint64_t peer, uint64_t id,
+                                 const struct quo_msg_snapshot *message)
 {
     struct quo_snapshot *snapshot = find_snapshot(server, message->snapshot);
     const enum quo_snapshot_state state = snapshot != NULL ? snapshot->state : QUO_SNAPSHOT_ENDED;
@@ -232,10 +232,10 @@ static void do_step(struct quo_server *server, uint64_t peer, uint64_t id,
         take_snapshot(server, peer, id, snapshot);
         return;
     } else if (step == QUO_SNAPSHOT_KEEP && state == QUO_SNAPSHOT_TAKEN) {
-        status = keep_snapshot(server, snapshot, message->read_set);
+        status = keep_with_read_set(server, snapshot, message->read_set);
     } else if ((step == QUO_SNAPSHOT_OPEN || step == QUO_SNAPSHOT_RENEW) &&
                state == QUO_SNAPSHOT_KEPT) {
-        renew_snapshot(server, snapshot);
+        extend_snapshot_expiry(server, snapshot);
         bytes =
             quo_slice(snapshot->read_set, step == QUO_SNAPSHOT_OPEN ? snapshot->read_set_len : 0);
     } else if (step == QUO_SNAPSHOT_END && snapshot != NULL) {
@@ -250,7 +250,7 @@ static void do_step(struct quo_server *server, uint64_t peer, uint64_t id,
 
 /* Ends snapshots on timeout or low disk space [I7], and on new damage [I8]: repairing the store
  * releases its snapshots, and they may already have lacked the damaged data. */
-static void end_expired(struct quo_server *server)
+static void end_expired_snapshots(struct quo_server *server)
 {
     struct quo_snapshots *all = &server->snapshots;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -259,10 +259,10 @@ static void end_expired(struct quo_server *server)
 
     if (now_us >= all->check_us) {
         all->check_us = now_us + CHECK_EVERY_MS * MS;
-        room = measure_room(server);
+        room = measure_disk_room(server);
     }
     for (struct quo_snapshot *at = all->first, *next; at != NULL; at = next) {
-        const bool is_harmful = room < at->room / 2 || (holes != all->holes && !is_pausing(at));
+        const bool is_harmful = room < at->room / 2 || (holes != all->holes && !pauses_commits(at));
         next = at->next;
         if (now_us < at->ends_us && !is_harmful)
             continue;
@@ -281,14 +281,14 @@ void quo_snapshots_end_turn(struct quo_server *server)
 {
     if (server->snapshots.first == NULL)
         return;
-    end_expired(server);
+    end_expired_snapshots(server);
     for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
         if (at->state != QUO_SNAPSHOT_AWAITS_COMMIT || server->committing)
             continue;
         at->state = QUO_SNAPSHOT_PAUSED;
         send_answer(server, at->peer, at->request, QUO_OK, quo_slice(NULL, 0));
     }
-    review_pause(server);
+    update_commit_pause(server);
 }
 
 uint64_t quo_snapshots_deadline(const struct quo_server *server)
@@ -309,12 +309,12 @@ void quo_handle_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
         send_answer(server, peer, id, QUO_MALFORMED, quo_slice(NULL, 0));
         return;
     }
-    end_expired(server);
+    end_expired_snapshots(server);
     if (message.step == QUO_SNAPSHOT_LIST)
-        list_snapshots(server, peer, id);
+        send_snapshot_list(server, peer, id);
     else
-        do_step(server, peer, id, &message);
-    review_pause(server);
+        handle_snapshot_step(server, peer, id, &message);
+    update_commit_pause(server);
 }
 
 /* ---- reading ---- */
@@ -325,7 +325,7 @@ struct quo_snapshot *quo_snapshot_acquire(struct quo_server *server, struct quo_
 
     if (snapshot == NULL || snapshot->state != QUO_SNAPSHOT_KEPT)
         return NULL;
-    renew_snapshot(server, snapshot);
+    extend_snapshot_expiry(server, snapshot);
     snapshot->readers++;
     return snapshot;
 }
@@ -346,7 +346,7 @@ void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapsh
     if (snapshot == NULL)
         return;
     snapshot->readers--;
-    free_unread(server, snapshot);
+    free_if_ended_and_unused(server, snapshot);
 }
 
 void quo_handle_as_of(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)

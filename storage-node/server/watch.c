@@ -28,7 +28,7 @@ static struct quo_watch **bucket_of(struct quo_watch_table *table, uint64_t hash
     return &table->buckets[hash % BUCKETS];
 }
 
-static void forget(struct quo_watch_table *table, struct quo_watch *watch)
+static void remove_watch(struct quo_watch_table *table, struct quo_watch *watch)
 {
     struct quo_watch **link = bucket_of(table, watch->hash);
     while (*link != watch)
@@ -41,28 +41,28 @@ static void forget(struct quo_watch_table *table, struct quo_watch *watch)
     free(watch);
 }
 
-static void forget_old(struct quo_watch_table *table, uint64_t now_us)
+static void evict_old_watches(struct quo_watch_table *table, uint64_t now_us)
 {
     while (table->oldest != NULL &&
            (table->oldest->expires_us <= now_us || table->count >= QUO_WATCHES_MAX))
-        forget(table, table->oldest);
+        remove_watch(table, table->oldest);
 }
 
-static bool is_of(const struct quo_watch *watch, uint64_t hash, struct quo_slice key)
+static bool watch_matches_key(const struct quo_watch *watch, uint64_t hash, struct quo_slice key)
 {
     return watch->hash == hash && quo_slice_equal(watch->key, key);
 }
 
-static void add(struct quo_watch_table *table, uint64_t peer, struct quo_slice key,
-                uint64_t expires_us)
+static void add_or_renew_watch(struct quo_watch_table *table, uint64_t peer, struct quo_slice key,
+                               uint64_t expires_us)
 {
     uint64_t hash = quo_overlay_digest(key);
     struct quo_watch *watch = malloc(sizeof *watch + key.len);
     if (watch == NULL)
         return;
     for (struct quo_watch *at = *bucket_of(table, hash); at != NULL; at = at->in_bucket) {
-        if (at->peer == peer && is_of(at, hash, key)) {
-            forget(table, at);
+        if (at->peer == peer && watch_matches_key(at, hash, key)) {
+            remove_watch(table, at);
             break;
         }
     }
@@ -97,33 +97,33 @@ void quo_handle_watch(struct quo_server *server, uint64_t peer, uint64_t id, str
         table->of_length = calloc(QUO_KEY_MAX + 1, sizeof *table->of_length);
     if (table->buckets == NULL || (is_prefix && table->of_length == NULL))
         return;
-    forget_old(table, now_us);
+    evict_old_watches(table, now_us);
     quo_put_u16(key,
                 is_prefix ? QUO_MIN(message.is_prefix, OF_COLLECTIONS_TOO) : message.partition);
     quo_put_u32(key + 2, message.ns);
     quo_slice_copy(key + QUO_STORAGE_KEY_PREFIX, message.key);
-    add(table, peer, quo_slice(key, QUO_STORAGE_KEY_PREFIX + message.key.len),
-        now_us + (is_prefix ? QUO_WAIT_MAX_MS : QUO_WATCH_MS) * UINT64_C(1000));
+    add_or_renew_watch(table, peer, quo_slice(key, QUO_STORAGE_KEY_PREFIX + message.key.len),
+                       now_us + (is_prefix ? QUO_WAIT_MAX_MS : QUO_WATCH_MS) * UINT64_C(1000));
 }
 
-static void wake_key(struct quo_server *server, struct quo_watch_table *table, uint64_t hash,
-                     struct quo_slice key)
+static void notify_key_watchers(struct quo_server *server, struct quo_watch_table *table,
+                                uint64_t hash, struct quo_slice key)
 {
     struct quo_watch *next;
     for (struct quo_watch *at = *bucket_of(table, hash); at != NULL; at = next) {
         next = at->in_bucket;
-        if (!is_of(at, hash, key))
+        if (!watch_matches_key(at, hash, key))
             continue;
         const struct quo_msg_woken message = {quo_get_u32(key.data + 2), quo_user_key(key)};
         if (quo_send_woken(server->transport, at->peer, 0, &message) == QUO_OK)
             quo_count(&server->stats.woken, 1);
-        forget(table, at);
+        remove_watch(table, at);
     }
 }
 
 /* Looks up each beginning of the name that is as long as some watched prefix. */
-static void wake_prefixes(struct quo_server *server, enum prefix_kind kind, uint32_t ns,
-                          struct quo_slice name)
+static void notify_prefix_watchers(struct quo_server *server, enum prefix_kind kind, uint32_t ns,
+                                   struct quo_slice name)
 {
     struct quo_watch_table *table = &server->watches.prefixes;
     uint8_t bytes[QUO_STORAGE_KEY_MAX];
@@ -133,11 +133,12 @@ static void wake_prefixes(struct quo_server *server, enum prefix_kind kind, uint
     for (size_t len = 0; len <= name.len; len++) {
         const struct quo_slice key = quo_slice(bytes, QUO_STORAGE_KEY_PREFIX + len);
         if (table->of_length[len] > 0)
-            wake_key(server, table, quo_overlay_digest(key), key);
+            notify_key_watchers(server, table, quo_overlay_digest(key), key);
     }
 }
 
-static void wake_all(struct quo_server *server, const struct quo_overlay_entry *changed)
+static void notify_watchers_of_change(struct quo_server *server,
+                                      const struct quo_overlay_entry *changed)
 {
     struct quo_watches *watches = &server->watches;
     const uint32_t ns = quo_get_u32(changed->key.data + 2);
@@ -147,16 +148,16 @@ static void wake_all(struct quo_server *server, const struct quo_overlay_entry *
         return;
     const struct quo_slice name = is_plain ? key : quo_collection_name(key);
     if (watches->prefixes.count > 0 && is_plain)
-        wake_prefixes(server, OF_KEYS, ns, name);
+        notify_prefix_watchers(server, OF_KEYS, ns, name);
     if (watches->prefixes.count > 0)
-        wake_prefixes(server, OF_COLLECTIONS_TOO, quo_collection_base(ns), name);
+        notify_prefix_watchers(server, OF_COLLECTIONS_TOO, quo_collection_base(ns), name);
     if (watches->keys.count == 0)
         return;
-    wake_key(server, &watches->keys, changed->hash, changed->key);
+    notify_key_watchers(server, &watches->keys, changed->hash, changed->key);
     if (!is_plain && !QUO_MUTANT(WATCH_MISSES_RECORDS)) {
         const struct quo_slice head =
             quo_slice(changed->key.data, (size_t)(name.data + name.len - changed->key.data));
-        wake_key(server, &watches->keys, quo_overlay_digest(head), head);
+        notify_key_watchers(server, &watches->keys, quo_overlay_digest(head), head);
     }
 }
 
@@ -167,7 +168,7 @@ void quo_watches_committed(struct quo_group *group)
         return;
     for (struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
         if (at->brings_record)
-            wake_all(server, &at->entry);
+            notify_watchers_of_change(server, &at->entry);
     }
 }
 
