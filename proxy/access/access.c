@@ -15,8 +15,8 @@ const char *quo_refusal_name(enum quo_refusal refusal)
 
 /* Returns the token's identity, or NULL. Only hashes are compared, so the time taken reveals
  * nothing about a token. */
-static const struct quo_access_identity *find_token(const struct quo_access *access,
-                                                    const uint8_t *sha256)
+static const struct quo_access_identity *find_identity_by_token(const struct quo_access *access,
+                                                                const uint8_t *sha256)
 {
     uint32_t low = 0, high = access->token_count;
 
@@ -34,8 +34,8 @@ static const struct quo_access_identity *find_token(const struct quo_access *acc
     return NULL;
 }
 
-static const struct quo_access_identity *find_certificate(const struct quo_access *access,
-                                                          const struct quo_shown *shown)
+static const struct quo_access_identity *
+find_identity_by_certificate(const struct quo_access *access, const struct quo_shown *shown)
 {
     for (uint32_t i = 0; i < access->certificate_count; i++) {
         if (shown->has_name(shown->certificate, access->certificates[i].name))
@@ -50,13 +50,13 @@ enum quo_refusal quo_access_identify(const struct quo_access *access, const stru
     const struct quo_access_identity *who = NULL;
 
     if (shown->sha256 != NULL) {
-        who = find_token(access, shown->sha256);
+        who = find_identity_by_token(access, shown->sha256);
         if (who == NULL)
             return QUO_REFUSAL_TOKEN;
     } else if (shown->certificate != NULL) {
         if (!shown->is_trusted && !QUO_MUTANT(CERTIFICATE_UNTRUSTED))
             return QUO_REFUSAL_CERTIFICATE;
-        who = find_certificate(access, shown);
+        who = find_identity_by_certificate(access, shown);
     }
     if (who == NULL)
         who = access->anyone;
@@ -66,7 +66,7 @@ enum quo_refusal quo_access_identify(const struct quo_access *access, const stru
     return QUO_REFUSAL_NONE;
 }
 
-static inline uint32_t four_bytes(const uint8_t *data)
+static inline uint32_t load_four_bytes(const uint8_t *data)
 {
     uint32_t ret;
 
@@ -76,31 +76,31 @@ static inline uint32_t four_bytes(const uint8_t *data)
 
 /* Every request compares names and prefixes, which are mostly short. Comparing four bytes at a
  * time, with the last four possibly overlapping, is faster than calling memcmp. */
-static inline bool is_same(const uint8_t *a, const uint8_t *b, size_t len)
+static inline bool bytes_equal(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len < 4 || len > 16)
         return len == 0 || memcmp(a, b, len) == 0;
     for (size_t i = 0; i < len - 4; i += 4) {
-        if (four_bytes(a + i) != four_bytes(b + i))
+        if (load_four_bytes(a + i) != load_four_bytes(b + i))
             return false;
     }
-    return four_bytes(a + len - 4) == four_bytes(b + len - 4);
+    return load_four_bytes(a + len - 4) == load_four_bytes(b + len - 4);
 }
 
-static bool begins_with(struct quo_slice key, struct quo_slice prefix)
+static bool key_has_prefix(struct quo_slice key, struct quo_slice prefix)
 {
-    return key.len >= prefix.len && is_same(key.data, prefix.data, prefix.len);
+    return key.len >= prefix.len && bytes_equal(key.data, prefix.data, prefix.len);
 }
 
-static bool covers(const struct quo_grant *grant, struct quo_slice ns, bool has_key,
-                   struct quo_slice key)
+static bool grant_covers_key(const struct quo_grant *grant, struct quo_slice ns, bool has_key,
+                             struct quo_slice key)
 {
     if (grant->is_everywhere)
         return true;
-    if ((grant->ns.len != ns.len || !is_same(grant->ns.data, ns.data, ns.len)) &&
+    if ((grant->ns.len != ns.len || !bytes_equal(grant->ns.data, ns.data, ns.len)) &&
         !QUO_MUTANT(ACCESS_ANY_NAMESPACE))
         return false;
-    return !has_key || begins_with(key, grant->prefix) || QUO_MUTANT(ACCESS_ANY_KEY);
+    return !has_key || key_has_prefix(key, grant->prefix) || QUO_MUTANT(ACCESS_ANY_KEY);
 }
 
 bool quo_identity_may(const struct quo_access_identity *who, enum quo_right right,
@@ -110,7 +110,7 @@ bool quo_identity_may(const struct quo_access_identity *who, enum quo_right righ
         const struct quo_grant *grant = &who->grants[i];
 
         if ((grant->right == QUO_RIGHT_WRITE || right == QUO_RIGHT_READ) &&
-            covers(grant, ns, has_key, key))
+            grant_covers_key(grant, ns, has_key, key))
             return true;
     }
     return false;

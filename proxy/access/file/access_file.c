@@ -16,25 +16,25 @@
 
 /* The anonymous identity is recognised by name, so that removing another identity's last token does
  * not make that one anonymous. */
-static bool is_anyone(const struct quo_access_identity *identity)
+static bool is_anonymous_identity(const struct quo_access_identity *identity)
 {
     return strcmp(identity->name, "anyone") == 0;
 }
 
-static const char *find_name(const config_setting_t *identity)
+static const char *get_identity_name(const config_setting_t *identity)
 {
     const char *name;
 
     return config_setting_lookup_string(identity, "name", &name) == CONFIG_TRUE ? name : "";
 }
 
-static bool take_name(const struct quo_access_reader *r, const config_setting_t *identity,
-                      struct quo_access_identity *ret)
+static bool parse_identity_name(const struct quo_access_reader *r, const config_setting_t *identity,
+                                struct quo_access_identity *ret)
 {
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
 
-    ret->name = find_name(identity);
+    ret->name = get_identity_name(identity);
     if (ret->name[0] == '\0')
         return quo_access_refuse(r, identity, "an identity needs a name: { name = \"shop\"; ... }");
     if (strlen(ret->name) > QUO_IDENTITY_NAME_MAX || ret->name[strspn(ret->name, allowed)] != '\0')
@@ -48,8 +48,8 @@ static bool take_name(const struct quo_access_reader *r, const config_setting_t 
     return true;
 }
 
-static bool take_right(const struct quo_access_reader *r, const config_setting_t *setting,
-                       enum quo_right right, struct quo_access_identity *ret)
+static bool parse_right(const struct quo_access_reader *r, const config_setting_t *setting,
+                        enum quo_right right, struct quo_access_identity *ret)
 {
     if (config_setting_type(setting) != CONFIG_TYPE_BOOL)
         return quo_access_refuse(r, setting, "'%s' must be true or false",
@@ -59,8 +59,8 @@ static bool take_right(const struct quo_access_reader *r, const config_setting_t
     return true;
 }
 
-static bool take_rate(const struct quo_access_reader *r, const config_setting_t *setting,
-                      const char *unit, uint32_t max, uint32_t *ret)
+static bool parse_rate_limit(const struct quo_access_reader *r, const config_setting_t *setting,
+                             const char *unit, uint32_t max, uint32_t *ret)
 {
     const int type = config_setting_type(setting);
     const long long rate = type == CONFIG_TYPE_INT || type == CONFIG_TYPE_INT64
@@ -76,8 +76,8 @@ static bool take_rate(const struct quo_access_reader *r, const config_setting_t 
     return true;
 }
 
-static bool take_member(const struct quo_access_reader *r, const config_setting_t *setting,
-                        struct quo_access_identity *ret)
+static bool parse_identity_setting(const struct quo_access_reader *r,
+                                   const config_setting_t *setting, struct quo_access_identity *ret)
 {
     const char *name = config_setting_name(setting);
 
@@ -92,53 +92,53 @@ static bool take_member(const struct quo_access_reader *r, const config_setting_
     if (strcmp(name, "write") == 0)
         return quo_access_take_list(r, setting, quo_access_take_write, ret);
     if (strcmp(name, "watch") == 0)
-        return take_right(r, setting, QUO_RIGHT_WATCH, ret);
+        return parse_right(r, setting, QUO_RIGHT_WATCH, ret);
     if (strcmp(name, "operate") == 0)
-        return take_right(r, setting, QUO_RIGHT_OPERATE, ret);
+        return parse_right(r, setting, QUO_RIGHT_OPERATE, ret);
     if (strcmp(name, "rate") == 0)
-        return take_rate(r, setting, "requests", QUO_ACCESS_RATE_MAX, &ret->rate);
+        return parse_rate_limit(r, setting, "requests", QUO_ACCESS_RATE_MAX, &ret->rate);
     if (strcmp(name, "rate_bytes") == 0)
-        return take_rate(r, setting, "bytes", INT32_MAX, &ret->rate_bytes);
+        return parse_rate_limit(r, setting, "bytes", INT32_MAX, &ret->rate_bytes);
     return quo_access_refuse(r, setting,
                              "unknown key '%s'; an identity has name, tokens, certificate, read, "
                              "write, watch, operate, rate and rate_bytes",
                              name);
 }
 
-static bool check_shown(const struct quo_access_reader *r, const config_setting_t *setting,
-                        const struct quo_access_identity *identity)
+static bool check_credentials(const struct quo_access_reader *r, const config_setting_t *setting,
+                              const struct quo_access_identity *identity)
 {
     const bool shows = config_setting_get_member(setting, "tokens") != NULL ||
                        config_setting_get_member(setting, "certificate") != NULL;
 
-    if (is_anyone(identity) && shows)
+    if (is_anonymous_identity(identity) && shows)
         return quo_access_refuse(r, setting,
                                  "\"anyone\" is who shows nothing, and has no tokens and no "
                                  "certificate; choose another name");
-    return is_anyone(identity) || shows ||
+    return is_anonymous_identity(identity) || shows ||
            quo_access_refuse(r, setting,
                              "\"%s\" needs tokens or a certificate; only \"anyone\" has none",
                              identity->name);
 }
 
-static bool take_identity(const struct quo_access_reader *r, const config_setting_t *setting)
+static bool parse_identity(const struct quo_access_reader *r, const config_setting_t *setting)
 {
     struct quo_access_file *file = r->file;
     struct quo_access_identity *identity = &file->identities[file->access.identity_count];
 
     if (!config_setting_is_group(setting))
         return quo_access_refuse(r, setting, "an identity is a group: { name = \"shop\"; ... }");
-    if (!take_name(r, setting, identity) || !check_shown(r, setting, identity))
+    if (!parse_identity_name(r, setting, identity) || !check_credentials(r, setting, identity))
         return false;
     identity->grants = &file->grants[file->grant_count];
     identity->meter = calloc(1, sizeof *identity->meter);
     if (identity->meter == NULL)
         return quo_access_refuse(r, setting, "out of memory");
     file->access.identity_count++;
-    if (is_anyone(identity))
+    if (is_anonymous_identity(identity))
         file->access.anyone = identity;
     for (unsigned i = 0; i < (unsigned)config_setting_length(setting); i++) {
-        if (!take_member(r, config_setting_get_elem(setting, i), identity))
+        if (!parse_identity_setting(r, config_setting_get_elem(setting, i), identity))
             return false;
     }
     return true;
@@ -147,7 +147,7 @@ static bool take_identity(const struct quo_access_reader *r, const config_settin
 /* The file */
 
 /* Returns an upper bound for the number of strings in all lists of all identities. */
-static size_t count_texts(const config_setting_t *identities)
+static size_t count_list_strings(const config_setting_t *identities)
 {
     size_t count = 0;
 
@@ -160,7 +160,7 @@ static size_t count_texts(const config_setting_t *identities)
     return count;
 }
 
-static bool make_room(struct quo_access_file *file, size_t identities, size_t texts)
+static bool allocate_tables(struct quo_access_file *file, size_t identities, size_t texts)
 {
     file->identities = calloc(identities + 1, sizeof *file->identities);
     file->grants = calloc(texts + 1, sizeof *file->grants);
@@ -173,13 +173,13 @@ static bool make_room(struct quo_access_file *file, size_t identities, size_t te
            file->certificates != NULL;
 }
 
-static int compare_tokens(const void *a, const void *b)
+static int compare_token_hashes(const void *a, const void *b)
 {
     return memcmp(((const struct quo_access_token *)a)->sha256,
                   ((const struct quo_access_token *)b)->sha256, QUO_SHA256_SIZE);
 }
 
-static bool take_root(const struct quo_access_reader *r)
+static bool parse_all_identities(const struct quo_access_reader *r)
 {
     struct quo_access_file *file = r->file;
     const config_setting_t *root = config_root_setting(&file->config);
@@ -198,18 +198,19 @@ static bool take_root(const struct quo_access_reader *r)
     if (config_setting_length(identities) > (int)QUO_IDENTITIES_MAX)
         return quo_access_refuse(r, identities, "there are more than %u identities",
                                  QUO_IDENTITIES_MAX);
-    if (!make_room(file, (size_t)config_setting_length(identities), count_texts(identities)))
+    if (!allocate_tables(file, (size_t)config_setting_length(identities),
+                         count_list_strings(identities)))
         return quo_access_refuse(r, identities, "out of memory");
     for (unsigned i = 0; i < (unsigned)config_setting_length(identities); i++) {
-        if (!take_identity(r, config_setting_get_elem(identities, i)))
+        if (!parse_identity(r, config_setting_get_elem(identities, i)))
             return false;
     }
-    qsort(file->tokens, file->access.token_count, sizeof *file->tokens, compare_tokens);
+    qsort(file->tokens, file->access.token_count, sizeof *file->tokens, compare_token_hashes);
     return true;
 }
 
 /* libconfig ends a string at a zero byte, and the shorter prefix would grant more. */
-static bool has_zero(struct quo_slice line)
+static bool has_nul_escape(struct quo_slice line)
 {
     for (size_t i = 0; i + 4 <= line.len; i++) {
         if (line.data[i] != '\\')
@@ -222,7 +223,7 @@ static bool has_zero(struct quo_slice line)
 }
 
 /* Refuses text that libconfig would read differently from how it looks. */
-static bool check_lines(const struct quo_access_reader *r, const char *text)
+static bool check_text_encoding(const struct quo_access_reader *r, const char *text)
 {
     const char *trouble = NULL;
     unsigned number = 0;
@@ -233,7 +234,7 @@ static bool check_lines(const struct quo_access_reader *r, const char *text)
         if (!quo_utf8_is_valid(line))
             trouble = "there are bytes that are not UTF-8: save the file as UTF-8, and write other "
                       "bytes of a key as \\xHH";
-        else if (has_zero(line))
+        else if (has_nul_escape(line))
             trouble = "\\x00 cannot be part of a text here";
         text += line.len + (text[line.len] != '\0');
     }
@@ -242,7 +243,7 @@ static bool check_lines(const struct quo_access_reader *r, const char *text)
     return trouble == NULL;
 }
 
-static bool parse(const struct quo_access_reader *r, struct quo_slice bytes)
+static bool parse_access_file(const struct quo_access_reader *r, struct quo_slice bytes)
 {
     config_t *config = &r->file->config;
     const char *trouble;
@@ -263,13 +264,13 @@ static bool parse(const struct quo_access_reader *r, struct quo_slice bytes)
         snprintf(r->why, r->why_size, "%s:%u: a comma is missing before this text", r->path, line);
         return false;
     }
-    if (!check_lines(r, (const char *)text.data))
+    if (!check_text_encoding(r, (const char *)text.data))
         return false;
     if (!quo_config_parse(config, (const char *)text.data, &line, cause, sizeof cause)) {
         snprintf(r->why, r->why_size, "%s:%u: %s", r->path, line, cause);
         return false;
     }
-    return take_root(r);
+    return parse_all_identities(r);
 }
 
 enum quo_status quo_access_parse(const char *path, struct quo_slice bytes, struct quo_access **ret,
@@ -287,7 +288,7 @@ enum quo_status quo_access_parse(const char *path, struct quo_slice bytes, struc
     for (size_t i = 0; i < sizeof sha256; i++)
         snprintf(file->access.sha256 + 2 * i, 3, "%02x", sha256[i]);
     config_init(&file->config);
-    if (!parse(&r, bytes)) {
+    if (!parse_access_file(&r, bytes)) {
         quo_access_free(&file->access);
         return QUO_INVALID;
     }
@@ -313,7 +314,7 @@ enum quo_status quo_access_read(const char *path, struct quo_access **ret, char 
     return status;
 }
 
-static struct quo_access_file *file_of(struct quo_access *access)
+static struct quo_access_file *file_of_access(struct quo_access *access)
 {
     return QUO_CONTAINER_OF(access, struct quo_access_file, access);
 }
@@ -321,14 +322,14 @@ static struct quo_access_file *file_of(struct quo_access *access)
 void quo_access_succeed(struct quo_access *next, struct quo_access *before)
 {
     for (uint32_t i = 0; i < next->identity_count; i++) {
-        struct quo_access_identity *mine = &file_of(next)->identities[i];
+        struct quo_access_identity *mine = &file_of_access(next)->identities[i];
 
         for (uint32_t j = 0; j < before->identity_count; j++) {
             if (strcmp(before->identities[j].name, mine->name) != 0)
                 continue;
             free(mine->meter);
             mine->meter = before->identities[j].meter;
-            file_of(before)->identities[j].is_succeeded = true;
+            file_of_access(before)->identities[j].is_succeeded = true;
         }
     }
 }
@@ -339,7 +340,7 @@ void quo_access_free(struct quo_access *access)
 
     if (access == NULL)
         return;
-    file = file_of(access);
+    file = file_of_access(access);
     for (uint32_t i = 0; i < access->identity_count; i++) {
         if (!file->identities[i].is_succeeded)
             free(file->identities[i].meter);

@@ -48,7 +48,7 @@ bool quo_access_take_list(const struct quo_access_reader *r, const config_settin
 
 /* Tokens */
 
-static bool parse_sha256(const char *text, uint8_t out[QUO_SHA256_SIZE])
+static bool parse_sha256_hex(const char *text, uint8_t out[QUO_SHA256_SIZE])
 {
     if (strlen(text) != 2 * QUO_SHA256_SIZE)
         return false;
@@ -75,7 +75,7 @@ bool quo_access_take_token(const struct quo_access_reader *r, const config_setti
     struct quo_access_token *token = &file->tokens[file->access.token_count];
 
     /* The text may be the token itself, so the message does not repeat it. */
-    if (!parse_sha256(text, token->sha256))
+    if (!parse_sha256_hex(text, token->sha256))
         return quo_access_refuse(r, at,
                                  "a token stands here as its SHA-256, 64 hexadecimal digits: "
                                  "printf %%s \"$token\" | sha256sum");
@@ -116,8 +116,8 @@ bool quo_access_take_certificate(const struct quo_access_reader *r, const config
 
 /* Rights */
 
-static bool take_grant(const struct quo_access_reader *r, const config_setting_t *at,
-                       const char *text, enum quo_right right, struct quo_access_identity *ret)
+static bool parse_grant(const struct quo_access_reader *r, const config_setting_t *at,
+                        const char *text, enum quo_right right, struct quo_access_identity *ret)
 {
     const char *slash = strchr(text, '/');
     const size_t ns_len = slash != NULL ? (size_t)(slash - text) : strlen(text);
@@ -147,11 +147,11 @@ static bool take_grant(const struct quo_access_reader *r, const config_setting_t
 bool quo_access_take_read(const struct quo_access_reader *r, const config_setting_t *at,
                           const char *text, struct quo_access_identity *ret)
 {
-    return take_grant(r, at, text, QUO_RIGHT_READ, ret);
+    return parse_grant(r, at, text, QUO_RIGHT_READ, ret);
 }
 
 bool quo_access_take_write(const struct quo_access_reader *r, const config_setting_t *at,
                            const char *text, struct quo_access_identity *ret)
 {
-    return take_grant(r, at, text, QUO_RIGHT_WRITE, ret);
+    return parse_grant(r, at, text, QUO_RIGHT_WRITE, ret);
 }
