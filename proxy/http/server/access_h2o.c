@@ -31,7 +31,7 @@ struct want {
 /* Identifying the sender */
 
 /* Returns the last Authorization field, and in *ret_count how many there are. */
-static struct quo_slice find_field(const struct quo_http_request *input, size_t *ret_count)
+static struct quo_slice find_authorization(const struct quo_http_request *input, size_t *ret_count)
 {
     static const char name[] = "authorization";
     struct quo_slice ret = {NULL, 0};
@@ -52,7 +52,7 @@ static struct quo_slice find_field(const struct quo_http_request *input, size_t 
 
 typedef uint64_t pair __attribute__((vector_size(16)));
 
-static inline pair difference(const uint8_t *a, const uint8_t *b)
+static inline pair xor_16_bytes(const uint8_t *a, const uint8_t *b)
 {
     pair x, y;
 
@@ -63,14 +63,14 @@ static inline pair difference(const uint8_t *a, const uint8_t *b)
 
 /* Compares in constant time. Clients behind a balancer may share a connection, and must not be able
  * to find out each other's tokens by timing. */
-static inline bool is_same(const uint8_t *a, const uint8_t *b, size_t len)
+static inline bool equals_in_constant_time(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len < sizeof(pair))
         return len == 0; /* No token is this short. */
     const size_t last = len - sizeof(pair);
-    pair all = difference(a + last, b + last);
+    pair all = xor_16_bytes(a + last, b + last);
     for (size_t i = 0; i < last; i += sizeof(pair))
-        all |= difference(a + i, b + i);
+        all |= xor_16_bytes(a + i, b + i);
     return (all[0] | all[1]) == 0;
 }
 
@@ -98,9 +98,9 @@ static bool is_from_browser(const struct quo_http_request *input)
 
 /* Identifies the sender of a request for which the connection's cached credential does not apply.
  */
-RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
-                                           const struct quo_http_request *input,
-                                           struct quo_slice field, size_t field_count)
+RARE static enum quo_refusal identify_uncached(struct quo_connection *connection,
+                                               const struct quo_http_request *input,
+                                               struct quo_slice field, size_t field_count)
 {
     struct quo_credential *credential = connection->credential;
     struct quo_caller caller = {.has_token = field_count > 0};
@@ -128,13 +128,13 @@ RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
     return QUO_REFUSAL_NONE;
 }
 
-static enum quo_refusal identify(struct quo_connection *connection,
-                                 const struct quo_http_request *input,
-                                 const struct quo_access_identity **ret)
+static enum quo_refusal identify_sender(struct quo_connection *connection,
+                                        const struct quo_http_request *input,
+                                        const struct quo_access_identity **ret)
 {
     struct quo_credential *credential = connection->credential;
     size_t count;
-    const struct quo_slice field = find_field(input, &count);
+    const struct quo_slice field = find_authorization(input, &count);
     enum quo_refusal refusal = QUO_REFUSAL_NONE;
 
     if (credential == NULL) {
@@ -143,21 +143,21 @@ static enum quo_refusal identify(struct quo_connection *connection,
     }
     if (credential->caller.table != connection->http->server->access_table ||
         count != (size_t)credential->caller.has_token || field.len != credential->len ||
-        !is_same(field.data, credential->field, field.len))
-        refusal = identify_anew(connection, input, field, count);
+        !equals_in_constant_time(field.data, credential->field, field.len))
+        refusal = identify_uncached(connection, input, field, count);
     if (refusal == QUO_REFUSAL_NONE)
         *ret = credential->caller.who;
     return refusal;
 }
 
-static bool is_line(const struct quo_http_exchange *exchange)
+static bool is_batch_line(const struct quo_http_exchange *exchange)
 {
     return exchange->line != NULL || exchange->reads_lines;
 }
 
 /* A line has the identity of its batch, with that identity's current rights. */
-static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
-                                      const struct quo_access_identity **ret)
+static enum quo_refusal identify_batch_line(struct quo_http_exchange *exchange,
+                                            const struct quo_access_identity **ret)
 {
     struct quo_caller *caller = &exchange->caller;
     enum quo_refusal refusal = QUO_REFUSAL_NONE;
@@ -171,7 +171,7 @@ static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
 
 /* Finding the right that is needed */
 
-static enum quo_right right_of(enum quo_route_access access, enum quo_method method)
+static enum quo_right required_right(enum quo_route_access access, enum quo_method method)
 {
     const bool reads = method == QUO_METHOD_GET || method == QUO_METHOD_HEAD;
 
@@ -180,14 +180,14 @@ static enum quo_right right_of(enum quo_route_access access, enum quo_method met
     return reads || access == QUO_ROUTE_IS_READER ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
 }
 
-static struct want want_of_request(const struct quo_parsed *parsed)
+static struct want right_for_parsed(const struct quo_parsed *parsed)
 {
     struct want ret = {.access = QUO_ROUTE_IS_OPEN};
 
     if (parsed->method == QUO_METHOD_OPTIONS)
         return ret;
     ret.access = quo_route_access(parsed->route);
-    ret.right = right_of(ret.access, parsed->method);
+    ret.right = required_right(ret.access, parsed->method);
     if (ret.access == QUO_ROUTE_IS_DATA) {
         ret.ns = parsed->target.captures[0];
         ret.key = quo_slice(parsed->key, parsed->key_len);
@@ -198,8 +198,8 @@ static struct want want_of_request(const struct quo_parsed *parsed)
 
 /* Finds the right for a request that could not be parsed, because even its error may reveal
  * something about a namespace. The key counts if it can be decoded, and is written to `key`. */
-RARE static struct want want_of_target(const struct quo_http_request *input,
-                                       uint8_t key[QUO_KEY_MAX])
+RARE static struct want right_for_unparsed(const struct quo_http_request *input,
+                                           uint8_t key[QUO_KEY_MAX])
 {
     const struct quo_target target = quo_route_find(input->target);
     const enum quo_method method = quo_method_parse(input->method);
@@ -208,7 +208,7 @@ RARE static struct want want_of_target(const struct quo_http_request *input,
     if (target.route == QUO_ROUTE_NONE || method == QUO_METHOD_OPTIONS)
         return ret;
     ret.access = quo_route_access(target.route);
-    ret.right = right_of(ret.access, method);
+    ret.right = required_right(ret.access, method);
     ret.ns = target.captures[0];
     if (ret.access == QUO_ROUTE_IS_DATA && quo_route_has_key(target.route)) {
         size_t len, at;
@@ -251,7 +251,7 @@ static const struct {
 
 /* Describes the target like `"default" at "cart"`, with the client's text made printable. */
 #define WHAT_MAX (2 * QUO_PROBLEM_QUOTE_MAX + 16u)
-static const char *describe_want(const struct want *want, char out[WHAT_MAX])
+static const char *describe_resource(const struct want *want, char out[WHAT_MAX])
 {
     char ns[QUO_PROBLEM_QUOTE_MAX], key[QUO_PROBLEM_QUOTE_MAX];
 
@@ -268,13 +268,13 @@ static const char *describe_want(const struct want *want, char out[WHAT_MAX])
     return out;
 }
 
-static void describe_lack(const struct quo_access_identity *who, bool is_anyone,
-                          const struct want *want, struct quo_problem *problem)
+static void describe_missing_right(const struct quo_access_identity *who, bool is_anyone,
+                                   const struct want *want, struct quo_problem *problem)
 {
     const char *right = right_texts[want->right].name;
     char what[WHAT_MAX], rights[256];
 
-    describe_want(want, what);
+    describe_resource(want, what);
     quo_identity_describe(who, rights, sizeof rights);
     if (is_anyone) {
         quo_problem_set(
@@ -289,7 +289,7 @@ static void describe_lack(const struct quo_access_identity *who, bool is_anyone,
     problem->challenge = right_texts[want->right].challenge;
 }
 
-static void describe_rate(const struct quo_access_identity *who, struct quo_problem *problem)
+static void describe_rate_limit(const struct quo_access_identity *who, struct quo_problem *problem)
 {
     char requests[32] = "", bytes[32] = "";
 
@@ -326,10 +326,10 @@ static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_
                         quo_secure_fault(exchange->connection, (char[256]){0}, 256));
         break;
     case QUO_REFUSAL_NO_RIGHT:
-        describe_lack(who, who == exchange->http->access->anyone, want, problem);
+        describe_missing_right(who, who == exchange->http->access->anyone, want, problem);
         return;
     case QUO_REFUSAL_RATE:
-        describe_rate(who, problem);
+        describe_rate_limit(who, problem);
         return;
     case QUO_REFUSAL_NONE:
     case QUO_REFUSAL_COUNT:
@@ -359,19 +359,20 @@ static void log_refusal(const struct quo_http_exchange *exchange,
 
 /* Interface */
 
-static struct want want_of(struct quo_http *http, const struct quo_http_request *input,
-                           const struct quo_parsed *parsed)
+static struct want right_for_request(struct quo_http *http, const struct quo_http_request *input,
+                                     const struct quo_parsed *parsed)
 {
-    return parsed != NULL ? want_of_request(parsed) : want_of_target(input, http->parsed.key);
+    return parsed != NULL ? right_for_parsed(parsed) : right_for_unparsed(input, http->parsed.key);
 }
 
-static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
-                                      const struct quo_http_request *input, const struct want *want)
+static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange,
+                                              const struct quo_http_request *input,
+                                              const struct want *want)
 {
     struct quo_http *http = exchange->http;
-    const enum quo_refusal refusal = is_line(exchange)
-                                         ? identify_line(exchange, &http->who)
-                                         : identify(exchange->connection, input, &http->who);
+    const enum quo_refusal refusal = is_batch_line(exchange)
+                                         ? identify_batch_line(exchange, &http->who)
+                                         : identify_sender(exchange->connection, input, &http->who);
     const struct quo_access_identity *who = http->who;
 
     if (refusal != QUO_REFUSAL_NONE)
@@ -392,13 +393,13 @@ static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
     return QUO_REFUSAL_NONE;
 }
 
-RARE static void explain_refusal(struct quo_http_exchange *exchange,
-                                 const struct quo_http_request *input,
-                                 const struct quo_parsed *parsed, enum quo_refusal refusal,
-                                 struct quo_problem *problem)
+RARE static void report_refusal(struct quo_http_exchange *exchange,
+                                const struct quo_http_request *input,
+                                const struct quo_parsed *parsed, enum quo_refusal refusal,
+                                struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
-    const struct want want = want_of(http, input, parsed);
+    const struct want want = right_for_request(http, input, parsed);
 
     quo_count(&http->stats.refusals[refusal], 1);
     describe_refusal(exchange, refusal, http->who, &want, problem);
@@ -409,20 +410,20 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
                        const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
-    const struct want want = want_of(http, input, parsed);
+    const struct want want = right_for_request(http, input, parsed);
     enum quo_refusal refusal;
 
     http->who = NULL;
     if (want.access == QUO_ROUTE_IS_OPEN)
         return true;
-    refusal = judge_request(exchange, input, &want);
-    if (quo_http_logs_requests(http) && http->who != NULL && !is_line(exchange))
+    refusal = check_rights_and_rate(exchange, input, &want);
+    if (quo_http_logs_requests(http) && http->who != NULL && !is_batch_line(exchange))
         exchange->identity = quo_http_exchange_keep(exchange, quo_slice_of(http->who->name));
     if (refusal != QUO_REFUSAL_NONE) {
-        explain_refusal(exchange, input, parsed, refusal, problem);
+        report_refusal(exchange, input, parsed, refusal, problem);
         return false;
     }
-    if (want.access != QUO_ROUTE_IS_DATA && !is_line(exchange))
+    if (want.access != QUO_ROUTE_IS_DATA && !is_batch_line(exchange))
         exchange->caller = exchange->connection->credential->caller;
     return true;
 }
@@ -440,7 +441,7 @@ bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_na
     const struct quo_access_identity *who;
 
     return exchange->http->access == NULL ||
-           (identify_line(exchange, &who) == QUO_REFUSAL_NONE &&
+           (identify_batch_line(exchange, &who) == QUO_REFUSAL_NONE &&
             quo_identity_may(who, QUO_RIGHT_READ, quo_slice_of(ns->name), true, key));
 }
 

@@ -9,12 +9,12 @@
 
 #define ANSWER_AVERAGE 8u /* The number of answers over which their size is averaged. */
 
-static struct quo_http_exchange *exchange_of(struct quo_fair_item *item)
+static struct quo_http_exchange *exchange_of_item(struct quo_fair_item *item)
 {
     return QUO_CONTAINER_OF(item, struct quo_http_exchange, admission.item);
 }
 
-static bool has_room(void *context, const struct quo_fair_item *item)
+static bool window_has_room(void *context, const struct quo_fair_item *item)
 {
     const struct quo_http *http = context;
 
@@ -22,19 +22,19 @@ static bool has_room(void *context, const struct quo_fair_item *item)
 }
 
 /* The size of an answer is not known in advance, so a request is charged for the recent ones. */
-static uint32_t *answer_average(struct quo_http_queue *queue, const struct quo_fair_item *item)
+static uint32_t *average_answer_size(struct quo_http_queue *queue, const struct quo_fair_item *item)
 {
     return &queue->windows->of[item->flow].answer_bytes[item->is_large];
 }
 
-static struct quo_fair_item **held_list(struct quo_http_queue *queue, uint64_t due_us)
+static struct quo_fair_item **delayed_refusals_at(struct quo_http_queue *queue, uint64_t due_us)
 {
     return &queue->held[due_us / QUO_FAIR_SWEEP_US % QUO_HELD_TICKS];
 }
 
-static void stop_holding(struct quo_http_queue *queue, struct quo_admission *admission)
+static void remove_delayed_refusal(struct quo_http_queue *queue, struct quo_admission *admission)
 {
-    QUO_LIST_REMOVE(*held_list(queue, admission->item.expires_us), &admission->item);
+    QUO_LIST_REMOVE(*delayed_refusals_at(queue, admission->item.expires_us), &admission->item);
     queue->held_count--;
     admission->state = QUO_ADMISSION_NONE;
 }
@@ -45,7 +45,7 @@ void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes
     struct quo_admission *admission = &exchange->admission;
 
     if (admission->state == QUO_ADMISSION_RUNNING) {
-        uint32_t *average = answer_average(queue, &admission->item);
+        uint32_t *average = average_answer_size(queue, &admission->item);
 
         *average += (uint32_t)(answer_bytes / ANSWER_AVERAGE) - *average / ANSWER_AVERAGE;
         quo_windows_release(queue->windows, &admission->item);
@@ -53,12 +53,12 @@ void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes
         quo_fair_remove(&queue->fair, &admission->item);
         free(admission->request);
     } else if (admission->state == QUO_ADMISSION_REFUSED) {
-        stop_holding(queue, admission);
+        remove_delayed_refusal(queue, admission);
     }
     admission->state = QUO_ADMISSION_NONE;
 }
 
-static void send_refusal(struct quo_http_exchange *exchange)
+static void send_overload_refusal(struct quo_http_exchange *exchange)
 {
     const struct quo_map *map = exchange->http->options.map;
     struct quo_problem problem;
@@ -89,7 +89,7 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
 
     admission->refusal = why;
     if (exchange->connection->http1 == NULL || exchange->line != NULL) {
-        send_refusal(exchange);
+        send_overload_refusal(exchange);
         return;
     }
     quo_http1_release_body(exchange->connection->http1);
@@ -97,21 +97,21 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     admission->item.expires_us = now_us + left_us * percent / 100;
     if (queue->held_count++ == 0)
         queue->tick = now_us / QUO_FAIR_SWEEP_US;
-    QUO_LIST_PUSH(*held_list(queue, admission->item.expires_us), &admission->item);
+    QUO_LIST_PUSH(*delayed_refusals_at(queue, admission->item.expires_us), &admission->item);
     quo_http_exchange_wait(exchange);
 }
 
-static void send_held_refusals(struct quo_http_queue *queue, uint64_t now_us)
+static void send_delayed_refusals(struct quo_http_queue *queue, uint64_t now_us)
 {
     struct quo_fair_item *item;
 
     for (; queue->held_count > 0 && queue->tick < now_us / QUO_FAIR_SWEEP_US; queue->tick++) {
         while ((item = queue->held[queue->tick % QUO_HELD_TICKS]) != NULL) {
-            struct quo_http_exchange *exchange = exchange_of(item);
+            struct quo_http_exchange *exchange = exchange_of_item(item);
 
-            stop_holding(queue, &exchange->admission);
+            remove_delayed_refusal(queue, &exchange->admission);
             if (quo_http_exchange_resume(exchange, NULL))
-                send_refusal(exchange);
+                send_overload_refusal(exchange);
         }
     }
 }
@@ -148,7 +148,7 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
 
 /* The lines of a batch share one turn. If each waited for its own, each would be parsed twice and
  * answered by a system call of its own. */
-static bool may_pass(struct quo_http_exchange *exchange, uint64_t now_us)
+static bool try_bypass_queue(struct quo_http_exchange *exchange, uint64_t now_us)
 {
     struct quo_http_queue *queue = &exchange->http->server->queue;
     const struct quo_fair_item *item = &exchange->admission.item;
@@ -175,9 +175,9 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
     item->weight = QUO_MAX(ns->weight, 1);
     item->is_large = cost > QUO_COST_SMALL_MAX || (batch != NULL && batch->admission.is_long_batch);
     item->continues = batch != NULL && batch->admission.keeps_turn;
-    item->cost = cost + *answer_average(queue, item);
+    item->cost = cost + *average_answer_size(queue, item);
     quo_windows_note(queue->windows, item, now_us);
-    if (!admission->has_waited && !may_pass(exchange, now_us)) {
+    if (!admission->has_waited && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;
     }
@@ -192,9 +192,10 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
 }
 
 /* Ends the wait of a request that has left the queue: serves it, unless it has expired. */
-static void dequeue_request(struct quo_http *http, struct quo_fair_item *item, uint64_t now_us)
+static void serve_or_expire_request(struct quo_http *http, struct quo_fair_item *item,
+                                    uint64_t now_us)
 {
-    struct quo_http_exchange *exchange = exchange_of(item), *batch = exchange->admission.batch;
+    struct quo_http_exchange *exchange = exchange_of_item(item), *batch = exchange->admission.batch;
     struct quo_http_request *request = exchange->admission.request;
 
     exchange->admission.state = QUO_ADMISSION_NONE;
@@ -222,7 +223,7 @@ static void dequeue_request(struct quo_http *http, struct quo_fair_item *item, u
     http->server->queue.batch_in_turn = NULL;
 }
 
-static void run_queue(struct quo_timed *timed, uint64_t now_us)
+static void serve_queued_requests(struct quo_timed *timed, uint64_t now_us)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, queue.timed)->http;
     struct quo_http_queue *queue = &http->server->queue;
@@ -230,11 +231,11 @@ static void run_queue(struct quo_timed *timed, uint64_t now_us)
 
     for (; item != NULL; item = next) {
         next = item->next;
-        dequeue_request(http, item, now_us);
+        serve_or_expire_request(http, item, now_us);
     }
-    send_held_refusals(queue, now_us);
-    while ((item = quo_fair_take(&queue->fair, false, now_us, has_room, http)) != NULL)
-        dequeue_request(http, item, now_us);
+    send_delayed_refusals(queue, now_us);
+    while ((item = quo_fair_take(&queue->fair, false, now_us, window_has_room, http)) != NULL)
+        serve_or_expire_request(http, item, now_us);
     queue->windows->has_news = false;
 }
 
@@ -270,6 +271,6 @@ void quo_admission_open(struct quo_http *http)
     queue->fair.bytes_max = http->options.shared->bodies_max / http->options.sources->loops;
     queue->fair.guaranteed = QUO_COST_GUARANTEED;
     queue->windows = quo_service_windows(http->options.service);
-    queue->timed = (struct quo_timed){.deadline = queue_deadline, .expire = run_queue};
+    queue->timed = (struct quo_timed){.deadline = queue_deadline, .expire = serve_queued_requests};
     quo_loop_add_timed(http->options.loop, &queue->timed);
 }

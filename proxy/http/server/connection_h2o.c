@@ -22,7 +22,7 @@ struct quo_connection *quo_connection_of(h2o_req_t *request)
     return quo_connection_of_socket(request->conn->callbacks->get_socket(request->conn));
 }
 
-static void on_close(void *data)
+static void on_socket_closed(void *data)
 {
     struct quo_connection *connection = data;
     struct quo_http *http = connection->http;
@@ -83,7 +83,7 @@ void quo_connection_flooded(struct quo_connection *connection, enum quo_flood fl
 }
 
 /* Returns the version of HTTP, as far as the bytes received so far show it. */
-static enum quo_http_version version_of(const struct quo_connection *connection)
+static enum quo_http_version detect_http_version(const struct quo_connection *connection)
 {
     const h2o_buffer_t *input = connection->socket->input;
     size_t known = QUO_MIN(input->size, PREFACE_START_LEN);
@@ -108,7 +108,7 @@ static void on_first_bytes(h2o_socket_t *socket, const char *err)
         h2o_socket_close(socket);
         return;
     }
-    connection->version = version_of(connection);
+    connection->version = detect_http_version(connection);
     if (connection->version == QUO_HTTP_1)
         quo_http1_begin(connection);
     else if (connection->version == QUO_HTTP_2)
@@ -137,7 +137,7 @@ void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t 
     TAILQ_INIT(&connection->pending);
     h2o_linklist_insert(&http->server->connections, &connection->link);
     quo_count(&http->stats.accepted, 1);
-    socket->on_close.cb = on_close;
+    socket->on_close.cb = on_socket_closed;
     socket->on_close.data = connection;
     quo_room_enter(connection);
     if (listener->secure)
@@ -146,7 +146,7 @@ void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t 
         quo_connection_await_first_bytes(connection);
 }
 
-static void cut_counted(struct quo_connection *connection, _Atomic uint64_t *counter)
+static void abort_and_count(struct quo_connection *connection, _Atomic uint64_t *counter)
 {
     quo_count(counter, 1);
     quo_connection_cut(connection);
@@ -154,7 +154,7 @@ static void cut_counted(struct quo_connection *connection, _Atomic uint64_t *cou
 
 /* Ends an idle connection at once. A request in transit then has no effect, which the client learns
  * from the close. Returns false if the close had already begun. The connection may be gone. */
-static bool retire(struct quo_connection *connection)
+static bool close_idle_connection(struct quo_connection *connection)
 {
     h2o_socket_t *socket = connection->socket;
 
@@ -167,19 +167,19 @@ static bool retire(struct quo_connection *connection)
     return true;
 }
 
-static void sweep_handshake(struct quo_connection *connection, uint64_t now_us)
+static void enforce_handshake_timeout(struct quo_connection *connection, uint64_t now_us)
 {
     struct quo_http *http = connection->http;
 
     if (http->draining)
         quo_connection_cut(connection);
     else if (now_us - connection->quiet_since > (uint64_t)http->options.request_timeout_ms * 1000)
-        cut_counted(connection, &http->stats.tls_slow);
+        abort_and_count(connection, &http->stats.tls_slow);
 }
 
 /* The library itself ends an idle connection properly, and reads until it does. A connection that
  * is no longer read waits only for a write, so the write timeout applies. */
-static void sweep_http2(struct quo_connection *connection, uint64_t now_us)
+static void enforce_http2_write_timeout(struct quo_connection *connection, uint64_t now_us)
 {
     struct quo_http *http = connection->http;
 
@@ -189,11 +189,11 @@ static void sweep_http2(struct quo_connection *connection, uint64_t now_us)
     else if (connection->partial_since == 0)
         connection->partial_since = now_us;
     else if (now_us - connection->partial_since > (uint64_t)http->options.write_timeout_ms * 1000)
-        cut_counted(connection, &http->stats.stuck_writes);
+        abort_and_count(connection, &http->stats.stuck_writes);
 }
 
 /* Between requests, ends a connection that is idle too long or sends its request too slowly. */
-static void sweep_waiting(struct quo_connection *connection, uint64_t now_us)
+static void enforce_idle_and_read_timeouts(struct quo_connection *connection, uint64_t now_us)
 {
     struct quo_http *http = connection->http;
 
@@ -203,13 +203,13 @@ static void sweep_waiting(struct quo_connection *connection, uint64_t now_us)
         uint64_t limit_us = (uint64_t)http->options.idle_timeout_ms * 1000;
 
         connection->partial_since = 0;
-        if (now_us - connection->quiet_since > limit_us && retire(connection))
+        if (now_us - connection->quiet_since > limit_us && close_idle_connection(connection))
             quo_count(&http->stats.idle_closed, 1);
     } else if (connection->partial_since == 0) {
         connection->partial_since = now_us;
     } else if (now_us - connection->partial_since >
                (uint64_t)http->options.request_timeout_ms * 1000) {
-        cut_counted(connection, &http->stats.slow_requests);
+        abort_and_count(connection, &http->stats.slow_requests);
     }
 }
 
@@ -220,16 +220,16 @@ uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us
     if (connection->cut)
         return 0;
     if (quo_secure_shaking(connection)) {
-        sweep_handshake(connection, now_us);
+        enforce_handshake_timeout(connection, now_us);
         return 0;
     }
     if (connection->version == QUO_HTTP_2) {
-        sweep_http2(connection, now_us);
+        enforce_http2_write_timeout(connection, now_us);
         return quo_guard_held(connection->guard) + held;
     }
     if (connection->open > 0)
         return 0;
-    sweep_waiting(connection, now_us);
+    enforce_idle_and_read_timeouts(connection, now_us);
     return held;
 }
 
@@ -247,7 +247,7 @@ void quo_connection_end_outlived(struct quo_connection *connection, uint64_t now
 
 /* Returns whether the client delays the stop by neither sending nor taking anything. Progress is
  * measured in acknowledged bytes, because the unsent data may keep growing on a busy machine. */
-static bool is_stuck(struct quo_connection *connection, uint64_t now_us)
+static bool is_client_stalled(struct quo_connection *connection, uint64_t now_us)
 {
     struct tcp_info info = {0};
     socklen_t len = sizeof info;
@@ -272,8 +272,8 @@ void quo_connection_drain(struct quo_connection *connection, uint64_t now_us)
     if (quo_secure_shaking(connection))
         quo_connection_cut(connection);
     else if (is_idle && now_us - connection->http->server->drain_us >= QUO_HTTP_GAP_US)
-        retire(connection);
-    else if (is_stuck(connection, now_us))
+        close_idle_connection(connection);
+    else if (is_client_stalled(connection, now_us))
         quo_connection_cut(connection);
     else if (connection->version == QUO_HTTP_2)
         quo_http2_drain(connection, now_us);

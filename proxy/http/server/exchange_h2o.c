@@ -31,7 +31,7 @@ static void free_exchange(struct quo_http_exchange *exchange)
 }
 
 /* Starts the write timeout, so that a client that takes nothing for too long is cut off. */
-static void mark_unsent(struct quo_http_exchange *exchange)
+static void start_write_timeout(struct quo_http_exchange *exchange)
 {
     quo_http2_attend(exchange->connection);
     exchange->answered_us = quo_mono_us(exchange->http->env);
@@ -39,7 +39,7 @@ static void mark_unsent(struct quo_http_exchange *exchange)
     TAILQ_INSERT_TAIL(&exchange->http->server->unsent, exchange, link);
 }
 
-static void mark_sent(struct quo_http_exchange *exchange)
+static void stop_write_timeout(struct quo_http_exchange *exchange)
 {
     if (exchange->is_unsent)
         TAILQ_REMOVE(&exchange->http->server->unsent, exchange, link);
@@ -48,7 +48,7 @@ static void mark_sent(struct quo_http_exchange *exchange)
 
 /* A client that keeps cancelling its requests counts as a flood. A streamed response was counted
  * when it began; counting it again would make quo_http_requests_waiting too low for good. */
-static void count_cancelled(struct quo_http_exchange *exchange, uint64_t now_us)
+static void count_cancelled_request(struct quo_http_exchange *exchange, uint64_t now_us)
 {
     struct quo_connection *connection = exchange->connection;
 
@@ -61,7 +61,7 @@ static void count_cancelled(struct quo_http_exchange *exchange, uint64_t now_us)
     }
 }
 
-static void on_request_gone(void *data)
+static void on_request_freed(void *data)
 {
     struct quo_http_exchange *exchange = ((struct anchor *)data)->exchange;
     struct quo_connection *connection = exchange->connection;
@@ -78,17 +78,17 @@ static void on_request_gone(void *data)
     if (exchange->pieces != NULL)
         quo_loop_undefer(exchange->http->options.loop, &exchange->pieces->yielded);
     if (exchange->is_pending || (exchange->pieces != NULL && exchange->pieces_ops->gone(exchange)))
-        count_cancelled(exchange, now_us);
+        count_cancelled_request(exchange, now_us);
     if (exchange->is_pending) {
         quo_service_hurry(exchange->http->options.service, exchange->begun.ticket);
         return;
     }
-    mark_sent(exchange);
+    stop_write_timeout(exchange);
     free_exchange(exchange);
 }
 
 static struct quo_http_exchange *
-make_exchange(struct quo_http *http, struct quo_connection *connection, h2o_req_t *request)
+alloc_exchange(struct quo_http *http, struct quo_connection *connection, h2o_req_t *request)
 {
     struct quo_http_exchange *exchange =
         h2o_mem_alloc_recycle(&http->server->exchanges, sizeof *exchange);
@@ -118,8 +118,8 @@ struct quo_slice quo_http_exchange_keep(struct quo_http_exchange *exchange, stru
 static struct quo_http_exchange *open_exchange(struct quo_http *http, h2o_req_t *request,
                                                const struct quo_http_request *input)
 {
-    struct quo_http_exchange *exchange = make_exchange(http, quo_connection_of(request), request);
-    struct anchor *anchor = h2o_mem_alloc_shared(&request->pool, sizeof *anchor, on_request_gone);
+    struct quo_http_exchange *exchange = alloc_exchange(http, quo_connection_of(request), request);
+    struct anchor *anchor = h2o_mem_alloc_shared(&request->pool, sizeof *anchor, on_request_freed);
     const struct quo_http_header *id = quo_request_header(input, "request-id");
 
     quo_count(&http->stats.requests, 1);
@@ -201,7 +201,7 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange)
     return false;
 }
 
-static struct quo_slice keep_header(struct quo_http_exchange *exchange, const char *name)
+static struct quo_slice copy_request_header(struct quo_http_exchange *exchange, const char *name)
 {
     const struct quo_http_request *input = exchange->http->parsed.request;
     const size_t len = quo_request_join(input, name, NULL, 0);
@@ -231,8 +231,8 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
     exchange->session_key = quo_token_key(parsed->ns->id, quo_slice(parsed->key, parsed->key_len));
     exchange->operation = quo_operation_of(parsed);
     if (!quo_method_is_write(parsed->method)) {
-        exchange->operation.if_match = keep_header(exchange, "if-match");
-        exchange->operation.if_none_match = keep_header(exchange, "if-none-match");
+        exchange->operation.if_match = copy_request_header(exchange, "if-match");
+        exchange->operation.if_none_match = copy_request_header(exchange, "if-none-match");
     }
     return true;
 }
@@ -261,7 +261,7 @@ void quo_http_exchange_begun(struct quo_http_exchange *exchange, enum quo_status
     quo_http_refuse(exchange, &problem);
 }
 
-static bool is_slow(const struct quo_http_exchange *exchange, uint64_t now_us)
+static bool is_slow_request(const struct quo_http_exchange *exchange, uint64_t now_us)
 {
     const uint64_t slow_us = exchange->http->options.slow_us;
 
@@ -280,7 +280,8 @@ bool quo_http_exchange_resume(struct quo_http_exchange *exchange, const struct q
         free_exchange(exchange);
         return false;
     }
-    if (receipt != NULL && http->options.slow_us != 0 && is_slow(exchange, quo_mono_us(http->env)))
+    if (receipt != NULL && http->options.slow_us != 0 &&
+        is_slow_request(exchange, quo_mono_us(http->env)))
         exchange->waited_for = quo_http_exchange_keep(
             exchange, quo_slice(names, quo_blame_nodes(
                                            http, receipt,
@@ -315,7 +316,7 @@ void quo_http_exchange_disown(struct quo_connection *connection)
 static void log_answer(const struct quo_http_exchange *exchange, int status, uint64_t bytes)
 {
     struct quo_http *http = exchange->http;
-    const bool slow = is_slow(exchange, exchange->answered_us) &&
+    const bool slow = is_slow_request(exchange, exchange->answered_us) &&
                       quo_log_gate_opens(&http->server->slow_log, exchange->answered_us);
     char target[256], method[32], from[QUO_FROM_MAX], request[QUO_FROM_MAX + 720],
         names[QUO_WAITED_MAX + 2];
@@ -350,7 +351,7 @@ const struct quo_answer_facts *quo_http_exchange_facts(struct quo_http_exchange 
     return &exchange->facts;
 }
 
-static void send_head(struct quo_http_exchange *exchange, h2o_generator_t *generator)
+static void send_response_headers(struct quo_http_exchange *exchange, h2o_generator_t *generator)
 {
     struct quo_http *http = exchange->http;
 
@@ -378,9 +379,9 @@ static void deliver_answer(struct quo_http_exchange *exchange)
         exchange->pieces_ops->answered(exchange);
         free_exchange(exchange);
     } else {
-        mark_unsent(exchange);
+        start_write_timeout(exchange);
         log_answer(exchange, http->answer.status, http->answer.body.len);
-        send_head(exchange, &quo_http_exchange_generator);
+        send_response_headers(exchange, &quo_http_exchange_generator);
         if (exchange->operation.method != QUO_METHOD_HEAD && http->answer.body.len > 0) {
             body = h2o_iovec_init(quo_http_exchange_alloc(exchange, http->answer.body.len),
                                   http->answer.body.len);
@@ -439,7 +440,7 @@ void quo_http_reply_text(struct quo_http_exchange *exchange, int status, const c
 
 /* Responses that are streamed in pieces */
 
-static void on_woken(h2o_timeout_entry_t *timer)
+static void on_stream_wakeup(h2o_timeout_entry_t *timer)
 {
     struct quo_http_exchange *exchange =
         QUO_CONTAINER_OF(timer, struct quo_pieces, timer)->exchange;
@@ -447,18 +448,18 @@ static void on_woken(h2o_timeout_entry_t *timer)
     exchange->pieces_ops->go_on(exchange, false);
 }
 
-static void on_yielded(struct quo_deferred *yielded)
+static void on_stream_yield_over(struct quo_deferred *yielded)
 {
-    on_woken(&QUO_CONTAINER_OF(yielded, struct quo_pieces, yielded)->timer);
+    on_stream_wakeup(&QUO_CONTAINER_OF(yielded, struct quo_pieces, yielded)->timer);
 }
 
-static void on_taken(h2o_generator_t *generator, h2o_req_t *request)
+static void on_stream_chunk_sent(h2o_generator_t *generator, h2o_req_t *request)
 {
     struct quo_http_exchange *exchange =
         QUO_CONTAINER_OF(generator, struct quo_pieces, generator)->exchange;
 
     (void)request;
-    mark_sent(exchange);
+    stop_write_timeout(exchange);
     exchange->pieces_ops->go_on(exchange, true);
 }
 
@@ -467,14 +468,14 @@ void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
 {
     exchange->pieces_ops = ops;
     exchange->pieces = quo_http_exchange_alloc(exchange, sizeof *exchange->pieces);
-    *exchange->pieces = (struct quo_pieces){.generator.proceed = on_taken,
-                                            .timer.cb = on_woken,
-                                            .yielded.run = on_yielded,
+    *exchange->pieces = (struct quo_pieces){.generator.proceed = on_stream_chunk_sent,
+                                            .timer.cb = on_stream_wakeup,
+                                            .yielded.run = on_stream_yield_over,
                                             .exchange = exchange};
     quo_answer_page(200, type, quo_slice(NULL, 0), quo_http_exchange_facts(exchange),
                     &exchange->http->answer);
     exchange->http->answer.has_length = false;
-    send_head(exchange, &exchange->pieces->generator);
+    send_response_headers(exchange, &exchange->pieces->generator);
     quo_pieces_wake(exchange);
 }
 
@@ -496,7 +497,7 @@ void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes,
     h2o_iovec_t piece = h2o_iovec_init(bytes.data, bytes.len);
 
     exchange->pieces->bytes += bytes.len;
-    mark_unsent(exchange);
+    start_write_timeout(exchange);
     if (is_last)
         log_answer(exchange, 200, exchange->pieces->bytes);
     h2o_send(exchange->request, &piece, 1,
@@ -512,7 +513,7 @@ void quo_pieces_cut(struct quo_http_exchange *exchange)
 struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange, void *line)
 {
     struct quo_http_exchange *ret =
-        make_exchange(exchange->http, exchange->connection, exchange->request);
+        alloc_exchange(exchange->http, exchange->connection, exchange->request);
 
     ret->line = line;
     ret->admission.batch = exchange;

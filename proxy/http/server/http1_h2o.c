@@ -46,8 +46,8 @@ struct quo_http1 {
     h2o_req_t request;
 };
 
-static void take(struct quo_http1 *self);
-static void on_read(h2o_socket_t *socket, const char *err);
+static void process_input(struct quo_http1 *self);
+static void on_socket_read(h2o_socket_t *socket, const char *err);
 
 static bool is_answering(const struct quo_http1 *self)
 {
@@ -62,7 +62,7 @@ void quo_http1_release_body(struct quo_http1 *self)
 
 /* Closing */
 
-static void end(struct quo_http1 *self, bool in_stages)
+static void close_connection(struct quo_http1 *self, bool in_stages)
 {
     struct quo_connection *connection = self->connection;
 
@@ -79,33 +79,33 @@ static void end(struct quo_http1 *self, bool in_stages)
 
 /* Answers */
 
-static char *put(char *out, const char *text, size_t len)
+static char *append(char *out, const char *text, size_t len)
 {
     memcpy(out, text, len);
     return out + len;
 }
 
 /* With snprintf(), these lines would take a tenth of the instructions of a read. */
-static char *put_first_lines(char *out, const h2o_req_t *request, const char *date)
+static char *put_status_and_base_headers(char *out, const h2o_req_t *request, const char *date)
 {
     const h2o_res_t *res = &request->res;
 
-    out = put(out, H2O_STRLIT("HTTP/1.1 "));
+    out = append(out, H2O_STRLIT("HTTP/1.1 "));
     out += quo_put_decimal(out, (uint64_t)res->status);
-    out = put(out, H2O_STRLIT(" "));
-    out = put(out, res->reason, strlen(res->reason));
-    out = put(out, H2O_STRLIT("\r\nDate: "));
-    out = put(out, date, H2O_TIMESTR_RFC1123_LEN);
-    out = request->http1_is_persistent ? put(out, H2O_STRLIT("\r\nConnection: keep-alive\r\n"))
-                                       : put(out, H2O_STRLIT("\r\nConnection: close\r\n"));
+    out = append(out, H2O_STRLIT(" "));
+    out = append(out, res->reason, strlen(res->reason));
+    out = append(out, H2O_STRLIT("\r\nDate: "));
+    out = append(out, date, H2O_TIMESTR_RFC1123_LEN);
+    out = request->http1_is_persistent ? append(out, H2O_STRLIT("\r\nConnection: keep-alive\r\n"))
+                                       : append(out, H2O_STRLIT("\r\nConnection: close\r\n"));
     if (res->content_length == SIZE_MAX)
         return out;
-    out = put(out, H2O_STRLIT("Content-Length: "));
+    out = append(out, H2O_STRLIT("Content-Length: "));
     out += quo_put_decimal(out, res->content_length);
-    return put(out, H2O_STRLIT("\r\n"));
+    return append(out, H2O_STRLIT("\r\n"));
 }
 
-static h2o_iovec_t make_head(struct quo_http1 *self)
+static h2o_iovec_t format_response_head(struct quo_http1 *self)
 {
     h2o_req_t *request = &self->request;
     h2o_context_t *context = self->super.ctx;
@@ -118,65 +118,65 @@ static h2o_iovec_t make_head(struct quo_http1 *self)
         size += at->name->len + at->value.len + 4;
     h2o_get_timestamp(context, NULL, NULL);
     base = out = h2o_mem_alloc_pool(&request->pool, size);
-    out = put_first_lines(out, request, context->_timestamp_cache.value->rfc1123);
+    out = put_status_and_base_headers(out, request, context->_timestamp_cache.value->rfc1123);
     for (const h2o_header_t *at = res->headers.entries; at < end; at++) {
-        out = put(out, at->name->base, at->name->len);
-        out = put(out, ": ", 2);
-        out = put(out, at->value.base, at->value.len);
-        out = put(out, "\r\n", 2);
+        out = append(out, at->name->base, at->name->len);
+        out = append(out, ": ", 2);
+        out = append(out, at->value.base, at->value.len);
+        out = append(out, "\r\n", 2);
     }
-    out = put(out, "\r\n", 2);
+    out = append(out, "\r\n", 2);
     QUO_INVARIANT((size_t)(out - base) <= size);
     return h2o_iovec_init(base, out - base);
 }
 
 /* Without a length or chunks, only closing the connection can mark the end of a response. */
-static bool tells_its_end(const h2o_res_t *res)
+static bool is_response_delimited(const h2o_res_t *res)
 {
     return res->content_length != SIZE_MAX || res->status == 204 || res->status == 304 ||
            h2o_find_header(&res->headers, H2O_TOKEN_TRANSFER_ENCODING, -1) != -1;
 }
 
-static void finish_answer(struct quo_http1 *self)
+static void finish_response(struct quo_http1 *self)
 {
     struct quo_connection *connection = self->connection;
     h2o_socket_t *socket = connection->socket;
 
     /* A client that is still sending would lose the response in an abrupt close. */
     if (!self->request.http1_is_persistent) {
-        end(self, self->may_send && !self->has_ended && !connection->cut);
+        close_connection(self, self->may_send && !self->has_ended && !connection->cut);
         return;
     }
     h2o_dispose_request(&self->request);
     self->stage = STAGE_HEAD;
     quo_http1_release_body(self);
     if (!h2o_socket_is_reading(socket))
-        h2o_socket_read_start(socket, on_read);
-    take(self);
+        h2o_socket_read_start(socket, on_socket_read);
+    process_input(self);
 }
 
-static void on_last_written(h2o_socket_t *socket, const char *err)
+static void on_last_chunk_written(h2o_socket_t *socket, const char *err)
 {
     struct quo_http1 *self = socket->data;
 
     if (err != NULL)
-        end(self, false);
+        close_connection(self, false);
     else
-        finish_answer(self);
+        finish_response(self);
 }
 
-static void on_written(h2o_socket_t *socket, const char *err)
+static void on_chunk_written(h2o_socket_t *socket, const char *err)
 {
     struct quo_http1 *self = socket->data;
 
     if (err != NULL)
-        end(self, false);
+        close_connection(self, false);
     else
         h2o_proceed_response(&self->request);
 }
 
-static void write_answer(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs, size_t count,
-                         h2o_send_state_t state)
+static void write_response(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs,
+                           size_t count, h2o_send_state_t state)
 {
     struct quo_http1 *self = QUO_CONTAINER_OF(stream, struct quo_http1, last);
     const bool is_last = !h2o_send_state_is_in_progress(state);
@@ -187,23 +187,23 @@ static void write_answer(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t 
     if (state == H2O_SEND_STATE_ERROR)
         request->http1_is_persistent = 0;
     if (!self->has_begun) {
-        if (!tells_its_end(&request->res))
+        if (!is_response_delimited(&request->res))
             request->http1_is_persistent = 0;
-        pieces[piece_count++] = make_head(self);
+        pieces[piece_count++] = format_response_head(self);
         self->has_begun = true;
     }
     for (size_t i = 0; i < count; i++)
         pieces[piece_count++] = bufs[i];
     if (piece_count > 0)
         h2o_socket_write(self->connection->socket, pieces, piece_count,
-                         is_last ? on_last_written : on_written);
+                         is_last ? on_last_chunk_written : on_chunk_written);
     else
-        finish_answer(self);
+        finish_response(self);
 }
 
 /* Requests */
 
-static void begin_request(struct quo_http1 *self, const struct quo_head *head)
+static void init_h2o_request(struct quo_http1 *self, const struct quo_head *head)
 {
     h2o_req_t *request = &self->request;
     h2o_hostconf_t *host = self->super.hosts[0];
@@ -225,8 +225,8 @@ static void begin_request(struct quo_http1 *self, const struct quo_head *head)
 
 /* Answers with a problem without reading the body, of which `rest` bytes are left. If that is
  * little, it is skipped and the connection goes on. Otherwise, as for UINT64_MAX, it ends. */
-static void refuse(struct quo_http1 *self, const struct quo_head *head,
-                   const struct quo_problem *problem, uint64_t rest)
+static void refuse_request(struct quo_http1 *self, const struct quo_head *head,
+                           const struct quo_problem *problem, uint64_t rest)
 {
     struct quo_connection *connection = self->connection;
     h2o_buffer_t **input = &connection->socket->input;
@@ -240,7 +240,7 @@ static void refuse(struct quo_http1 *self, const struct quo_head *head,
     const size_t here = rest == UINT64_MAX ? 0 : (size_t)QUO_MIN(rest, (*input)->size - head->size);
     const bool goes_on = rest <= QUO_HTTP_UNREAD_MAX && head->persists;
 
-    begin_request(self, head);
+    init_h2o_request(self, head);
     if (!goes_on) {
         self->may_send = true;
         self->request.http1_is_persistent = 0;
@@ -250,35 +250,35 @@ static void refuse(struct quo_http1 *self, const struct quo_head *head,
     h2o_buffer_consume(input, goes_on ? head->size + here : (*input)->size);
 }
 
-static void refuse_framing(struct quo_http1 *self, const struct quo_head *head, const char *why)
+static void refuse_bad_framing(struct quo_http1 *self, const struct quo_head *head, const char *why)
 {
     struct quo_problem problem;
 
     quo_count(&self->connection->http->stats.framing_faults, 1);
     quo_problem_set(&problem, QUO_PROBLEM_BAD_REQUEST, "%s", why);
-    refuse(self, head, &problem, UINT64_MAX);
+    refuse_request(self, head, &problem, UINT64_MAX);
 }
 
-static void refuse_size(struct quo_http1 *self, const struct quo_head *head, uint64_t size,
-                        uint64_t limit, uint64_t rest)
+static void refuse_too_large(struct quo_http1 *self, const struct quo_head *head, uint64_t size,
+                             uint64_t limit, uint64_t rest)
 {
     struct quo_problem problem;
 
     quo_problem_too_large(&problem, size, limit);
-    refuse(self, head, &problem, rest);
+    refuse_request(self, head, &problem, rest);
 }
 
-static void refuse_memory(struct quo_http1 *self, const struct quo_head *head, uint64_t rest)
+static void refuse_for_memory(struct quo_http1 *self, const struct quo_head *head, uint64_t rest)
 {
     struct quo_http *http = self->connection->http;
     struct quo_problem problem;
 
     quo_count(&http->stats.refused_bodies, 1);
     quo_problem_no_memory_for_body(&problem, http->options.shared->bodies_max);
-    refuse(self, head, &problem, rest);
+    refuse_request(self, head, &problem, rest);
 }
 
-static uint8_t *bytes_of(const struct quo_http1 *self)
+static uint8_t *input_bytes(const struct quo_http1 *self)
 {
     return (uint8_t *)self->connection->socket->input->bytes;
 }
@@ -291,12 +291,12 @@ static void on_continue_written(h2o_socket_t *socket, const char *err)
 
     self->continues = false;
     if (err != NULL)
-        end(self, false);
+        close_connection(self, false);
     else
-        take(self);
+        process_input(self);
 }
 
-static void say_continue(struct quo_http1 *self)
+static void send_100_continue(struct quo_http1 *self)
 {
     h2o_iovec_t text = h2o_iovec_init(H2O_STRLIT("HTTP/1.1 100 Continue\r\n\r\n"));
 
@@ -316,18 +316,18 @@ static bool admit_body(struct quo_http1 *self, const struct quo_head *head)
     if (head->expects_other) {
         quo_problem_set(&problem, QUO_PROBLEM_EXPECTATION_FAILED,
                         "The Expect header asks for something other than 100-continue.");
-        refuse(self, head, &problem, UINT64_MAX);
+        refuse_request(self, head, &problem, UINT64_MAX);
         return false;
     }
     if (head->is_chunked || head->length <= QUO_HTTP_BODY_SMALL)
         return true;
     limit = quo_body_limit(head->target, http->options.map);
     if (head->length > limit) {
-        refuse_size(self, head, head->length, limit, rest);
+        refuse_too_large(self, head, head->length, limit, rest);
         return false;
     }
     if (!quo_http_hold(http, head->length)) {
-        refuse_memory(self, head, rest);
+        refuse_for_memory(self, head, rest);
         return false;
     }
     self->held = head->length;
@@ -346,7 +346,7 @@ static void drop_empty_lines(h2o_buffer_t **input)
 }
 
 /* Returns whether there is room for the request. If not, it is parked or refused. */
-static bool admit(struct quo_http1 *self, const struct quo_head *head)
+static bool admit_or_park_request(struct quo_http1 *self, const struct quo_head *head)
 {
     struct quo_problem problem;
 
@@ -355,13 +355,13 @@ static bool admit(struct quo_http1 *self, const struct quo_head *head)
     self->is_parked = !self->is_dismissed;
     if (self->is_dismissed) {
         quo_room_problem(self->connection->http, &problem);
-        refuse(self, head, &problem, UINT64_MAX);
+        refuse_request(self, head, &problem, UINT64_MAX);
     }
     return false;
 }
 
 /* Returns true with the head of a request that has no body, or one that is accepted. */
-static bool take_head(struct quo_http1 *self, struct quo_head *ret)
+static bool read_request_head(struct quo_http1 *self, struct quo_head *ret)
 {
     struct quo_http *http = self->connection->http;
     h2o_buffer_t **input = &self->connection->socket->input;
@@ -370,11 +370,11 @@ static bool take_head(struct quo_http1 *self, struct quo_head *ret)
     if (self->known == 0)
         drop_empty_lines(input);
     if (self->known > 0 && (*input)->size <= QUO_HTTP_HEAD_MAX &&
-        !quo_head_may_end(bytes_of(self), (*input)->size, self->known)) {
+        !quo_head_may_end(input_bytes(self), (*input)->size, self->known)) {
         self->known = (*input)->size;
         return false;
     }
-    switch (quo_head_parse(bytes_of(self), QUO_MIN((*input)->size, (size_t)QUO_HTTP_HEAD_MAX),
+    switch (quo_head_parse(input_bytes(self), QUO_MIN((*input)->size, (size_t)QUO_HTTP_HEAD_MAX),
                            http->server->headers, QUO_HTTP_HEADER_COUNT_MAX, ret, &why)) {
     case QUO_FRAMING_WHOLE:
         break;
@@ -386,15 +386,15 @@ static bool take_head(struct quo_http1 *self, struct quo_head *ret)
             quo_problem_set(&problem, QUO_PROBLEM_HEADERS_TOO_LARGE,
                             "The request line and the header fields have more than %u bytes.",
                             QUO_HTTP_HEAD_MAX);
-            refuse(self, ret, &problem, UINT64_MAX);
+            refuse_request(self, ret, &problem, UINT64_MAX);
         }
         return false;
     default:
-        refuse_framing(self, ret, why);
+        refuse_bad_framing(self, ret, why);
         return false;
     }
     self->known = 0;
-    if (!admit(self, ret))
+    if (!admit_or_park_request(self, ret))
         return false;
     if ((ret->is_chunked || ret->length > 0) && !admit_body(self, ret))
         return false;
@@ -411,18 +411,18 @@ static bool take_head(struct quo_http1 *self, struct quo_head *ret)
 
 /* Parses the head again for a request whose body took several reads, because the buffer has moved
  * and other requests have reused the array of header fields. */
-static void read_head_again(struct quo_http1 *self, struct quo_head *ret)
+static void reparse_request_head(struct quo_http1 *self, struct quo_head *ret)
 {
     const char *why;
     const enum quo_framing framing =
-        quo_head_parse(bytes_of(self), self->head_size, self->connection->http->server->headers,
+        quo_head_parse(input_bytes(self), self->head_size, self->connection->http->server->headers,
                        QUO_HTTP_HEADER_COUNT_MAX, ret, &why);
 
     QUO_INVARIANT(framing == QUO_FRAMING_WHOLE);
 }
 
 /* Counts `content` more bytes of a chunked body. Returns false if it refused the request. */
-static bool grow(struct quo_http1 *self, size_t content)
+static bool count_chunked_bytes(struct quo_http1 *self, size_t content)
 {
     struct quo_http *http = self->connection->http;
     struct quo_head head;
@@ -431,14 +431,14 @@ static bool grow(struct quo_http1 *self, size_t content)
     self->body_size += content;
     if (self->body_size <= QUO_HTTP_BODY_SMALL)
         return true;
-    read_head_again(self, &head);
+    reparse_request_head(self, &head);
     limit = quo_body_limit(head.target, http->options.map);
     if (self->body_size > limit) {
-        refuse_size(self, &head, self->body_size, limit, UINT64_MAX);
+        refuse_too_large(self, &head, self->body_size, limit, UINT64_MAX);
         return false;
     }
     if (!quo_http_hold(http, self->body_size - self->held)) {
-        refuse_memory(self, &head, UINT64_MAX);
+        refuse_for_memory(self, &head, UINT64_MAX);
         return false;
     }
     self->held = self->body_size;
@@ -446,7 +446,7 @@ static bool grow(struct quo_http1 *self, size_t content)
 }
 
 /* Returns true when the body is whole; its content then follows the head in the buffer. */
-static bool take_chunks(struct quo_http1 *self)
+static bool read_chunked_body(struct quo_http1 *self)
 {
     h2o_buffer_t *input = self->connection->socket->input;
     const size_t begin = self->head_size + self->body_size, len = input->size - begin;
@@ -459,21 +459,21 @@ static bool take_chunks(struct quo_http1 *self)
     if (framing == QUO_FRAMING_BAD) {
         struct quo_head head;
 
-        read_head_again(self, &head);
-        refuse_framing(self, &head, why);
+        reparse_request_head(self, &head);
+        refuse_bad_framing(self, &head, why);
         return false;
     }
     memmove(bytes + content, bytes + taken, len - taken);
     input->size -= taken - content;
-    return grow(self, content) && framing == QUO_FRAMING_WHOLE;
+    return count_chunked_bytes(self, content) && framing == QUO_FRAMING_WHOLE;
 }
 
-static bool take_body(struct quo_http1 *self)
+static bool read_request_body(struct quo_http1 *self)
 {
     h2o_buffer_t **input = &self->connection->socket->input;
 
     if (self->is_chunked)
-        return take_chunks(self);
+        return read_chunked_body(self);
     self->body_size = (size_t)self->length;
     if ((*input)->size - self->head_size >= self->body_size)
         return true;
@@ -483,7 +483,7 @@ static bool take_body(struct quo_http1 *self)
 }
 
 /* Returns whether all of a refused body is gone. */
-static bool drop_unread(struct quo_http1 *self)
+static bool discard_refused_body(struct quo_http1 *self)
 {
     h2o_buffer_t **input = &self->connection->socket->input;
     const size_t count = (size_t)QUO_MIN(self->unread, (*input)->size);
@@ -494,7 +494,7 @@ static bool drop_unread(struct quo_http1 *self)
 }
 
 /* Takes the current request as far as the buffered bytes allow. */
-static void take(struct quo_http1 *self)
+static void process_input(struct quo_http1 *self)
 {
     struct quo_connection *connection = self->connection;
     h2o_buffer_t **input = &connection->socket->input;
@@ -502,43 +502,44 @@ static void take(struct quo_http1 *self)
     struct quo_http_request request;
     struct quo_head head;
 
-    if (!drop_unread(self) || (*input)->size == 0 || (is_new && !take_head(self, &head)))
+    if (!discard_refused_body(self) || (*input)->size == 0 ||
+        (is_new && !read_request_head(self, &head)))
         return;
-    if (!take_body(self)) {
+    if (!read_request_body(self)) {
         if (is_new && self->stage == STAGE_BODY && head.expects_continue && head.is_11 &&
             (*input)->size == self->head_size)
-            say_continue(self);
+            send_100_continue(self);
         return;
     }
     if (!is_new)
-        read_head_again(self, &head);
-    begin_request(self, &head);
+        reparse_request_head(self, &head);
+    init_h2o_request(self, &head);
     request = (struct quo_http_request){
         .method = head.method,
         .target = head.target,
         .authority = head.host,
         .headers = connection->http->server->headers,
         .header_count = QUO_MIN(head.field_count, QUO_HTTP_HEADER_COUNT_MAX),
-        .body = quo_slice(bytes_of(self) + self->head_size, self->body_size),
+        .body = quo_slice(input_bytes(self) + self->head_size, self->body_size),
         .origins = connection->http->options.origins,
     };
     quo_http_take(connection->http, &self->request, &request, head.field_count);
     h2o_buffer_consume(input, self->head_size + self->body_size);
 }
 
-static void on_read(h2o_socket_t *socket, const char *err)
+static void on_socket_read(h2o_socket_t *socket, const char *err)
 {
     struct quo_http1 *self = socket->data;
 
     self->connection->read_us = quo_mono_us(self->connection->http->env);
     /* Requests that arrived before the connection was cut must no longer take effect. */
     if (self->connection->cut || (err != NULL && !is_answering(self))) {
-        end(self, false);
+        close_connection(self, false);
         return;
     }
     if (!is_answering(self) && !self->is_parked) {
         if (!self->continues)
-            take(self);
+            process_input(self);
         return;
     }
     /* Further requests wait for their turn. A client that closed may have closed only its sending
@@ -555,7 +556,7 @@ static void on_read(h2o_socket_t *socket, const char *err)
 
 void quo_http1_notice_end(struct quo_http1 *self)
 {
-    h2o_socket_read_start(self->connection->socket, on_read);
+    h2o_socket_read_start(self->connection->socket, on_socket_read);
 }
 
 bool quo_http1_is_parked(const struct quo_http1 *self)
@@ -568,8 +569,8 @@ void quo_http1_unpark(struct quo_http1 *self)
     if (!self->is_parked)
         return;
     self->is_parked = false;
-    h2o_socket_read_start(self->connection->socket, on_read);
-    take(self);
+    h2o_socket_read_start(self->connection->socket, on_socket_read);
+    process_input(self);
 }
 
 void quo_http1_dismiss(struct quo_http1 *self)
@@ -607,9 +608,9 @@ void quo_http1_begin(struct quo_connection *connection)
     memset((char *)self + sizeof self->super, 0,
            offsetof(struct quo_http1, request) - sizeof self->super);
     self->connection = connection;
-    self->last.do_send = write_answer;
+    self->last.do_send = write_response;
     connection->http1 = self;
     connection->socket->data = self;
-    h2o_socket_read_start(connection->socket, on_read);
-    take(self);
+    h2o_socket_read_start(connection->socket, on_socket_read);
+    process_input(self);
 }

@@ -14,15 +14,16 @@
 /* A client may go on sending a refused body for this long. */
 #define REFUSED_PATIENCE_US 3000000u
 
-static void on_read(h2o_socket_t *socket, const char *err);
+static void on_socket_read(h2o_socket_t *socket, const char *err);
 
 /* Returns the library's connection, or NULL if it is gone or that cannot be told now. */
-static h2o_http2_conn_t *conn_of(const struct quo_connection *connection)
+static h2o_http2_conn_t *get_h2o_conn(const struct quo_connection *connection)
 {
     const h2o_socket_t *socket = connection->socket;
     const h2o_socket_cb reads = socket->_cb.read;
 
-    return reads == on_read || (reads != NULL && reads == connection->http->server->library_read)
+    return reads == on_socket_read ||
+                   (reads != NULL && reads == connection->http->server->library_read)
                ? socket->data
                : NULL;
 }
@@ -37,7 +38,7 @@ __attribute__((constructor)) static void refuse_cache_digests(void)
 }
 
 /* Tells the guard how many requests the library still keeps. */
-static void count_open(struct quo_connection *connection, const h2o_http2_conn_t *conn)
+static void update_stream_count(struct quo_connection *connection, const h2o_http2_conn_t *conn)
 {
     struct quo_guard *guard = connection->guard;
 
@@ -49,7 +50,7 @@ static void count_open(struct quo_connection *connection, const h2o_http2_conn_t
 }
 
 /* Feeds new bytes to the guard, and updates the total of bytes that all connections hold. */
-static enum quo_flood watch(struct quo_connection *connection, struct quo_slice bytes)
+static enum quo_flood detect_flood(struct quo_connection *connection, struct quo_slice bytes)
 {
     struct quo_http *http = connection->http;
     struct quo_guard *guard = connection->guard;
@@ -75,27 +76,27 @@ void quo_http2_attend(struct quo_connection *connection)
 }
 
 /* The library stops reading while much output is pending, and then resumes with its own read
- * callback. The guard must see every byte, so on_read is put back before more can arrive. */
-static bool put_guard_back(struct quo_connection *connection)
+ * callback. The guard must see every byte, so on_socket_read is put back before more can arrive. */
+static bool restore_read_callback(struct quo_connection *connection)
 {
     h2o_socket_t *socket = connection->socket;
 
     if (socket->_cb.read == NULL)
         return false;
     if (socket->_cb.read == connection->http->server->library_read)
-        socket->_cb.read = on_read;
+        socket->_cb.read = on_socket_read;
     return true;
 }
 
 /* Bodies */
 
-static bool takes_body(const h2o_http2_stream_t *stream)
+static bool is_receiving_body(const h2o_http2_stream_t *stream)
 {
     return stream->state == H2O_HTTP2_STREAM_STATE_RECV_BODY;
 }
 
 /* Accounts for the bodies of all streams; the library keeps each until its request is gone. */
-static void hold_bodies(struct quo_connection *connection, const h2o_http2_conn_t *conn)
+static void account_body_memory(struct quo_connection *connection, const h2o_http2_conn_t *conn)
 {
     const khash_t(h2o_http2_stream_t) *streams = conn->streams;
     uint64_t bytes = 0;
@@ -140,7 +141,7 @@ static bool admit_body(struct quo_connection *connection, const h2o_http2_stream
     return false;
 }
 
-static struct quo_http_request describe(struct quo_http *http, const h2o_req_t *request)
+static struct quo_http_request convert_request(struct quo_http *http, const h2o_req_t *request)
 {
     struct quo_http_request ret = {
         .method = quo_slice(request->input.method.base, request->input.method.len),
@@ -164,8 +165,8 @@ static struct quo_http_request describe(struct quo_http *http, const h2o_req_t *
 /* Writes a response before the request's body is complete. The library must see the stream as still
  * receiving: after a response that it knows of, it treats further data as an error, and clients
  * then discard the response. */
-static void write_early(h2o_ostream_t *ostream, h2o_req_t *request, h2o_iovec_t *bufs, size_t count,
-                        h2o_send_state_t state)
+static void write_early_response(h2o_ostream_t *ostream, h2o_req_t *request, h2o_iovec_t *bufs,
+                                 size_t count, h2o_send_state_t state)
 {
     h2o_http2_stream_t *stream = QUO_CONTAINER_OF(request, h2o_http2_stream_t, req);
     h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)request->conn;
@@ -196,20 +197,20 @@ static void write_early(h2o_ostream_t *ostream, h2o_req_t *request, h2o_iovec_t 
     h2o_http2_conn_request_write(conn);
 }
 
-static bool is_answered(const h2o_http2_stream_t *stream)
+static bool is_stream_answered(const h2o_http2_stream_t *stream)
 {
     return stream->req.res.status != 0;
 }
 
-static void refuse(struct quo_connection *connection, const h2o_http2_conn_t *conn,
-                   h2o_http2_stream_t *stream, const struct quo_problem *problem)
+static void refuse_stream(struct quo_connection *connection, const h2o_http2_conn_t *conn,
+                          h2o_http2_stream_t *stream, const struct quo_problem *problem)
 {
     struct quo_http *http = connection->http;
     h2o_req_t *request = &stream->req;
-    const struct quo_http_request input = describe(http, request);
+    const struct quo_http_request input = convert_request(http, request);
     h2o_ostream_t *early = h2o_mem_alloc_pool(&request->pool, sizeof *early);
 
-    *early = (h2o_ostream_t){.do_send = write_early};
+    *early = (h2o_ostream_t){.do_send = write_early_response};
     request->_ostr_top = early;
     stream->_expected_content_length = SIZE_MAX;
     quo_guard_refused(connection->guard, stream->stream_id);
@@ -218,7 +219,7 @@ static void refuse(struct quo_connection *connection, const h2o_http2_conn_t *co
     quo_http_reject(http, request, &input, problem);
 }
 
-static void reset(h2o_http2_stream_t *stream, int error)
+static void reset_stream(h2o_http2_stream_t *stream, int error)
 {
     h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)stream->req.conn;
 
@@ -229,23 +230,24 @@ static void reset(h2o_http2_stream_t *stream, int error)
 
 /* Drops the rest of a refused body. If the client does not stop by itself, the stream is reset
  * without an error, so that the response still counts (RFC 9113 section 8.1). */
-static void drop_body(struct quo_connection *connection, h2o_http2_stream_t *stream)
+static void discard_refused_body(struct quo_connection *connection, h2o_http2_stream_t *stream)
 {
     h2o_buffer_consume(&stream->_req_body, stream->_req_body->size);
     if (quo_mono_us(connection->http->env) - connection->refused_us > REFUSED_PATIENCE_US) {
         quo_guard_stopped(connection->guard, stream->stream_id);
-        reset(stream, NO_ERROR);
+        reset_stream(stream, NO_ERROR);
     }
 }
 
 /* The library calls a stream half closed once its request has been handed to us. */
-static bool may_have_bodies(const struct quo_connection *connection, const h2o_http2_conn_t *conn)
+static bool may_be_receiving_bodies(const struct quo_connection *connection,
+                                    const h2o_http2_conn_t *conn)
 {
     return connection->guard->stream_count > 0 || connection->guard->unseen_bytes > 0 ||
            conn->num_streams.pull.open > conn->num_streams.pull.half_closed;
 }
 
-static void look_at_bodies(struct quo_connection *connection, h2o_http2_conn_t *conn)
+static void enforce_body_limits(struct quo_connection *connection, h2o_http2_conn_t *conn)
 {
     const khash_t(h2o_http2_stream_t) *streams = conn->streams;
     struct quo_problem problem;
@@ -254,25 +256,25 @@ static void look_at_bodies(struct quo_connection *connection, h2o_http2_conn_t *
     for (khiter_t i = 0; i < kh_end(streams); i++) {
         h2o_http2_stream_t *stream = kh_exist(streams, i) ? kh_val(streams, i) : NULL;
 
-        if (stream == NULL || !takes_body(stream))
+        if (stream == NULL || !is_receiving_body(stream))
             continue;
-        if (!is_answered(stream) && !admit_body(connection, stream, &problem))
-            refuse(connection, conn, stream, &problem);
-        if (is_answered(stream))
-            drop_body(connection, stream);
+        if (!is_stream_answered(stream) && !admit_body(connection, stream, &problem))
+            refuse_stream(connection, conn, stream, &problem);
+        if (is_stream_answered(stream))
+            discard_refused_body(connection, stream);
         else
             unfinished += stream->_req_body->size;
     }
     connection->http->server->body_bytes -= quo_guard_held(connection->guard);
     quo_guard_bodies(connection->guard, unfinished);
     connection->http->server->body_bytes += quo_guard_held(connection->guard);
-    hold_bodies(connection, conn);
+    account_body_memory(connection, conn);
 }
 
 /* Reading */
 
 /* Wraps the library's read callback, so that the guard sees the bytes first. */
-static void on_read(h2o_socket_t *socket, const char *err)
+static void on_socket_read(h2o_socket_t *socket, const char *err)
 {
     struct quo_connection *connection = quo_connection_of_socket(socket);
     const h2o_buffer_t *input = socket->input;
@@ -285,10 +287,10 @@ static void on_read(h2o_socket_t *socket, const char *err)
         /* Requests that arrived before the connection was cut must no longer take effect. */
         err = h2o_socket_error_closed;
     } else if (socket->bytes_read > 0) {
-        count_open(connection, socket->data);
+        update_stream_count(connection, socket->data);
         enum quo_flood flood =
-            watch(connection,
-                  quo_slice(input->bytes + input->size - socket->bytes_read, socket->bytes_read));
+            detect_flood(connection, quo_slice(input->bytes + input->size - socket->bytes_read,
+                                               socket->bytes_read));
 
         connection->read_us = quo_mono_us(connection->http->env);
         if (flood != QUO_FLOOD_NONE) {
@@ -301,16 +303,16 @@ static void on_read(h2o_socket_t *socket, const char *err)
     if (closed)
         return;
     connection->ret_closed = NULL;
-    conn = conn_of(connection);
-    if (conn != NULL && may_have_bodies(connection, conn))
-        look_at_bodies(connection, conn);
-    if (socket->_cb.read != on_read || connection->held > 0)
+    conn = get_h2o_conn(connection);
+    if (conn != NULL && may_be_receiving_bodies(connection, conn))
+        enforce_body_limits(connection, conn);
+    if (socket->_cb.read != on_socket_read || connection->held > 0)
         quo_http2_attend(connection);
 }
 
 /* Gives the connection to the library. The input is hidden meanwhile, because the library would
  * read it at once, before the limit on streams has been raised. */
-static void hand_over(struct quo_connection *connection, struct timeval connected_at)
+static void hand_connection_to_h2o(struct quo_connection *connection, struct timeval connected_at)
 {
     struct quo_http *http = connection->http;
     h2o_socket_t *socket = connection->socket;
@@ -321,7 +323,7 @@ static void hand_over(struct quo_connection *connection, struct timeval connecte
     socket->input->size = come;
     quo_http2_raise_streams(connection, socket->data);
     http->server->library_read = socket->_cb.read;
-    socket->_cb.read = on_read;
+    socket->_cb.read = on_socket_read;
 }
 
 void quo_http2_begin(struct quo_connection *connection, struct timeval connected_at)
@@ -335,21 +337,21 @@ void quo_http2_begin(struct quo_connection *connection, struct timeval connected
     connection->guard = h2o_mem_alloc(sizeof *connection->guard);
     quo_guard_init(connection->guard);
     quo_count(&http->stats.http2, 1);
-    flood = watch(connection, quo_slice(socket->input->bytes, socket->input->size));
+    flood = detect_flood(connection, quo_slice(socket->input->bytes, socket->input->size));
     if (flood != QUO_FLOOD_NONE) {
         quo_connection_flooded(connection, flood);
         h2o_socket_close(socket);
         return;
     }
-    hand_over(connection, connected_at);
+    hand_connection_to_h2o(connection, connected_at);
     connection->ret_closed = &closed;
     http->server->library_read(socket, NULL);
     if (closed)
         return;
     connection->ret_closed = NULL;
-    conn = conn_of(connection);
-    if (conn != NULL && may_have_bodies(connection, conn))
-        look_at_bodies(connection, conn);
+    conn = get_h2o_conn(connection);
+    if (conn != NULL && may_be_receiving_bodies(connection, conn))
+        enforce_body_limits(connection, conn);
 }
 
 void quo_http2_end_turn(struct quo_http *http)
@@ -361,19 +363,20 @@ void quo_http2_end_turn(struct quo_http *http)
         h2o_http2_conn_t *conn;
 
         at = at->next;
-        if (!put_guard_back(connection))
+        if (!restore_read_callback(connection))
             continue;
-        conn = conn_of(connection);
-        count_open(connection, conn);
-        if (conn != NULL && (connection->held > 0 || may_have_bodies(connection, conn)))
-            look_at_bodies(connection, conn);
+        conn = get_h2o_conn(connection);
+        update_stream_count(connection, conn);
+        if (conn != NULL && (connection->held > 0 || may_be_receiving_bodies(connection, conn)))
+            enforce_body_limits(connection, conn);
         h2o_linklist_unlink(&connection->attended);
     }
 }
 
 /* Requests */
 
-static void answer(struct quo_http *http, h2o_req_t *request, const struct quo_http_request *input)
+static void serve_or_reject_request(struct quo_http *http, h2o_req_t *request,
+                                    const struct quo_http_request *input)
 {
     struct quo_problem problem;
 
@@ -391,27 +394,27 @@ int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
     const struct quo_connection *connection = quo_connection_of(request);
     h2o_http2_stream_t *stream = QUO_CONTAINER_OF(request, h2o_http2_stream_t, req);
     const size_t length = stream->_expected_content_length;
-    const struct quo_http_request input = describe(http, request);
+    const struct quo_http_request input = convert_request(http, request);
 
-    if (is_answered(stream)) {
+    if (is_stream_answered(stream)) {
         /* Its body was refused, and has ended now. */
         h2o_http2_stream_reset((h2o_http2_conn_t *)(void *)request->conn, stream);
     } else if (connection->takes_no_more && stream->stream_id > connection->last_stream) {
         /* GOAWAY told the client that this request has no effect, so it may retry elsewhere. */
-        reset(stream, -H2O_HTTP2_ERROR_REFUSED_STREAM);
+        reset_stream(stream, -H2O_HTTP2_ERROR_REFUSED_STREAM);
     } else if (stream->_req_body == NULL && length != SIZE_MAX && length != 0) {
         /* The library checks the length only if there is a body (RFC 9113 section 8.1.1). */
-        reset(stream, -H2O_HTTP2_ERROR_PROTOCOL);
+        reset_stream(stream, -H2O_HTTP2_ERROR_PROTOCOL);
     } else {
         quo_http2_mind_table(request);
-        answer(http, request, &input);
+        serve_or_reject_request(http, request, &input);
     }
     return 0;
 }
 
 /* Graceful shutdown */
 
-static void say_goodbye(h2o_http2_conn_t *conn, uint32_t last_stream)
+static void send_goaway(h2o_http2_conn_t *conn, uint32_t last_stream)
 {
     const struct quo_connection *connection = quo_connection_of_socket(conn->sock);
     const char *why = connection->http->draining ? "stopping" : "certificate has expired";
@@ -421,7 +424,7 @@ static void say_goodbye(h2o_http2_conn_t *conn, uint32_t last_stream)
     h2o_http2_conn_request_write(conn);
 }
 
-static bool is_quiet(const h2o_http2_conn_t *conn)
+static bool is_connection_idle(const h2o_http2_conn_t *conn)
 {
     return conn->num_streams.pull.open == 0 && conn->_write.buf->size == 0 &&
            conn->_write.buf_in_flight == NULL && !h2o_socket_is_writing(conn->sock);
@@ -429,18 +432,18 @@ static bool is_quiet(const h2o_http2_conn_t *conn)
 
 void quo_http2_drain(struct quo_connection *connection, uint64_t now_us)
 {
-    h2o_http2_conn_t *conn = conn_of(connection);
+    h2o_http2_conn_t *conn = get_h2o_conn(connection);
 
     if (conn == NULL || conn->state != H2O_HTTP2_CONN_STATE_OPEN)
         return;
     if (connection->goodbye_us == 0) {
         connection->goodbye_us = now_us;
-        say_goodbye(conn, INT32_MAX);
+        send_goaway(conn, INT32_MAX);
     } else if (!connection->takes_no_more && now_us - connection->goodbye_us >= QUO_HTTP_GAP_US) {
         connection->takes_no_more = true;
         connection->last_stream = conn->pull_stream_ids.max_open;
-        say_goodbye(conn, connection->last_stream);
-    } else if (connection->takes_no_more && is_quiet(conn)) {
+        send_goaway(conn, connection->last_stream);
+    } else if (connection->takes_no_more && is_connection_idle(conn)) {
         quo_connection_keep_for_stages(connection);
         connection->http->server->library_read(connection->socket, h2o_socket_error_closed);
     }

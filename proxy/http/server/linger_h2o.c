@@ -21,7 +21,7 @@ struct closing_socket {
     uint64_t begun_us, heard_us;
 };
 
-static void end(struct closing_socket *ending)
+static void close_lingering_socket(struct closing_socket *ending)
 {
     struct quo_http *http = ending->http;
 
@@ -31,7 +31,7 @@ static void end(struct closing_socket *ending)
     free(ending);
 }
 
-static void on_bytes(h2o_socket_t *socket, const char *err)
+static void discard_incoming_bytes(h2o_socket_t *socket, const char *err)
 {
     struct closing_socket *ending = socket->data;
     const int fd = h2o_socket_get_fd(socket);
@@ -46,7 +46,7 @@ static void on_bytes(h2o_socket_t *socket, const char *err)
             break;
     }
     if (len == 0 || (len < 0 && errno != EAGAIN && errno != EINTR))
-        end(ending);
+        close_lingering_socket(ending);
 }
 
 void quo_connection_keep_for_stages(struct quo_connection *connection)
@@ -75,7 +75,7 @@ void quo_linger_begin(struct quo_http *http, int fd)
     ending->link = (h2o_linklist_t){NULL, NULL};
     h2o_linklist_insert(&http->server->lingering, &ending->link);
     http->server->lingering_count++;
-    h2o_socket_read_start(ending->socket, on_bytes);
+    h2o_socket_read_start(ending->socket, discard_incoming_bytes);
 }
 
 void quo_linger_sweep(struct quo_http *http, uint64_t now_us)
@@ -89,6 +89,6 @@ void quo_linger_sweep(struct quo_http *http, uint64_t now_us)
 
         at = at->next;
         if (now_us - ending->heard_us >= silence_us || now_us - ending->begun_us >= whole_us)
-            end(ending);
+            close_lingering_socket(ending);
     }
 }

@@ -15,12 +15,12 @@ static void pause_accepting(struct quo_http_listener *listener, _Atomic uint64_t
     quo_count(counter, 1);
 }
 
-static bool may_accept(const struct quo_http_listener *listener)
+static bool may_accept_connection(const struct quo_http_listener *listener)
 {
     return !listener->secure || listener->http->server->handshakes < QUO_HTTP_HANDSHAKES_MAX;
 }
 
-static void on_accept(h2o_socket_t *listening, const char *err)
+static void accept_connections(h2o_socket_t *listening, const char *err)
 {
     struct quo_http_listener *listener = listening->data;
     struct quo_http *http = listener->http;
@@ -30,7 +30,7 @@ static void on_accept(h2o_socket_t *listening, const char *err)
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
         h2o_socket_t *socket;
 
-        if (!may_accept(listener)) {
+        if (!may_accept_connection(listener)) {
             pause_accepting(listener, &http->stats.accept_pauses);
             return;
         }
@@ -51,10 +51,10 @@ void quo_room_resume(struct quo_http *http)
     for (uint32_t i = 0; i < http->server->listener_count; i++) {
         struct quo_http_listener *listener = &http->server->listeners[i];
 
-        if (listener->socket == NULL || listener->accepting || !may_accept(listener))
+        if (listener->socket == NULL || listener->accepting || !may_accept_connection(listener))
             continue;
         listener->accepting = true;
-        h2o_socket_read_start(listener->socket, on_accept);
+        h2o_socket_read_start(listener->socket, accept_connections);
     }
 }
 
@@ -101,13 +101,13 @@ void quo_room_problem(const struct quo_http *http, struct quo_problem *ret)
                     http->options.connections_max);
 }
 
-static struct quo_connection *first_extra(const struct quo_http *http)
+static struct quo_connection *oldest_extra_connection(const struct quo_http *http)
 {
     return QUO_CONTAINER_OF(http->server->extras.next, struct quo_connection, extra);
 }
 
 /* Turns away an extra connection. No request that it waits with has taken effect. */
-static void dismiss(struct quo_connection *connection)
+static void turn_away_connection(struct quo_connection *connection)
 {
     if (connection->http1 != NULL && quo_http1_is_parked(connection->http1))
         quo_http1_dismiss(connection->http1);
@@ -127,13 +127,13 @@ void quo_room_enter(struct quo_connection *connection)
     if (++http->server->extra_count <= http->options.extras_max)
         return;
     /* The oldest extra stays open until it has ended, but leaves the queue now. */
-    connection = first_extra(http);
+    connection = oldest_extra_connection(http);
     h2o_linklist_unlink(&connection->extra);
     http->server->extra_count--;
-    dismiss(connection);
+    turn_away_connection(connection);
 }
 
-static void forget_extra(struct quo_connection *connection)
+static void dequeue_extra_connection(struct quo_connection *connection)
 {
     if (!h2o_linklist_is_linked(&connection->extra))
         return;
@@ -146,13 +146,13 @@ void quo_room_leave(struct quo_connection *connection)
     struct quo_http *http = connection->http;
 
     http->server->connection_count--;
-    forget_extra(connection);
+    dequeue_extra_connection(connection);
     if (http->server->extra_count > 0 &&
         http->server->connection_count - http->server->extra_count <
             http->options.connections_max) {
-        struct quo_connection *next = first_extra(http);
+        struct quo_connection *next = oldest_extra_connection(http);
 
-        forget_extra(next);
+        dequeue_extra_connection(next);
         next->is_extra = false;
         if (next->http1 != NULL)
             quo_http1_unpark(next->http1);

@@ -24,7 +24,7 @@ void quo_http_make_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1])
 }
 
 /* Cuts off clients that do not take their responses in time, because those hold memory. */
-static void cut_stuck(struct quo_http *http, uint64_t now_us)
+static void close_stalled_readers(struct quo_http *http, uint64_t now_us)
 {
     uint64_t limit_us = (uint64_t)http->options.write_timeout_ms * 1000;
     const struct quo_http_exchange *exchange;
@@ -41,7 +41,7 @@ static void cut_stuck(struct quo_http *http, uint64_t now_us)
 }
 
 /* Sweeping a connection may free it, but never another one. */
-static uint64_t sweep_connections(struct quo_http *http, uint64_t now_us)
+static uint64_t enforce_connection_timeouts(struct quo_http *http, uint64_t now_us)
 {
     h2o_linklist_t *at = http->server->connections.next;
     uint64_t held = 0;
@@ -57,7 +57,7 @@ static uint64_t sweep_connections(struct quo_http *http, uint64_t now_us)
 
 /* A client whose certificate has expired loses its identity. It can present a newer one on a new
  * connection. */
-static void end_outlived(struct quo_http *http, uint64_t now_us)
+static void close_on_certificate_expiry(struct quo_http *http, uint64_t now_us)
 {
     const int64_t now_s = (int64_t)(quo_wall_ms(http->env) / 1000);
     h2o_linklist_t *at = http->server->connections.next;
@@ -88,7 +88,7 @@ static void drain_connections(struct quo_http *http, uint64_t now_us)
 }
 
 /* Gives up connections with large unfinished requests until the rest is within the limit. */
-static void cut_largest(struct quo_http *http, uint64_t held, uint64_t now_us)
+static void close_large_input_holders(struct quo_http *http, uint64_t held, uint64_t now_us)
 {
     for (h2o_linklist_t *at = http->server->connections.next;
          at != &http->server->connections && held > QUO_HTTP_INPUT_MAX; at = at->next) {
@@ -116,13 +116,13 @@ void quo_http_look(struct quo_http *http)
     }
 }
 
-static uint64_t look_deadline(struct quo_timed *timed)
+static uint64_t health_refresh_deadline(struct quo_timed *timed)
 {
     return QUO_CONTAINER_OF(timed, struct quo_http_server, look)->next_look_us;
 }
 
 /* Logs, once per process, that nodes refuse this proxy's map. */
-static void tell_of_map(const struct quo_http *http)
+static void log_refused_map_once(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;
     const uint64_t refused = quo_http_map_refused(http->options.sources);
@@ -135,7 +135,7 @@ static void tell_of_map(const struct quo_http *http)
 }
 
 /* Logs, once per process, that clocks differ by more than replicas allow. */
-static void tell_of_clocks(const struct quo_http *http)
+static void log_clock_skew_once(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;
     const char *node;
@@ -151,13 +151,13 @@ static void tell_of_clocks(const struct quo_http *http)
 }
 
 /* Each loop refreshes its view regularly, because the others' answers to /readyz depend on it. */
-static void on_look(struct quo_timed *timed, uint64_t now_us)
+static void refresh_health_state(struct quo_timed *timed, uint64_t now_us)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, look)->http;
 
     quo_http_look(http);
-    tell_of_map(http);
-    tell_of_clocks(http);
+    log_refused_map_once(http);
+    log_clock_skew_once(http);
     quo_sights_look(&http->options.shared->sights, http->options.service, http->options.map,
                     now_us);
     quo_http_view_pace(http->options.service, http->options.nodes, http->options.map, now_us,
@@ -173,12 +173,12 @@ static void on_look(struct quo_timed *timed, uint64_t now_us)
         now_us + (quo_counted(&http->stats.lacking) > 0 ? LOOK_US : SWEEP_US);
 }
 
-static uint64_t sweep_deadline(struct quo_timed *timed)
+static uint64_t connection_sweep_deadline(struct quo_timed *timed)
 {
     return QUO_CONTAINER_OF(timed, struct quo_http_server, sweep)->next_sweep_us;
 }
 
-static void on_sweep(struct quo_timed *timed, uint64_t now_us)
+static void on_connection_sweep_timer(struct quo_timed *timed, uint64_t now_us)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, sweep)->http;
     uint64_t held;
@@ -190,18 +190,18 @@ static void on_sweep(struct quo_timed *timed, uint64_t now_us)
         return;
     }
     http->server->next_sweep_us = now_us + SWEEP_US;
-    cut_stuck(http, now_us);
+    close_stalled_readers(http, now_us);
     if (http->options.tls != NULL) {
-        end_outlived(http, now_us);
+        close_on_certificate_expiry(http, now_us);
         quo_tls_remind(http->options.tls, quo_wall_ms(http->env));
     }
-    held = sweep_connections(http, now_us);
+    held = enforce_connection_timeouts(http, now_us);
     if (held > QUO_HTTP_INPUT_MAX)
-        cut_largest(http, held, now_us);
+        close_large_input_holders(http, held, now_us);
     quo_room_resume(http);
 }
 
-static void configure(struct quo_http *http)
+static void configure_h2o(struct quo_http *http)
 {
     h2o_globalconf_t *config = &http->server->config;
     h2o_hostconf_t *host;
@@ -220,7 +220,7 @@ static void configure(struct quo_http *http)
     quo_own_errors_register(http, &host->fallback_path);
 }
 
-static void end_turn(struct quo_turn_hook *hook)
+static void on_event_loop_turn_end(struct quo_turn_hook *hook)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(hook, struct quo_http_server, turn)->http;
 
@@ -258,21 +258,21 @@ struct quo_http *quo_http_serve(const struct quo_http_options *options,
     http->ops = ops;
     http->access = options->access;
     http->server->access_table = 1;
-    configure(http);
+    configure_h2o(http);
     h2o_context_init(&http->server->context, quo_loop_native(options->loop), &http->server->config);
     http->server->accept =
         (h2o_accept_ctx_t){.ctx = &http->server->context, .hosts = http->server->config.hosts};
-    http->server->sweep.deadline = sweep_deadline;
-    http->server->sweep.expire = on_sweep;
+    http->server->sweep.deadline = connection_sweep_deadline;
+    http->server->sweep.expire = on_connection_sweep_timer;
     http->began_us = quo_mono_us(http->env);
     http->server->next_sweep_us = http->began_us + SWEEP_US;
     quo_loop_add_timed(options->loop, &http->server->sweep);
     quo_http_look(http);
-    http->server->look.deadline = look_deadline;
-    http->server->look.expire = on_look;
+    http->server->look.deadline = health_refresh_deadline;
+    http->server->look.expire = refresh_health_state;
     quo_loop_add_timed(options->loop, &http->server->look);
     quo_admission_open(http);
-    http->server->turn.run = end_turn;
+    http->server->turn.run = on_event_loop_turn_end;
     quo_loop_add_turn_hook(options->loop, &http->server->turn);
     quo_room_open(http, &options->listeners, false);
     quo_room_open(http, &options->tls_listeners, true);

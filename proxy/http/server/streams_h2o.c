@@ -12,7 +12,7 @@
 #define SETTING_SIZE 6u
 
 /* Corrects the limit in the SETTINGS frame with which the library greets the client. */
-static void correct_greeting(uint8_t *frame, size_t size)
+static void patch_max_streams_setting(uint8_t *frame, size_t size)
 {
     for (size_t at = H2O_HTTP2_FRAME_HEADER_SIZE; at + SETTING_SIZE <= size; at += SETTING_SIZE) {
         if (frame[at] == 0 && frame[at + 1] == H2O_HTTP2_SETTINGS_MAX_CONCURRENT_STREAMS)
@@ -22,7 +22,8 @@ static void correct_greeting(uint8_t *frame, size_t size)
 
 /* The library refuses a request when it counts more than LIBRARY_MAX, so it is shown fewer than
  * there are. Its decoder never closes the connection, so `conn` stays valid. */
-static ssize_t decode(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len, const char **err)
+static ssize_t decode_with_raised_limit(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len,
+                                        const char **err)
 {
     struct quo_connection *connection = quo_connection_of_socket(conn->sock);
     const uint32_t hidden = QUO_MIN(conn->num_streams.pull.open, MORE);
@@ -33,14 +34,14 @@ static ssize_t decode(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len, 
     conn->num_streams.pull.open -= hidden;
     taken = connection->library_decode(conn, bytes, len, err);
     conn->num_streams.pull.open += hidden;
-    if (conn->_read_expect != decode) {
+    if (conn->_read_expect != decode_with_raised_limit) {
         connection->library_decode = conn->_read_expect;
-        conn->_read_expect = decode;
+        conn->_read_expect = decode_with_raised_limit;
     }
     if (is_greeting && conn->_write.buf->size > written) {
         connection->is_greeted = true;
-        correct_greeting((uint8_t *)conn->_write.buf->bytes + written,
-                         conn->_write.buf->size - written);
+        patch_max_streams_setting((uint8_t *)conn->_write.buf->bytes + written,
+                                  conn->_write.buf->size - written);
     }
     return taken;
 }
@@ -48,5 +49,5 @@ static ssize_t decode(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len, 
 void quo_http2_raise_streams(struct quo_connection *connection, h2o_http2_conn_t *conn)
 {
     connection->library_decode = conn->_read_expect;
-    conn->_read_expect = decode;
+    conn->_read_expect = decode_with_raised_limit;
 }

@@ -41,7 +41,7 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
                            quo_slice(parsed->key, parsed->key_len));
 }
 
-static enum quo_traffic_count result_of(const struct quo_http_exchange *exchange)
+static enum quo_traffic_count classify_response(const struct quo_http_exchange *exchange)
 {
     const struct quo_answer *answer = &exchange->http->answer;
     const int status = answer->status;
@@ -56,7 +56,7 @@ static enum quo_traffic_count result_of(const struct quo_http_exchange *exchange
 void quo_http_traffic_answered(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
-    const enum quo_traffic_count result = result_of(exchange);
+    const enum quo_traffic_count result = classify_response(exchange);
     const size_t count = exchange->namespace_count;
     const size_t sent = exchange->operation.method != QUO_METHOD_HEAD ? http->answer.body.len : 0;
 
@@ -82,10 +82,10 @@ void quo_http_traffic_cancelled(struct quo_http_exchange *exchange)
 /* Reports */
 
 /* Works like quo_service_survey. */
-static enum quo_status send_to_boards(const struct quo_http *http,
-                                      const struct quo_msg_traffic *message, uint32_t boards,
-                                      uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                                      quo_ticket *ret_ticket)
+static enum quo_status survey_report_nodes(const struct quo_http *http,
+                                           const struct quo_msg_traffic *message, uint32_t boards,
+                                           uint32_t timeout_ms, quo_survey_fn *done, void *context,
+                                           quo_ticket *ret_ticket)
 {
     struct quo_peers *peers = http->options.nodes;
     uint32_t nodes[BOARDS];
@@ -110,7 +110,8 @@ static void ignore_answers(void *context, const struct quo_survey_answer *answer
     (void)context, (void)answers, (void)count;
 }
 
-static void log_troubles(const struct quo_http *http, struct quo_slice report, uint64_t now_us)
+static void log_troubled_namespaces(const struct quo_http *http, struct quo_slice report,
+                                    uint64_t now_us)
 {
     struct quo_traffic_sum *sum = calloc(1, sizeof *sum);
 
@@ -142,7 +143,7 @@ static void log_troubles(const struct quo_http *http, struct quo_slice report, u
     free(sum);
 }
 
-static bool write_report(const struct quo_http *http, uint64_t now_us, struct quo_text *out)
+static bool write_traffic_report(const struct quo_http *http, uint64_t now_us, struct quo_text *out)
 {
     const struct quo_http_options *options = &http->options;
     struct quo_http_shared *shared = options->shared;
@@ -156,7 +157,8 @@ static bool write_report(const struct quo_http *http, uint64_t now_us, struct qu
     return has_requests;
 }
 
-static void add_to_history(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void add_reports_to_history(void *context, const struct quo_survey_answer *answers,
+                                   uint32_t count)
 {
     const struct quo_http *http = context;
     struct quo_traffic_sum *sum = quo_http_traffic_sum(http, answers, count);
@@ -169,7 +171,7 @@ static void add_to_history(void *context, const struct quo_survey_answer *answer
 }
 
 /* The first loop does this for the whole proxy. */
-static void look_for_all(struct quo_http *http, uint64_t now_us)
+static void update_monitor_and_history(struct quo_http *http, uint64_t now_us)
 {
     const struct quo_http_options *options = &http->options;
     struct quo_http_shared *shared = options->shared;
@@ -183,8 +185,8 @@ static void look_for_all(struct quo_http *http, uint64_t now_us)
         return;
     shared->history_us =
         QUO_MAX(shared->history_us, now_us - QUO_MIN(now_us, every_us / 2)) + every_us;
-    (void)send_to_boards(http, &(struct quo_msg_traffic){0}, 1, POST_TIMEOUT_MS, add_to_history,
-                         http, &ticket);
+    (void)survey_report_nodes(http, &(struct quo_msg_traffic){0}, 1, POST_TIMEOUT_MS,
+                              add_reports_to_history, http, &ticket);
 }
 
 void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us)
@@ -196,16 +198,16 @@ void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us
 
     http->sampler.skip = http->sampler.taken = 0;
     const bool is_due = quo_traffic_advance(traffic, options->sources, options->map, seed, now_us);
-    const bool has_requests = is_due && write_report(http, now_us, &report);
+    const bool has_requests = is_due && write_traffic_report(http, now_us, &report);
     const struct quo_msg_traffic message = {traffic->id, quo_slice(report.data, report.size)};
     if (is_due && !report.failed)
-        (void)send_to_boards(http, &message, BOARDS, POST_TIMEOUT_MS, ignore_answers, NULL,
-                             &ticket);
+        (void)survey_report_nodes(http, &message, BOARDS, POST_TIMEOUT_MS, ignore_answers, NULL,
+                                  &ticket);
     if (has_requests && !report.failed)
-        log_troubles(http, message.report, now_us);
+        log_troubled_namespaces(http, message.report, now_us);
     quo_text_free(&report);
     if (options->sharing != NULL)
-        look_for_all(http, now_us);
+        update_monitor_and_history(http, now_us);
 }
 
 void quo_http_traffic_ask(struct quo_http_exchange *exchange, uint32_t timeout_ms,
@@ -214,10 +216,10 @@ void quo_http_traffic_ask(struct quo_http_exchange *exchange, uint32_t timeout_m
     const struct quo_msg_traffic message = {0};
     struct quo_begun begun = {0};
 
-    quo_http_exchange_begun(
-        exchange,
-        send_to_boards(exchange->http, &message, BOARDS, timeout_ms, done, exchange, &begun.ticket),
-        &begun);
+    quo_http_exchange_begun(exchange,
+                            survey_report_nodes(exchange->http, &message, BOARDS, timeout_ms, done,
+                                                exchange, &begun.ticket),
+                            &begun);
 }
 
 struct quo_traffic_sum *quo_http_traffic_sum(const struct quo_http *http,
@@ -228,7 +230,7 @@ struct quo_traffic_sum *quo_http_traffic_sum(const struct quo_http *http,
     struct quo_text own = {0};
     struct quo_msg_reports others;
 
-    write_report(http, quo_mono_us(http->env), &own);
+    write_traffic_report(http, quo_mono_us(http->env), &own);
     struct quo_traffic_sum *sum = own.failed ? NULL : calloc(1, sizeof *sum);
     if (sum != NULL)
         quo_traffic_add(sum, options->map, quo_slice(own.data, own.size));

@@ -23,13 +23,13 @@ static const uint8_t token_bytes[256] = {
     ['t'] = 't', ['u'] = 'u', ['v'] = 'v', ['w'] = 'w', ['x'] = 'x', ['y'] = 'y',   ['z'] = 'z',
 };
 
-static bool is_blank(uint8_t c)
+static bool is_space_or_tab(uint8_t c)
 {
     return c == ' ' || c == '\t';
 }
 
 /* Returns whether there is a control character other than a tab. It tests eight bytes at a time. */
-static bool has_control(struct quo_slice text)
+static bool has_control_char(struct quo_slice text)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101), highs = ones * 0x80;
     size_t i = 0;
@@ -49,22 +49,22 @@ static bool has_control(struct quo_slice text)
     return false;
 }
 
-static struct quo_slice trim(struct quo_slice text)
+static struct quo_slice trim_whitespace(struct quo_slice text)
 {
-    while (text.len > 0 && is_blank(text.data[0]))
+    while (text.len > 0 && is_space_or_tab(text.data[0]))
         text = quo_slice(text.data + 1, text.len - 1);
-    while (text.len > 0 && is_blank(text.data[text.len - 1]))
+    while (text.len > 0 && is_space_or_tab(text.data[text.len - 1]))
         text.len--;
     return text;
 }
 
-static bool equals(struct quo_slice text, const char *lower)
+static bool equals_any_case(struct quo_slice text, const char *lower)
 {
     return text.len == strlen(lower) && strncasecmp((const char *)text.data, lower, text.len) == 0;
 }
 
 /* Takes the text before the next comma. */
-static bool take_member(struct quo_slice *list, struct quo_slice *ret)
+static bool next_comma_item(struct quo_slice *list, struct quo_slice *ret)
 {
     const uint8_t *comma;
 
@@ -78,7 +78,7 @@ static bool take_member(struct quo_slice *list, struct quo_slice *ret)
         ret->len = (size_t)(comma - list->data);
         *list = quo_slice(comma + 1, list->len - ret->len - 1);
     }
-    *ret = trim(*ret);
+    *ret = trim_whitespace(*ret);
     return true;
 }
 
@@ -101,7 +101,7 @@ struct quo_slice quo_target_authority(struct quo_slice target)
     return quo_slice(NULL, 0);
 }
 
-static bool is_host(struct quo_slice text)
+static bool is_valid_host(struct quo_slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
         const uint8_t c = text.data[i];
@@ -134,10 +134,10 @@ static const char *read_request_line(struct quo_slice line, struct quo_head *ret
     ret->persists = ret->is_11;
     ret->target = quo_slice(space + 1, (size_t)(last - space - 1));
     if (ret->target.len == 0 || memchr(ret->target.data, ' ', ret->target.len) != NULL ||
-        memchr(ret->target.data, '\t', ret->target.len) != NULL || has_control(ret->target))
+        memchr(ret->target.data, '\t', ret->target.len) != NULL || has_control_char(ret->target))
         return "The target holds a space or a control character; write it as %20, or %xx.";
     ret->host = quo_target_authority(ret->target);
-    if (ret->host.data != NULL && (ret->host.len == 0 || !is_host(ret->host)))
+    if (ret->host.data != NULL && (ret->host.len == 0 || !is_valid_host(ret->host)))
         return "The target is a URL without a host, or with more than a host and a port.";
     return fine;
 }
@@ -150,20 +150,20 @@ struct framing_fields {
     bool closes, stays;
 };
 
-static const char *read_host(struct quo_slice value, struct framing_fields *seen,
-                             struct quo_head *ret)
+static const char *parse_host_header(struct quo_slice value, struct framing_fields *seen,
+                                     struct quo_head *ret)
 {
     if (++seen->hosts > 1)
         return "There are two Host fields.";
-    if (!is_host(value))
+    if (!is_valid_host(value))
         return "The Host field is not a host with an optional port.";
     if (ret->host.data == NULL) /* The host in a full URL takes precedence. */
         ret->host = value;
     return fine;
 }
 
-static const char *read_length(struct quo_slice value, struct framing_fields *seen,
-                               struct quo_head *ret)
+static const char *parse_content_length(struct quo_slice value, struct framing_fields *seen,
+                                        struct quo_head *ret)
 {
     if (++seen->lengths > 1)
         return "There are two Content-Length fields.";
@@ -183,42 +183,42 @@ static const char *read_length(struct quo_slice value, struct framing_fields *se
     return fine;
 }
 
-static void read_connection(struct quo_slice list, struct framing_fields *seen)
+static void parse_connection_header(struct quo_slice list, struct framing_fields *seen)
 {
     struct quo_slice option;
 
-    while (take_member(&list, &option)) {
-        seen->closes = seen->closes || equals(option, "close");
-        seen->stays = seen->stays || equals(option, "keep-alive");
+    while (next_comma_item(&list, &option)) {
+        seen->closes = seen->closes || equals_any_case(option, "close");
+        seen->stays = seen->stays || equals_any_case(option, "keep-alive");
     }
 }
 
-static void keep_field(struct quo_slice name, struct quo_slice value,
-                       struct quo_http_header *headers, size_t max, struct quo_head *ret)
+static void store_header(struct quo_slice name, struct quo_slice value,
+                         struct quo_http_header *headers, size_t max, struct quo_head *ret)
 {
     if (ret->field_count < max)
         headers[ret->field_count] = (struct quo_http_header){name, value};
     ret->field_count++;
 }
 
-static bool is_named(struct quo_slice name, const char *lower)
+static bool is_header_named(struct quo_slice name, const char *lower)
 {
     return memcmp(name.data, lower, name.len) == 0;
 }
 
 /* `name` is in lower case. */
-static const char *sort_field(struct quo_slice name, struct quo_slice value,
-                              struct quo_http_header *headers, size_t max,
-                              struct framing_fields *seen, struct quo_head *ret)
+static const char *dispatch_header(struct quo_slice name, struct quo_slice value,
+                                   struct quo_http_header *headers, size_t max,
+                                   struct framing_fields *seen, struct quo_head *ret)
 {
     switch (name.len) {
     case 4:
-        if (is_named(name, "host"))
-            return read_host(value, seen, ret);
+        if (is_header_named(name, "host"))
+            return parse_host_header(value, seen, ret);
         break;
     case 6:
-        if (is_named(name, "expect")) {
-            if (equals(value, "100-continue"))
+        if (is_header_named(name, "expect")) {
+            if (equals_any_case(value, "100-continue"))
                 ret->expects_continue = true;
             else
                 ret->expects_other = true;
@@ -226,52 +226,52 @@ static const char *sort_field(struct quo_slice name, struct quo_slice value,
         }
         break;
     case 7:
-        if (is_named(name, "upgrade"))
+        if (is_header_named(name, "upgrade"))
             return fine;
         break;
     case 10:
-        if (is_named(name, "connection"))
-            read_connection(value, seen);
+        if (is_header_named(name, "connection"))
+            parse_connection_header(value, seen);
         break;
     case 14:
-        if (is_named(name, "content-length"))
-            return read_length(value, seen, ret);
+        if (is_header_named(name, "content-length"))
+            return parse_content_length(value, seen, ret);
         break;
     case 17:
-        if (!is_named(name, "transfer-encoding"))
+        if (!is_header_named(name, "transfer-encoding"))
             break;
-        if (++seen->encodings > 1 || !equals(value, "chunked"))
+        if (++seen->encodings > 1 || !equals_any_case(value, "chunked"))
             return "Transfer-Encoding is something other than chunked.";
         ret->is_chunked = true;
         return fine;
     default:
         break;
     }
-    keep_field(name, value, headers, max, ret);
+    store_header(name, value, headers, max, ret);
     return fine;
 }
 
-static const char *read_field(uint8_t *line, size_t len, struct quo_slice *ret_name,
-                              struct quo_slice *ret_value)
+static const char *parse_header_line(uint8_t *line, size_t len, struct quo_slice *ret_name,
+                                     struct quo_slice *ret_value)
 {
     size_t at = 0;
 
-    if (is_blank(line[0]))
+    if (is_space_or_tab(line[0]))
         return "A header field is folded onto a second line, which is obsolete.";
     for (; at < len && token_bytes[line[at]] != 0; at++)
         line[at] = token_bytes[line[at]];
-    if (at < len && is_blank(line[at]))
+    if (at < len && is_space_or_tab(line[at]))
         return "There is white space between the name of a header field and its colon.";
     if (at == 0 || at == len || line[at] != ':')
         return "A header field has no name, a name with a character that none may hold, or no "
                "colon.";
     *ret_name = quo_slice(line, at);
-    *ret_value = trim(quo_slice(line + at + 1, len - at - 1));
-    return has_control(*ret_value) ? "The value of a header field holds a control character."
-                                   : fine;
+    *ret_value = trim_whitespace(quo_slice(line + at + 1, len - at - 1));
+    return has_control_char(*ret_value) ? "The value of a header field holds a control character."
+                                        : fine;
 }
 
-static const char *judge(const struct framing_fields *seen, struct quo_head *ret)
+static const char *check_framing_headers(const struct framing_fields *seen, struct quo_head *ret)
 {
     if (seen->hosts == 0 && ret->is_11)
         return "There is no Host field, which HTTP/1.1 requires.";
@@ -286,7 +286,7 @@ static const char *judge(const struct framing_fields *seen, struct quo_head *ret
 /* The head */
 
 /* Takes a line without its end, which may be LF alone (RFC 9112 section 2.2). */
-static bool take_line(uint8_t **at, const uint8_t *end, uint8_t **ret, size_t *ret_len)
+static bool next_line(uint8_t **at, const uint8_t *end, uint8_t **ret, size_t *ret_len)
 {
     uint8_t *feed = memchr(*at, '\n', (size_t)(end - *at));
 
@@ -301,7 +301,7 @@ static bool take_line(uint8_t **at, const uint8_t *end, uint8_t **ret, size_t *r
 }
 
 /* Returns false for bytes that cannot begin a request, so that the rest is not waited for. */
-static bool may_be_method(const uint8_t *bytes, size_t len)
+static bool may_start_with_method(const uint8_t *bytes, size_t len)
 {
     for (size_t i = 0; i < QUO_MIN(len, 64u); i++) {
         if (bytes[i] == ' ')
@@ -323,24 +323,24 @@ enum quo_framing quo_head_parse(uint8_t *bytes, size_t len, struct quo_http_head
     if (len == 0)
         return QUO_FRAMING_MORE;
     *ret_why = "This is not HTTP.";
-    if (!may_be_method(bytes, len))
+    if (!may_start_with_method(bytes, len))
         return QUO_FRAMING_BAD;
-    if (!take_line(&at, bytes + len, &line, &line_len))
+    if (!next_line(&at, bytes + len, &line, &line_len))
         return QUO_FRAMING_MORE;
     *ret_why = read_request_line(quo_slice(line, line_len), ret);
     while (*ret_why == fine) {
         struct quo_slice name, value;
 
-        if (!take_line(&at, bytes + len, &line, &line_len))
+        if (!next_line(&at, bytes + len, &line, &line_len))
             return QUO_FRAMING_MORE;
         if (line_len == 0) {
             ret->size = (size_t)(at - bytes);
-            *ret_why = judge(&seen, ret);
+            *ret_why = check_framing_headers(&seen, ret);
             return *ret_why == fine ? QUO_FRAMING_WHOLE : QUO_FRAMING_BAD;
         }
-        *ret_why = read_field(line, line_len, &name, &value);
+        *ret_why = parse_header_line(line, line_len, &name, &value);
         if (*ret_why == fine)
-            *ret_why = sort_field(name, value, headers, max, &seen, ret);
+            *ret_why = dispatch_header(name, value, headers, max, &seen, ret);
     }
     return QUO_FRAMING_BAD;
 }
@@ -379,7 +379,7 @@ enum chunk_state {
 static const char bad_size[] = "A chunk does not begin with its size in hexadecimal digits.";
 static const char bad_end[] = "A line of a chunk does not end with CR and LF.";
 
-static const char *read_size(struct quo_chunks *chunks, uint8_t c)
+static const char *parse_chunk_size_byte(struct quo_chunks *chunks, uint8_t c)
 {
     const int digit = quo_hex_digit(c);
 
@@ -395,21 +395,22 @@ static const char *read_size(struct quo_chunks *chunks, uint8_t c)
         chunks->state = CHUNK_SIZE_LF;
     else if (c == ';')
         chunks->state = CHUNK_EXTENSION;
-    else if (is_blank(c))
+    else if (is_space_or_tab(c))
         chunks->state = CHUNK_BLANK;
     else
         return bad_size;
     return fine;
 }
 
-static const char *expect(struct quo_chunks *chunks, uint8_t c, char wanted, enum chunk_state next)
+static const char *expect_byte(struct quo_chunks *chunks, uint8_t c, char wanted,
+                               enum chunk_state next)
 {
     chunks->state = (uint8_t)next;
     return c == (uint8_t)wanted ? fine : bad_end;
 }
 
 /* Skips a byte of an extension or a trailer field. */
-static const char *skip(struct quo_chunks *chunks, uint8_t c, enum chunk_state at_cr)
+static const char *skip_extension_byte(struct quo_chunks *chunks, uint8_t c, enum chunk_state at_cr)
 {
     if (++chunks->line_size > CHUNK_LINES_MAX)
         return "The chunk extensions and trailer fields are too long.";
@@ -419,31 +420,31 @@ static const char *skip(struct quo_chunks *chunks, uint8_t c, enum chunk_state a
 }
 
 /* Parses a byte that is not content. */
-static const char *read_byte(struct quo_chunks *chunks, uint8_t c)
+static const char *parse_chunk_framing_byte(struct quo_chunks *chunks, uint8_t c)
 {
     switch ((enum chunk_state)chunks->state) {
     case CHUNK_SIZE:
-        return read_size(chunks, c);
+        return parse_chunk_size_byte(chunks, c);
     case CHUNK_BLANK:
         if (c == ';')
             chunks->state = CHUNK_EXTENSION;
-        return c == ';' || is_blank(c) ? fine : bad_size;
+        return c == ';' || is_space_or_tab(c) ? fine : bad_size;
     case CHUNK_EXTENSION:
-        return skip(chunks, c, CHUNK_SIZE_LF);
+        return skip_extension_byte(chunks, c, CHUNK_SIZE_LF);
     case CHUNK_SIZE_LF:
         chunks->digits = 0;
-        return expect(chunks, c, '\n', chunks->left > 0 ? CHUNK_CONTENT : CHUNK_TRAILER);
+        return expect_byte(chunks, c, '\n', chunks->left > 0 ? CHUNK_CONTENT : CHUNK_TRAILER);
     case CHUNK_CONTENT_CR:
-        return expect(chunks, c, '\r', CHUNK_CONTENT_LF);
+        return expect_byte(chunks, c, '\r', CHUNK_CONTENT_LF);
     case CHUNK_CONTENT_LF:
-        return expect(chunks, c, '\n', CHUNK_SIZE);
+        return expect_byte(chunks, c, '\n', CHUNK_SIZE);
     case CHUNK_TRAILER:
         chunks->state = CHUNK_TRAILER_LINE;
-        return skip(chunks, c, CHUNK_LAST_LF);
+        return skip_extension_byte(chunks, c, CHUNK_LAST_LF);
     case CHUNK_TRAILER_LINE:
-        return skip(chunks, c, CHUNK_TRAILER_LF);
+        return skip_extension_byte(chunks, c, CHUNK_TRAILER_LF);
     case CHUNK_TRAILER_LF:
-        return expect(chunks, c, '\n', CHUNK_TRAILER);
+        return expect_byte(chunks, c, '\n', CHUNK_TRAILER);
     case CHUNK_CONTENT:
     case CHUNK_LAST_LF:
         break;
@@ -475,7 +476,7 @@ enum quo_framing quo_chunks_decode(struct quo_chunks *chunks, uint8_t *bytes, si
             *ret_taken = from + 1;
             return *ret_why == fine ? QUO_FRAMING_WHOLE : QUO_FRAMING_BAD;
         }
-        *ret_why = read_byte(chunks, bytes[from++]);
+        *ret_why = parse_chunk_framing_byte(chunks, bytes[from++]);
         if (*ret_why != fine)
             return QUO_FRAMING_BAD;
     }

@@ -118,7 +118,7 @@ bool quo_is_media_type(struct quo_slice field, const char *type)
 }
 
 /* Takes the text before the next `end` outside quotes and drops that byte, or else takes it all. */
-static struct quo_slice take(struct quo_slice *rest, uint8_t end)
+static struct quo_slice cut_at_unquoted(struct quo_slice *rest, uint8_t end)
 {
     struct quo_slice taken = *rest;
     bool quoted = false;
@@ -140,7 +140,7 @@ static struct quo_slice take(struct quo_slice *rest, uint8_t end)
     return quo_slice_trim(taken, " \t");
 }
 
-static bool same(struct quo_slice text, const char *word)
+static bool equals_any_case(struct quo_slice text, const char *word)
 {
     return text.len == strlen(word) && strncasecmp((const char *)text.data, word, text.len) == 0;
 }
@@ -153,20 +153,22 @@ bool quo_prefers_representation(const struct quo_http_request *request)
         if (!quo_slice_is(request->headers[i].name, "prefer"))
             continue;
         while (field.len > 0) {
-            struct quo_slice preference = take(&field, ',');
-            struct quo_slice value = take(&preference, ';'); /* Parameters are ignored. */
-            struct quo_slice name = take(&value, '=');
+            struct quo_slice preference = cut_at_unquoted(&field, ',');
+            struct quo_slice value =
+                cut_at_unquoted(&preference, ';'); /* Parameters are ignored. */
+            struct quo_slice name = cut_at_unquoted(&value, '=');
 
             value = quo_slice_trim(value, " \t");
             /* "If any preference is specified more than once, only the first is considered." */
-            if (same(name, "return"))
-                return same(value, "representation") || same(value, "\"representation\"");
+            if (equals_any_case(name, "return"))
+                return equals_any_case(value, "representation") ||
+                       equals_any_case(value, "\"representation\"");
         }
     }
     return false;
 }
 
-static bool is_of_token(uint8_t c)
+static bool is_bearer_token_char(uint8_t c)
 {
     const uint8_t lower = c | 0x20;
 
@@ -175,7 +177,7 @@ static bool is_of_token(uint8_t c)
 }
 
 /* Removes the scheme and the spaces after it. Returns false if the value has another scheme. */
-static bool cut_scheme(struct quo_slice *value, const char *scheme)
+static bool strip_auth_scheme(struct quo_slice *value, const char *scheme)
 {
     size_t begin = strlen(scheme);
 
@@ -187,10 +189,10 @@ static bool cut_scheme(struct quo_slice *value, const char *scheme)
     return true;
 }
 
-static bool take_token(struct quo_slice text, struct quo_slice *ret)
+static bool parse_bearer_token(struct quo_slice text, struct quo_slice *ret)
 {
     for (size_t i = 0; i < text.len; i++) {
-        if (!is_of_token(text.data[i]))
+        if (!is_bearer_token_char(text.data[i]))
             return false;
     }
     *ret = text;
@@ -199,7 +201,7 @@ static bool take_token(struct quo_slice text, struct quo_slice *ret)
 
 bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret)
 {
-    return cut_scheme(&value, "Bearer ") && take_token(value, ret);
+    return strip_auth_scheme(&value, "Bearer ") && parse_bearer_token(value, ret);
 }
 
 bool quo_authorization_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
@@ -207,9 +209,10 @@ bool quo_authorization_password(struct quo_slice value, uint8_t out[QUO_BASIC_MA
 {
     size_t len;
 
-    if (!cut_scheme(&value, "Basic ") || value.len > QUO_BASE64_SIZE(QUO_BASIC_MAX) ||
+    if (!strip_auth_scheme(&value, "Basic ") || value.len > QUO_BASE64_SIZE(QUO_BASIC_MAX) ||
         !quo_base64_decode(value, out, &len))
         return false;
     const uint8_t *colon = memchr(out, ':', len);
-    return colon != NULL && take_token(quo_slice(colon + 1, len - (size_t)(colon + 1 - out)), ret);
+    return colon != NULL &&
+           parse_bearer_token(quo_slice(colon + 1, len - (size_t)(colon + 1 - out)), ret);
 }
