@@ -19,7 +19,7 @@ static const struct quo_handler *const handlers[QUO_ROUTE_COUNT] = {
 
 extern const struct quo_handler quo_deletion_handler;
 
-static const struct quo_handler *handler_of(const struct quo_parsed *parsed)
+static const struct quo_handler *route_handler(const struct quo_parsed *parsed)
 {
     return quo_route_deletes_many(parsed->route, parsed->method) ? &quo_deletion_handler
                                                                  : handlers[parsed->route];
@@ -63,7 +63,7 @@ static const struct {
 };
 
 /* Returns a hint at the request that was probably meant, with a leading space, or "". */
-static const char *find_advice(enum quo_route route, uint32_t method)
+static const char *find_method_hint(enum quo_route route, uint32_t method)
 {
     for (size_t i = 0; i < QUO_COUNT(advice); i++) {
         if (advice[i].route == route && (advice[i].methods & method) != 0)
@@ -92,7 +92,7 @@ static bool refuse_method(const struct quo_parsed *parsed, struct quo_problem *p
     quo_methods_format(parsed->allowed, list);
     quo_problem_set(problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "%s is not one of %s.%s",
                     QUO_QUOTE(parsed->request->method), list,
-                    find_advice(parsed->route, parsed->method));
+                    find_method_hint(parsed->route, parsed->method));
     problem->allowed = parsed->allowed;
     return false;
 }
@@ -125,15 +125,15 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
         return true;
     if (quo_method_is_write(ret->method) && !quo_cross_site_check(request, problem))
         return false;
-    if (handler_of(ret)->parse != NULL)
-        return handler_of(ret)->parse(ret, problem);
+    if (route_handler(ret)->parse != NULL)
+        return route_handler(ret)->parse(ret, problem);
     return !quo_route_reads_query(ret->route) ||
            quo_query_parse(ret->target.query, 0, &query, problem);
 }
 
-static bool accept_request(struct quo_http_exchange *exchange,
-                           const struct quo_http_request *request, struct quo_parsed *ret,
-                           struct quo_problem *problem)
+static bool parse_and_authorize(struct quo_http_exchange *exchange,
+                                const struct quo_http_request *request, struct quo_parsed *ret,
+                                struct quo_problem *problem)
 {
     const struct quo_http *http = exchange->http;
     const bool is_understood =
@@ -158,7 +158,7 @@ static bool accept_request(struct quo_http_exchange *exchange,
 }
 
 /* Returns whether the request reads a range of records, if perhaps a short one. */
-static bool is_scan(const struct quo_parsed *parsed)
+static bool is_range_scan(const struct quo_parsed *parsed)
 {
     if (parsed->route == QUO_ROUTE_KEY || parsed->route == QUO_ROUTE_ADD)
         return false;
@@ -169,11 +169,12 @@ static bool is_scan(const struct quo_parsed *parsed)
 
 /* Estimates the work of a data request before it begins (api/protocol/overload.md). A set's
  * elements are not counted, because its body has not been parsed; each has a few bytes of it. */
-static uint32_t cost_of(const struct quo_parsed *parsed)
+static uint32_t estimate_cost(const struct quo_parsed *parsed)
 {
     const uint32_t bytes = (uint32_t)parsed->request->body.len;
-    uint32_t cost = bytes + (is_scan(parsed) ? QUO_COST_SCAN + parsed->limit * QUO_COST_SCANNED_KEY
-                                             : QUO_COST_REQUEST);
+    uint32_t cost =
+        bytes + (is_range_scan(parsed) ? QUO_COST_SCAN + parsed->limit * QUO_COST_SCANNED_KEY
+                                       : QUO_COST_REQUEST);
 
     if (quo_route_deletes_many(parsed->route, parsed->method))
         cost += QUO_JOB_WINDOW * QUO_COST_REQUEST;
@@ -183,14 +184,15 @@ static uint32_t cost_of(const struct quo_parsed *parsed)
 }
 
 /* Only data requests have a consistency. All others, health checks among them, never wait. */
-static bool may_begin(struct quo_http_exchange *exchange, struct quo_parsed *parsed)
+static bool admit_or_queue(struct quo_http_exchange *exchange, struct quo_parsed *parsed)
 {
     struct quo_consistency *want = &parsed->consistency;
     const uint32_t timeout_ms = want->timeout_ms;
 
     if (timeout_ms == 0)
         return true;
-    if (!quo_http_exchange_may_begin(exchange, parsed->ns, cost_of(parsed), &want->timeout_ms))
+    if (!quo_http_exchange_may_begin(exchange, parsed->ns, estimate_cost(parsed),
+                                     &want->timeout_ms))
         return false;
     if (want->within_ms != 0)
         want->within_ms -= QUO_MIN(timeout_ms - want->timeout_ms, want->within_ms - 1);
@@ -203,7 +205,7 @@ static void serve_request(struct quo_http_exchange *exchange,
     struct quo_http *http = exchange->http;
     struct quo_parsed *parsed = &http->parsed;
     struct quo_problem problem;
-    const bool is_accepted = accept_request(exchange, request, parsed, &problem);
+    const bool is_accepted = parse_and_authorize(exchange, request, parsed, &problem);
 
     exchange->operation.method = parsed->method;
     if (!is_accepted) {
@@ -211,17 +213,17 @@ static void serve_request(struct quo_http_exchange *exchange,
     } else if (parsed->method == QUO_METHOD_OPTIONS) {
         quo_answer_options(parsed->allowed, quo_http_exchange_facts(exchange), &http->answer);
         quo_http_reply(exchange, 0);
-    } else if (may_begin(exchange, parsed)) {
+    } else if (admit_or_queue(exchange, parsed)) {
         exchange->takes_its_time = parsed->wait_ms > 0;
         if (http->draining)
             parsed->wait_ms = 0;
-        handler_of(parsed)->begin(exchange);
+        route_handler(parsed)->begin(exchange);
     }
 }
 
 struct quo_http *quo_http_new(const struct quo_http_options *options)
 {
-    static const struct quo_http_ops ops = {accept_request, serve_request};
+    static const struct quo_http_ops ops = {parse_and_authorize, serve_request};
 
     return quo_http_serve(options, &ops);
 }

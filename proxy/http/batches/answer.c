@@ -16,23 +16,23 @@ static const char *const left_out[] = {
     "accept-patch",
 };
 
-static bool has_document(const struct quo_answer *answer)
+static bool has_json_document(const struct quo_answer *answer)
 {
     return answer->has_document || answer->body.data == (const uint8_t *)answer->document;
 }
 
-static bool is_left_out(const struct quo_answer *answer, struct quo_slice name)
+static bool is_header_omitted(const struct quo_answer *answer, struct quo_slice name)
 {
     for (size_t i = 0; i < QUO_COUNT(left_out); i++) {
         if (quo_slice_is(name, left_out[i]))
             return true;
     }
     /* The proxy's own documents are embedded as JSON, and need no type. */
-    return has_document(answer) && quo_slice_is(name, "content-type");
+    return has_json_document(answer) && quo_slice_is(name, "content-type");
 }
 
 /* Other control characters take six bytes to escape, and suggest that the value is binary. */
-static bool is_text(struct quo_slice bytes)
+static bool is_printable_utf8(struct quo_slice bytes)
 {
     for (size_t i = 0; i < bytes.len; i++) {
         const uint8_t byte = bytes.data[i];
@@ -43,19 +43,20 @@ static bool is_text(struct quo_slice bytes)
     return quo_utf8_is_valid(bytes);
 }
 
-static void add_body(struct quo_json_writer *w, const struct quo_answer *answer)
+static void put_body_member(struct quo_json_writer *w, const struct quo_answer *answer)
 {
     const struct quo_slice body = answer->body;
 
-    if (has_document(answer) && body.len > 0)
+    if (has_json_document(answer) && body.len > 0)
         quo_json_raw(w, answer->status >= 400 ? "problem" : "document", quo_slice_trim(body, "\n"));
-    else if (!is_text(body))
+    else if (!is_printable_utf8(body))
         quo_json_base64(w, "base64", body);
     else if (body.len > 0 || (answer->status == 200 && answer->has_length))
         quo_json_bytes(w, "value", body);
 }
 
-static void count(const struct quo_answer *answer, bool is_write, struct quo_batch_sum *sum)
+static void count_line_outcome(const struct quo_answer *answer, bool is_write,
+                               struct quo_batch_sum *sum)
 {
     sum->lines++;
     if (answer->status < 400)
@@ -72,7 +73,7 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
     struct quo_json_writer writer, *w = &writer;
     const size_t begin = out->size;
 
-    count(answer, is_write, sum);
+    count_line_outcome(answer, is_write, sum);
     quo_json_begin(w, out);
     quo_json_signed(w, "status", answer->status);
     if (is_write)
@@ -81,11 +82,11 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
         const struct quo_http_header *header = &answer->headers[i];
 
         /* Names are literals. The Content-Type that came with a value need not be text. */
-        if (!is_left_out(answer, header->name))
+        if (!is_header_omitted(answer, header->name))
             (header->value.len <= QUO_CONTENT_TYPE_MAX ? quo_json_any : quo_json_bytes)(
                 w, (const char *)header->name.data, header->value);
     }
-    add_body(w, answer);
+    put_body_member(w, answer);
     const size_t end = quo_json_finish(w, "\n");
     /* A page embeds JSON values as they were written, and their line ends would split this line. */
     for (size_t i = begin; answer->body.data != (const uint8_t *)answer->document &&

@@ -47,7 +47,7 @@ static void answer_lines(struct quo_http_exchange *exchange, const struct quo_at
     quo_http_reply_text(exchange, 200, QUO_HTTP_BATCH_TYPE);
 }
 
-static void answer_too_old(struct quo_http_exchange *exchange)
+static void refuse_for_old_release(struct quo_http_exchange *exchange)
 {
     struct quo_problem problem;
 
@@ -60,15 +60,15 @@ static void answer_too_old(struct quo_http_exchange *exchange)
     quo_http_refuse(exchange, &problem);
 }
 
-static void answer_failure(struct quo_http_exchange *exchange,
-                           const struct quo_atomic_answer *answer)
+static void answer_failed_line(struct quo_http_exchange *exchange,
+                               const struct quo_atomic_answer *answer)
 {
     const struct quo_response *response = answer->responses[answer->line];
     const struct kept *kept = exchange->kept;
     struct quo_http *http = exchange->http;
 
     if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_BAD_KIND) {
-        answer_too_old(exchange);
+        refuse_for_old_release(exchange);
         return;
     }
     /* The response must be a problem document, because a bare value could not name the line. */
@@ -80,7 +80,7 @@ static void answer_failure(struct quo_http_exchange *exchange,
     quo_http_reply(exchange, 0);
 }
 
-static void on_written(void *context, const struct quo_atomic_answer *answer)
+static void on_batch_done(void *context, const struct quo_atomic_answer *answer)
 {
     struct quo_http_exchange *exchange = context;
 
@@ -89,16 +89,16 @@ static void on_written(void *context, const struct quo_atomic_answer *answer)
     if (answer->ending == QUO_ATOMIC_WRITTEN)
         answer_lines(exchange, answer);
     else
-        answer_failure(exchange, answer);
+        answer_failed_line(exchange, answer);
 }
 
-static void on_read(void *context, const struct quo_atomic_answer *answer)
+static void on_reads_done(void *context, const struct quo_atomic_answer *answer)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_problem problem;
 
     if (answer->ending != QUO_ATOMIC_LATE) {
-        on_written(context, answer);
+        on_batch_done(context, answer);
         return;
     }
     if (!quo_http_exchange_resume(exchange, NULL))
@@ -119,8 +119,8 @@ static void free_lines(struct lines *lines)
 }
 
 /* Gives a line that writes the batch's Idempotency-Key, as if it were a request of its own. */
-static bool take_key(const struct quo_http_request *input, struct quo_batch_line *line,
-                     struct quo_problem *problem)
+static bool inherit_idempotency_key(const struct quo_http_request *input,
+                                    struct quo_batch_line *line, struct quo_problem *problem)
 {
     const struct quo_http_header *key = quo_request_header(input, "idempotency-key");
 
@@ -138,7 +138,7 @@ static bool take_key(const struct quo_http_request *input, struct quo_batch_line
     return true;
 }
 
-static bool read_check(struct line *line, struct quo_problem *problem)
+static bool prepare_check_line(struct line *line, struct quo_problem *problem)
 {
     if (!line->text.is_check)
         return true;
@@ -153,10 +153,10 @@ static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text
     struct quo_http *http = exchange->http;
 
     return quo_batch_line_parse(text, &ret->text, problem) &&
-           take_key(http->parsed.request, &ret->text, problem) &&
+           inherit_idempotency_key(http->parsed.request, &ret->text, problem) &&
            http->ops->accept(exchange, &ret->text.request, &ret->parsed, problem) &&
            quo_atomic_check_line(&ret->text.request, &ret->parsed, problem) &&
-           read_check(ret, problem);
+           prepare_check_line(ret, problem);
 }
 
 /* *ret_line is the line that the problem concerns, from 1, or 0 for the whole batch. */
@@ -177,7 +177,7 @@ static bool parse_lines(struct quo_http_exchange *exchange, struct quo_slice res
     return quo_atomic_check(lines->requests, lines->count, ret_line, problem);
 }
 
-static uint32_t timeout_of(const struct lines *lines, uint32_t timeout_ms)
+static uint32_t choose_batch_timeout(const struct lines *lines, uint32_t timeout_ms)
 {
     uint32_t longest_ms = 0;
 
@@ -186,7 +186,7 @@ static uint32_t timeout_of(const struct lines *lines, uint32_t timeout_ms)
     return timeout_ms != 0 ? timeout_ms : longest_ms;
 }
 
-static void keep_operations(struct quo_http_exchange *exchange, const struct lines *lines)
+static void save_line_operations(struct quo_http_exchange *exchange, const struct lines *lines)
 {
     struct kept *kept = quo_http_exchange_alloc(exchange, sizeof *kept);
 
@@ -202,7 +202,7 @@ static void keep_operations(struct quo_http_exchange *exchange, const struct lin
     exchange->kept = kept;
 }
 
-static void submit_lines(struct quo_http_exchange *exchange, const struct lines *lines,
+static void submit_batch(struct quo_http_exchange *exchange, const struct lines *lines,
                          uint32_t timeout_ms)
 {
     const bool is_write = quo_method_is_write(lines->requests[0]->method);
@@ -227,22 +227,22 @@ static void submit_lines(struct quo_http_exchange *exchange, const struct lines 
     quo_http_exchange_wait(exchange);
     struct quo_service *service = exchange->http->options.service;
     const enum quo_status status =
-        is_write ? quo_service_write_atomic(service, &request, on_written, exchange, &begun.job)
-                 : quo_service_read_atomic(service, &request, on_read, exchange, &begun.job);
+        is_write ? quo_service_write_atomic(service, &request, on_batch_done, exchange, &begun.job)
+                 : quo_service_read_atomic(service, &request, on_reads_done, exchange, &begun.job);
     quo_http_exchange_begun(exchange, status, &begun);
 }
 
 /* The batch waits in the queue of its first line's namespace. Each key takes about two requests. */
-static void admit_lines(struct quo_http_exchange *exchange, const struct lines *lines)
+static void admit_and_submit_batch(struct quo_http_exchange *exchange, const struct lines *lines)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     const size_t cost = 2 * lines->count * QUO_COST_REQUEST + parsed->request->body.len;
-    uint32_t timeout_ms = timeout_of(lines, parsed->ask.timeout_ms);
+    uint32_t timeout_ms = choose_batch_timeout(lines, parsed->ask.timeout_ms);
 
     if (!quo_http_exchange_may_begin(exchange, lines->requests[0]->ns, (uint32_t)cost, &timeout_ms))
         return;
-    keep_operations(exchange, lines);
-    submit_lines(exchange, lines, timeout_ms);
+    save_line_operations(exchange, lines);
+    submit_batch(exchange, lines, timeout_ms);
 }
 
 void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
@@ -263,9 +263,9 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
         quo_http_refuse(exchange, &problem);
     } else if (quo_method_is_write(lines.requests[0]->method) &&
                !quo_service_writes_atomic(exchange->http->options.service)) {
-        answer_too_old(exchange);
+        refuse_for_old_release(exchange);
     } else if (quo_http_exchange_has_room(exchange)) {
-        admit_lines(exchange, &lines);
+        admit_and_submit_batch(exchange, &lines);
     }
     free_lines(&lines);
 }

@@ -4,26 +4,26 @@
 
 #include "proxy/http/batches/batches.h"
 
-static bool refuse(struct quo_problem *problem, const char *why)
+static bool bad_body(struct quo_problem *problem, const char *why)
 {
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "%s", why);
 }
 
-static bool is_write(const struct quo_parsed *parsed)
+static bool is_write_line(const struct quo_parsed *parsed)
 {
     return quo_method_is_write(parsed->method);
 }
 
 /* Lines are at level strong. Level all is more than is needed, but is allowed. */
-static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
+static bool check_line_consistency(const struct quo_ask *ask, struct quo_problem *problem)
 {
     const bool is_strong = ask->level == QUO_LEVEL_STRONG || ask->level == QUO_LEVEL_ALL;
 
     if (ask->timeout_ms != 0)
-        return refuse(problem, "All lines of an atomic batch share one timeout: put timeout= in "
-                               "its query.");
+        return bad_body(problem, "All lines of an atomic batch share one timeout: put timeout= in "
+                                 "its query.");
     if (quo_period_is_given(ask->period))
-        return refuse(problem, QUO_ATOMIC_HAS_NO_PERIOD);
+        return bad_body(problem, QUO_ATOMIC_HAS_NO_PERIOD);
     if (quo_ask_is_nothing(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
                                     ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
         return true;
@@ -33,15 +33,16 @@ static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
 }
 
 /* Refuses headers that make no sense for one line of an atomic batch. */
-static bool check_headers(const struct quo_http_request *line, bool writes,
-                          struct quo_problem *problem)
+static bool check_line_headers(const struct quo_http_request *line, bool writes,
+                               struct quo_problem *problem)
 {
     if (quo_request_header(line, "session-token") != NULL)
-        return refuse(problem, "An atomic batch cannot be part of a session: it sees every strong "
-                               "write.");
+        return bad_body(problem,
+                        "An atomic batch cannot be part of a session: it sees every strong "
+                        "write.");
     if (!writes && (quo_request_header(line, "if-match") != NULL ||
                     quo_request_header(line, "if-none-match") != NULL))
-        return refuse(problem, "The reads of an atomic batch have no conditions.");
+        return bad_body(problem, "The reads of an atomic batch have no conditions.");
     return true;
 }
 
@@ -49,18 +50,19 @@ bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo
                            struct quo_problem *problem)
 {
     if (parsed->route != QUO_ROUTE_KEY && parsed->route != QUO_ROUTE_ADD)
-        return refuse(problem, "The lines of an atomic batch are get, or put, delete, patch, add "
-                               "and check.");
+        return bad_body(problem, "The lines of an atomic batch are get, or put, delete, patch, add "
+                                 "and check.");
     if (parsed->ns->kind != QUO_KIND_CAS)
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "Namespace %s is of kind %s; all keys of an atomic batch are of kind cas.",
                         parsed->ns->name, quo_kind_name(parsed->ns->kind));
     if (!quo_version_is_none(parsed->ask.snapshot))
-        return refuse(problem,
-                      "Reads from a snapshot already show one point in time: leave out atomic=1.");
+        return bad_body(
+            problem, "Reads from a snapshot already show one point in time: leave out atomic=1.");
     if (parsed->wait_ms > 0)
-        return refuse(problem, "The reads of an atomic batch do not wait for a change.");
-    return check_ask(&parsed->ask, problem) && check_headers(line, is_write(parsed), problem);
+        return bad_body(problem, "The reads of an atomic batch do not wait for a change.");
+    return check_line_consistency(&parsed->ask, problem) &&
+           check_line_headers(line, is_write_line(parsed), problem);
 }
 
 static bool is_same_key(const struct quo_parsed *a, const struct quo_parsed *b)
@@ -79,9 +81,10 @@ bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, ui
                         count > QUO_ATOMIC_MAX ? " or more" : "");
     for (size_t i = 1; i < count; i++) {
         *ret_line = (uint32_t)(i + 1);
-        if (is_write(requests[i]) != is_write(requests[0]))
-            return refuse(problem, "An atomic batch only reads or only writes: its get lines make "
-                                   "a batch of their own.");
+        if (is_write_line(requests[i]) != is_write_line(requests[0]))
+            return bad_body(problem,
+                            "An atomic batch only reads or only writes: its get lines make "
+                            "a batch of their own.");
         for (size_t j = 0; j < i; j++) {
             if (!is_same_key(requests[i], requests[j]))
                 continue;
@@ -102,7 +105,7 @@ struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *p
     struct quo_consistency ret;
     char why[256];
 
-    QUO_INVARIANT(quo_consistency_resolve(parsed->ns, &ask, is_write(parsed), &ret, why,
+    QUO_INVARIANT(quo_consistency_resolve(parsed->ns, &ask, is_write_line(parsed), &ret, why,
                                           sizeof why) == QUO_OK);
     return ret;
 }

@@ -88,7 +88,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
 }
 
 /* Answers leave in the order of the lines. */
-static void collect(struct quo_http_batch *batch)
+static void collect_answers_in_order(struct quo_http_batch *batch)
 {
     for (; batch->told < batch->begun; batch->told++) {
         struct quo_batch_slot *line = &batch->lines[batch->told % QUO_HTTP_BATCH_WINDOW];
@@ -106,7 +106,7 @@ static void collect(struct quo_http_batch *batch)
 
 /* Other requests on this connection count towards its limit, but one line may always run. Expected
  * answers count like those already held: many large ones at once would starve other clients. */
-static bool may_begin(const struct quo_http_batch *batch)
+static bool may_begin_next_line(const struct quo_http_batch *batch)
 {
     bool is_full = quo_http_exchange_is_full(batch->exchange);
     uint64_t coming = batch->running * batch->expected;
@@ -117,7 +117,7 @@ static bool may_begin(const struct quo_http_batch *batch)
 }
 
 /* Requires that the client has taken `sending`. */
-static void send_some(struct quo_http_batch *batch)
+static void send_collected_answers(struct quo_http_batch *batch)
 {
     struct quo_text sent = batch->sending;
 
@@ -129,7 +129,7 @@ static void send_some(struct quo_http_batch *batch)
                     batch->is_complete);
 }
 
-static void take_turn(struct quo_http_exchange *exchange, bool was_taken)
+static void advance_batch(struct quo_http_exchange *exchange, bool was_taken)
 {
     struct quo_http_batch *batch = exchange->work;
     struct quo_slice text;
@@ -138,15 +138,15 @@ static void take_turn(struct quo_http_exchange *exchange, bool was_taken)
         batch->is_sending = false;
         batch->held -= QUO_MIN(batch->held, batch->sending.size);
     }
-    collect(batch);
-    while (batch->rest.len > 0 && may_begin(batch)) {
+    collect_answers_in_order(batch);
+    while (batch->rest.len > 0 && may_begin_next_line(batch)) {
         if (batch->was_refused && exchange->http->lines_refused >= REFUSED_PER_TURN) {
             quo_pieces_yield(exchange);
             break;
         }
         if (quo_batch_take_line(&batch->rest, &text))
             begin_line(batch, text);
-        collect(batch);
+        collect_answers_in_order(batch);
     }
     if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {
         quo_batch_answer_sum(&batch->sum, &batch->out);
@@ -156,7 +156,7 @@ static void take_turn(struct quo_http_exchange *exchange, bool was_taken)
     if (batch->out.failed)
         quo_pieces_cut(batch->exchange);
     else if (!batch->is_sending && batch->out.size > 0)
-        send_some(batch);
+        send_collected_answers(batch);
 }
 
 /* Frees the batch's buffers when its request is gone. Returns whether it was incomplete. */
@@ -180,7 +180,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
 }
 
 /* Parses the query parameters, which apply to the whole batch. */
-static bool parse_batch(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_batch_query(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned allowed =
         QUO_PARAMETER_BIT(ATOMIC) | QUO_PARAMETER_BIT(TIMEOUT) | QUO_PARAMETERS_OF_PERIOD;
@@ -200,7 +200,7 @@ static bool parse_batch(struct quo_parsed *ret, struct quo_problem *problem)
                     "Only an atomic batch has a timeout; in other batches, put it in each line.");
 }
 
-static bool is_long(struct quo_slice rest)
+static bool has_more_lines_than_window(struct quo_slice rest)
 {
     struct quo_slice text;
     uint32_t count = 0;
@@ -212,7 +212,7 @@ static bool is_long(struct quo_slice rest)
 
 static void begin_batch(struct quo_http_exchange *exchange)
 {
-    static const struct quo_pieces_ops ops = {take_turn, on_line_answered, on_request_gone};
+    static const struct quo_pieces_ops ops = {advance_batch, on_line_answered, on_request_gone};
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
     struct quo_slice lines;
@@ -235,8 +235,8 @@ static void begin_batch(struct quo_http_exchange *exchange)
                                      .period = parsed->ask.period,
                                      .expected = FIRST_EXPECTED};
     quo_slice_copy(batch->body, lines);
-    exchange->admission.is_long_batch = is_long(lines);
+    exchange->admission.is_long_batch = has_more_lines_than_window(lines);
     quo_pieces_begin(exchange, QUO_HTTP_BATCH_TYPE, &ops);
 }
 
-const struct quo_handler quo_batch_handler = {parse_batch, begin_batch};
+const struct quo_handler quo_batch_handler = {parse_batch_query, begin_batch};

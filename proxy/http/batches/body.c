@@ -12,8 +12,8 @@ bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret)
     return false;
 }
 
-static bool is_for_lines(const struct quo_http_request *request, bool is_atomic,
-                         struct quo_problem *problem)
+static bool check_headers(const struct quo_http_request *request, bool is_atomic,
+                          struct quo_problem *problem)
 {
     static const char *const others[] = {"idempotency-key", "consistency", "if-match",
                                          "if-none-match", "session-token"};
@@ -29,7 +29,7 @@ static bool is_for_lines(const struct quo_http_request *request, bool is_atomic,
     return true;
 }
 
-static bool is_short(struct quo_slice body, struct quo_problem *problem)
+static bool check_size_limits(struct quo_slice body, struct quo_problem *problem)
 {
     struct quo_slice rest = body, line;
     size_t lines = 0;
@@ -52,7 +52,7 @@ bool quo_batch_body_check(const struct quo_http_request *request, bool is_atomic
 {
     const struct quo_slice lines = quo_json_text(request->body);
 
-    if (!is_for_lines(request, is_atomic, problem) || !is_short(request->body, problem))
+    if (!check_headers(request, is_atomic, problem) || !check_size_limits(request->body, problem))
         return false;
     /* Every single line would fail, so the batch is refused as a whole. */
     if (quo_json_is_utf16(lines))

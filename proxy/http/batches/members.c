@@ -22,7 +22,7 @@ struct member_reader {
 };
 
 /* Copies text into the arena. Unescaping never lengthens text, so a line's members always fit. */
-static struct quo_slice keep_text(struct member_reader *r, const void *text, size_t len)
+static struct quo_slice copy_to_arena(struct member_reader *r, const void *text, size_t len)
 {
     uint8_t *out = r->arena + r->used;
 
@@ -33,28 +33,28 @@ static struct quo_slice keep_text(struct member_reader *r, const void *text, siz
 }
 
 /* Writes a JSON string in its shortest form, so that it takes no more room than in the line. */
-static void keep_quoted(struct member_reader *r, const unsigned char *text, size_t len)
+static void copy_quoted_to_arena(struct member_reader *r, const unsigned char *text, size_t len)
 {
     static const char letters[] = "btn\0fr"; /* The escapes for the bytes 8 to 13. */
     char escape[8];
 
-    keep_text(r, "\"", 1);
+    copy_to_arena(r, "\"", 1);
     for (size_t i = 0; i < len; i++) {
         const unsigned char c = text[i];
         if (c == '"' || c == '\\')
-            keep_text(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", c));
+            copy_to_arena(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", c));
         else if (c >= '\b' && c <= '\r' && letters[c - '\b'] != 0)
-            keep_text(r, escape,
-                      (size_t)snprintf(escape, sizeof escape, "\\%c", letters[c - '\b']));
+            copy_to_arena(r, escape,
+                          (size_t)snprintf(escape, sizeof escape, "\\%c", letters[c - '\b']));
         else if (c < ' ')
-            keep_text(r, escape, (size_t)snprintf(escape, sizeof escape, "\\u%04x", c));
+            copy_to_arena(r, escape, (size_t)snprintf(escape, sizeof escape, "\\u%04x", c));
         else
-            keep_text(r, &c, 1);
+            copy_to_arena(r, &c, 1);
     }
-    keep_text(r, "\"", 1);
+    copy_to_arena(r, "\"", 1);
 }
 
-static bool take_name(struct member_reader *r, struct quo_slice name)
+static bool read_member_name(struct member_reader *r, struct quo_slice name)
 {
     for (size_t i = 0; i < r->object->count; i++) {
         if (quo_slice_equal(r->object->members[i].name, name))
@@ -62,7 +62,7 @@ static bool take_name(struct member_reader *r, struct quo_slice name)
     }
     if (r->object->count == QUO_BATCH_MEMBERS_MAX)
         return QUO_JSON_FAIL(&r->reader, "%s", "it has too many members");
-    r->name = keep_text(r, name.data, name.len);
+    r->name = copy_to_arena(r, name.data, name.len);
     return true;
 }
 
@@ -72,10 +72,10 @@ static bool add_member(struct member_reader *r, enum quo_json_part type, struct 
     return true;
 }
 
-static bool take_listed(struct member_reader *r, enum quo_json_part part, struct quo_slice text)
+static bool read_list_item(struct member_reader *r, enum quo_json_part part, struct quo_slice text)
 {
     if (part == QUO_JSON_PART_LIST_END) {
-        keep_text(r, "]", 1);
+        copy_to_arena(r, "]", 1);
         r->in_list = false;
         return add_member(r, QUO_JSON_PART_LIST,
                           quo_slice(r->arena + r->list_at, r->used - r->list_at));
@@ -84,21 +84,21 @@ static bool take_listed(struct member_reader *r, enum quo_json_part part, struct
         return QUO_JSON_FAIL(&r->reader, "%s is a list with items that are not strings",
                              QUO_QUOTE(r->name));
     if (r->used > r->list_at + 1)
-        keep_text(r, ",", 1);
-    keep_quoted(r, text.data, text.len);
+        copy_to_arena(r, ",", 1);
+    copy_quoted_to_arena(r, text.data, text.len);
     return true;
 }
 
-static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
-                      struct quo_slice text)
+static bool on_json_token(struct quo_json_reader *reader, enum quo_json_part part,
+                          struct quo_slice text)
 {
     struct member_reader *r = QUO_CONTAINER_OF(reader, struct member_reader, reader);
 
     if (r->in_list)
-        return take_listed(r, part, text);
+        return read_list_item(r, part, text);
     switch (part) {
     case QUO_JSON_PART_NAME:
-        return take_name(r, text);
+        return read_member_name(r, text);
     case QUO_JSON_PART_OBJECT:
         return QUO_JSON_FAIL(reader,
                              "%s is an object; write JSON as a text, as in \"{\\\"a\\\": 1}\"",
@@ -109,10 +109,10 @@ static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
     case QUO_JSON_PART_LIST:
         r->in_list = true;
         r->list_at = r->used;
-        keep_text(r, "[", 1);
+        copy_to_arena(r, "[", 1);
         return true;
     default:
-        return add_member(r, part, keep_text(r, text.data, text.len));
+        return add_member(r, part, copy_to_arena(r, text.data, text.len));
     }
 }
 
@@ -120,7 +120,7 @@ bool quo_batch_json_parse(struct quo_slice line, uint8_t *arena, struct quo_batc
                           struct quo_problem *problem)
 {
     struct member_reader r = {
-        .reader = {.what = "line", .wanted = WANTED, .take = take_part, .problem = problem},
+        .reader = {.what = "line", .wanted = WANTED, .take = on_json_token, .problem = problem},
         .object = ret,
         .arena = arena};
 

@@ -10,7 +10,7 @@
      QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) |            \
      QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(TIMEOUT))
 
-static struct quo_position_scope find_scope(const struct quo_http_exchange *exchange)
+static struct quo_position_scope make_position_scope(const struct quo_http_exchange *exchange)
 {
     const struct quo_operation *operation = &exchange->operation;
 
@@ -20,8 +20,8 @@ static struct quo_position_scope find_scope(const struct quo_http_exchange *exch
 
 /* ---- the answer ---- */
 
-static void put_key(struct quo_json_writer *w, const struct quo_changed *item,
-                    const struct quo_operation *operation)
+static void put_changed_key(struct quo_json_writer *w, const struct quo_changed *item,
+                            const struct quo_operation *operation)
 {
     quo_json_percent(w, "key", item->name);
     quo_json_base64(w, "key-base64", item->name);
@@ -35,8 +35,8 @@ static void put_key(struct quo_json_writer *w, const struct quo_changed *item,
     quo_value_put(w, item->value_len, item->expires_ms, item->record, operation->wants_bytes);
 }
 
-static void put_item(struct quo_json_writer *w, const struct quo_changed *item,
-                     const struct quo_operation *operation)
+static void put_change(struct quo_json_writer *w, const struct quo_changed *item,
+                       const struct quo_operation *operation)
 {
     char id[QUO_ENTRY_ID_MAX + 1];
 
@@ -51,21 +51,22 @@ static void put_item(struct quo_json_writer *w, const struct quo_changed *item,
     } else if (item->collection == QUO_COLLECTION_COUNTER) {
         quo_json_percent(w, "counter", item->name);
     } else {
-        put_key(w, item, operation);
+        put_changed_key(w, item, operation);
     }
     quo_json_end(w);
 }
 
-static void add_page(struct quo_http_exchange *exchange, const struct quo_changes_answer *page)
+static void add_page_to_answer(struct quo_http_exchange *exchange,
+                               const struct quo_changes_answer *page)
 {
-    const struct quo_position_scope scope = find_scope(exchange);
+    const struct quo_position_scope scope = make_position_scope(exchange);
     char position[QUO_POSITION_TEXT_MAX];
     struct quo_json_writer w;
 
     quo_json_begin(&w, &exchange->http->text);
     quo_json_list(&w, "changes");
     for (uint32_t i = 0; i < page->count; i++)
-        put_item(&w, &page->items[i], &exchange->operation);
+        put_change(&w, &page->items[i], &exchange->operation);
     quo_json_end(&w);
     quo_json_bytes(&w, "position",
                    quo_slice(position, quo_position_format(page->position, &scope, position)));
@@ -77,8 +78,8 @@ static void add_page(struct quo_http_exchange *exchange, const struct quo_change
 }
 
 /* Sets the problem if the failure is specific to changes. Otherwise returns false. */
-static bool set_own_problem(const struct quo_changes_answer *page, const char *node,
-                            struct quo_problem *problem)
+static bool set_changes_problem(const struct quo_changes_answer *page, const char *node,
+                                struct quo_problem *problem)
 {
     switch (page->refusal) {
     case QUO_TOO_OLD:
@@ -110,7 +111,7 @@ static bool set_own_problem(const struct quo_changes_answer *page, const char *n
     }
 }
 
-static void on_answer(void *context, const struct quo_changes_answer *page)
+static void on_changes_page(void *context, const struct quo_changes_answer *page)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -118,14 +119,14 @@ static void on_answer(void *context, const struct quo_changes_answer *page)
 
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
-    if (set_own_problem(page, http->options.map->nodes[page->node].name, &problem)) {
+    if (set_changes_problem(page, http->options.map->nodes[page->node].name, &problem)) {
         quo_http_refuse(exchange, &problem);
         return;
     }
     const struct quo_answer_case of = {&exchange->operation, &QUO_RESPONSE_OF_PAGE(page),
                                        http->options.map, quo_http_exchange_facts(exchange)};
     if (quo_answer_begin_page(&of, &http->answer))
-        add_page(exchange, page);
+        add_page_to_answer(exchange, page);
     quo_http_reply(exchange, 0);
 }
 
@@ -155,7 +156,7 @@ static bool check_query(const struct quo_query_string *query, const struct quo_p
                     "has a meaning here, for beginning a chain of backups.");
 }
 
-static bool parse_changes(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_changes_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
     struct quo_paging paging;
@@ -178,12 +179,12 @@ static bool parse_changes(struct quo_parsed *ret, struct quo_problem *problem)
 }
 
 /* Sets the request's mode and, unless it begins now, the position. */
-static bool parse_since(const struct quo_http_exchange *exchange,
-                        struct quo_changes_request *request, struct quo_position *ret,
-                        struct quo_problem *problem)
+static bool parse_since_position(const struct quo_http_exchange *exchange,
+                                 struct quo_changes_request *request, struct quo_position *ret,
+                                 struct quo_problem *problem)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
-    const struct quo_position_scope scope = find_scope(exchange);
+    const struct quo_position_scope scope = make_position_scope(exchange);
     const bool is_of_all = parsed->ask.has_level && parsed->ask.level == QUO_LEVEL_ALL;
     struct quo_query_string query;
 
@@ -220,17 +221,17 @@ static void begin_changes(struct quo_http_exchange *exchange)
     if (!quo_http_exchange_admit(exchange))
         return;
     exchange->operation.key = quo_http_exchange_keep(exchange, request.prefix);
-    if (!parse_since(exchange, &request, &since, &problem)) {
+    if (!parse_since_position(exchange, &request, &since, &problem)) {
         quo_http_refuse(exchange, &problem);
         return;
     }
     quo_http_exchange_wait(exchange);
     const enum quo_status status =
         parsed->wait_ms > 0 && request.mode != QUO_CHANGES_NOW
-            ? quo_service_changes_wait(service, &request, parsed->wait_ms, on_answer, exchange,
-                                       &begun.ticket)
-            : quo_service_changes(service, &request, on_answer, exchange, &begun.job);
+            ? quo_service_changes_wait(service, &request, parsed->wait_ms, on_changes_page,
+                                       exchange, &begun.ticket)
+            : quo_service_changes(service, &request, on_changes_page, exchange, &begun.job);
     quo_http_exchange_begun(exchange, status, &begun);
 }
 
-const struct quo_handler quo_changes_handler = {parse_changes, begin_changes};
+const struct quo_handler quo_changes_handler = {parse_changes_request, begin_changes};

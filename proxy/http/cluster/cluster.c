@@ -30,7 +30,7 @@ struct status_work {
 /* Status and repair backlog */
 
 /* A node is up if any loop reaches it. */
-static bool is_up(const struct quo_http_sources *sources, uint32_t node)
+static bool is_node_up(const struct quo_http_sources *sources, uint32_t node)
 {
     bool up = false;
 
@@ -39,11 +39,11 @@ static bool is_up(const struct quo_http_sources *sources, uint32_t node)
     return up;
 }
 
-static void look_at(const struct quo_http *http, uint32_t index, struct quo_node_view *ret)
+static void fill_node_view(const struct quo_http *http, uint32_t index, struct quo_node_view *ret)
 {
     const uint64_t now_us = quo_mono_us(http->env);
 
-    if (is_up(http->options.sources, index)) {
+    if (is_node_up(http->options.sources, index)) {
         ret->state = quo_node_timings_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
         ret->latency_us = quo_service_latency_us(http->options.service, index);
     } else {
@@ -59,7 +59,7 @@ static void look_at(const struct quo_http *http, uint32_t index, struct quo_node
 }
 
 /* A partition that is moving counts for both its old and its new replicas. */
-static void count_partitions(const struct quo_http *http, struct quo_overview *ret)
+static void count_node_partitions(const struct quo_http *http, struct quo_overview *ret)
 {
     const struct quo_map *map = http->options.map;
 
@@ -71,7 +71,8 @@ static void count_partitions(const struct quo_http *http, struct quo_overview *r
 }
 
 /* A proxy connects to those that its map listed at its start, whatever later maps say. */
-static void look_at_proxy(const struct quo_http *http, uint32_t index, struct quo_listed_proxy *ret)
+static void fill_proxy_view(const struct quo_http *http, uint32_t index,
+                            struct quo_listed_proxy *ret)
 {
     const struct quo_monitor *monitor = &http->options.shared->monitor;
     const struct quo_map *newest = &(*http->options.snapshot)->map;
@@ -91,7 +92,7 @@ static void look_at_proxy(const struct quo_http *http, uint32_t index, struct qu
 }
 
 /* Fills in what this proxy knows without asking any node, which is all but the repair backlog. */
-static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
+static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
 {
     const struct quo_http_shared *shared = http->options.shared;
     const struct quo_map *map = http->options.map;
@@ -104,13 +105,13 @@ static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
     quo_http_shortage(http->options.sources, &ret->shortage);
     ret->is_alone = true;
     for (uint32_t i = 0; i < http->options.map->node_count; i++) {
-        look_at(http, i, &ret->nodes[i]);
+        fill_node_view(http, i, &ret->nodes[i]);
         ret->is_alone = ret->is_alone && ret->nodes[i].state == QUO_NODE_SILENT &&
                         quo_counted(&http->options.shared->sights.seen_us[i]) == 0;
     }
-    count_partitions(http, ret);
+    count_node_partitions(http, ret);
     for (uint32_t i = 0; i < map->proxy_count; i++)
-        look_at_proxy(http, i, &ret->listed[i]);
+        fill_proxy_view(http, i, &ret->listed[i]);
     for (uint32_t i = 0; i < map->namespace_count; i++)
         ret->bytes[i] = quo_usages_bytes(&shared->usages, map, &map->namespaces[i]);
     ret->due_epoch = shared->monitor.due_epoch;
@@ -126,7 +127,7 @@ static void render_overview(struct quo_http *http, const struct status_work *wor
     struct quo_overview overview;
 
     quo_http_look(http);
-    view_cluster(http, &overview);
+    fill_overview(http, &overview);
     overview.state_service = state->service;
     overview.is_elsewhere = quo_state_is_elsewhere(state);
     if (state->service != NULL)
@@ -139,7 +140,7 @@ static void render_overview(struct quo_http *http, const struct status_work *wor
     quo_overview_render(&overview, text);
 }
 
-static void on_debts(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_node_debts(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_node_debt debts[QUO_NODES_MAX];
@@ -155,7 +156,7 @@ static void on_debts(void *context, const struct quo_survey_answer *answers, uin
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
+static void ask_nodes_for_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
 {
     struct quo_http *http = exchange->http;
     const struct quo_msg_debt message = {.now_ms = quo_wall_ms(http->env)};
@@ -164,13 +165,13 @@ static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
                                                  .timeout_ms = timeout_ms};
 
     quo_http_exchange_begun(exchange,
-                            quo_survey_debt(http->options.service, question, &message, on_debts,
-                                            exchange, &begun.ticket),
+                            quo_survey_debt(http->options.service, question, &message,
+                                            on_node_debts, exchange, &begun.ticket),
                             &begun);
 }
 
 /* Returns the time for the next of so many remaining steps. */
-static uint32_t share_time(const struct quo_http_exchange *exchange, uint32_t steps)
+static uint32_t step_timeout_ms(const struct quo_http_exchange *exchange, uint32_t steps)
 {
     const uint32_t timeout_ms = exchange->operation.ask.timeout_ms;
     const uint64_t spent_ms = (quo_mono_us(exchange->http->env) - exchange->started_us) / 1000;
@@ -180,15 +181,16 @@ static uint32_t share_time(const struct quo_http_exchange *exchange, uint32_t st
 
 /* The gauges are fetched afresh, because cached ones may predate a restart. An operator who is told
  * that all is well could restart the next node before the last one has caught up. */
-static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_node_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
 
     quo_node_gauges_hear(&exchange->http->options.shared->gauges, answers, count);
-    ask_debts(exchange, share_time(exchange, 1));
+    ask_nodes_for_debts(exchange, step_timeout_ms(exchange, 1));
 }
 
-static void on_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_traffic_reports(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
     struct status_work *work = exchange->work;
@@ -201,39 +203,41 @@ static void on_reports(void *context, const struct quo_survey_answer *answers, u
         work->has_all_reports &= answers[i].is_there;
     if (sum != NULL) {
         work->traffic = *sum;
-        status = quo_gauges_ask(exchange->http->options.service, NULL, 0, share_time(exchange, 2),
-                                on_gauges, exchange, &begun.ticket);
+        status =
+            quo_gauges_ask(exchange->http->options.service, NULL, 0, step_timeout_ms(exchange, 2),
+                           on_node_gauges, exchange, &begun.ticket);
     }
     free(sum);
     quo_http_exchange_begun(exchange, status, &begun);
 }
 
-static void on_tried(void *context, const struct quo_trial_result *result)
+static void on_trial_finished(void *context, const struct quo_trial_result *result)
 {
     struct quo_http_exchange *exchange = context;
     struct status_work *work = exchange->work;
 
     work->trial = *result;
-    quo_http_traffic_ask(exchange, share_time(exchange, 3), on_reports);
+    quo_http_traffic_ask(exchange, step_timeout_ms(exchange, 3), on_traffic_reports);
 }
 
 /* Equality */
 
-static void ask_group(struct quo_http_exchange *exchange);
+static void ask_group_for_digests(struct quo_http_exchange *exchange);
 
-static void compare_next(struct quo_http_exchange *exchange)
+static void compare_next_replica_group(struct quo_http_exchange *exchange)
 {
     struct equality_work *work = exchange->work;
 
     if (work->group < work->equality.group_count) {
-        ask_group(exchange);
+        ask_group_for_digests(exchange);
     } else if (quo_http_exchange_resume(exchange, NULL)) {
         quo_equality_render(&work->equality, exchange->http->options.map, &exchange->http->text);
         quo_http_reply_text(exchange, 200, "application/json");
     }
 }
 
-static void on_digests(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_replica_digests(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
     struct equality_work *work = exchange->work;
@@ -245,10 +249,10 @@ static void on_digests(void *context, const struct quo_survey_answer *answers, u
         work->group++;
         work->looks = 0;
     }
-    compare_next(exchange);
+    compare_next_replica_group(exchange);
 }
 
-static void ask_group(struct quo_http_exchange *exchange)
+static void ask_group_for_digests(struct quo_http_exchange *exchange)
 {
     struct equality_work *work = exchange->work;
     struct quo_equality_group *group = &work->equality.groups[work->group];
@@ -269,11 +273,11 @@ static void ask_group(struct quo_http_exchange *exchange)
         nodes[i] = group->digests[i].node;
     quo_http_exchange_begun(exchange,
                             quo_survey_digest(exchange->http->options.service, question, &message,
-                                              on_digests, exchange, &begun.ticket),
+                                              on_replica_digests, exchange, &begun.ticket),
                             &begun);
 }
 
-static void begin_equality(struct quo_http_exchange *exchange)
+static void begin_replica_comparison(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
     struct equality_work *work = exchange->work = malloc(sizeof *work);
@@ -288,10 +292,10 @@ static void begin_equality(struct quo_http_exchange *exchange)
     };
     quo_equality_init(&work->equality, http->options.map, http->parsed.partition, &work->entry);
     quo_http_exchange_wait(exchange);
-    compare_next(exchange);
+    compare_next_replica_group(exchange);
 }
 
-static void begin_cluster(struct quo_http_exchange *exchange)
+static void begin_status_or_debt_request(struct quo_http_exchange *exchange)
 {
     const struct quo_http *http = exchange->http;
     const uint32_t timeout_ms = http->parsed.ask.timeout_ms;
@@ -301,17 +305,17 @@ static void begin_cluster(struct quo_http_exchange *exchange)
     exchange->operation = quo_operation_of(&http->parsed);
     quo_http_exchange_wait(exchange);
     if (http->parsed.route == QUO_ROUTE_DEBT) {
-        ask_debts(exchange, timeout_ms);
+        ask_nodes_for_debts(exchange, timeout_ms);
         return;
     }
     exchange->work = calloc(1, sizeof(struct status_work));
     if (exchange->work != NULL)
-        status =
-            quo_trial_begin(http->options.service, timeout_ms / 2, on_tried, exchange, &begun.job);
+        status = quo_trial_begin(http->options.service, timeout_ms / 2, on_trial_finished, exchange,
+                                 &begun.job);
     quo_http_exchange_begun(exchange, status, &begun);
 }
 
-static void show_map(struct quo_http_exchange *exchange)
+static void serve_cluster_map(struct quo_http_exchange *exchange)
 {
     const struct quo_slice map = (*exchange->http->options.snapshot)->text;
 
@@ -319,9 +323,9 @@ static void show_map(struct quo_http_exchange *exchange)
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-const struct quo_handler quo_cluster_handler = {quo_cluster_parse, begin_cluster};
-const struct quo_handler quo_equality_handler = {quo_cluster_parse, begin_equality};
-const struct quo_handler quo_map_handler = {NULL, show_map};
+const struct quo_handler quo_cluster_handler = {quo_cluster_parse, begin_status_or_debt_request};
+const struct quo_handler quo_equality_handler = {quo_cluster_parse, begin_replica_comparison};
+const struct quo_handler quo_map_handler = {NULL, serve_cluster_map};
 
 #define TIMEOUT_DEFAULT_MS 5000u
 #define PARTITION_DIGITS_MAX 32u

@@ -14,17 +14,17 @@ struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body)
     return debt;
 }
 
-static uint64_t add(uint64_t a, uint64_t b)
+static uint64_t add_saturating(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
-static uint64_t target_at(const struct quo_msg_debts *says, size_t at)
+static uint64_t decode_hint_target(const struct quo_msg_debts *says, size_t at)
 {
     return quo_get_u64(says->hints.data + at);
 }
 
-static struct quo_debt_hints hints_at(const struct quo_msg_debts *says, size_t at)
+static struct quo_debt_hints decode_hint_totals(const struct quo_msg_debts *says, size_t at)
 {
     const uint8_t *bytes = says->hints.data + at;
     const uint64_t oldest_ms = quo_get_u64(bytes + 24);
@@ -36,19 +36,19 @@ static struct quo_debt_hints hints_at(const struct quo_msg_debts *says, size_t a
     };
 }
 
-static void add_hints(struct quo_debt_hints *sum, struct quo_debt_hints one)
+static void add_hint_totals(struct quo_debt_hints *sum, struct quo_debt_hints one)
 {
-    sum->count = add(sum->count, one.count);
-    sum->bytes = add(sum->bytes, one.bytes);
+    sum->count = add_saturating(sum->count, one.count);
+    sum->bytes = add_saturating(sum->bytes, one.bytes);
     sum->age_s = QUO_MAX(sum->age_s, one.age_s);
 }
 
-static struct quo_debt_hints all_hints(const struct quo_msg_debts *says)
+static struct quo_debt_hints sum_node_hints(const struct quo_msg_debts *says)
 {
     struct quo_debt_hints sum = {.count = 0};
 
     for (size_t at = 0; at < says->hints.len; at += TARGET_SIZE)
-        add_hints(&sum, hints_at(says, at));
+        add_hint_totals(&sum, decode_hint_totals(says, at));
     return sum;
 }
 
@@ -60,8 +60,8 @@ struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint
     for (uint32_t i = 0; i < count; i++) {
         const struct quo_msg_debts *says = &debts[i].says;
         for (size_t at = 0; debts[i].is_known && at < says->hints.len; at += TARGET_SIZE) {
-            if (target_at(says, at) == replica)
-                add_hints(&sum, hints_at(says, at));
+            if (decode_hint_target(says, at) == replica)
+                add_hint_totals(&sum, decode_hint_totals(says, at));
         }
     }
     return sum;
@@ -75,7 +75,7 @@ bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint6
         const struct quo_msg_debts *says = &debts[i].says;
         if (!debts[i].is_known)
             return false;
-        const uint64_t hints = all_hints(says).count;
+        const uint64_t hints = sum_node_hints(says).count;
         if (hints == 0 && says->differing == 0 && says->trees == 0)
             continue;
         /* Nodes of earlier releases do not measure their progress, and their estimate omits hints.
@@ -94,7 +94,7 @@ bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint6
 
 /* The document */
 
-static void put_node(struct quo_json_writer *w, const struct quo_map *map, uint64_t replica)
+static void put_node_name(struct quo_json_writer *w, const struct quo_map *map, uint64_t replica)
 {
     const int node = quo_map_node(map, replica);
 
@@ -104,14 +104,14 @@ static void put_node(struct quo_json_writer *w, const struct quo_map *map, uint6
         quo_json_format(w, "node", "%016" PRIx64, replica);
 }
 
-static void put_hints(struct quo_json_writer *w, const struct quo_debt_hints *hints)
+static void put_hint_totals(struct quo_json_writer *w, const struct quo_debt_hints *hints)
 {
     quo_json_number(w, "hints", hints->count);
     quo_json_number(w, "hint_bytes", hints->bytes);
     quo_json_number(w, "oldest_hint_seconds", hints->age_s);
 }
 
-static void put_comparisons(struct quo_json_writer *w, const struct quo_msg_debts *says)
+static void put_repair_counters(struct quo_json_writer *w, const struct quo_msg_debts *says)
 {
     quo_json_number(w, "hints_delivered_last_minute", says->drained);
     quo_json_number(w, "pairs", says->pairs);
@@ -121,37 +121,38 @@ static void put_comparisons(struct quo_json_writer *w, const struct quo_msg_debt
     quo_json_number(w, "tombstones", says->tombstones);
 }
 
-static void put_targets(struct quo_json_writer *w, const struct quo_map *map,
-                        const struct quo_msg_debts *says)
+static void put_hints_per_target(struct quo_json_writer *w, const struct quo_map *map,
+                                 const struct quo_msg_debts *says)
 {
     quo_json_list(w, "hints_for");
     for (size_t at = 0; at < says->hints.len; at += TARGET_SIZE) {
-        const struct quo_debt_hints one = hints_at(says, at);
+        const struct quo_debt_hints one = decode_hint_totals(says, at);
         quo_json_object(w, NULL);
-        put_node(w, map, target_at(says, at));
-        put_hints(w, &one);
+        put_node_name(w, map, decode_hint_target(says, at));
+        put_hint_totals(w, &one);
         quo_json_end(w);
     }
     quo_json_end(w);
 }
 
-static void put_debt(struct quo_json_writer *w, const struct quo_map *map,
-                     const struct quo_node_debt *debt)
+static void put_node_debt(struct quo_json_writer *w, const struct quo_map *map,
+                          const struct quo_node_debt *debt)
 {
     quo_json_object(w, NULL);
     quo_json_string(w, "node", map->nodes[debt->node].name);
     quo_json_bool(w, "reachable", debt->is_known);
     if (debt->is_known) {
-        const struct quo_debt_hints sum = all_hints(&debt->says);
-        put_hints(w, &sum);
-        put_targets(w, map, &debt->says);
-        put_comparisons(w, &debt->says);
+        const struct quo_debt_hints sum = sum_node_hints(&debt->says);
+        put_hint_totals(w, &sum);
+        put_hints_per_target(w, map, &debt->says);
+        put_repair_counters(w, &debt->says);
         quo_json_signed(w, "clock_ahead_ms", (int64_t)debt->says.ahead_ms);
     }
     quo_json_end(w);
 }
 
-static void put_total(struct quo_json_writer *w, const struct quo_node_debt *debts, uint32_t count)
+static void put_cluster_totals(struct quo_json_writer *w, const struct quo_node_debt *debts,
+                               uint32_t count)
 {
     struct quo_msg_debts total = {.status = QUO_OK};
     struct quo_debt_hints hints = {.count = 0};
@@ -163,17 +164,17 @@ static void put_total(struct quo_json_writer *w, const struct quo_node_debt *deb
         away += !debts[i].is_known;
         if (!debts[i].is_known)
             continue;
-        add_hints(&hints, all_hints(says));
-        total.drained = add(total.drained, says->drained);
+        add_hint_totals(&hints, sum_node_hints(says));
+        total.drained = add_saturating(total.drained, says->drained);
         total.pairs += says->pairs;
         total.differing += says->differing;
         total.unequal_ms = QUO_MAX(total.unequal_ms, says->unequal_ms);
         total.trees += says->trees;
-        total.tombstones = add(total.tombstones, says->tombstones);
+        total.tombstones = add_saturating(total.tombstones, says->tombstones);
     }
     quo_json_number(w, "unreachable", away);
-    put_hints(w, &hints);
-    put_comparisons(w, &total);
+    put_hint_totals(w, &hints);
+    put_repair_counters(w, &total);
     if (quo_debt_converges(debts, count, &seconds))
         quo_json_number(w, "converged_in_seconds", seconds);
     else
@@ -188,10 +189,10 @@ void quo_debt_render(const struct quo_node_debt *debts, uint32_t count, const st
     quo_json_begin(w, text);
     quo_json_number(w, "partitions", map->partition_count);
     quo_json_number(w, "nodes_asked", count);
-    put_total(w, debts, count);
+    put_cluster_totals(w, debts, count);
     quo_json_list(w, "nodes");
     for (uint32_t i = 0; i < count; i++)
-        put_debt(w, map, &debts[i]);
+        put_node_debt(w, map, &debts[i]);
     quo_json_end(w);
     quo_json_finish(w, "\n");
 }

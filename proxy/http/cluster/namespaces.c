@@ -6,8 +6,8 @@
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
 
-static void put_namespace(struct quo_json_writer *w, const struct quo_namespace *ns,
-                          uint32_t partitions)
+static void put_namespace_json(struct quo_json_writer *w, const struct quo_namespace *ns,
+                               uint32_t partitions)
 {
     const struct quo_map_members settings = quo_namespace_settings();
     char value[QUO_SETTING_TEXT_MAX];
@@ -26,7 +26,7 @@ static void put_namespace(struct quo_json_writer *w, const struct quo_namespace 
     quo_json_end(w);
 }
 
-static void show_namespaces(struct quo_http_exchange *exchange)
+static void serve_namespace_list(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
     const struct quo_map *map = http->options.map;
@@ -37,11 +37,11 @@ static void show_namespaces(struct quo_http_exchange *exchange)
     quo_json_list(w, "namespaces");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (quo_http_shows(http, &map->namespaces[i]))
-            put_namespace(w, &map->namespaces[i], map->partition_count);
+            put_namespace_json(w, &map->namespaces[i], map->partition_count);
     }
     quo_json_end(w);
     quo_json_finish(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-const struct quo_handler quo_namespaces_handler = {NULL, show_namespaces};
+const struct quo_handler quo_namespaces_handler = {NULL, serve_namespace_list};

@@ -18,7 +18,7 @@ static void put_address(struct quo_json_writer *w, const char *host, uint16_t po
                     (unsigned)port);
 }
 
-static void put_gauge(struct quo_json_writer *w, const char *name, uint64_t value)
+static void put_number_or_null(struct quo_json_writer *w, const char *name, uint64_t value)
 {
     if (value != QUO_GAUGE_UNKNOWN)
         quo_json_number(w, name, value);
@@ -26,26 +26,27 @@ static void put_gauge(struct quo_json_writer *w, const char *name, uint64_t valu
         quo_json_null(w, name);
 }
 
-static void put_measures(struct quo_json_writer *w, const struct quo_node_view *node)
+static void put_node_measurements(struct quo_json_writer *w, const struct quo_node_view *node)
 {
     const uint64_t takes_writes = node->gauges[QUO_GAUGE_TAKES_WRITES];
 
-    put_gauge(w, "latency_us", node->latency_us != 0 ? node->latency_us : QUO_GAUGE_UNKNOWN);
+    put_number_or_null(w, "latency_us",
+                       node->latency_us != 0 ? node->latency_us : QUO_GAUGE_UNKNOWN);
     if (node->knows_clock)
         quo_json_signed(w, "clock_ahead_ms", node->ahead_ms);
     else
         quo_json_null(w, "clock_ahead_ms");
-    put_gauge(w, "disk_free_bytes", node->gauges[QUO_GAUGE_DISK_FREE]);
-    put_gauge(w, "disk_bytes", node->gauges[QUO_GAUGE_DISK_SIZE]);
-    put_gauge(w, "stored_bytes", node->gauges[QUO_GAUGE_DISK_HELD]);
+    put_number_or_null(w, "disk_free_bytes", node->gauges[QUO_GAUGE_DISK_FREE]);
+    put_number_or_null(w, "disk_bytes", node->gauges[QUO_GAUGE_DISK_SIZE]);
+    put_number_or_null(w, "stored_bytes", node->gauges[QUO_GAUGE_DISK_HELD]);
     if (takes_writes != QUO_GAUGE_UNKNOWN)
         quo_json_bool(w, "takes_writes", takes_writes != 0);
     else
         quo_json_null(w, "takes_writes");
-    put_gauge(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
+    put_number_or_null(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
 }
 
-static void put_process(struct quo_json_writer *w, const struct quo_node_view *node)
+static void put_build_epoch_uptime(struct quo_json_writer *w, const struct quo_node_view *node)
 {
     uint8_t build[QUO_GAUGE_BUILD_MAX + 1] = {0};
 
@@ -60,8 +61,8 @@ static void put_process(struct quo_json_writer *w, const struct quo_node_view *n
 }
 
 /* Writes remarks on whatever is unusual about the node. */
-static void put_remarks(struct quo_json_writer *w, const struct quo_overview *overview,
-                        uint32_t index, uint64_t hints)
+static void put_node_remarks(struct quo_json_writer *w, const struct quo_overview *overview,
+                             uint32_t index, uint64_t hints)
 {
     const struct quo_node_view *node = &overview->nodes[index];
     const char *unreached = quo_overview_unreached(overview, index);
@@ -111,12 +112,12 @@ static void put_node(struct quo_json_writer *w, const struct quo_overview *overv
     quo_json_string(w, "state", states[node->state]);
     if (node->state == QUO_NODE_SILENT)
         quo_json_number(w, "silent_seconds", node->silent_s);
-    put_measures(w, node);
+    put_node_measurements(w, node);
     quo_json_number(w, "hints_waiting", hints.count);
     quo_json_number(w, "hint_bytes_waiting", hints.bytes);
     quo_json_number(w, "oldest_hint_seconds", hints.age_s);
-    put_process(w, node);
-    put_remarks(w, overview, index, hints.count);
+    put_build_epoch_uptime(w, node);
+    put_node_remarks(w, overview, index, hints.count);
     quo_json_end(w);
 }
 
@@ -130,7 +131,7 @@ static void put_nodes(struct quo_json_writer *w, const struct quo_overview *over
     quo_json_end(w);
 }
 
-static void put_proxies(struct quo_json_writer *w, const struct quo_map *map)
+static void put_proxy_addresses(struct quo_json_writer *w, const struct quo_map *map)
 {
     quo_json_list(w, "proxies");
     for (uint32_t i = 0; i < map->proxy_count; i++) {
@@ -143,7 +144,7 @@ static void put_proxies(struct quo_json_writer *w, const struct quo_map *map)
 }
 
 /* Returns the name of a namespace whose requests wait long for their turn, or NULL. */
-static const char *find_waiting(const struct quo_traffic_sum *sum)
+static const char *find_delayed_namespace(const struct quo_traffic_sum *sum)
 {
     for (uint32_t i = 0; i < sum->namespace_count; i++) {
         if (quo_traffic_delayed_percent(&sum->namespaces[i]) > 0)
@@ -153,12 +154,12 @@ static const char *find_waiting(const struct quo_traffic_sum *sum)
 }
 
 /* Writes the one line that an operator wants to read first. */
-static void put_summary(struct quo_json_writer *w, const struct quo_overview *overview,
-                        const struct quo_troubles *found)
+static void put_health_summary(struct quo_json_writer *w, const struct quo_overview *overview,
+                               const struct quo_troubles *found)
 {
     char(*troubles)[QUO_TROUBLE_MAX] = found->ret;
     const size_t count = found->count;
-    const char *waiting = find_waiting(overview->traffic);
+    const char *waiting = find_delayed_namespace(overview->traffic);
     char line[QUO_TROUBLE_MAX + 96];
     const char *slow = NULL;
     uint32_t nodes = 0;
@@ -206,7 +207,7 @@ static void put_troubles(struct quo_json_writer *w, const struct quo_overview *o
     struct quo_troubles found = {.ret = troubles, .max = TROUBLES_SHOWN_MAX};
 
     quo_troubles_find(&found, overview);
-    put_summary(w, overview, &found);
+    put_health_summary(w, overview, &found);
     quo_json_list(w, "troubles");
     for (size_t i = 0; i < QUO_MIN(found.count, TROUBLES_SHOWN_MAX); i++)
         quo_json_string(w, NULL, troubles[i]);
@@ -221,7 +222,7 @@ static void put_troubles(struct quo_json_writer *w, const struct quo_overview *o
                         quo_plural_ending(found.count));
 }
 
-static void put_repair(struct quo_json_writer *w, const struct quo_overview *overview)
+static void put_repair_backlog(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     uint64_t seconds = 0, differing = 0;
     const bool converges = quo_debt_converges(overview->debts, overview->debt_count, &seconds);
@@ -230,7 +231,7 @@ static void put_repair(struct quo_json_writer *w, const struct quo_overview *ove
     for (uint32_t i = 0; i < overview->debt_count; i++)
         differing += overview->debts[i].is_known ? overview->debts[i].says.differing : 0;
     quo_json_number(w, "pairs_differing", differing);
-    put_gauge(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
+    put_number_or_null(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
     quo_overview_describe_repair(overview, differing, converges ? &seconds : NULL, &text);
     if (text.size > 0 && !text.failed) /* The final space is left out. */
         quo_json_bytes(w, "repair", quo_slice(text.data, text.size - 1));
@@ -239,7 +240,7 @@ static void put_repair(struct quo_json_writer *w, const struct quo_overview *ove
     quo_text_free(&text);
 }
 
-static void put_promises(struct quo_json_writer *w, const struct quo_overview *overview)
+static void put_consistency_audit(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     const struct quo_audit_report *promises = &overview->promises;
     char text[QUO_PROMISES_TEXT_MAX];
@@ -249,7 +250,7 @@ static void put_promises(struct quo_json_writer *w, const struct quo_overview *o
     quo_json_string(w, "promises", quo_promises_text(promises, text)[0] != 0 ? text : NULL);
 }
 
-static void put_state(struct quo_json_writer *w, const struct quo_overview *overview)
+static void put_state_store_status(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     if (overview->state_service != NULL)
         quo_json_string(w, "state", overview->state_service);
@@ -264,7 +265,7 @@ static void put_state(struct quo_json_writer *w, const struct quo_overview *over
     quo_json_string(w, "state_trouble", overview->state_trouble.why);
 }
 
-static void put_plan(struct quo_json_writer *w, const struct quo_map *map)
+static void put_running_plan_path(struct quo_json_writer *w, const struct quo_map *map)
 {
     if (map->plan.id != 0)
         quo_json_format(w, "plan", "/v1/cluster/plans/%" PRIu32, map->plan.id);
@@ -273,7 +274,7 @@ static void put_plan(struct quo_json_writer *w, const struct quo_map *map)
 }
 
 /* Lists the namespaces that lack a quorum in some partitions. */
-static void put_shortage(struct quo_json_writer *w, const struct quo_overview *overview)
+static void put_quorum_shortage(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     quo_json_list(w, "namespaces_without_quorum");
     for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
@@ -289,7 +290,7 @@ static void put_shortage(struct quo_json_writer *w, const struct quo_overview *o
     quo_json_end(w);
 }
 
-static void put_namespaces(struct quo_json_writer *w, const struct quo_overview *overview)
+static void put_namespace_usage(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     quo_json_list(w, "namespaces");
     for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
@@ -299,14 +300,14 @@ static void put_namespaces(struct quo_json_writer *w, const struct quo_overview 
         quo_json_object(w, NULL);
         quo_json_string(w, "name", ns->name);
         quo_json_number(w, "bytes", overview->bytes[i]);
-        put_gauge(w, "bytes_max", ns->bytes_max != 0 ? ns->bytes_max : QUO_GAUGE_UNKNOWN);
+        put_number_or_null(w, "bytes_max", ns->bytes_max != 0 ? ns->bytes_max : QUO_GAUGE_UNKNOWN);
         quo_json_end(w);
     }
     quo_json_end(w);
 }
 
 /* Writes how well replicas are spread over zones, if there are zones. */
-static void put_zones(struct quo_json_writer *w, const struct quo_overview *overview)
+static void put_zone_loss_risk(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     const struct quo_zone_loss loss = quo_overview_weigh_zones(overview);
 
@@ -331,20 +332,20 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
     quo_json_number(w, "epoch", map->epoch);
     quo_json_string(w, "release", QUO_RELEASE);
     quo_json_string(w, "build", overview->build);
-    put_state(w, overview);
-    put_plan(w, map);
+    put_state_store_status(w, overview);
+    put_running_plan_path(w, map);
     if (quo_overview_is_stalled(overview))
         quo_json_number(w, "plan_stalled_seconds", overview->stalled_s);
     quo_json_number(w, "replicas", map->replicas);
     quo_json_number(w, "partitions", map->partition_count);
     quo_json_number(w, "partitions_without_quorum", overview->shortage.partitions);
-    put_shortage(w, overview);
-    put_zones(w, overview);
-    put_repair(w, overview);
-    put_promises(w, overview);
+    put_quorum_shortage(w, overview);
+    put_zone_loss_risk(w, overview);
+    put_repair_backlog(w, overview);
+    put_consistency_audit(w, overview);
     put_nodes(w, overview);
-    put_proxies(w, map);
+    put_proxy_addresses(w, map);
     quo_overview_put_all_proxies(w, overview);
-    put_namespaces(w, overview);
+    put_namespace_usage(w, overview);
     quo_json_finish(w, "\n");
 }

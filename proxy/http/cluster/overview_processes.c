@@ -12,13 +12,14 @@
 /* By then all links to a process that has started are up, and other proxies' reports say so. */
 #define STARTED_S (UINT64_C(2) * QUO_MONITOR_SETTLE_S)
 
-static const char *name_proxy(const struct quo_proxy_facts *proxy)
+static const char *proxy_label(const struct quo_proxy_facts *proxy)
 {
     return proxy->name[0] != '\0' ? proxy->name : proxy->address;
 }
 
 /* The last report of a proxy that has restarted is still around for a few seconds. */
-static bool is_current(const struct quo_traffic_sum *sum, const struct quo_proxy_facts *proxy)
+static bool is_latest_proxy_report(const struct quo_traffic_sum *sum,
+                                   const struct quo_proxy_facts *proxy)
 {
     for (const struct quo_proxy_facts *other = sum->facts; other < sum->facts + sum->proxy_count;
          other++) {
@@ -31,23 +32,23 @@ static bool is_current(const struct quo_traffic_sum *sum, const struct quo_proxy
 }
 
 /* Returns the next proxy after `proxy` that has reported, or the first after NULL, or NULL. */
-static const struct quo_proxy_facts *next_proxy(const struct quo_overview *overview,
-                                                const struct quo_proxy_facts *proxy)
+static const struct quo_proxy_facts *next_proxy_report(const struct quo_overview *overview,
+                                                       const struct quo_proxy_facts *proxy)
 {
     const struct quo_traffic_sum *sum = overview->traffic;
 
     proxy = proxy != NULL ? proxy + 1 : sum->facts;
-    while (proxy < sum->facts + sum->proxy_count && !is_current(sum, proxy))
+    while (proxy < sum->facts + sum->proxy_count && !is_latest_proxy_report(sum, proxy))
         proxy++;
     return proxy < sum->facts + sum->proxy_count ? proxy : NULL;
 }
 
 #define FOR_EACH_PROXY(proxy, overview)                                                            \
-    for (const struct quo_proxy_facts *proxy = next_proxy(overview, NULL); (proxy) != NULL;        \
-         (proxy) = next_proxy(overview, proxy))
+    for (const struct quo_proxy_facts *proxy = next_proxy_report(overview, NULL); (proxy) != NULL; \
+         (proxy) = next_proxy_report(overview, proxy))
 
-static const struct quo_proxy_facts *find_report(const struct quo_overview *overview,
-                                                 uint32_t listed)
+static const struct quo_proxy_facts *find_proxy_report(const struct quo_overview *overview,
+                                                       uint32_t listed)
 {
     FOR_EACH_PROXY(proxy, overview)
     {
@@ -71,7 +72,7 @@ void quo_troubles_add_violations(struct quo_troubles *troubles, const struct quo
                 "Proxy %s has given %" PRIu64 " answer%s that violated the consistency "
                 "level, the last %s ago. Writes may be lost: see audit.violation in its "
                 "log.",
-                name_proxy(proxy), count, quo_plural_ending(count),
+                proxy_label(proxy), count, quo_plural_ending(count),
                 quo_duration_text(proxy->values[QUO_FACT_VIOLATED_S], ago));
     }
 }
@@ -80,8 +81,8 @@ void quo_troubles_add_violations(struct quo_troubles *troubles, const struct quo
 
 /* A silent node is a trouble of its own, and links to one that has just started are on their way.
  */
-static const char *name_unreached(const struct quo_overview *overview, uint64_t count,
-                                  uint64_t replica)
+static const char *unreached_node_name(const struct quo_overview *overview, uint64_t count,
+                                       uint64_t replica)
 {
     const int node = quo_map_node(overview->map, replica);
 
@@ -96,10 +97,12 @@ const char *quo_overview_unreached(const struct quo_overview *overview, uint32_t
 {
     const uint64_t *gauges = overview->nodes[node].gauges;
 
-    return name_unreached(overview, gauges[QUO_GAUGE_UNREACHED], gauges[QUO_GAUGE_UNREACHED_FIRST]);
+    return unreached_node_name(overview, gauges[QUO_GAUGE_UNREACHED],
+                               gauges[QUO_GAUGE_UNREACHED_FIRST]);
 }
 
-static void add_node_links(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_node_link_trouble(struct quo_troubles *troubles,
+                                  const struct quo_overview *overview)
 {
     uint32_t first = 0, count = 0;
     char others[64] = "";
@@ -121,7 +124,8 @@ static void add_node_links(struct quo_troubles *troubles, const struct quo_overv
             overview->map->nodes[first].name, quo_overview_unreached(overview, first), others);
 }
 
-static void add_listed_proxies(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_silent_proxy_troubles(struct quo_troubles *troubles,
+                                      const struct quo_overview *overview)
 {
     char text[QUO_AMOUNT_TEXT_MAX];
     bool keeps_reports = false;
@@ -139,7 +143,7 @@ static void add_listed_proxies(struct quo_troubles *troubles, const struct quo_o
                 troubles, "Proxy %s has been silent for %s. Start it, or take it out of the map.",
                 name, quo_duration_text(listed->silent_s, text));
         else if (listed->has_reported && keeps_reports && overview->has_all_reports &&
-                 find_report(overview, i) == NULL)
+                 find_proxy_report(overview, i) == NULL)
             QUO_TROUBLE_FAILS(troubles,
                               "Proxy %s runs, but the nodes no longer hear from it. Its /readyz "
                               "says why.",
@@ -149,8 +153,8 @@ static void add_listed_proxies(struct quo_troubles *troubles, const struct quo_o
 
 /* Maps */
 
-static void add_old_map(struct quo_troubles *troubles, const struct quo_overview *overview,
-                        const char *role, const char *name, uint64_t epoch)
+static void add_old_map_trouble(struct quo_troubles *troubles, const struct quo_overview *overview,
+                                const char *role, const char *name, uint64_t epoch)
 {
     if (epoch != 0 && epoch < overview->due_epoch)
         quo_troubles_add(
@@ -160,7 +164,8 @@ static void add_old_map(struct quo_troubles *troubles, const struct quo_overview
 
 /* A process of an earlier release says nothing about its map, but the nodes know that it is there.
  */
-static void add_old_release(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_old_release_trouble(struct quo_troubles *troubles,
+                                    const struct quo_overview *overview)
 {
     const struct quo_map *map = overview->map;
     uint64_t known[QUO_NODES_MAX];
@@ -179,34 +184,35 @@ static void add_old_release(struct quo_troubles *troubles, const struct quo_over
 
 void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
-    add_listed_proxies(troubles, overview);
-    add_node_links(troubles, overview);
+    add_silent_proxy_troubles(troubles, overview);
+    add_node_link_trouble(troubles, overview);
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (quo_overview_has(overview, i))
-            add_old_map(troubles, overview, "", overview->map->nodes[i].name,
-                        overview->nodes[i].epoch);
+            add_old_map_trouble(troubles, overview, "", overview->map->nodes[i].name,
+                                overview->nodes[i].epoch);
     }
-    add_old_release(troubles, overview);
+    add_old_release_trouble(troubles, overview);
     FOR_EACH_PROXY(proxy, overview)
     {
         const uint64_t *values = proxy->values;
-        const char *unreached =
-            name_unreached(overview, values[QUO_FACT_UNREACHED], values[QUO_FACT_UNREACHED_FIRST]);
+        const char *unreached = unreached_node_name(overview, values[QUO_FACT_UNREACHED],
+                                                    values[QUO_FACT_UNREACHED_FIRST]);
 
-        add_old_map(troubles, overview, "Proxy ", name_proxy(proxy), values[QUO_FACT_EPOCH]);
+        add_old_map_trouble(troubles, overview, "Proxy ", proxy_label(proxy),
+                            values[QUO_FACT_EPOCH]);
         if (proxy == overview->traffic->facts) /* The rest is told of this proxy in more detail. */
             continue;
         if (values[QUO_FACT_REFUSED] > 0)
             QUO_TROUBLE_FAILS(troubles,
                               "Nodes refuse the cluster map of proxy %s. Give it the nodes' map "
                               "and restart it.",
-                              name_proxy(proxy));
+                              proxy_label(proxy));
         if (unreached != NULL)
             quo_troubles_add(
                 troubles,
                 "Proxy %s cannot reach %s%s. Check the network and the certificates; its "
                 "log says what fails.",
-                name_proxy(proxy), unreached,
+                proxy_label(proxy), unreached,
                 values[QUO_FACT_UNREACHED] > 1 ? " and other nodes" : "");
     }
 }
@@ -230,7 +236,7 @@ void quo_troubles_add_trials(struct quo_troubles *troubles, const struct quo_ove
             if (id != 0 && (ns == NULL || !quo_namespace_is_hidden(ns)))
                 QUO_TROUBLE_FAILS(troubles,
                                   "%s fail at proxy %s. Its answer to GET /v1/%s/%s%s says why.",
-                                  kinds[kind], name_proxy(proxy), paths[kind][0],
+                                  kinds[kind], proxy_label(proxy), paths[kind][0],
                                   ns != NULL ? ns->name : "NAMESPACE", paths[kind][1]);
         }
     }
@@ -266,7 +272,7 @@ void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_ov
 
     quo_json_list(w, "all_proxies");
     for (uint32_t i = 0; i < map->proxy_count; i++) {
-        const struct quo_proxy_facts *report = find_report(overview, i);
+        const struct quo_proxy_facts *report = find_proxy_report(overview, i);
 
         if (overview->listed[i].has_left)
             continue;
@@ -278,7 +284,7 @@ void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_ov
     {
         /* A report without facts does not say whether its proxy is one of the map's. */
         if (!is_put[proxy - overview->traffic->facts] && (proxy->is_known || map->proxy_count == 0))
-            put_proxy(w, name_proxy(proxy), proxy, NULL);
+            put_proxy(w, proxy_label(proxy), proxy, NULL);
     }
     quo_json_end(w);
 }

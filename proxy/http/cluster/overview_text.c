@@ -28,7 +28,7 @@ void quo_troubles_add(struct quo_troubles *troubles, const char *format, ...)
 #define GROUPED_MAX 32u
 
 /* Formats a number like "2,104,331". */
-static const char *group_digits(uint64_t number, char out[GROUPED_MAX])
+static const char *format_thousands(uint64_t number, char out[GROUPED_MAX])
 {
     char digits[GROUPED_MAX];
     const int len = snprintf(digits, sizeof digits, "%" PRIu64, number);
@@ -43,7 +43,7 @@ static const char *group_digits(uint64_t number, char out[GROUPED_MAX])
     return out;
 }
 
-static bool is_nearly_full(const struct quo_node_view *node)
+static bool is_disk_nearly_full(const struct quo_node_view *node)
 {
     const uint64_t size = node->gauges[QUO_GAUGE_DISK_SIZE],
                    left = node->gauges[QUO_GAUGE_DISK_FREE];
@@ -51,8 +51,8 @@ static bool is_nearly_full(const struct quo_node_view *node)
     return size != QUO_GAUGE_UNKNOWN && size > 0 && left / FREE_PERCENT_MIN < size / 100;
 }
 
-static void add_disk(struct quo_troubles *troubles, const struct quo_node_view *node,
-                     const char *name)
+static void add_disk_trouble(struct quo_troubles *troubles, const struct quo_node_view *node,
+                             const char *name)
 {
     if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0)
         quo_troubles_add(
@@ -62,13 +62,13 @@ static void add_disk(struct quo_troubles *troubles, const struct quo_node_view *
                          "The disk of %s is slow: a commit takes %" PRIu64
                          " ms. Stop no other node until it is fixed.",
                          name, quo_node_slow_commit_ms(node));
-    else if (is_nearly_full(node))
+    else if (is_disk_nearly_full(node))
         quo_troubles_add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
                          FREE_PERCENT_MIN);
 }
 
-static void add_node(struct quo_troubles *troubles, const struct quo_node_view *node,
-                     const char *name)
+static void add_node_troubles(struct quo_troubles *troubles, const struct quo_node_view *node,
+                              const char *name)
 {
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     char text[QUO_AMOUNT_TEXT_MAX];
@@ -78,7 +78,7 @@ static void add_node(struct quo_troubles *troubles, const struct quo_node_view *
                          quo_duration_text(node->silent_s, text));
         return;
     }
-    add_disk(troubles, node, name);
+    add_disk_trouble(troubles, node, name);
     if (node->gauges[QUO_GAUGE_DAMAGED] != 0 &&
         node->gauges[QUO_GAUGE_DAMAGED] != QUO_GAUGE_UNKNOWN)
         quo_troubles_add(
@@ -96,19 +96,19 @@ static void add_node(struct quo_troubles *troubles, const struct quo_node_view *
                          name, not_voting);
 }
 
-static bool is_silent(const struct quo_overview *overview, uint32_t node)
+static bool is_node_silent(const struct quo_overview *overview, uint32_t node)
 {
     return overview->nodes[node].state == QUO_NODE_SILENT;
 }
 
 /* Returns whether the node's whole zone is unreachable while some node outside it is up. */
-static bool is_lost_with_zone(const struct quo_overview *overview, uint32_t node)
+static bool is_whole_zone_silent(const struct quo_overview *overview, uint32_t node)
 {
     const struct quo_map *map = overview->map;
     bool others_are_up = false;
 
     for (uint32_t i = 0; i < map->node_count && map->nodes[node].zone[0] != '\0'; i++) {
-        const bool is_up = quo_overview_has(overview, i) && !is_silent(overview, i);
+        const bool is_up = quo_overview_has(overview, i) && !is_node_silent(overview, i);
         if (is_up && quo_same_zone(&map->nodes[i], &map->nodes[node]))
             return false;
         others_are_up = others_are_up || is_up;
@@ -121,12 +121,12 @@ struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overvie
     bool away[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < overview->map->node_count; i++)
-        away[i] = is_silent(overview, i);
+        away[i] = is_node_silent(overview, i);
     return quo_map_weigh_zones(overview->map, false, away);
 }
 
 /* Describes what the loss of one more zone would mean, if every key still has its quorum. */
-static void describe_next_loss(const struct quo_overview *overview, char out[NEXT_MAX])
+static void describe_next_zone_loss(const struct quo_overview *overview, char out[NEXT_MAX])
 {
     const struct quo_zone_loss next = quo_overview_weigh_zones(overview);
 
@@ -138,24 +138,25 @@ static void describe_next_loss(const struct quo_overview *overview, char out[NEX
 }
 
 /* Returns whether the cluster would accept a plan now. */
-static bool takes_plans(const struct quo_overview *overview)
+static bool can_start_plan(const struct quo_overview *overview)
 {
     return overview->map->plan.id == 0 && overview->shortage.partitions == 0 &&
            overview->state_trouble.us == 0 && !overview->is_elsewhere && overview->refusing == 0;
 }
 
 /* Some changes need every node's consent. */
-static bool takes_any_plan(const struct quo_overview *overview)
+static bool can_start_all_node_plan(const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (quo_overview_has(overview, i) && is_silent(overview, i))
+        if (quo_overview_has(overview, i) && is_node_silent(overview, i))
             return false;
     }
-    return takes_plans(overview);
+    return can_start_plan(overview);
 }
 
 /* Names the command that gives up the zone of node `first`, if one would be accepted now. */
-static void advise_on_zone(const struct quo_overview *overview, uint32_t first, char out[NEXT_MAX])
+static void advise_on_lost_zone(const struct quo_overview *overview, uint32_t first,
+                                char out[NEXT_MAX])
 {
     static const char gone[] = "; if they are gone for good: quorate";
     const struct quo_map *map = overview->map;
@@ -168,15 +169,15 @@ static void advise_on_zone(const struct quo_overview *overview, uint32_t first, 
     out[0] = '\0';
     if (map->plan.id == 0 && overview->shortage.below[map->replicas][majority] > 0)
         snprintf(out, NEXT_MAX, "%s recover NEW=HOST:PORT, naming a new node for each", gone);
-    else if (takes_plans(overview) && staying >= map->replicas)
+    else if (can_start_plan(overview) && staying >= map->replicas)
         snprintf(out, NEXT_MAX, "%s remove --zone %s", gone, map->nodes[first].zone);
-    else if (takes_plans(overview))
+    else if (can_start_plan(overview))
         snprintf(out, NEXT_MAX, "%s replace %s NEW=HOST:PORT", gone, map->nodes[first].name);
 }
 
 /* Reports all nodes of a zone together; `first` is the index of its first node. */
-static void add_lost_zone(struct quo_troubles *troubles, const struct quo_overview *overview,
-                          uint32_t first)
+static void add_lost_zone_trouble(struct quo_troubles *troubles,
+                                  const struct quo_overview *overview, uint32_t first)
 {
     const struct quo_map *map = overview->map;
     const char *zone = map->nodes[first].zone;
@@ -184,8 +185,8 @@ static void add_lost_zone(struct quo_troubles *troubles, const struct quo_overvi
     char names[NAMES_MAX] = "", next[NEXT_MAX], advice[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
     size_t len = 0;
 
-    describe_next_loss(overview, next);
-    advise_on_zone(overview, first, advice);
+    describe_next_zone_loss(overview, next);
+    advise_on_lost_zone(overview, first, advice);
     for (uint32_t i = first; i < map->node_count; i++) {
         if (!quo_overview_has(overview, i) || !quo_same_zone(&map->nodes[first], &map->nodes[i]))
             continue;
@@ -199,7 +200,7 @@ static void add_lost_zone(struct quo_troubles *troubles, const struct quo_overvi
                      next, advice);
 }
 
-static bool is_first_of_zone(const struct quo_overview *overview, uint32_t node)
+static bool is_first_node_of_zone(const struct quo_overview *overview, uint32_t node)
 {
     uint32_t first = 0;
 
@@ -209,19 +210,20 @@ static bool is_first_of_zone(const struct quo_overview *overview, uint32_t node)
     return first == node;
 }
 
-static void add_nodes(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_node_and_zone_troubles(struct quo_troubles *troubles,
+                                       const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (!quo_overview_has(overview, i))
             continue;
-        if (!is_lost_with_zone(overview, i))
-            add_node(troubles, &overview->nodes[i], overview->map->nodes[i].name);
-        else if (is_first_of_zone(overview, i))
-            add_lost_zone(troubles, overview, i);
+        if (!is_whole_zone_silent(overview, i))
+            add_node_troubles(troubles, &overview->nodes[i], overview->map->nodes[i].name);
+        else if (is_first_node_of_zone(overview, i))
+            add_lost_zone_trouble(troubles, overview, i);
     }
 }
 
-static void add_shortage(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_quorum_trouble(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
     char whose[QUO_SHORTAGE_TEXT_MAX];
 
@@ -231,7 +233,7 @@ static void add_shortage(struct quo_troubles *troubles, const struct quo_overvie
                       whose[0] == '\0' ? "fail there" : "for these keys fail");
 }
 
-static void add_traffic(struct quo_troubles *troubles, const struct quo_traffic_sum *sum)
+static void add_traffic_troubles(struct quo_troubles *troubles, const struct quo_traffic_sum *sum)
 {
     for (uint32_t i = 0; i < sum->namespace_count; i++) {
         const struct quo_namespace_traffic *one = &sum->namespaces[i];
@@ -239,7 +241,7 @@ static void add_traffic(struct quo_troubles *troubles, const struct quo_traffic_
         const unsigned failed = quo_traffic_failed_percent(one);
         char requests[GROUPED_MAX];
 
-        group_digits(one->requests / QUO_TRAFFIC_SECONDS, requests);
+        format_thousands(one->requests / QUO_TRAFFIC_SECONDS, requests);
         troubles->fails |= overloaded > 0 && one->counts[QUO_TRAFFIC_OVERLOADED] > 0;
         if (overloaded > 0 && !quo_traffic_is_heavy(one))
             quo_troubles_add(
@@ -263,7 +265,8 @@ static void add_traffic(struct quo_troubles *troubles, const struct quo_traffic_
 
 /* Replicas can share a zone after a map file has changed the zones. A plan for zones spreads them.
  */
-static void add_crowded(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_shared_zone_trouble(struct quo_troubles *troubles,
+                                    const struct quo_overview *overview)
 {
     const struct quo_map *map = overview->map;
     const struct quo_node_info *node = map->nodes;
@@ -273,7 +276,7 @@ static void add_crowded(struct quo_troubles *troubles, const struct quo_overview
 
     while (crowded > 0 && (node->port == 0 || node->zone[0] == '\0'))
         node++;
-    if (takes_any_plan(overview))
+    if (can_start_all_node_plan(overview))
         snprintf(advice, sizeof advice, " To spread them, name a zone again: quorate zones %s=%s.",
                  node->zone, node->name);
     if (crowded > 0)
@@ -284,7 +287,7 @@ static void add_crowded(struct quo_troubles *troubles, const struct quo_overview
             crowded, map->partition_count, advice);
 }
 
-static void add_quotas(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_quota_troubles(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
     char advice[NEXT_MAX] = "", text[QUO_AMOUNT_TEXT_MAX];
 
@@ -293,7 +296,7 @@ static void add_quotas(struct quo_troubles *troubles, const struct quo_overview 
 
         if (quo_namespace_is_hidden(ns) || ns->bytes_max == 0 || overview->bytes[i] < ns->bytes_max)
             continue;
-        if (takes_any_plan(overview))
+        if (can_start_all_node_plan(overview))
             snprintf(advice, sizeof advice,
                      ", or raise it: quorate namespace set %s --bytes-max SIZE", ns->name);
         QUO_TROUBLE_FAILS(
@@ -304,7 +307,8 @@ static void add_quotas(struct quo_troubles *troubles, const struct quo_overview 
 }
 
 /* Each replica reports the same keys, so only the node with the most is named. */
-static void add_stuck_keys(struct quo_troubles *troubles, const struct quo_overview *overview)
+static void add_stuck_keys_trouble(struct quo_troubles *troubles,
+                                   const struct quo_overview *overview)
 {
     uint64_t most = 0;
     const char *name = NULL;
@@ -312,7 +316,7 @@ static void add_stuck_keys(struct quo_troubles *troubles, const struct quo_overv
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         const uint64_t count = overview->nodes[i].gauges[QUO_GAUGE_STUCK];
 
-        if (quo_overview_has(overview, i) && !is_silent(overview, i) &&
+        if (quo_overview_has(overview, i) && !is_node_silent(overview, i) &&
             count != QUO_GAUGE_UNKNOWN && count > most) {
             most = count;
             name = overview->map->nodes[i].name;
@@ -327,14 +331,14 @@ static void add_stuck_keys(struct quo_troubles *troubles, const struct quo_overv
 }
 
 /* Returns whether enough nodes are silent, or refuse to write or vote, to break a majority. */
-static bool may_lack_writers(const struct quo_overview *overview)
+static bool may_lack_write_quorum(const struct quo_overview *overview)
 {
     uint32_t silent = 0, refusing = 0;
 
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         const uint64_t *gauges = overview->nodes[i].gauges, idle = gauges[QUO_GAUGE_NOT_VOTING];
 
-        if (quo_overview_has(overview, i) && is_silent(overview, i))
+        if (quo_overview_has(overview, i) && is_node_silent(overview, i))
             silent++;
         else if (quo_overview_has(overview, i))
             refusing +=
@@ -363,9 +367,9 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             "serve, give it their map and restart it.",
             map->epoch);
     if (overview->shortage.partitions > 0)
-        add_shortage(troubles, overview);
-    add_crowded(troubles, overview);
-    add_nodes(troubles, overview);
+        add_quorum_trouble(troubles, overview);
+    add_shared_zone_trouble(troubles, overview);
+    add_node_and_zone_troubles(troubles, overview);
     if (trouble->us > 0)
         quo_troubles_add(troubles, "%s %s for %s: %s. %s", overview->state_service,
                          trouble->answers ? "has refused changes to the cluster"
@@ -380,9 +384,9 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             overview->state_service != NULL ? "another etcd than this one"
                                             : "etcd, and this one does not");
     quo_troubles_add_processes(troubles, overview);
-    add_quotas(troubles, overview);
+    add_quota_troubles(troubles, overview);
     if (overview->shortage.partitions == 0) /* Otherwise the lost quorum is the cause. */
-        add_stuck_keys(troubles, overview);
+        add_stuck_keys_trouble(troubles, overview);
     if (quo_overview_is_stalled(overview))
         quo_troubles_add(
             troubles,
@@ -390,8 +394,8 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             map->plan.id, quo_duration_text(overview->stalled_s, text), map->plan.id);
     /* The summary shows only the first trouble, so symptoms come after their possible causes. */
     quo_troubles_add_trials(troubles, overview);
-    add_traffic(troubles, overview->traffic);
-    troubles->fails |= may_lack_writers(overview);
+    add_traffic_troubles(troubles, overview->traffic);
+    troubles->fails |= may_lack_write_quorum(overview);
 }
 
 void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t differing,
@@ -426,14 +430,15 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
         quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
 }
 
-static size_t tell_checks(const struct quo_audit_report *promises, char out[QUO_PROMISES_TEXT_MAX])
+static size_t describe_consistency_checks(const struct quo_audit_report *promises,
+                                          char out[QUO_PROMISES_TEXT_MAX])
 {
     const bool is_one = promises->checked == 1;
     char checked[GROUPED_MAX], wrong[GROUPED_MAX];
 
     if (promises->checked == 0)
         return 0;
-    group_digits(promises->checked, checked);
+    format_thousands(promises->checked, checked);
     if (promises->violations == 0)
         return (size_t)snprintf(out, QUO_PROMISES_TEXT_MAX,
                                 "%s live answer%s %s checked, with no consistency violation. ",
@@ -442,11 +447,11 @@ static size_t tell_checks(const struct quo_audit_report *promises, char out[QUO_
     return (size_t)snprintf(out, QUO_PROMISES_TEXT_MAX,
                             "%s of %s live answers that were checked violated their consistency "
                             "level: see audit.violation in the log. ",
-                            group_digits(promises->violations, wrong), checked);
+                            format_thousands(promises->violations, wrong), checked);
 }
 
 /* The share is rounded down, so that it is never 100 % if a read was behind. */
-static size_t tell_reads(const struct quo_audit_report *promises, char *out, size_t size)
+static size_t describe_stale_reads(const struct quo_audit_report *promises, char *out, size_t size)
 {
     const uint64_t all = promises->current + promises->behind;
     const uint64_t share = all > 0 ? promises->current * UINT64_C(10000) / all : 0;
@@ -465,9 +470,9 @@ static size_t tell_reads(const struct quo_audit_report *promises, char *out, siz
 const char *quo_promises_text(const struct quo_audit_report *promises,
                               char out[QUO_PROMISES_TEXT_MAX])
 {
-    size_t len = tell_checks(promises, out);
+    size_t len = describe_consistency_checks(promises, out);
 
-    len += tell_reads(promises, out + len, QUO_PROMISES_TEXT_MAX - len);
+    len += describe_stale_reads(promises, out + len, QUO_PROMISES_TEXT_MAX - len);
     QUO_INVARIANT(len < QUO_PROMISES_TEXT_MAX);
     out[len > 0 ? len - 1 : 0] = 0; /* This drops the final space. */
     return out;

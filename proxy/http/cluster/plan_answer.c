@@ -20,7 +20,7 @@ static void put_zone_loss(struct quo_json_writer *w, const char *name,
 }
 
 /* Writes the effect of losing a zone before and after the plan, if there are zones. */
-static void put_zone_losses(struct quo_json_writer *w, const struct quo_map *next)
+static void put_zone_loss_before_after(struct quo_json_writer *w, const struct quo_map *next)
 {
     /* Plan 0 changes only a namespace, and a growth changes no partition's list. */
     if (next->plan.id == 0 || next->plan.ns != 0 || !quo_map_has_zones(next))
@@ -54,7 +54,7 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
         quo_json_number(w, "bytes", size->bytes);
         quo_json_number(w, "seconds", size->seconds);
     }
-    put_zone_losses(w, next);
+    put_zone_loss_before_after(w, next);
     quo_json_list(w, "nodes");
     for (uint32_t i = 0; i < next->node_count; i++) {
         if (size->gets[i] == 0 && size->gives[i] == 0 && !next->nodes[i].leaving)
@@ -101,7 +101,7 @@ static const char starting[] = "waits for %s, which runs and does not serve; its
 static const char catching_up[] = "waits for %s, which may have forgotten writes and first catches "
                                   "up with the others; its /readyz says how far it is";
 
-static const char *name_of(const struct quo_map *map, uint64_t replica)
+static const char *node_name(const struct quo_map *map, uint64_t replica)
 {
     const int node = quo_map_node(map, replica);
 
@@ -111,8 +111,9 @@ static const char *name_of(const struct quo_map *map, uint64_t replica)
 }
 
 /* Whether the plan waits for a node that cannot be reached. */
-static bool is_for_silent(const struct quo_map *map, const struct quo_move_reports *reports,
-                          const struct quo_plan_silence *silences, const struct quo_move_wait *wait)
+static bool waits_for_silent_node(const struct quo_map *map, const struct quo_move_reports *reports,
+                                  const struct quo_plan_silence *silences,
+                                  const struct quo_move_wait *wait)
 {
     const int node = quo_map_node(map, wait->replica);
 
@@ -121,59 +122,60 @@ static bool is_for_silent(const struct quo_map *map, const struct quo_move_repor
 }
 
 /* A plan that grows a namespace cannot be amended. */
-static const char *find_cause(const struct quo_map *map, enum quo_move_cause cause)
+static const char *wait_message_format(const struct quo_map *map, enum quo_move_cause cause)
 {
     const bool is_silent = cause == QUO_MOVE_FOR_STAYING || cause == QUO_MOVE_FOR_COMING;
 
     return is_silent && map->plan.ns != 0 ? growing : causes[cause];
 }
 
-static void describe_wait(const struct quo_map *map, const struct quo_plan_silence *silences,
-                          const struct quo_move_wait *wait, char text[WHY_MAX])
+static void describe_wait_reason(const struct quo_map *map, const struct quo_plan_silence *silences,
+                                 const struct quo_move_wait *wait, char text[WHY_MAX])
 {
     const int node = quo_map_node(map, wait->replica);
     const bool is_starting = node >= 0 && silences[node].is_starting;
     const bool catches_up = node >= 0 && silences[node].catches_up;
     const char *form = is_starting  ? starting
                        : catches_up ? catching_up
-                                    : find_cause(map, wait->cause);
+                                    : wait_message_format(map, wait->cause);
     const char *first = strstr(form, "%s");
     const char *second = first != NULL ? strstr(first + 2, "%s") : NULL;
     size_t len = 0;
 
     if (first != NULL) {
         len = (size_t)snprintf(text, WHY_MAX, "%.*s%s", (int)(first - form), form,
-                               name_of(map, wait->replica));
+                               node_name(map, wait->replica));
         form = first + 2;
     }
     if (second != NULL) {
         len += (size_t)snprintf(text + len, WHY_MAX - len, "%.*s%s", (int)(second - form), form,
-                                name_of(map, wait->other));
+                                node_name(map, wait->other));
         form = second + 2;
     }
     snprintf(text + len, WHY_MAX - len, "%s", form);
 }
 
-static void put_wait(struct quo_json_writer *w, const struct quo_map *map,
-                     const struct quo_move_reports *reports,
-                     const struct quo_plan_silence *silences, const struct quo_move_wait *wait)
+static void put_wait_reason(struct quo_json_writer *w, const struct quo_map *map,
+                            const struct quo_move_reports *reports,
+                            const struct quo_plan_silence *silences,
+                            const struct quo_move_wait *wait)
 {
     char text[WHY_MAX];
 
-    describe_wait(map, silences, wait, text);
+    describe_wait_reason(map, silences, wait, text);
     quo_json_object(w, NULL);
     if (wait->cause != QUO_MOVE_FOR_HINTS)
         quo_json_number(w, "partition", wait->partition);
     if (wait->replica != 0)
-        quo_json_string(w, "node", name_of(map, wait->replica));
+        quo_json_string(w, "node", node_name(map, wait->replica));
     quo_json_string(w, "why", text);
-    if (is_for_silent(map, reports, silences, wait))
+    if (waits_for_silent_node(map, reports, silences, wait))
         quo_json_number(w, "silent_seconds", silences[quo_map_node(map, wait->replica)].seconds);
     quo_json_end(w);
 }
 
-static void describe_trouble(const char *service, const struct quo_state_trouble *trouble,
-                             char text[WHY_MAX])
+static void describe_state_store_wait(const char *service, const struct quo_state_trouble *trouble,
+                                      char text[WHY_MAX])
 {
     snprintf(text, WHY_MAX, "waits for %s, which keeps the cluster's state and %s: %s", service,
              trouble->answers ? "takes no changes" : "does not serve this proxy", trouble->why);
@@ -190,25 +192,26 @@ struct progress_text {
     uint32_t wait_count;
 };
 
-static void put_trouble(struct quo_json_writer *w, const char *service,
-                        const struct quo_state_trouble *trouble)
+static void put_state_store_wait(struct quo_json_writer *w, const char *service,
+                                 const struct quo_state_trouble *trouble)
 {
     char text[WHY_MAX];
 
-    describe_trouble(service, trouble, text);
+    describe_state_store_wait(service, trouble, text);
     quo_json_object(w, NULL);
     quo_json_string(w, "why", text);
     quo_json_end(w);
 }
 
 /* Returns the wait to report: one for an unreachable node, or else the first; NULL if none. */
-static const struct quo_move_wait *choose_wait(const struct quo_map *map,
-                                               const struct quo_move_reports *reports,
-                                               const struct quo_plan_silence *silences,
-                                               const struct quo_move_wait *waits, uint32_t count)
+static const struct quo_move_wait *choose_wait_to_report(const struct quo_map *map,
+                                                         const struct quo_move_reports *reports,
+                                                         const struct quo_plan_silence *silences,
+                                                         const struct quo_move_wait *waits,
+                                                         uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        if (is_for_silent(map, reports, silences, &waits[i]))
+        if (waits_for_silent_node(map, reports, silences, &waits[i]))
             return &waits[i];
     }
     return count > 0 ? &waits[0] : NULL;
@@ -216,13 +219,13 @@ static const struct quo_move_wait *choose_wait(const struct quo_map *map,
 
 /* Summarises the plan's progress. While partitions move, short waits are normal, so one is
  * mentioned only if a node does not answer or nothing moves. */
-static void put_summary(struct quo_json_writer *w, const struct progress_text *of,
-                        const struct quo_move_reports *reports,
-                        const struct quo_plan_silence *silences)
+static void put_progress_summary(struct quo_json_writer *w, const struct progress_text *of,
+                                 const struct quo_move_reports *reports,
+                                 const struct quo_plan_silence *silences)
 {
     const struct quo_move_wait *wait =
-        choose_wait(of->map, reports, silences, of->waits, of->wait_count);
-    const bool is_silent = wait != NULL && is_for_silent(of->map, reports, silences, wait);
+        choose_wait_to_report(of->map, reports, silences, of->waits, of->wait_count);
+    const bool is_silent = wait != NULL && waits_for_silent_node(of->map, reports, silences, wait);
     const struct quo_namespace *ns = quo_map_find_growing(of->map);
     char why[WHY_MAX], amount[QUO_AMOUNT_TEXT_MAX];
     struct quo_text text = {0};
@@ -233,10 +236,10 @@ static void put_summary(struct quo_json_writer *w, const struct progress_text *o
         quo_text_add(&text, ", with %u replicas of %s", (unsigned)of->map->plan.n,
                      quo_namespace_is_hidden(ns) ? "the cluster's own state" : ns->name);
     if (of->trouble->us > 0) { /* The whole plan waits for that service. */
-        describe_trouble(of->service, of->trouble, why);
+        describe_state_store_wait(of->service, of->trouble, why);
         quo_text_add(&text, "; it %s", why);
     } else if (wait != NULL && (is_silent || of->moving == 0)) {
-        describe_wait(of->map, silences, wait, why);
+        describe_wait_reason(of->map, silences, wait, why);
         if (wait->cause == QUO_MOVE_FOR_HINTS)
             quo_text_add(&text, "; it %s", why);
         else
@@ -283,16 +286,16 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
             .wait_count = QUO_MIN(count, QUO_PLAN_WAITS_SHOWN),
         };
 
-        put_summary(w, &of, reports, silences);
+        put_progress_summary(w, &of, reports, silences);
         quo_json_number(w, "left", of.left);
         quo_json_number(w, "moving", progress.moving);
         quo_json_number(w, "records", progress.records);
         quo_json_number(w, "waiting", count + (trouble->us > 0));
         quo_json_list(w, "waits");
         if (trouble->us > 0)
-            put_trouble(w, service, trouble);
+            put_state_store_wait(w, service, trouble);
         for (uint32_t i = 0; i < of.wait_count; i++)
-            put_wait(w, map, reports, silences, &waits[i]);
+            put_wait_reason(w, map, reports, silences, &waits[i]);
         quo_json_end(w);
     } else {
         quo_json_format(w, "summary", "plan %u %s", (unsigned)id,

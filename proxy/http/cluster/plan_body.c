@@ -16,8 +16,8 @@ struct plan_reader {
 
 #define REFUSE(r, ...) QUO_FAIL((r)->problem, QUO_PROBLEM_BAD_BODY, __VA_ARGS__)
 
-static bool take_text(struct plan_reader *r, const char *member, yajl_val value, char *out,
-                      size_t size)
+static bool parse_string(struct plan_reader *r, const char *member, yajl_val value, char *out,
+                         size_t size)
 {
     const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -29,8 +29,8 @@ static bool take_text(struct plan_reader *r, const char *member, yajl_val value,
 
 /* `of` names the member's owner in the problem, and is NULL for the plan. `size` is that of *out.
  */
-static bool take_number(struct plan_reader *r, const char *member, const char *of, yajl_val value,
-                        uint32_t max, void *out, size_t size)
+static bool parse_number(struct plan_reader *r, const char *member, const char *of, yajl_val value,
+                         uint32_t max, void *out, size_t size)
 {
     const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
 
@@ -41,7 +41,7 @@ static bool take_number(struct plan_reader *r, const char *member, const char *o
     return true;
 }
 
-static bool take_replica(struct plan_reader *r, yajl_val value, uint64_t *ret)
+static bool parse_replica_id(struct plan_reader *r, yajl_val value, uint64_t *ret)
 {
     const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -52,7 +52,7 @@ static bool take_replica(struct plan_reader *r, yajl_val value, uint64_t *ret)
            REFUSE(r, "The replica of a node must be 1 to 16 hexadecimal digits, not all 0.");
 }
 
-static bool take_zone(struct plan_reader *r, const char *text, char ret[QUO_NAME_MAX + 1])
+static bool parse_zone_name(struct plan_reader *r, const char *text, char ret[QUO_NAME_MAX + 1])
 {
     if (strlen(text) <= QUO_NAME_MAX)
         memcpy(ret, text, strlen(text) + 1);
@@ -63,35 +63,35 @@ static bool take_zone(struct plan_reader *r, const char *text, char ret[QUO_NAME
                   QUO_QUOTE(quo_slice_of(text)), QUO_NAME_MAX);
 }
 
-static bool take_member(struct plan_reader *r, const char *name, yajl_val value,
-                        struct quo_node_info *ret)
+static bool parse_node_field(struct plan_reader *r, const char *name, yajl_val value,
+                             struct quo_node_info *ret)
 {
     if (strcmp(name, "name") == 0)
-        return take_text(r, name, value, ret->name, sizeof ret->name);
+        return parse_string(r, name, value, ret->name, sizeof ret->name);
     if (strcmp(name, "host") == 0)
-        return take_text(r, name, value, ret->host, sizeof ret->host);
+        return parse_string(r, name, value, ret->host, sizeof ret->host);
     if (strcmp(name, "replica") == 0)
-        return take_replica(r, value, &ret->replica);
+        return parse_replica_id(r, value, &ret->replica);
     if (strcmp(name, "zone") == 0)
-        return take_zone(r, YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "", ret->zone);
+        return parse_zone_name(r, YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "", ret->zone);
     if (strcmp(name, "weight") == 0)
-        return take_number(r, name, "node", value, QUO_WEIGHT_MAX, &ret->weight,
-                           sizeof ret->weight);
+        return parse_number(r, name, "node", value, QUO_WEIGHT_MAX, &ret->weight,
+                            sizeof ret->weight);
     if (strcmp(name, "port") != 0)
         return REFUSE(r,
                       "A node has no member %s; it has name, host, port, replica, weight and "
                       "zone.",
                       QUO_QUOTE(quo_slice_of(name)));
-    return take_number(r, name, "node", value, UINT16_MAX, &ret->port, sizeof ret->port);
+    return parse_number(r, name, "node", value, UINT16_MAX, &ret->port, sizeof ret->port);
 }
 
-static bool take_node(struct plan_reader *r, yajl_val value, struct quo_node_info *ret)
+static bool parse_new_node(struct plan_reader *r, yajl_val value, struct quo_node_info *ret)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "A node that comes must be an object with name, host and port.");
     for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
-        if (!take_member(r, YAJL_GET_OBJECT(value)->keys[i], YAJL_GET_OBJECT(value)->values[i],
-                         ret))
+        if (!parse_node_field(r, YAJL_GET_OBJECT(value)->keys[i], YAJL_GET_OBJECT(value)->values[i],
+                              ret))
             return false;
     }
     if (ret->name[0] == '\0' || ret->host[0] == '\0' || ret->port == 0)
@@ -101,7 +101,7 @@ static bool take_node(struct plan_reader *r, yajl_val value, struct quo_node_inf
 }
 
 /* Adds a change to the plan. Returns NULL with the problem if there are too many. */
-static struct quo_plan_change *next_change(struct plan_reader *r, enum quo_plan_change_type type)
+static struct quo_plan_change *append_change(struct plan_reader *r, enum quo_plan_change_type type)
 {
     if (r->spec->count == QUO_PLAN_CHANGES_MAX) {
         quo_problem_set(r->problem, QUO_PROBLEM_BAD_BODY,
@@ -113,10 +113,10 @@ static struct quo_plan_change *next_change(struct plan_reader *r, enum quo_plan_
     return change;
 }
 
-static bool take_named(struct plan_reader *r, enum quo_plan_change_type type, const char *name,
-                       yajl_val value)
+static bool parse_node_change(struct plan_reader *r, enum quo_plan_change_type type,
+                              const char *name, yajl_val value)
 {
-    struct quo_plan_change *change = next_change(r, type);
+    struct quo_plan_change *change = append_change(r, type);
 
     if (change == NULL)
         return false;
@@ -124,12 +124,12 @@ static bool take_named(struct plan_reader *r, enum quo_plan_change_type type, co
         return REFUSE(r, "%s is too long for the name of a node.", QUO_QUOTE(quo_slice_of(name)));
     memcpy(change->name, name, strlen(name) + 1);
     if (type == QUO_PLAN_REPLACE)
-        return take_node(r, value, &change->node);
-    return type != QUO_PLAN_WEIGH || take_number(r, "weight", "node", value, QUO_WEIGHT_MAX,
-                                                 &change->weight, sizeof change->weight);
+        return parse_new_node(r, value, &change->node);
+    return type != QUO_PLAN_WEIGH || parse_number(r, "weight", "node", value, QUO_WEIGHT_MAX,
+                                                  &change->weight, sizeof change->weight);
 }
 
-static bool has_zone(const struct quo_plan_spec *spec, const char *node)
+static bool assigns_zone_to_node(const struct quo_plan_spec *spec, const char *node)
 {
     for (uint32_t i = 0; i < spec->count; i++) {
         if (spec->changes[i].type == QUO_PLAN_NAME_ZONE && strcmp(spec->changes[i].name, node) == 0)
@@ -138,11 +138,11 @@ static bool has_zone(const struct quo_plan_spec *spec, const char *node)
     return false;
 }
 
-static bool take_nodes_of_zone(struct plan_reader *r, const char *name, yajl_val nodes)
+static bool parse_zone_nodes(struct plan_reader *r, const char *name, yajl_val nodes)
 {
     char zone[QUO_NAME_MAX + 1] = {0};
 
-    if (!take_zone(r, name, zone))
+    if (!parse_zone_name(r, name, zone))
         return false;
     if (!YAJL_IS_ARRAY(nodes))
         return REFUSE(r, "A zone must be a list of names of nodes.");
@@ -150,37 +150,37 @@ static bool take_nodes_of_zone(struct plan_reader *r, const char *name, yajl_val
         yajl_val node = YAJL_GET_ARRAY(nodes)->values[i];
         if (!YAJL_IS_STRING(node))
             return REFUSE(r, "A zone must be a list of names of nodes.");
-        if (has_zone(r->spec, YAJL_GET_STRING(node)))
+        if (assigns_zone_to_node(r->spec, YAJL_GET_STRING(node)))
             return REFUSE(r, "%s is named twice in zones.",
                           QUO_QUOTE(quo_slice_of(YAJL_GET_STRING(node))));
-        if (!take_named(r, QUO_PLAN_NAME_ZONE, YAJL_GET_STRING(node), NULL))
+        if (!parse_node_change(r, QUO_PLAN_NAME_ZONE, YAJL_GET_STRING(node), NULL))
             return false;
         memcpy(r->spec->changes[r->spec->count - 1].node.zone, zone, sizeof zone);
     }
     return true;
 }
 
-static bool take_zones(struct plan_reader *r, yajl_val value)
+static bool parse_zones(struct plan_reader *r, yajl_val value)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "zones must be an object whose members are named as zones.");
     for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
-        if (!take_nodes_of_zone(r, YAJL_GET_OBJECT(value)->keys[i],
-                                YAJL_GET_OBJECT(value)->values[i]))
+        if (!parse_zone_nodes(r, YAJL_GET_OBJECT(value)->keys[i],
+                              YAJL_GET_OBJECT(value)->values[i]))
             return false;
     }
     return true;
 }
 
-static bool take_all(struct plan_reader *r, const char *member, enum quo_plan_change_type type,
-                     yajl_val value)
+static bool parse_node_changes(struct plan_reader *r, const char *member,
+                               enum quo_plan_change_type type, yajl_val value)
 {
     if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH) {
         if (!YAJL_IS_OBJECT(value))
             return REFUSE(r, "%s must be an object whose members are named as nodes.", member);
         for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
-            if (!take_named(r, type, YAJL_GET_OBJECT(value)->keys[i],
-                            YAJL_GET_OBJECT(value)->values[i]))
+            if (!parse_node_change(r, type, YAJL_GET_OBJECT(value)->keys[i],
+                                   YAJL_GET_OBJECT(value)->values[i]))
                 return false;
         }
         return true;
@@ -192,16 +192,16 @@ static bool take_all(struct plan_reader *r, const char *member, enum quo_plan_ch
         struct quo_plan_change *change;
         if (type == QUO_PLAN_REMOVE && !YAJL_IS_STRING(item))
             return REFUSE(r, "%s must be a list of names of nodes.", member);
-        if (type == QUO_PLAN_REMOVE && !take_named(r, type, YAJL_GET_STRING(item), NULL))
+        if (type == QUO_PLAN_REMOVE && !parse_node_change(r, type, YAJL_GET_STRING(item), NULL))
             return false;
         if (type == QUO_PLAN_ADD &&
-            ((change = next_change(r, type)) == NULL || !take_node(r, item, &change->node)))
+            ((change = append_change(r, type)) == NULL || !parse_new_node(r, item, &change->node)))
             return false;
     }
     return true;
 }
 
-static bool take_switch(struct plan_reader *r, const char *member, yajl_val value, bool *ret)
+static bool parse_boolean(struct plan_reader *r, const char *member, yajl_val value, bool *ret)
 {
     if (!YAJL_IS_TRUE(value) && !YAJL_IS_FALSE(value))
         return REFUSE(r, "%s must be true or false.", member);
@@ -209,8 +209,8 @@ static bool take_switch(struct plan_reader *r, const char *member, yajl_val valu
     return true;
 }
 
-static bool take_namespace_name(yajl_val value, struct quo_namespace_spec *ret,
-                                struct plan_reader *r)
+static bool parse_namespace_name(yajl_val value, struct quo_namespace_spec *ret,
+                                 struct plan_reader *r)
 {
     const char *name = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -220,8 +220,8 @@ static bool take_namespace_name(yajl_val value, struct quo_namespace_spec *ret,
     return true;
 }
 
-static bool take_setting(struct plan_reader *r, const struct quo_map_member *member, yajl_val value,
-                         void *out)
+static bool parse_numeric_setting(struct plan_reader *r, const struct quo_map_member *member,
+                                  yajl_val value, void *out)
 {
     const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : -1;
 
@@ -233,14 +233,14 @@ static bool take_setting(struct plan_reader *r, const struct quo_map_member *mem
     return true;
 }
 
-static bool take_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
-                                 struct plan_reader *r)
+static bool parse_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
+                                  struct plan_reader *r)
 {
     const struct quo_slice text = quo_slice_of(YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "");
 
     switch (member->type) {
     case QUO_TAKES_NUMBER:
-        return take_setting(r, member, value, out);
+        return parse_numeric_setting(r, member, value, out);
     case QUO_TAKES_KIND:
         return quo_kind_parse(text, out) ||
                REFUSE(r, "The kind of a namespace must be lww, cas, mixed or crdt.");
@@ -259,7 +259,7 @@ static bool take_namespace_value(const struct quo_map_member *member, yajl_val v
     }
 }
 
-static bool refuse_namespace_member(const char *name, struct plan_reader *r)
+static bool refuse_unknown_setting(const char *name, struct plan_reader *r)
 {
     char names[256];
     int at = 0;
@@ -271,24 +271,24 @@ static bool refuse_namespace_member(const char *name, struct plan_reader *r)
                   QUO_QUOTE(quo_slice_of(name)), names);
 }
 
-static bool take_namespace_member(const char *name, yajl_val value, struct quo_namespace_spec *ret,
+static bool parse_namespace_field(const char *name, yajl_val value, struct quo_namespace_spec *ret,
                                   struct plan_reader *r)
 {
     if (strcmp(name, "name") == 0)
-        return take_namespace_name(value, ret, r);
+        return parse_namespace_name(value, ret, r);
     for (size_t i = 0; i < quo_namespace_settings().count; i++) {
         const struct quo_map_member *member = &quo_namespace_settings().members[i];
         if (strcmp(name, member->name) != 0)
             continue;
         ret->said |= UINT32_C(1) << i;
-        return take_namespace_value(member, value, (char *)&ret->ns + member->offset, r);
+        return parse_namespace_value(member, value, (char *)&ret->ns + member->offset, r);
     }
-    return refuse_namespace_member(name, r);
+    return refuse_unknown_setting(name, r);
 }
 
 /* quo_namespace_change later checks whether the numbers and levels fit together. */
-static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
-                           struct quo_namespace_spec *ret, struct plan_reader *r)
+static bool parse_namespace_change(yajl_val value, enum quo_namespace_verb verb,
+                                   struct quo_namespace_spec *ret, struct plan_reader *r)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "A namespace must be an object with its name.");
@@ -296,7 +296,7 @@ static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
         return REFUSE(r, "A plan changes one namespace; make several.");
     ret->verb = verb;
     for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
-        if (!take_namespace_member(YAJL_GET_OBJECT(value)->keys[i],
+        if (!parse_namespace_field(YAJL_GET_OBJECT(value)->keys[i],
                                    YAJL_GET_OBJECT(value)->values[i], ret, r))
             return false;
     }
@@ -310,7 +310,7 @@ static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
            REFUSE(r, "Nothing of the namespace is to change.");
 }
 
-static bool take_spec(struct plan_reader *r, const char *name, yajl_val value)
+static bool parse_plan_field(struct plan_reader *r, const char *name, yajl_val value)
 {
     static const struct {
         const char *name;
@@ -322,23 +322,23 @@ static bool take_spec(struct plan_reader *r, const char *name, yajl_val value)
 
     for (size_t i = 0; i < QUO_COUNT(members); i++) {
         if (strcmp(name, members[i].name) == 0)
-            return take_all(r, name, members[i].type, value);
+            return parse_node_changes(r, name, members[i].type, value);
     }
     if (strcmp(name, "add_namespace") == 0)
-        return take_namespace(value, QUO_NAMESPACE_ADD, &r->spec->ns, r);
+        return parse_namespace_change(value, QUO_NAMESPACE_ADD, &r->spec->ns, r);
     if (strcmp(name, "set_namespace") == 0)
-        return take_namespace(value, QUO_NAMESPACE_SET, &r->spec->ns, r);
+        return parse_namespace_change(value, QUO_NAMESPACE_SET, &r->spec->ns, r);
     if (strcmp(name, "remove_namespace") == 0)
-        return take_namespace(value, QUO_NAMESPACE_REMOVE, &r->spec->ns, r);
+        return parse_namespace_change(value, QUO_NAMESPACE_REMOVE, &r->spec->ns, r);
     if (strcmp(name, "zones") == 0)
-        return take_zones(r, value);
+        return parse_zones(r, value);
     if (strcmp(name, "replicas") == 0)
-        return take_number(r, name, NULL, value, QUO_REPLICAS_MAX, &r->spec->replicas,
-                           sizeof r->spec->replicas);
+        return parse_number(r, name, NULL, value, QUO_REPLICAS_MAX, &r->spec->replicas,
+                            sizeof r->spec->replicas);
     if (strcmp(name, "destroyed") == 0)
-        return take_switch(r, name, value, &r->spec->destroyed);
+        return parse_boolean(r, name, value, &r->spec->destroyed);
     if (strcmp(name, "accept_loss") == 0)
-        return take_switch(r, name, value, &r->spec->accept_loss);
+        return parse_boolean(r, name, value, &r->spec->accept_loss);
     return REFUSE(
         r,
         "There is no member %s; there are replace, add, remove, weights, zones, replicas, "
@@ -346,12 +346,13 @@ static bool take_spec(struct plan_reader *r, const char *name, yajl_val value)
         QUO_QUOTE(quo_slice_of(name)));
 }
 
-static bool take_document(struct plan_reader *r, yajl_val document)
+static bool parse_plan_object(struct plan_reader *r, yajl_val document)
 {
     if (!YAJL_IS_OBJECT(document))
         return REFUSE(r, "The body must be an object like {\"remove\": [\"node-2\"]}.");
     for (size_t i = 0; i < YAJL_GET_OBJECT(document)->len; i++) {
-        if (!take_spec(r, YAJL_GET_OBJECT(document)->keys[i], YAJL_GET_OBJECT(document)->values[i]))
+        if (!parse_plan_field(r, YAJL_GET_OBJECT(document)->keys[i],
+                              YAJL_GET_OBJECT(document)->values[i]))
             return false;
     }
     if (r->spec->ns.verb != QUO_NAMESPACE_KEEP)
@@ -380,7 +381,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
     yajl_val document = yajl_tree_parse(text, why, sizeof why);
     if (document == NULL)
         return REFUSE(&r, "The body is not JSON: %s.", QUO_QUOTE(quo_slice_of(why)));
-    const bool is_good = take_document(&r, document);
+    const bool is_good = parse_plan_object(&r, document);
     yajl_tree_free(document);
     return is_good;
 }

@@ -5,7 +5,7 @@
 #include "proxy/http/cluster/plan_work.h"
 
 /* A node whose data was wiped still answers, but lacks records that the others have. */
-static bool lacks_records(const struct quo_http *http, uint32_t node)
+static bool is_node_catching_up(const struct quo_http *http, uint32_t node)
 {
     const uint64_t not_voting =
         quo_node_gauge(&http->options.shared->gauges, node, QUO_GAUGE_NOT_VOTING);
@@ -14,17 +14,17 @@ static bool lacks_records(const struct quo_http *http, uint32_t node)
 }
 
 /* New nodes count as up, because they answered the greeting a moment ago. */
-static void note_who_answers(const struct quo_plan_work *work, bool up[QUO_NODES_MAX])
+static void mark_usable_nodes(const struct quo_plan_work *work, bool up[QUO_NODES_MAX])
 {
     for (uint32_t i = 0; i < work->next->node_count; i++) {
         const int own = quo_map_node(work->http->options.map, work->next->nodes[i].replica);
-        up[i] = own < 0 ||
-                (work->inquiry.nodes[own].answers && !lacks_records(work->http, (uint32_t)own));
+        up[i] = own < 0 || (work->inquiry.nodes[own].answers &&
+                            !is_node_catching_up(work->http, (uint32_t)own));
     }
 }
 
 /* A new node has reported its gauges in the greeting. Those of the others are in the cache. */
-static uint64_t find_gauge(const struct quo_plan_work *work, uint32_t node, enum quo_gauge gauge)
+static uint64_t node_gauge(const struct quo_plan_work *work, uint32_t node, enum quo_gauge gauge)
 {
     const uint64_t replica = work->next->nodes[node].replica;
     const int own = quo_map_node(work->http->options.map, replica);
@@ -39,32 +39,32 @@ static uint64_t find_gauge(const struct quo_plan_work *work, uint32_t node, enum
     return quo_node_gauge(&work->http->options.shared->gauges, (uint32_t)own, gauge);
 }
 
-static void check_releases(struct quo_plan_work *work)
+static void check_node_releases(struct quo_plan_work *work)
 {
     uint64_t known[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        known[i] = quo_release_known(find_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
-                                     find_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
+        known[i] = quo_release_known(node_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
+                                     node_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
     const enum quo_plan_fault fault = quo_releases_check(
         &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
     if (fault != QUO_PLAN_FINE)
         work->fault = fault;
 }
 
-static void check_room(struct quo_plan_work *work)
+static void check_disk_space(struct quo_plan_work *work)
 {
     struct quo_plan_disk disks[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        disks[i] = (struct quo_plan_disk){find_gauge(work, i, QUO_GAUGE_DISK_ROOM),
-                                          find_gauge(work, i, QUO_GAUGE_DISK_HELD)};
+        disks[i] = (struct quo_plan_disk){node_gauge(work, i, QUO_GAUGE_DISK_ROOM),
+                                          node_gauge(work, i, QUO_GAUGE_DISK_HELD)};
     work->fault = quo_plan_check_room(work->next, &work->size, disks, work->why, sizeof work->why);
 }
 
 /* [K4] Returns whether the request is only about nodes that this loop cannot reach. A mover of an
  * earlier release would not notice an amendment, so no node may be connected with one. */
-static bool may_amend(const struct quo_plan_work *work)
+static bool may_amend_running_plan(const struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
     const struct quo_service_stats *stats = quo_service_stats(options->service);
@@ -88,22 +88,22 @@ void quo_plan_judge_proposal(struct quo_plan_work *work)
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool up[QUO_NODES_MAX];
 
-    work->spec.may_amend = may_amend(work);
+    work->spec.may_amend = may_amend_running_plan(work);
     work->grows = quo_growth_is_asked(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
     if (quo_plan_is_of_namespace(work)) { /* Such a plan moves nothing. */
         work->size = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
-        check_releases(work);
+        check_node_releases(work);
         return;
     }
-    note_who_answers(work, up);
+    mark_usable_nodes(work, up);
     work->fault = quo_plan_measure(work->next, up, &work->size, work->why, sizeof work->why);
     if (work->fault == QUO_PLAN_FINE)
-        check_room(work);
+        check_disk_space(work);
     if (work->fault == QUO_PLAN_FINE)
-        check_releases(work);
+        check_node_releases(work);
     /* A running plan was checked before it began, unless this request makes more nodes leave. */
     if (map->plan.id != 0 && quo_map_count_leaving(work->next) == quo_map_count_leaving(map))
         work->fault = QUO_PLAN_FINE;
@@ -113,7 +113,7 @@ bool quo_plan_is_hopeless(struct quo_plan_work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
-    work->spec.may_amend = may_amend(work);
+    work->spec.may_amend = may_amend_running_plan(work);
     work->grows = quo_growth_is_asked(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     return work->fault != QUO_PLAN_FINE &&

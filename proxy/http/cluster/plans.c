@@ -14,7 +14,7 @@
 #define PATH "/v1/cluster/plans/"
 #define GAUGES_MS 1000u
 
-static void free_work(struct quo_plan_work *work)
+static void free_plan_request(struct quo_plan_work *work)
 {
     quo_inquiry_free(&work->inquiry);
     quo_map_free(work->next);
@@ -24,30 +24,30 @@ static void free_work(struct quo_plan_work *work)
 /* Answers */
 
 /* Frees the work. Returns the exchange to answer, or NULL if nobody waits any more. */
-static struct quo_http_exchange *end_work(struct quo_plan_work *work)
+static struct quo_http_exchange *end_plan_request(struct quo_plan_work *work)
 {
     struct quo_http_exchange *exchange = work->exchange;
 
-    free_work(work);
+    free_plan_request(work);
     return exchange != NULL && quo_http_exchange_resume(exchange, NULL) ? exchange : NULL;
 }
 
-static void refuse_work(struct quo_plan_work *work, const struct quo_problem *problem)
+static void refuse_request(struct quo_plan_work *work, const struct quo_problem *problem)
 {
-    struct quo_http_exchange *exchange = end_work(work);
+    struct quo_http_exchange *exchange = end_plan_request(work);
 
     if (exchange != NULL)
         quo_http_refuse(exchange, problem);
 }
 
 /* Sends http->text. */
-static void answer_work(struct quo_plan_work *work, int status, const char *name)
+static void send_json_answer(struct quo_plan_work *work, int status, const char *name)
 {
     struct quo_http *http = work->http;
     char location[sizeof PATH + QUO_PLAN_NAME_MAX];
 
     snprintf(location, sizeof location, PATH "%s", name);
-    struct quo_http_exchange *exchange = end_work(work);
+    struct quo_http_exchange *exchange = end_plan_request(work);
     if (exchange == NULL) {
         quo_text_free(&http->text);
         return;
@@ -59,7 +59,7 @@ static void answer_work(struct quo_plan_work *work, int status, const char *name
     quo_http_reply(exchange, 0);
 }
 
-static void refuse_plan(struct quo_plan_work *work)
+static void refuse_faulty_plan(struct quo_plan_work *work)
 {
     static const enum quo_problem_type types[] = {
         [QUO_PLAN_BUSY] = QUO_PROBLEM_PLAN_UNDER_WAY,
@@ -89,14 +89,14 @@ static void refuse_plan(struct quo_plan_work *work)
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
     quo_http_doubt_namespace(work->http, &problem);
-    refuse_work(work, &problem);
+    refuse_request(work, &problem);
 }
 
 /* Beginning and stopping */
 
 /* Sets, for each node of `map`, whether it has confirmed a map of this epoch or a newer one. */
-static void find_informed(const struct quo_plan_work *work, const struct quo_map *map,
-                          uint32_t epoch, bool ret[QUO_NODES_MAX])
+static void find_nodes_with_epoch(const struct quo_plan_work *work, const struct quo_map *map,
+                                  uint32_t epoch, bool ret[QUO_NODES_MAX])
 {
     const struct quo_updates *updates = work->http->options.updates;
 
@@ -106,7 +106,7 @@ static void find_informed(const struct quo_plan_work *work, const struct quo_map
     }
 }
 
-static void answer_begun(struct quo_plan_work *work, uint32_t id)
+static void answer_accepted(struct quo_plan_work *work, uint32_t id)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool informed[QUO_NODES_MAX];
@@ -117,15 +117,15 @@ static void answer_begun(struct quo_plan_work *work, uint32_t id)
                  work->route == QUO_ROUTE_PLAN_CANCEL ? "cancelled" : "running",
                  (unsigned)map->partition_count);
     if (work->changed != 0) {
-        find_informed(work, work->next, id, informed);
+        find_nodes_with_epoch(work, work->next, id, informed);
         quo_plan_render_unreached(work->next, work->changed, informed, &work->http->text);
     }
     quo_text_add(&work->http->text, "}\n");
-    answer_work(work, 202, name);
+    send_json_answer(work, 202, name);
 }
 
 /* Sets the problem for a change that the service with the cluster's state did not take. */
-static void explain_service(struct quo_cluster_state *state, struct quo_problem *problem)
+static void set_state_store_problem(struct quo_cluster_state *state, struct quo_problem *problem)
 {
     struct quo_state_trouble trouble;
 
@@ -142,7 +142,7 @@ static void explain_service(struct quo_cluster_state *state, struct quo_problem 
 }
 
 /* Refuses the request because the store of the cluster's state did not confirm the change. */
-static void refuse_unkept(struct quo_plan_work *work, enum quo_update_result result)
+static void refuse_unstored_change(struct quo_plan_work *work, enum quo_update_result result)
 {
     struct quo_cluster_state *state = work->http->options.updates->state;
     const char *service = state->service;
@@ -159,27 +159,28 @@ static void refuse_unkept(struct quo_plan_work *work, enum quo_update_result res
                         service != NULL ? "another etcd than this one"
                                         : "etcd, and this one does not");
     else if (service != NULL)
-        explain_service(state, &problem);
+        set_state_store_problem(state, &problem);
     else
         quo_problem_set(
             &problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
             "The state of the cluster, which is kept by its own nodes, lacks a quorum.");
-    refuse_work(work, &problem);
+    refuse_request(work, &problem);
 }
 
 /* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
  * that has confirmed an older map does, unless a namespace was removed since. */
-static enum quo_plan_fault check_removals(struct quo_plan_work *work, const struct quo_map *map)
+static enum quo_plan_fault check_removals_known(struct quo_plan_work *work,
+                                                const struct quo_map *map)
 {
     const bool is_announced =
         work->announced_epoch != 0 && work->announced_removals == quo_removal_count(map);
     bool informed[QUO_NODES_MAX];
 
-    find_informed(work, map, is_announced ? work->announced_epoch : map->epoch, informed);
+    find_nodes_with_epoch(work, map, is_announced ? work->announced_epoch : map->epoch, informed);
     return quo_removal_check_add(map, informed, work->why, sizeof work->why);
 }
 
-static bool start_plan(void *context, const struct quo_map *map, struct quo_map *next)
+static bool start_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
 {
     struct quo_plan_work *work = context;
 
@@ -192,7 +193,7 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
     if (!quo_plan_is_of_namespace(work))
         return true;
     const bool adds = work->spec.ns.verb == QUO_NAMESPACE_ADD;
-    if (adds && (work->fault = check_removals(work, map)) != QUO_PLAN_FINE) {
+    if (adds && (work->fault = check_removals_known(work, map)) != QUO_PLAN_FINE) {
         quo_map_copy(work->next, map);
         return false;
     }
@@ -201,83 +202,84 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
     return true;
 }
 
-static void on_started(void *context, enum quo_update_result result, uint32_t epoch);
+static void on_plan_start_result(void *context, enum quo_update_result result, uint32_t epoch);
 
 /* If the cluster's nodes keep its state, that state may itself have lost its quorum. */
-static bool may_start_alone(const struct quo_plan_work *work)
+static bool may_start_without_quorum(const struct quo_plan_work *work)
 {
     return work->spec.accept_loss && work->size.lacking > 0 && !work->is_alone &&
            work->http->options.updates->survivors != NULL;
 }
 
-static void start_alone(struct quo_plan_work *work)
+static void start_without_quorum(struct quo_plan_work *work)
 {
     work->is_alone = true;
-    quo_update_begin_alone(work->http->options.updates, start_plan, on_started, work);
+    quo_update_begin_alone(work->http->options.updates, start_plan_in_map, on_plan_start_result,
+                           work);
 }
 
-static void on_prepared(void *context, enum quo_update_result result, uint32_t epoch)
+static void on_ready_to_start_plan(void *context, enum quo_update_result result, uint32_t epoch)
 {
     struct quo_plan_work *work = context;
 
     (void)result, (void)epoch;
-    quo_update_begin(work->http->options.updates, start_plan, on_started, work);
+    quo_update_begin(work->http->options.updates, start_plan_in_map, on_plan_start_result, work);
 }
 
 /* A node may seem uninformed only because this loop has not asked which map it has. */
-static void announce_and_retry(struct quo_plan_work *work)
+static void announce_map_and_retry(struct quo_plan_work *work)
 {
     work->announced_epoch = work->next->epoch;
     work->announced_removals = quo_removal_count(work->next);
-    quo_update_announce(work->http->options.updates, on_prepared, work);
+    quo_update_announce(work->http->options.updates, on_ready_to_start_plan, work);
 }
 
-static void on_started(void *context, enum quo_update_result result, uint32_t epoch)
+static void on_plan_start_result(void *context, enum quo_update_result result, uint32_t epoch)
 {
     struct quo_plan_work *work = context;
 
-    if (result == QUO_UPDATE_AWAY && may_start_alone(work))
-        start_alone(work);
+    if (result == QUO_UPDATE_AWAY && may_start_without_quorum(work))
+        start_without_quorum(work);
     else if (result == QUO_UPDATE_AWAY || result == QUO_UPDATE_UNKNOWN)
-        refuse_unkept(work, result);
+        refuse_unstored_change(work, result);
     else if (work->fault == QUO_PLAN_SILENT_NODE && work->announced_epoch == 0)
-        announce_and_retry(work);
+        announce_map_and_retry(work);
     else if (work->fault != QUO_PLAN_FINE)
-        refuse_plan(work);
+        refuse_faulty_plan(work);
     else
-        answer_begun(work, work->joined != 0 ? work->joined : epoch);
+        answer_accepted(work, work->joined != 0 ? work->joined : epoch);
 }
 
-static bool stop_plan(void *context, const struct quo_map *map, struct quo_map *next)
+static bool cancel_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
 {
     return quo_plan_stop(map, ((struct quo_plan_work *)context)->number, next);
 }
 
-static void refuse_number(struct quo_plan_work *work)
+static void refuse_plan_not_running(struct quo_plan_work *work)
 {
     struct quo_problem problem;
 
     quo_problem_set(&problem, QUO_PROBLEM_PLAN_NOT_FOUND, "Plan %u is not under way.",
                     (unsigned)work->number);
-    refuse_work(work, &problem);
+    refuse_request(work, &problem);
 }
 
-static void on_stopped(void *context, enum quo_update_result result, uint32_t epoch)
+static void on_plan_cancel_result(void *context, enum quo_update_result result, uint32_t epoch)
 {
     struct quo_plan_work *work = context;
 
     (void)epoch;
     if (result == QUO_UPDATE_DONE)
-        answer_begun(work, work->number);
+        answer_accepted(work, work->number);
     else if (result == QUO_UPDATE_NOTHING)
-        refuse_number(work);
+        refuse_plan_not_running(work);
     else
-        refuse_unkept(work, result);
+        refuse_unstored_change(work, result);
 }
 
 /* Reports from the nodes */
 
-static void show_progress(struct quo_plan_work *work)
+static void answer_plan_progress(struct quo_plan_work *work)
 {
     const struct quo_http *http = work->http;
     const struct quo_map *map = &(*http->options.snapshot)->map;
@@ -305,11 +307,11 @@ static void show_progress(struct quo_plan_work *work)
                                  &work->http->text);
     }
     free(reports);
-    answer_work(work, 200, "");
+    send_json_answer(work, 200, "");
 }
 
 /* Returns the name of a reachable node whose release does not know plans, or NULL. */
-static const char *find_old_release(const struct quo_plan_work *work)
+static const char *find_outdated_node(const struct quo_plan_work *work)
 {
     const struct quo_map *map = work->http->options.map;
 
@@ -323,10 +325,10 @@ static const char *find_old_release(const struct quo_plan_work *work)
 static void answer_proposal(struct quo_plan_work *work)
 {
     quo_plan_render_proposal(work->name, work->next, &work->size, &work->http->text);
-    answer_work(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
+    send_json_answer(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
 }
 
-static void on_sampled(void *context)
+static void on_data_size_sampled(void *context)
 {
     struct quo_plan_work *work = context;
 
@@ -334,89 +336,89 @@ static void on_sampled(void *context)
     answer_proposal(work);
 }
 
-static void on_safety(void *context)
+static void on_loss_assessed(void *context)
 {
     struct quo_plan_work *work = context;
     struct quo_env *env = work->http->options.updates->env;
 
     quo_safety_describe(&work->safety, quo_wall_ms(env), work->why, sizeof work->why);
-    refuse_plan(work);
+    refuse_faulty_plan(work);
 }
 
 /* The first change of a cluster creates its stored state, which also needs a quorum. If a service
  * keeps the state, the nodes need one too, to name that service (handover.h). */
-static void prepare_state(struct quo_plan_work *work)
+static void prepare_state_and_start_plan(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    if (may_start_alone(work) && !quo_updates_keep_map(options->updates))
-        start_alone(work);
+    if (may_start_without_quorum(work) && !quo_updates_keep_map(options->updates))
+        start_without_quorum(work);
     else if (quo_updates_keep_map(options->updates) &&
              !quo_updates_keep_map(options->nodes_updates))
-        quo_update_begin(options->nodes_updates, quo_update_nothing, on_prepared, work);
+        quo_update_begin(options->nodes_updates, quo_update_nothing, on_ready_to_start_plan, work);
     else
-        on_prepared(work, QUO_UPDATE_NOTHING, 0);
+        on_ready_to_start_plan(work, QUO_UPDATE_NOTHING, 0);
 }
 
-static void on_asked(void *context)
+static void on_move_reports(void *context)
 {
     struct quo_plan_work *work = context;
     const struct quo_http_options *options = &work->http->options;
-    const char *old = find_old_release(work);
+    const char *old = find_outdated_node(work);
     struct quo_problem problem;
 
     if (work->route == QUO_ROUTE_PLAN && work->number != 0) {
-        show_progress(work);
+        answer_plan_progress(work);
         return;
     }
     if (old != NULL) {
         quo_problem_set(&problem, QUO_PROBLEM_RELEASE_TOO_OLD, "%s does not know of plans.", old);
-        refuse_work(work, &problem);
+        refuse_request(work, &problem);
         return;
     }
     quo_plan_judge_proposal(work);
     if (work->fault == QUO_PLAN_NO_QUORUM)
-        quo_safety_begin(&work->safety, options->service, options->map, on_safety, work);
+        quo_safety_begin(&work->safety, options->service, options->map, on_loss_assessed, work);
     else if (work->fault != QUO_PLAN_FINE)
-        refuse_plan(work);
+        refuse_faulty_plan(work);
     else if (work->route == QUO_ROUTE_PLAN_APPLY)
-        prepare_state(work);
+        prepare_state_and_start_plan(work);
     else if (quo_plan_is_of_namespace(work))
         answer_proposal(work);
     else
-        quo_sample_begin(&work->sample, options->service, options->map, work->next, on_sampled,
-                         work);
+        quo_sample_begin(&work->sample, options->service, options->map, work->next,
+                         on_data_size_sampled, work);
 }
 
-static void ask_for_moves(struct quo_plan_work *work)
+static void ask_for_move_reports(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    quo_inquiry_begin(&work->inquiry, options->service, options->map, on_asked, work);
+    quo_inquiry_begin(&work->inquiry, options->service, options->map, on_move_reports, work);
 }
 
-static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_node_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_plan_work *work = context;
 
     quo_node_gauges_hear(&work->http->options.shared->gauges, answers, count);
-    ask_for_moves(work);
+    ask_for_move_reports(work);
 }
 
-static void ask_nodes(struct quo_plan_work *work)
+static void ask_for_gauges_and_moves(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
     if (work->number != 0 ||
-        quo_gauges_ask(options->service, NULL, 0, GAUGES_MS, on_gauges, work, NULL) != QUO_OK)
-        ask_for_moves(work);
+        quo_gauges_ask(options->service, NULL, 0, GAUGES_MS, on_node_gauges, work, NULL) != QUO_OK)
+        ask_for_move_reports(work);
 }
 
 /* Identifying new nodes */
 
-static void greet_next(struct quo_plan_work *work);
+static void greet_next_new_node(struct quo_plan_work *work);
 
-static void on_greeted(void *context, const struct quo_greeted *greeted)
+static void on_new_node_greeted(void *context, const struct quo_greeted *greeted)
 {
     struct quo_plan_work *work = context;
     struct quo_node_info *node = &work->spec.changes[work->greeted].node;
@@ -425,23 +427,23 @@ static void on_greeted(void *context, const struct quo_greeted *greeted)
     if (greeted->replica == 0) {
         quo_problem_set(&problem, QUO_PROBLEM_NODE_UNREACHABLE, "%s at %s port %u: %s.", node->name,
                         node->host, (unsigned)node->port, greeted->why);
-        refuse_work(work, &problem);
+        refuse_request(work, &problem);
         return;
     }
     if (node->replica != 0 && node->replica != greeted->replica) {
         quo_problem_set(&problem, QUO_PROBLEM_NODE_UNREACHABLE,
                         "%s at %s port %u: it is another replica than the plan names.", node->name,
                         node->host, (unsigned)node->port);
-        refuse_work(work, &problem);
+        refuse_request(work, &problem);
         return;
     }
     node->replica = greeted->replica;
     memcpy(work->guests[work->greeted++], greeted->gauges, sizeof greeted->gauges);
-    greet_next(work);
+    greet_next_new_node(work);
 }
 
 /* Repeating a command joins its running plan, even if the new node has died since. */
-static bool comes_already(const struct quo_plan_work *work, struct quo_node_info *node)
+static bool is_node_already_joining(const struct quo_plan_work *work, struct quo_node_info *node)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
@@ -456,17 +458,17 @@ static bool comes_already(const struct quo_plan_work *work, struct quo_node_info
     return false;
 }
 
-static void greet_next(struct quo_plan_work *work)
+static void greet_next_new_node(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
     struct quo_problem problem;
 
     while (work->greeted < work->spec.count &&
            (!quo_plan_brings_node(&work->spec.changes[work->greeted]) ||
-            comes_already(work, &work->spec.changes[work->greeted].node)))
+            is_node_already_joining(work, &work->spec.changes[work->greeted].node)))
         work->greeted++;
     if (work->greeted == work->spec.count) {
-        ask_nodes(work);
+        ask_for_gauges_and_moves(work);
         return;
     }
     const struct quo_node_info *node = &work->spec.changes[work->greeted].node;
@@ -478,16 +480,16 @@ static void greet_next(struct quo_plan_work *work)
         .host = node->host,
         .port = node->port,
     };
-    if (quo_greet(&greeting, on_greeted, work))
+    if (quo_greet(&greeting, on_new_node_greeted, work))
         return;
     (void)QUO_FAIL_FOR_MEMORY(&problem);
-    refuse_work(work, &problem);
+    refuse_request(work, &problem);
 }
 
 /* Requests */
 
-static bool read_proposal(struct quo_plan_work *work, struct quo_slice body,
-                          struct quo_problem *problem)
+static bool parse_proposal(struct quo_plan_work *work, struct quo_slice body,
+                           struct quo_problem *problem)
 {
     if (!quo_plan_body_parse(body, &work->spec, problem))
         return false;
@@ -495,60 +497,61 @@ static bool read_proposal(struct quo_plan_work *work, struct quo_slice body,
     return true;
 }
 
-static bool read_name(struct quo_plan_work *work, struct quo_slice name,
-                      struct quo_problem *problem)
+static bool parse_plan_name(struct quo_plan_work *work, struct quo_slice name,
+                            struct quo_problem *problem)
 {
     uint8_t body[QUO_PLAN_BODY_ROOM];
     size_t len;
 
     if (quo_plan_name_read(name, &work->number, body, &len) &&
         (work->number != 0 || (work->route != QUO_ROUTE_PLAN_CANCEL &&
-                               read_proposal(work, quo_slice(body, len), problem))))
+                               parse_proposal(work, quo_slice(body, len), problem))))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_PLAN_NOT_FOUND, "%s names no plan that was begun.",
                     QUO_QUOTE(name));
 }
 
-static void on_newest_known(void *context, enum quo_update_result result, uint32_t epoch)
+static void on_newest_map_read(void *context, enum quo_update_result result, uint32_t epoch)
 {
     struct quo_plan_work *work = context;
 
     if (result == QUO_UPDATE_NOTHING && epoch < work->number)
-        refuse_number(work);
+        refuse_plan_not_running(work);
     else
-        ask_nodes(work);
+        ask_for_gauges_and_moves(work);
 }
 
 /* A plan has the number of its first map, which this proxy may not have yet. */
-static void show_plan(struct quo_plan_work *work)
+static void fetch_plan_progress(struct quo_plan_work *work)
 {
     struct quo_updates *updates = work->http->options.updates;
 
     if (work->number > (*work->http->options.snapshot)->map.epoch && quo_updates_keep_map(updates))
-        quo_update_begin(updates, quo_update_nothing, on_newest_known, work);
+        quo_update_begin(updates, quo_update_nothing, on_newest_map_read, work);
     else
-        ask_nodes(work);
+        ask_for_gauges_and_moves(work);
 }
 
-static void dispatch_work(struct quo_plan_work *work)
+static void dispatch_plan_request(struct quo_plan_work *work)
 {
     if (work->route == QUO_ROUTE_PLAN_CANCEL && !quo_updates_keep_map(work->http->options.updates))
-        refuse_number(work);
+        refuse_plan_not_running(work);
     else if (work->route == QUO_ROUTE_PLAN_CANCEL)
-        quo_update_begin(work->http->options.updates, stop_plan, on_stopped, work);
+        quo_update_begin(work->http->options.updates, cancel_plan_in_map, on_plan_cancel_result,
+                         work);
     else if (work->number == 0 && quo_plan_is_hopeless(work))
-        refuse_plan(work);
+        refuse_faulty_plan(work);
     else if (work->number == 0)
-        greet_next(work);
+        greet_next_new_node(work);
     else if (work->route == QUO_ROUTE_PLAN)
-        show_plan(work);
+        fetch_plan_progress(work);
     else if ((*work->http->options.snapshot)->map.plan.id == work->number)
-        answer_begun(work, work->number);
+        answer_accepted(work, work->number);
     else
-        refuse_number(work);
+        refuse_plan_not_running(work);
 }
 
-static void begin_plan(struct quo_http_exchange *exchange)
+static void begin_plan_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_plan_work *work = calloc(1, sizeof *work);
@@ -564,12 +567,13 @@ static void begin_plan(struct quo_http_exchange *exchange)
     work->exchange = exchange;
     exchange->holder = &work->exchange;
     quo_http_exchange_wait(exchange);
-    if (parsed->route == QUO_ROUTE_PLANS ? quo_json_type_check(parsed->request, "plan", &problem) &&
-                                               read_proposal(work, parsed->request->body, &problem)
-                                         : read_name(work, parsed->target.captures[0], &problem))
-        dispatch_work(work);
+    if (parsed->route == QUO_ROUTE_PLANS
+            ? quo_json_type_check(parsed->request, "plan", &problem) &&
+                  parse_proposal(work, parsed->request->body, &problem)
+            : parse_plan_name(work, parsed->target.captures[0], &problem))
+        dispatch_plan_request(work);
     else
-        refuse_work(work, &problem);
+        refuse_request(work, &problem);
 }
 
-const struct quo_handler quo_plan_handler = {NULL, begin_plan};
+const struct quo_handler quo_plan_handler = {NULL, begin_plan_request};

@@ -10,7 +10,7 @@
 
 _Static_assert(QUO_TRAFFIC_SECONDS == 10, "the last digit of a count is the tenths of its rate");
 
-static void put_rate(struct quo_json_writer *w, const char *name, uint64_t count)
+static void put_per_second(struct quo_json_writer *w, const char *name, uint64_t count)
 {
     char text[32];
 
@@ -18,17 +18,18 @@ static void put_rate(struct quo_json_writer *w, const char *name, uint64_t count
     quo_json_raw(w, name, quo_slice_of(text));
 }
 
-static void put_namespace(struct quo_json_writer *w, const struct quo_namespace_traffic *traffic)
+static void put_namespace_traffic(struct quo_json_writer *w,
+                                  const struct quo_namespace_traffic *traffic)
 {
     const uint64_t *counts = traffic->counts;
 
     quo_json_object(w, NULL);
     quo_json_string(w, "name", traffic->ns->name);
-    put_rate(w, "requests", traffic->requests);
+    put_per_second(w, "requests", traffic->requests);
     for (int i = 0; i < QUO_TRAFFIC_RESULTS; i++)
-        put_rate(w, quo_traffic_result_name((enum quo_traffic_count)i), counts[i]);
-    put_rate(w, "received_bytes", counts[QUO_TRAFFIC_RECEIVED]);
-    put_rate(w, "sent_bytes", counts[QUO_TRAFFIC_SENT]);
+        put_per_second(w, quo_traffic_result_name((enum quo_traffic_count)i), counts[i]);
+    put_per_second(w, "received_bytes", counts[QUO_TRAFFIC_RECEIVED]);
+    put_per_second(w, "sent_bytes", counts[QUO_TRAFFIC_SENT]);
     if (counts[QUO_TRAFFIC_TIMED] > 0)
         quo_json_number(w, "mean_us", counts[QUO_TRAFFIC_TIME_US] / counts[QUO_TRAFFIC_TIMED]);
     else
@@ -37,8 +38,8 @@ static void put_namespace(struct quo_json_writer *w, const struct quo_namespace_
 }
 
 /* The right to watch the cluster does not include its keys, which may be people's names. */
-static void put_keys(struct quo_json_writer *w, struct quo_http_exchange *exchange,
-                     const struct quo_traffic_sum *sum)
+static void put_busiest_keys(struct quo_json_writer *w, struct quo_http_exchange *exchange,
+                             const struct quo_traffic_sum *sum)
 {
     uint32_t hidden = 0;
 
@@ -56,15 +57,15 @@ static void put_keys(struct quo_json_writer *w, struct quo_http_exchange *exchan
         quo_json_string(w, "namespace", ns->name);
         quo_json_percent(w, "key", quo_slice(key->bytes, key->len));
         quo_json_bool(w, "cut", key->len == QUO_TRAFFIC_TEXT_MAX);
-        put_rate(w, "requests", key->requests);
+        put_per_second(w, "requests", key->requests);
         quo_json_end(w);
     }
     quo_json_end(w);
     quo_json_number(w, "keys_hidden", hidden);
 }
 
-static void put_series(struct quo_json_writer *w, const char *name,
-                       const struct quo_history_point *points, uint32_t count)
+static void put_namespace_history(struct quo_json_writer *w, const char *name,
+                                  const struct quo_history_point *points, uint32_t count)
 {
     quo_json_object(w, NULL);
     quo_json_string(w, "name", name);
@@ -76,15 +77,15 @@ static void put_series(struct quo_json_writer *w, const char *name,
             if (series == 2)
                 quo_json_number(w, NULL, point->mean_us);
             else
-                put_rate(w, NULL, series == 0 ? point->requests : point->errors);
+                put_per_second(w, NULL, series == 0 ? point->requests : point->errors);
         }
         quo_json_end(w);
     }
     quo_json_end(w);
 }
 
-static void put_history(struct quo_json_writer *w, const struct quo_history *history,
-                        const struct quo_map *map)
+static void put_traffic_history(struct quo_json_writer *w, const struct quo_history *history,
+                                const struct quo_map *map)
 {
     const uint32_t count = history->count;
 
@@ -96,12 +97,13 @@ static void put_history(struct quo_json_writer *w, const struct quo_history *his
         for (uint32_t at = 0; at < QUO_HISTORY_POINTS; at++)
             any |= history->points[i][at].requests;
         if (any != 0 && !quo_namespace_is_hidden(&map->namespaces[i]))
-            put_series(w, map->namespaces[i].name, history->points[i], count);
+            put_namespace_history(w, map->namespaces[i].name, history->points[i], count);
     }
     quo_json_end(w);
 }
 
-static void on_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_traffic_reports(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_json_writer writer, *w = &writer;
@@ -122,18 +124,18 @@ static void on_reports(void *context, const struct quo_survey_answer *answers, u
     quo_json_bool(w, "only_this_proxy", heard == 0);
     quo_json_list(w, "namespaces");
     for (uint32_t i = 0; i < sum->namespace_count; i++)
-        put_namespace(w, &sum->namespaces[i]);
+        put_namespace_traffic(w, &sum->namespaces[i]);
     quo_json_end(w);
-    put_keys(w, exchange, sum);
-    put_history(w, &exchange->http->options.shared->history, exchange->http->options.map);
+    put_busiest_keys(w, exchange, sum);
+    put_traffic_history(w, &exchange->http->options.shared->history, exchange->http->options.map);
     quo_json_finish(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-static void begin_top(struct quo_http_exchange *exchange)
+static void begin_top_request(struct quo_http_exchange *exchange)
 {
     quo_http_exchange_wait(exchange);
-    quo_http_traffic_ask(exchange, exchange->http->parsed.ask.timeout_ms, on_reports);
+    quo_http_traffic_ask(exchange, exchange->http->parsed.ask.timeout_ms, on_traffic_reports);
 }
 
-const struct quo_handler quo_top_handler = {quo_cluster_parse, begin_top};
+const struct quo_handler quo_top_handler = {quo_cluster_parse, begin_top_request};

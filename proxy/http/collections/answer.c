@@ -11,14 +11,14 @@
 
 _Static_assert(PATH_MAX_BYTES < QUO_OPERATION_PATH_MAX, "an answer has room for one");
 
-static struct quo_answer_case case_of(const struct quo_answer_case *of,
-                                      const struct quo_response *response)
+static struct quo_answer_case with_response(const struct quo_answer_case *of,
+                                            const struct quo_response *response)
 {
     return (struct quo_answer_case){of->operation, response, of->map, of->facts};
 }
 
 /* Writes the path of the collection. Returns its length. */
-static size_t put_path(const struct quo_answer_case *of, char *out)
+static size_t format_collection_path(const struct quo_answer_case *of, char *out)
 {
     const enum quo_collection collection = quo_route_collection(of->operation->route);
     const char *kind = collection == QUO_COLLECTION_TIMELINE ? "timelines" : "sets";
@@ -28,24 +28,24 @@ static size_t put_path(const struct quo_answer_case *of, char *out)
     return len + quo_percent_encode(of->operation->key, out + len);
 }
 
-static void put_entry_path(const struct quo_answer_case *of, const struct quo_entry_id *id,
-                           char *out)
+static void format_entry_path(const struct quo_answer_case *of, const struct quo_entry_id *id,
+                              char *out)
 {
-    const size_t len = put_path(of, out);
+    const size_t len = format_collection_path(of, out);
 
     memcpy(out + len, "/entries/", 9);
     quo_entry_id_format(id, out + len + 9);
 }
 
 /* Adds the Link to the next page (RFC 8288). */
-static void add_next(const struct quo_answer_case *of, const char *start, const char *cursor,
-                     struct quo_answer *ret)
+static void add_next_page_link(const struct quo_answer_case *of, const char *start,
+                               const char *cursor, struct quo_answer *ret)
 {
     char link[PATH_MAX_BYTES];
     size_t len = 1;
 
     link[0] = '<';
-    len += put_path(of, link + len);
+    len += format_collection_path(of, link + len);
     link[len++] = '?';
     len += quo_ask_format(&of->operation->ask, link + len);
     if (!quo_version_is_none(of->operation->newer_than)) {
@@ -61,8 +61,8 @@ static void add_next(const struct quo_answer_case *of, const char *start, const 
 /* The ETags */
 
 /* `complete-before` advances by itself, so the ETag leaves it out and is therefore weak. */
-static struct quo_version tag_of_page(const struct quo_operation *operation,
-                                      const struct quo_page_answer *page)
+static struct quo_version timeline_etag(const struct quo_operation *operation,
+                                        const struct quo_page_answer *page)
 {
     const uint8_t about[] = {!quo_version_is_none(page->before), operation->wants_bytes};
     struct quo_page_tag tag;
@@ -89,11 +89,11 @@ static struct quo_version tag_of_page(const struct quo_operation *operation,
 bool quo_answer_timeline_is_news(const struct quo_operation *operation,
                                  const struct quo_page_answer *page)
 {
-    return quo_answer_tag_is_news(operation, true, tag_of_page(operation, page));
+    return quo_answer_tag_is_news(operation, true, timeline_etag(operation, page));
 }
 
-static struct quo_version tag_of_set(const struct quo_operation *operation,
-                                     const struct quo_set_list *list)
+static struct quo_version etag_of_set(const struct quo_operation *operation,
+                                      const struct quo_set_list *list)
 {
     /* The response for a single element does not show whether more follow. */
     const uint8_t more = operation->route == QUO_ROUTE_SET && list->after.len > 0;
@@ -109,11 +109,11 @@ bool quo_answer_set_is_news(const struct quo_operation *operation, const struct 
 {
     const bool is_there = operation->route == QUO_ROUTE_SET || list->count > 0;
 
-    return quo_answer_tag_is_news(operation, is_there, tag_of_set(operation, list));
+    return quo_answer_tag_is_news(operation, is_there, etag_of_set(operation, list));
 }
 
-static void put_entries(struct quo_json_writer *w, const struct quo_page_answer *page,
-                        bool as_bytes)
+static void put_timeline_entries(struct quo_json_writer *w, const struct quo_page_answer *page,
+                                 bool as_bytes)
 {
     char id[QUO_ENTRY_ID_MAX + 1];
 
@@ -131,7 +131,7 @@ static void put_entries(struct quo_json_writer *w, const struct quo_page_answer 
     quo_json_end(w);
 }
 
-static void finish_body(struct quo_json_writer *w, struct quo_answer *ret)
+static void finish_json_body(struct quo_json_writer *w, struct quo_answer *ret)
 {
     const size_t len = quo_json_finish(w, "");
 
@@ -141,40 +141,41 @@ static void finish_body(struct quo_json_writer *w, struct quo_answer *ret)
 void quo_answer_timeline(const struct quo_answer_case *of, const struct quo_page_answer *page,
                          struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_of(of, &QUO_RESPONSE_OF_PAGE(page));
+    const struct quo_answer_case as_case = with_response(of, &QUO_RESPONSE_OF_PAGE(page));
     const bool more = !quo_version_is_none(page->before);
     char before[QUO_VERSION_TEXT + 1], sealed[QUO_VERSION_TEXT + 1];
     struct quo_json_writer w;
 
     if (!quo_answer_begin_page(&as_case, ret) ||
-        !quo_answer_meets(&as_case, quo_answer_add_weak_etag(ret, tag_of_page(of->operation, page)),
-                          ret))
+        !quo_answer_meets(&as_case,
+                          quo_answer_add_weak_etag(ret, timeline_etag(of->operation, page)), ret))
         return;
     quo_version_format(page->before, before);
     quo_version_format(page->sealed, sealed);
     if (more)
-        add_next(of, "before", before, ret);
+        add_next_page_link(of, "before", before, ret);
     quo_json_begin(&w, body);
-    put_entries(&w, page, of->operation->wants_bytes);
+    put_timeline_entries(&w, page, of->operation->wants_bytes);
     quo_json_string(&w, "before", more ? before : NULL);
     quo_json_string(&w, "complete-before", quo_version_is_none(page->sealed) ? NULL : sealed);
-    finish_body(&w, ret);
+    finish_json_body(&w, ret);
 }
 
 /* After a timeout, the problem names the entry's path, where the client can check the outcome. */
-static void add_entry_link(const struct quo_answer_case *of, const struct quo_entry_id *id,
-                           struct quo_problem *problem, char *path)
+static void link_entry_after_timeout(const struct quo_answer_case *of,
+                                     const struct quo_entry_id *id, struct quo_problem *problem,
+                                     char *path)
 {
     if (quo_version_is_none(id->version) || quo_problem_info(problem->type)->status != 504)
         return;
-    put_entry_path(of, id, path);
+    format_entry_path(of, id, path);
     problem->operation = quo_slice_of(path);
 }
 
 void quo_answer_appended(const struct quo_answer_case *of, const struct quo_append_answer *appended,
                          struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_of(of, appended->response);
+    const struct quo_answer_case as_case = with_response(of, appended->response);
     char path[PATH_MAX_BYTES], id[QUO_ENTRY_ID_MAX + 1];
     struct quo_problem problem;
 
@@ -185,12 +186,12 @@ void quo_answer_appended(const struct quo_answer_case *of, const struct quo_appe
     if (appended->response->verdict != QUO_VERDICT_WRITTEN) {
         quo_failure_problem(&as_case, &problem);
         quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, &as_case);
-        add_entry_link(of, &appended->id, &problem, path);
+        link_entry_after_timeout(of, &appended->id, &problem, path);
         quo_answer_add_failure(ret, &as_case, &problem);
         return;
     }
     quo_answer_begin_data(ret, 201, &as_case);
-    put_entry_path(of, &appended->id, path);
+    format_entry_path(of, &appended->id, path);
     quo_answer_add_copy(ret, "location", path);
     quo_answer_add_etag(ret, of->operation->is_restore && !appended->is_replayed
                                  ? appended->response->receipt.version
@@ -204,7 +205,7 @@ void quo_answer_appended(const struct quo_answer_case *of, const struct quo_appe
 void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
                       struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_of(of, response);
+    const struct quo_answer_case as_case = with_response(of, response);
 
     switch (response->verdict) {
     case QUO_VERDICT_FOUND:
@@ -223,7 +224,7 @@ void quo_answer_entry(const struct quo_answer_case *of, const struct quo_respons
 void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_set_changed *changed,
                             struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_of(of, changed->response);
+    const struct quo_answer_case as_case = with_response(of, changed->response);
     const char *what = of->operation->route == QUO_ROUTE_SET_ADD ? "added" : "removed";
 
     if (changed->response->verdict != QUO_VERDICT_WRITTEN) {
@@ -237,18 +238,19 @@ void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_s
 void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list *list,
                     struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_of(of, &QUO_RESPONSE_OF_PAGE(list));
+    const struct quo_answer_case as_case = with_response(of, &QUO_RESPONSE_OF_PAGE(list));
     const bool more = list->after.len > 0;
     const uint8_t *at = list->elements.data;
     char cursor[QUO_SET_CURSOR_MAX + 1];
     struct quo_json_writer w;
 
     if (!quo_answer_begin_page(&as_case, ret) ||
-        !quo_answer_meets(&as_case, quo_answer_add_etag(ret, tag_of_set(of->operation, list)), ret))
+        !quo_answer_meets(&as_case, quo_answer_add_etag(ret, etag_of_set(of->operation, list)),
+                          ret))
         return;
     if (more) {
         quo_set_cursor_format(of->operation->ns->id, of->operation->key, list->after, cursor);
-        add_next(of, "cursor", cursor, ret);
+        add_next_page_link(of, "cursor", cursor, ret);
     }
     quo_json_begin(&w, body);
     quo_json_list(&w, "elements");
@@ -256,13 +258,13 @@ void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list 
         quo_json_any(&w, NULL, quo_slice(at + 2, quo_get_u16(at)));
     quo_json_end(&w);
     quo_json_string(&w, "cursor", more ? cursor : NULL);
-    finish_body(&w, ret);
+    finish_json_body(&w, ret);
 }
 
 void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_list *list,
                         struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_of(of, &QUO_RESPONSE_OF_PAGE(list));
+    const struct quo_answer_case as_case = with_response(of, &QUO_RESPONSE_OF_PAGE(list));
     struct quo_problem problem;
     struct quo_json_writer w;
 
@@ -274,10 +276,10 @@ void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_l
                         quo_level_name(list->receipt.level), list->receipt.replies,
                         list->receipt.n);
         quo_answer_add_document(ret, &problem, of->facts);
-    } else if (quo_answer_meets(&as_case, quo_answer_add_etag(ret, tag_of_set(of->operation, list)),
-                                ret)) {
+    } else if (quo_answer_meets(&as_case,
+                                quo_answer_add_etag(ret, etag_of_set(of->operation, list)), ret)) {
         quo_json_begin(&w, body);
         quo_json_any(&w, "element", of->operation->element);
-        finish_body(&w, ret);
+        finish_json_body(&w, ret);
     }
 }

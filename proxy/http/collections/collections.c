@@ -7,7 +7,7 @@
     (&(struct quo_answer_case){&(exchange)->operation, NULL, (exchange)->http->options.map,        \
                                quo_http_exchange_facts(exchange)})
 
-static void on_appended(void *context, const struct quo_append_answer *appended)
+static void on_entry_appended(void *context, const struct quo_append_answer *appended)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -18,7 +18,7 @@ static void on_appended(void *context, const struct quo_append_answer *appended)
     quo_http_reply(exchange, appended->id.version.hlc);
 }
 
-static void on_entry(void *context, const struct quo_response *response)
+static void on_entry_result(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -29,7 +29,7 @@ static void on_entry(void *context, const struct quo_response *response)
     quo_http_reply(exchange, response->receipt.version.hlc);
 }
 
-static void on_page(void *context, const struct quo_page_answer *page)
+static void on_timeline_page(void *context, const struct quo_page_answer *page)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -51,7 +51,7 @@ static void on_set_changed(void *context, const struct quo_set_changed *changed)
     quo_http_reply(exchange, changed->response->receipt.version.hlc);
 }
 
-static void on_set(void *context, const struct quo_set_list *list)
+static void on_set_listed(void *context, const struct quo_set_list *list)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -82,12 +82,13 @@ static enum quo_status append_entry(struct quo_http_exchange *exchange,
         .id = parsed->entry,
     };
 
-    return quo_service_append(exchange->http->options.service, &request, on_appended, exchange,
-                              ret_job);
+    return quo_service_append(exchange->http->options.service, &request, on_entry_appended,
+                              exchange, ret_job);
 }
 
-static enum quo_status reach_entry(struct quo_http_exchange *exchange,
-                                   const struct quo_parsed *parsed, struct quo_job **ret_job)
+static enum quo_status read_or_delete_entry(struct quo_http_exchange *exchange,
+                                            const struct quo_parsed *parsed,
+                                            struct quo_job **ret_job)
 {
     const struct quo_entry_request request = {
         .is_delete = parsed->method == QUO_METHOD_DELETE,
@@ -98,11 +99,11 @@ static enum quo_status reach_entry(struct quo_http_exchange *exchange,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
     };
 
-    return quo_service_entry(exchange->http->options.service, &request, on_entry, exchange,
+    return quo_service_entry(exchange->http->options.service, &request, on_entry_result, exchange,
                              ret_job);
 }
 
-static bool is_other_page(void *context, const struct quo_page_answer *page)
+static bool has_page_changed(void *context, const struct quo_page_answer *page)
 {
     const struct quo_http_exchange *exchange = context;
 
@@ -110,15 +111,15 @@ static bool is_other_page(void *context, const struct quo_page_answer *page)
     return exchange->request == NULL || quo_answer_timeline_is_news(&exchange->operation, page);
 }
 
-static bool is_other_set(void *context, const struct quo_set_list *list)
+static bool has_set_changed(void *context, const struct quo_set_list *list)
 {
     const struct quo_http_exchange *exchange = context;
 
     return exchange->request == NULL || quo_answer_set_is_news(&exchange->operation, list);
 }
 
-static enum quo_status read_page(struct quo_http_exchange *exchange,
-                                 const struct quo_parsed *parsed, struct quo_begun *ret)
+static enum quo_status read_timeline_page(struct quo_http_exchange *exchange,
+                                          const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     const struct quo_page_request request = {
@@ -131,9 +132,9 @@ static enum quo_status read_page(struct quo_http_exchange *exchange,
     };
 
     if (parsed->wait_ms > 0)
-        return quo_service_page_wait(service, &request, parsed->wait_ms, is_other_page, on_page,
-                                     exchange, &ret->ticket);
-    return quo_service_page(service, &request, on_page, exchange, &ret->job);
+        return quo_service_page_wait(service, &request, parsed->wait_ms, has_page_changed,
+                                     on_timeline_page, exchange, &ret->ticket);
+    return quo_service_page(service, &request, on_timeline_page, exchange, &ret->job);
 }
 
 static enum quo_status change_set(struct quo_http_exchange *exchange,
@@ -168,9 +169,9 @@ static enum quo_status list_set(struct quo_http_exchange *exchange, const struct
     };
 
     if (parsed->wait_ms > 0)
-        return quo_service_set_wait(service, &request, parsed->wait_ms, is_other_set, on_set,
-                                    exchange, &ret->ticket);
-    return quo_service_set_list(service, &request, on_set, exchange, &ret->job);
+        return quo_service_set_wait(service, &request, parsed->wait_ms, has_set_changed,
+                                    on_set_listed, exchange, &ret->ticket);
+    return quo_service_set_list(service, &request, on_set_listed, exchange, &ret->job);
 }
 
 static enum quo_status start_job(struct quo_http_exchange *exchange,
@@ -180,9 +181,9 @@ static enum quo_status start_job(struct quo_http_exchange *exchange,
     switch (parsed->route) {
     case QUO_ROUTE_TIMELINE:
         return parsed->method == QUO_METHOD_POST ? append_entry(exchange, parsed, &ret->job)
-                                                 : read_page(exchange, parsed, ret);
+                                                 : read_timeline_page(exchange, parsed, ret);
     case QUO_ROUTE_ENTRY:
-        return reach_entry(exchange, parsed, &ret->job);
+        return read_or_delete_entry(exchange, parsed, &ret->job);
     case QUO_ROUTE_SET_ADD:
     case QUO_ROUTE_SET_REMOVE:
         return change_set(exchange, parsed, elements, element_count, &ret->job);
@@ -191,7 +192,7 @@ static enum quo_status start_job(struct quo_http_exchange *exchange,
     }
 }
 
-static void begin_collection(struct quo_http_exchange *exchange)
+static void begin_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
@@ -220,4 +221,4 @@ static void begin_collection(struct quo_http_exchange *exchange)
         exchange, start_job(exchange, parsed, quo_slice(elements, len), count, &begun), &begun);
 }
 
-const struct quo_handler quo_collection_handler = {quo_collection_request_parse, begin_collection};
+const struct quo_handler quo_collection_handler = {quo_collection_request_parse, begin_request};

@@ -2,7 +2,8 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/text/percent.h"
 
-static bool parse_entry(struct quo_slice text, struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_entry_id(struct quo_slice text, struct quo_parsed *ret,
+                           struct quo_problem *problem)
 {
     if (quo_entry_id_parse(text, &ret->entry))
         return true;
@@ -36,8 +37,8 @@ static bool parse_element(struct quo_slice text, struct quo_parsed *ret,
 }
 
 /* Parses where a page starts, how many items it has, and how it shows values. */
-static bool parse_page(const struct quo_query_string *query, struct quo_parsed *ret,
-                       struct quo_problem *problem)
+static bool parse_paging(const struct quo_query_string *query, struct quo_parsed *ret,
+                         struct quo_problem *problem)
 {
     const struct quo_slice name = quo_slice(ret->key, ret->key_len);
     struct quo_entry_id before = {0}, after = {0};
@@ -63,7 +64,7 @@ static bool parse_page(const struct quo_query_string *query, struct quo_parsed *
                             "a cursor from a page of this set was expected", problem);
 }
 
-static unsigned parameters_of(enum quo_route route)
+static unsigned allowed_parameters(enum quo_route route)
 {
     const unsigned of_all =
         QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT);
@@ -79,8 +80,8 @@ static unsigned parameters_of(enum quo_route route)
     }
 }
 
-static bool parse_wait(const struct quo_query_string *query, struct quo_parsed *ret,
-                       struct quo_problem *problem)
+static bool parse_wait_time(const struct quo_query_string *query, struct quo_parsed *ret,
+                            struct quo_problem *problem)
 {
     if (!quo_query_has(query, QUO_PARAMETER_WAIT))
         return true;
@@ -95,15 +96,15 @@ static bool parse_read(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
-    if (!quo_query_parse(ret->target.query, parameters_of(ret->route), &query, problem) ||
-        !parse_page(&query, ret, problem) || !parse_wait(&query, ret, problem) ||
+    if (!quo_query_parse(ret->target.query, allowed_parameters(ret->route), &query, problem) ||
+        !parse_paging(&query, ret, problem) || !parse_wait_time(&query, ret, problem) ||
         !quo_request_parse_ask(&query, ret, problem))
         return false;
     return quo_request_resolve_scan(ret, problem);
 }
 
 /* Writes to timelines and sets take no conditions, and only appends take an Idempotency-Key. */
-static bool check_conditions(struct quo_parsed *ret, struct quo_problem *problem)
+static bool check_write_headers(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool may_be_keyed = ret->route == QUO_ROUTE_TIMELINE;
 
@@ -131,7 +132,7 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
     if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | id,
                          &query, problem) ||
         !quo_request_parse_entry_id(&query, QUO_PARAMETER_ID, &ret->entry, problem) ||
-        !quo_request_parse_ask(&query, ret, problem) || !check_conditions(ret, problem) ||
+        !quo_request_parse_ask(&query, ret, problem) || !check_write_headers(ret, problem) ||
         !quo_body_check(ret, problem))
         return false;
     if ((ret->route == QUO_ROUTE_SET_ADD || ret->route == QUO_ROUTE_SET_REMOVE) &&
@@ -151,7 +152,7 @@ bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *pr
     if (!quo_request_find_namespace(ret, problem) || !quo_collection_check_kind(ret, problem) ||
         !quo_request_parse_key(ret, problem) || !quo_request_check_name(ret, problem))
         return false;
-    if (ret->route == QUO_ROUTE_ENTRY && !parse_entry(ret->target.captures[2], ret, problem))
+    if (ret->route == QUO_ROUTE_ENTRY && !parse_entry_id(ret->target.captures[2], ret, problem))
         return false;
     if (ret->route == QUO_ROUTE_ELEMENT && !parse_element(ret->target.captures[2], ret, problem))
         return false;
@@ -164,23 +165,25 @@ struct elements {
     uint32_t count;
 };
 
-static bool refuse(struct quo_problem *problem, const char *what, size_t limit, size_t actual)
+static bool refuse_over_limit(struct quo_problem *problem, const char *what, size_t limit,
+                              size_t actual)
 {
     return QUO_FAIL_FOR_SIZE(problem, actual, limit, QUO_PROBLEM_BAD_BODY,
                              "%s; at most %zu are allowed.", what, limit);
 }
 
-static bool take(void *context, struct quo_slice element, struct quo_problem *problem)
+static bool append_set_element(void *context, struct quo_slice element, struct quo_problem *problem)
 {
     struct elements *e = context;
 
     if (element.len == 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "An element is empty.");
     if (element.len > QUO_ELEMENT_MAX)
-        return refuse(problem, "An element has too many bytes", QUO_ELEMENT_MAX, element.len);
+        return refuse_over_limit(problem, "An element has too many bytes", QUO_ELEMENT_MAX,
+                                 element.len);
     if (e->count == QUO_ELEMENTS_MAX)
-        return refuse(problem, "There are too many elements", QUO_ELEMENTS_MAX,
-                      QUO_ELEMENTS_MAX + 1);
+        return refuse_over_limit(problem, "There are too many elements", QUO_ELEMENTS_MAX,
+                                 QUO_ELEMENTS_MAX + 1);
     QUO_INVARIANT(2 + element.len <= e->room - e->len);
     quo_put_u16(e->out + e->len, (uint16_t)element.len);
     memcpy(e->out + e->len + 2, element.data, element.len);
@@ -194,7 +197,7 @@ bool quo_set_body_parse(struct quo_slice body, uint8_t *out, uint32_t *ret_count
 {
     struct elements e = {.out = out, .room = body.len};
 
-    if (!quo_string_list_parse(body, "elements", take, &e, problem))
+    if (!quo_string_list_parse(body, "elements", append_set_element, &e, problem))
         return false;
     if (e.count == 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "There are no elements.");

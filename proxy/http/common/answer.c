@@ -11,13 +11,14 @@
 #define RELATION ">; rel=\"/rels/operation\""
 
 /* Returns room in answer->text for a value of at most `size` bytes. */
-static char *reserve(struct quo_answer *answer, size_t size)
+static char *reserve_text(struct quo_answer *answer, size_t size)
 {
     QUO_INVARIANT(size <= QUO_ANSWER_TEXT_MAX - answer->text_len);
     return answer->text + answer->text_len;
 }
 
-static inline struct quo_slice add_reserved(struct quo_answer *answer, const char *name, size_t len)
+static inline struct quo_slice add_reserved_header(struct quo_answer *answer, const char *name,
+                                                   size_t len)
 {
     struct quo_slice value = quo_slice(answer->text + answer->text_len, len);
 
@@ -30,12 +31,12 @@ void quo_answer_add_copy(struct quo_answer *answer, const char *name, const char
 {
     size_t len = strlen(value);
 
-    memcpy(reserve(answer, len), value, len);
-    add_reserved(answer, name, len);
+    memcpy(reserve_text(answer, len), value, len);
+    add_reserved_header(answer, name, len);
 }
 
 /* Writes the metric's name and the duration, in milliseconds with three decimals. */
-static char *put_duration(char *out, const char *metric, size_t metric_len, uint64_t us)
+static char *put_timing_metric(char *out, const char *metric, size_t metric_len, uint64_t us)
 {
     memcpy(out, metric, metric_len);
     return out + metric_len + quo_put_thousandths(out + metric_len, us);
@@ -45,12 +46,12 @@ void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_fa
                            const uint64_t *quorum_us)
 {
     static const char total[] = "total;dur=", quorum[] = ", quorum;dur=";
-    char *out = reserve(answer, TIMING_MAX);
-    char *end = put_duration(out, total, sizeof total - 1, facts->total_us);
+    char *out = reserve_text(answer, TIMING_MAX);
+    char *end = put_timing_metric(out, total, sizeof total - 1, facts->total_us);
 
     if (quorum_us != NULL)
-        end = put_duration(end, quorum, sizeof quorum - 1, *quorum_us);
-    add_reserved(answer, "server-timing", (size_t)(end - out));
+        end = put_timing_metric(end, quorum, sizeof quorum - 1, *quorum_us);
+    add_reserved_header(answer, "server-timing", (size_t)(end - out));
 }
 
 void quo_answer_add_caching(struct quo_answer *answer)
@@ -71,34 +72,34 @@ void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_an
     quo_answer_add_copy(answer, "request-id", facts->request_id);
 }
 
-static void add_receipt(struct quo_answer *answer, const struct quo_answer_case *of)
+static void add_receipt_header(struct quo_answer *answer, const struct quo_answer_case *of)
 {
     size_t len = quo_receipt_format(of->response, &of->operation->consistency,
                                     quo_method_is_write(of->operation->method), of->map,
-                                    reserve(answer, QUO_RECEIPT_MAX));
+                                    reserve_text(answer, QUO_RECEIPT_MAX));
 
-    add_reserved(answer, "consistency-receipt", len);
+    add_reserved_header(answer, "consistency-receipt", len);
 }
 
-static void add_operation_name(struct quo_answer *answer, const struct quo_response *response)
+static void add_operation_id_header(struct quo_answer *answer, const struct quo_response *response)
 {
     struct quo_operation_id id;
     size_t len;
 
     if (!response->is_consensus || !quo_operation_id_of(response, &id))
         return;
-    len = quo_operation_id_format(&id, reserve(answer, QUO_OPERATION_ID_MAX + 1));
-    add_reserved(answer, "operation-id", len);
+    len = quo_operation_id_format(&id, reserve_text(answer, QUO_OPERATION_ID_MAX + 1));
+    add_reserved_header(answer, "operation-id", len);
 }
 
 void quo_answer_begin_data(struct quo_answer *answer, int status, const struct quo_answer_case *of)
 {
     quo_answer_begin(answer, status, of->facts);
     quo_answer_add_timing(answer, of->facts, &of->response->elapsed_us);
-    add_receipt(answer, of);
+    add_receipt_header(answer, of);
     const bool is_write = quo_method_is_write(of->operation->method);
     if (is_write)
-        add_operation_name(answer, of->response);
+        add_operation_id_header(answer, of->response);
     quo_answer_add_caching(answer);
     if (!is_write)
         quo_answer_add(answer, "vary", quo_slice_of(QUO_VARY_READS));
@@ -108,13 +109,14 @@ void quo_answer_add_ttl(struct quo_answer *answer, const struct quo_response *re
 {
     if (response->left_ms == 0)
         return;
-    add_reserved(answer, "quorate-ttl",
-                 quo_put_thousandths(reserve(answer, QUO_DECIMAL_MAX + 1), response->left_ms));
+    add_reserved_header(
+        answer, "quorate-ttl",
+        quo_put_thousandths(reserve_text(answer, QUO_DECIMAL_MAX + 1), response->left_ms));
 }
 
 const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version version)
 {
-    char *etag = reserve(answer, QUO_ETAG_SIZE + 1);
+    char *etag = reserve_text(answer, QUO_ETAG_SIZE + 1);
 
     quo_etag_format(version, etag);
     quo_answer_add(answer, "etag", quo_slice(etag, QUO_ETAG_SIZE));
@@ -124,7 +126,7 @@ const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version ve
 
 const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_version version)
 {
-    char *etag = reserve(answer, 2 + QUO_ETAG_SIZE + 1);
+    char *etag = reserve_text(answer, 2 + QUO_ETAG_SIZE + 1);
 
     memcpy(etag, "W/", 2);
     quo_etag_format(version, etag + 2);
@@ -147,28 +149,28 @@ void quo_answer_add_change(struct quo_answer *answer, const struct quo_response 
 
 void quo_answer_add_location(struct quo_answer *answer, const struct quo_operation *operation)
 {
-    size_t len =
-        quo_key_path(operation->ns->name, operation->key, reserve(answer, QUO_OPERATION_PATH_MAX));
+    size_t len = quo_key_path(operation->ns->name, operation->key,
+                              reserve_text(answer, QUO_OPERATION_PATH_MAX));
 
-    add_reserved(answer, "content-location", len);
+    add_reserved_header(answer, "content-location", len);
 }
 
 struct quo_slice quo_answer_add_operation_link(struct quo_answer *answer,
                                                const struct quo_operation *operation,
                                                const struct quo_operation_id *id)
 {
-    char *out = reserve(answer, QUO_OPERATION_PATH_MAX + sizeof RELATION);
+    char *out = reserve_text(answer, QUO_OPERATION_PATH_MAX + sizeof RELATION);
     size_t len;
 
     out[0] = '<';
     len = quo_operation_path(operation->ns->name, operation->key, id, out + 1);
     memcpy(out + 1 + len, RELATION, sizeof RELATION - 1);
-    add_reserved(answer, "link", 1 + len + sizeof RELATION - 1);
+    add_reserved_header(answer, "link", 1 + len + sizeof RELATION - 1);
     return quo_slice(out + 1, len);
 }
 
 /* Returns whether browsers never render this type as a page, so that it needs no sandbox. */
-static bool is_no_page(struct quo_slice type)
+static bool is_browser_safe_type(struct quo_slice type)
 {
     return type.len == 0 || quo_is_media_type(type, "application/json") ||
            quo_is_media_type(type, "text/plain") ||
@@ -184,7 +186,7 @@ void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *re
     /* A client stored these bytes, so browsers must not guess that they are a page of this site. */
     quo_answer_add(answer, "x-content-type-options", quo_slice_of("nosniff"));
     /* A stored page must not run scripts with the rights of its reader either. */
-    if (!is_no_page(record->content_type))
+    if (!is_browser_safe_type(record->content_type))
         quo_answer_add(answer, "content-security-policy", quo_slice_of("sandbox"));
     answer->body = record->value;
 }
@@ -200,8 +202,8 @@ void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem
     const uint32_t retry_after_s =
         problem->retry_after_s != 0 ? problem->retry_after_s : info->retry_after_s;
     if (retry_after_s > 0)
-        add_reserved(answer, "retry-after",
-                     quo_put_decimal(reserve(answer, QUO_DECIMAL_MAX), retry_after_s));
+        add_reserved_header(answer, "retry-after",
+                            quo_put_decimal(reserve_text(answer, QUO_DECIMAL_MAX), retry_after_s));
     quo_answer_add(answer, "content-type", quo_slice_of("application/problem+json"));
     answer->body = quo_slice(answer->document, quo_problem_render(problem, facts->request_id,
                                                                   facts->line, answer->document));
@@ -324,7 +326,7 @@ struct quo_operation quo_operation_of(const struct quo_parsed *parsed)
 }
 
 /* A shared cache would otherwise hand one client's session token to other clients. */
-static void make_private(struct quo_answer *answer)
+static void set_cache_control_private(struct quo_answer *answer)
 {
     for (size_t i = 0; i < answer->header_count; i++) {
         if (quo_slice_is(answer->headers[i].name, "cache-control"))
@@ -340,7 +342,7 @@ void quo_answer_add_token(struct quo_answer *answer, const struct quo_token *tok
     if (quo_token_encode(token, secret, text) != QUO_OK)
         return;
     quo_answer_add_copy(answer, "session-token", text);
-    make_private(answer);
+    set_cache_control_private(answer);
 }
 
 void quo_answer_merged(const struct quo_token *token, const struct quo_token_secret *secret,
@@ -356,5 +358,5 @@ void quo_answer_merged(const struct quo_token *token, const struct quo_token_sec
     quo_answer_add_caching(ret);
     quo_answer_print_json(ret, "{\"token\":\"%s\"}\n", text);
     quo_answer_add_copy(ret, "session-token", text);
-    make_private(ret);
+    set_cache_control_private(ret);
 }

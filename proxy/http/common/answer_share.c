@@ -14,7 +14,7 @@
     "link, location, operation-id, preference-applied, quorate-ttl, request-id, retry-after, "     \
     "server-timing, session-token, www-authenticate"
 
-static struct quo_http_header *find(struct quo_answer *answer, const char *name)
+static struct quo_http_header *find_header(struct quo_answer *answer, const char *name)
 {
     for (size_t i = 0; i < answer->header_count; i++) {
         if (quo_slice_is(answer->headers[i].name, name))
@@ -24,9 +24,9 @@ static struct quo_http_header *find(struct quo_answer *answer, const char *name)
 }
 
 /* Caches must not give one origin a response that was meant for another. */
-static void vary(struct quo_answer *answer)
+static void add_vary_origin(struct quo_answer *answer)
 {
-    struct quo_http_header *before = find(answer, "vary");
+    struct quo_http_header *before = find_header(answer, "vary");
 
     if (before == NULL)
         quo_answer_add(answer, "vary", quo_slice_of("origin"));
@@ -38,9 +38,9 @@ static void vary(struct quo_answer *answer)
 
 void quo_answer_share(struct quo_answer *answer, struct quo_slice origin)
 {
-    const struct quo_http_header *allowed = find(answer, "allow");
+    const struct quo_http_header *allowed = find_header(answer, "allow");
 
-    vary(answer);
+    add_vary_origin(answer);
     if (origin.len == 0)
         return;
     quo_answer_add(answer, "access-control-allow-origin", origin);

@@ -64,7 +64,7 @@ bool quo_answer_is_news(const struct quo_operation *operation, const struct quo_
                                   response->record.changed);
 }
 
-static void answer_found(const struct quo_answer_case *of, struct quo_answer *ret)
+static void answer_found_value(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_record *record = &of->response->record;
     const char *etag = quo_answer_add_etag(ret, record->changed);
@@ -75,7 +75,7 @@ static void answer_found(const struct quo_answer_case *of, struct quo_answer *re
 }
 
 /* Conditions are ignored: they apply only if the read would succeed (RFC 9110 section 13.2.1). */
-static void answer_absent(const struct quo_answer_case *of, struct quo_answer *ret)
+static void answer_key_not_found(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_receipt *receipt = &of->response->receipt;
     struct quo_problem problem;
@@ -90,9 +90,9 @@ void quo_answer_read(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     quo_answer_begin_data(ret, 200, of);
     if (of->response->verdict == QUO_VERDICT_FOUND)
-        answer_found(of, ret);
+        answer_found_value(of, ret);
     else
-        answer_absent(of, ret);
+        answer_key_not_found(of, ret);
 }
 
 enum quo_problem_type quo_declined_problem(enum quo_change_code code)
@@ -137,8 +137,8 @@ void quo_answer_add_replayed(struct quo_answer *answer, const struct quo_respons
 
 /* Adds the current value to a write's response (RFC 7240 section 4.2; for 412, RFC 8144 section 3).
  */
-static void add_representation(const struct quo_answer_case *of, const struct quo_record *record,
-                               struct quo_answer *ret)
+static void add_current_value(const struct quo_answer_case *of, const struct quo_record *record,
+                              struct quo_answer *ret)
 {
     quo_answer_add(ret, "preference-applied", quo_slice_of("return=representation"));
     quo_answer_add_location(ret, of->operation);
@@ -157,14 +157,14 @@ void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret
     if (of->operation->prefers_representation && response->is_consensus && value != NULL &&
         quo_version_equal(value->changed, changed)) {
         /* The value is shown only if no other write has replaced it since the first attempt. */
-        add_representation(of, value, ret);
+        add_current_value(of, value, ret);
     } else {
         ret->status = 204;
         ret->has_length = false;
     }
 }
 
-static void describe_condition(const struct quo_answer_case *of, struct quo_problem *ret)
+static void describe_failed_condition(const struct quo_answer_case *of, struct quo_problem *ret)
 {
     const struct quo_record *value = quo_response_value(of->response);
     char etag[QUO_ETAG_SIZE + 1] = "";
@@ -191,7 +191,7 @@ static void describe_condition(const struct quo_answer_case *of, struct quo_prob
         quo_answer_mismatch(etag, of->operation->has_weak_tag, ret);
 }
 
-static void describe_bound(const struct quo_answer_case *of, struct quo_problem *ret)
+static void describe_counter_bound(const struct quo_answer_case *of, struct quo_problem *ret)
 {
     const struct quo_change_result *change = &of->response->change;
 
@@ -210,17 +210,17 @@ static void describe_bound(const struct quo_answer_case *of, struct quo_problem 
     ret->value_is_text = of->operation->numbers_are_text;
 }
 
-static void describe(const struct quo_answer_case *of, struct quo_problem *ret)
+static void describe_declined_write(const struct quo_answer_case *of, struct quo_problem *ret)
 {
     const struct quo_change_result *change = &of->response->change;
     enum quo_problem_type type = quo_declined_problem(change->code);
 
     switch (change->code) {
     case QUO_CHANGE_CONDITION:
-        describe_condition(of, ret);
+        describe_failed_condition(of, ret);
         break;
     case QUO_CHANGE_BOUND:
-        describe_bound(of, ret);
+        describe_counter_bound(of, ret);
         break;
     case QUO_CHANGE_TOO_LARGE:
         quo_problem_set(ret, type,
@@ -254,7 +254,7 @@ void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *re
     const struct quo_record *value = quo_response_value(response);
     struct quo_problem problem;
 
-    describe(of, &problem);
+    describe_declined_write(of, &problem);
     quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, of);
     quo_answer_add_replayed(ret, response);
     bool is_of_now =
@@ -263,7 +263,7 @@ void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *re
         quo_answer_add_etag(ret, value->changed);
     if (response->change.code == QUO_CHANGE_CONDITION && value != NULL &&
         of->operation->prefers_representation)
-        add_representation(of, value, ret);
+        add_current_value(of, value, ret);
     else
         quo_answer_add_document(ret, &problem, of->facts);
 }

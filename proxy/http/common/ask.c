@@ -19,20 +19,21 @@ static bool parse_level(struct quo_slice name, enum quo_level *ret, struct quo_p
                     QUO_QUOTE(name));
 }
 
-static bool set_level(struct quo_slice name, struct quo_ask *ask, struct quo_problem *problem)
+static bool set_consistency_level(struct quo_slice name, struct quo_ask *ask,
+                                  struct quo_problem *problem)
 {
     ask->has_level = parse_level(name, &ask->level, problem);
     return ask->has_level;
 }
 
 /* Returns the words to put before a number that may have saturated at UINT64_MAX. */
-static const char *at_least(uint64_t number)
+static const char *prefix_if_saturated(uint64_t number)
 {
     return number == UINT64_MAX ? "at least " : "";
 }
 
-static bool set_duration(enum quo_parameter parameter, uint64_t ms, struct quo_ask *ask,
-                         struct quo_problem *problem)
+static bool set_duration_option(enum quo_parameter parameter, uint64_t ms, struct quo_ask *ask,
+                                struct quo_problem *problem)
 {
     const bool is_timeout = parameter == QUO_PARAMETER_TIMEOUT,
                is_within = parameter == QUO_PARAMETER_WITHIN;
@@ -50,7 +51,7 @@ static bool set_duration(enum quo_parameter parameter, uint64_t ms, struct quo_a
                     is_timeout  ? "A timeout of"
                     : is_within ? "within cannot be"
                                 : "A max-stale of",
-                    at_least(ms), ms, is_within ? "" : " is not allowed", min, max);
+                    prefix_if_saturated(ms), ms, is_within ? "" : " is not allowed", min, max);
 }
 
 static bool set_ttl(uint64_t ms, struct quo_ask *ask, struct quo_problem *problem)
@@ -62,10 +63,10 @@ static bool set_ttl(uint64_t ms, struct quo_ask *ask, struct quo_problem *proble
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                     "A ttl of %s%" PRIu64 " ms is not allowed; it must be from 1ms to %" PRIu64
                     "d.",
-                    at_least(ms), ms, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
+                    prefix_if_saturated(ms), ms, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
 }
 
-static void set_count(enum quo_parameter parameter, uint32_t count, struct quo_ask *ask)
+static void set_quorum_size(enum quo_parameter parameter, uint32_t count, struct quo_ask *ask)
 {
     if (parameter == QUO_PARAMETER_R)
         ask->r = (int32_t)count;
@@ -75,7 +76,7 @@ static void set_count(enum quo_parameter parameter, uint32_t count, struct quo_a
         ask->dw = (int32_t)count;
 }
 
-static bool is_duration(enum quo_parameter parameter)
+static bool is_duration_option(enum quo_parameter parameter)
 {
     return parameter == QUO_PARAMETER_TIMEOUT || parameter == QUO_PARAMETER_WITHIN ||
            parameter == QUO_PARAMETER_MAX_STALE;
@@ -112,8 +113,9 @@ static bool parse_duration(struct quo_slice text, enum quo_parameter parameter, 
     return true;
 }
 
-static bool set_count_of(enum quo_parameter parameter, const struct quo_query_string *query,
-                         struct quo_slice value, struct quo_ask *ask, struct quo_problem *problem)
+static bool parse_quorum_size(enum quo_parameter parameter, const struct quo_query_string *query,
+                              struct quo_slice value, struct quo_ask *ask,
+                              struct quo_problem *problem)
 {
     uint64_t count;
 
@@ -122,12 +124,12 @@ static bool set_count_of(enum quo_parameter parameter, const struct quo_query_st
                                 problem);
     if (count > COUNT_MAX)
         return quo_query_refuse(query, parameter, "there are not so many replicas", problem);
-    set_count(parameter, (uint32_t)count, ask);
+    set_quorum_size(parameter, (uint32_t)count, ask);
     return true;
 }
 
-static bool set_moment(enum quo_parameter parameter, const struct quo_query_string *query,
-                       struct quo_slice value, uint64_t *ret_ms, struct quo_problem *problem)
+static bool parse_timestamp(enum quo_parameter parameter, const struct quo_query_string *query,
+                            struct quo_slice value, uint64_t *ret_ms, struct quo_problem *problem)
 {
     uint64_t ms;
 
@@ -138,8 +140,8 @@ static bool set_moment(enum quo_parameter parameter, const struct quo_query_stri
     return true;
 }
 
-static bool set_parameter(enum quo_parameter parameter, const struct quo_query_string *query,
-                          struct quo_ask *ask, struct quo_problem *problem)
+static bool parse_query_option(enum quo_parameter parameter, const struct quo_query_string *query,
+                               struct quo_ask *ask, struct quo_problem *problem)
 {
     uint8_t decoded[VALUE_MAX];
     struct quo_slice value;
@@ -148,15 +150,15 @@ static bool set_parameter(enum quo_parameter parameter, const struct quo_query_s
     if (!quo_query_word(query, parameter, decoded, sizeof decoded, &value, problem))
         return false;
     if (parameter == QUO_PARAMETER_LEVEL)
-        return set_level(value, ask, problem);
+        return set_consistency_level(value, ask, problem);
     if (parameter == QUO_PARAMETER_ELSE)
         return parse_level(value, &ask->fallback, problem);
-    if (is_duration(parameter)) {
+    if (is_duration_option(parameter)) {
         if (!parse_duration(value, parameter, &ms))
             return quo_query_refuse(query, parameter,
                                     "a duration like 250ms, 2s or 250 (milliseconds) was expected",
                                     problem);
-        return set_duration(parameter, ms, ask, problem);
+        return set_duration_option(parameter, ms, ask, problem);
     }
     if (parameter == QUO_PARAMETER_SLOPPY) {
         ask->sloppy = quo_slice_is(value, "1");
@@ -174,12 +176,12 @@ static bool set_parameter(enum quo_parameter parameter, const struct quo_query_s
         return set_ttl(ms, ask, problem);
     }
     if (parameter == QUO_PARAMETER_EXPIRES)
-        return set_moment(parameter, query, value, &ask->expires_ms, problem);
+        return parse_timestamp(parameter, query, value, &ask->expires_ms, problem);
     if (parameter == QUO_PARAMETER_NOT_BEFORE)
-        return set_moment(parameter, query, value, &ask->period.not_before_ms, problem);
+        return parse_timestamp(parameter, query, value, &ask->period.not_before_ms, problem);
     if (parameter == QUO_PARAMETER_NOT_AFTER)
-        return set_moment(parameter, query, value, &ask->period.not_after_ms, problem);
-    return set_count_of(parameter, query, value, ask, problem);
+        return parse_timestamp(parameter, query, value, &ask->period.not_after_ms, problem);
+    return parse_quorum_size(parameter, query, value, ask, problem);
 }
 
 bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
@@ -189,7 +191,7 @@ bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
     struct quo_ask ask = QUO_ASK_NOTHING;
 
     for (int i = 0; rest != 0; i++, rest >>= 1) {
-        if ((rest & 1) != 0 && !set_parameter((enum quo_parameter)i, query, &ask, problem))
+        if ((rest & 1) != 0 && !parse_query_option((enum quo_parameter)i, query, &ask, problem))
             return false;
     }
     *ret = ask;
@@ -213,8 +215,8 @@ bool quo_ask_wait_of_query(const struct quo_query_string *query, uint32_t *ret_m
     return true;
 }
 
-static bool set_header_member(const struct quo_sf_parameter *member, unsigned *seen,
-                              struct quo_ask *ask, struct quo_problem *problem)
+static bool parse_header_option(const struct quo_sf_parameter *member, unsigned *seen,
+                                struct quo_ask *ask, struct quo_problem *problem)
 {
     const unsigned others =
         QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES);
@@ -245,13 +247,13 @@ static bool set_header_member(const struct quo_sf_parameter *member, unsigned *s
     if (parameter == QUO_PARAMETER_SLOPPY)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "The parameter sloppy of Consistency is there or not: it has no value.");
-    if (is_number && is_duration(parameter))
-        return set_duration(parameter, (uint64_t)member->value.integer, ask, problem);
+    if (is_number && is_duration_option(parameter))
+        return set_duration_option(parameter, (uint64_t)member->value.integer, ask, problem);
     if (!is_number || member->value.integer > COUNT_MAX)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "The parameter %s of Consistency must be a whole number%s.", quoted,
-                        is_duration(parameter) ? " of milliseconds" : " of replicas");
-    set_count(parameter, (uint32_t)member->value.integer, ask);
+                        is_duration_option(parameter) ? " of milliseconds" : " of replicas");
+    set_quorum_size(parameter, (uint32_t)member->value.integer, ask);
     return true;
 }
 
@@ -268,10 +270,10 @@ bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct qu
     if (item.value.type != QUO_SF_TOKEN)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "Consistency must begin with a level, as in strong;timeout=250.");
-    if (!set_level(item.value.text, &ask, problem))
+    if (!set_consistency_level(item.value.text, &ask, problem))
         return false;
     for (size_t i = 0; i < item.count; i++) {
-        if (!set_header_member(&item.parameters[i], &seen, &ask, problem))
+        if (!parse_header_option(&item.parameters[i], &seen, &ask, problem))
             return false;
     }
     *ret = ask;

@@ -8,7 +8,7 @@
 #define DIGITS "0123456789"
 
 /* Returns why this origin cannot be used, or NULL if it is valid. */
-static const char *fault_of(const char *origin)
+static const char *why_origin_is_invalid(const char *origin)
 {
     const char *host = strstr(origin, "://");
     const size_t scheme_len = strspn(origin, LETTERS DIGITS "+.-");
@@ -48,7 +48,7 @@ enum quo_status quo_origins_parse(const char *text, struct quo_origins *ret, cha
     for (size_t i = 0; i <= strlen(text); i++)
         origins->text[i] = (char)(text[i] >= 'A' && text[i] <= 'Z' ? text[i] + 32 : text[i]);
     while ((origin = strtok_r(rest, BETWEEN, &rest)) != NULL) {
-        const char *fault = fault_of(origin);
+        const char *fault = why_origin_is_invalid(origin);
 
         if (fault != NULL) {
             snprintf(why, why_size, "'%s' %s", origin, fault);
@@ -79,7 +79,7 @@ struct quo_slice quo_origins_of_page(const struct quo_http_request *request)
 
 /* Returns whether a browser sends such a request without a preflight (Fetch standard,
  * "CORS-safelisted"). */
-static bool is_sent_unasked(const struct quo_http_request *request)
+static bool needs_no_preflight(const struct quo_http_request *request)
 {
     static const char *const types[] = {"application/x-www-form-urlencoded", "multipart/form-data",
                                         "text/plain"};
@@ -115,7 +115,8 @@ static bool is_own_origin(const struct quo_http_request *request, struct quo_sli
            (forwarded != NULL && is_same_host(host, forwarded->value));
 }
 
-static bool refuse(const char *header, struct quo_slice value, struct quo_problem *problem)
+static bool refuse_cross_site(const char *header, struct quo_slice value,
+                              struct quo_problem *problem)
 {
     return QUO_FAIL(
         problem, QUO_PROBLEM_CROSS_SITE,
@@ -133,13 +134,14 @@ bool quo_cross_site_check(const struct quo_http_request *request, struct quo_pro
     if (site != NULL) {
         const bool is_same_site = quo_slice_is(site->value, "same-site");
 
-        if (quo_slice_is(site->value, "cross-site") || (is_same_site && is_sent_unasked(request)))
-            return refuse("Sec-Fetch-Site", site->value, problem);
+        if (quo_slice_is(site->value, "cross-site") ||
+            (is_same_site && needs_no_preflight(request)))
+            return refuse_cross_site("Sec-Fetch-Site", site->value, problem);
         if (is_same_site || quo_slice_is(site->value, "same-origin") ||
             quo_slice_is(site->value, "none"))
             return true;
     }
-    if (origin == NULL || !is_sent_unasked(request) || is_own_origin(request, origin->value))
+    if (origin == NULL || !needs_no_preflight(request) || is_own_origin(request, origin->value))
         return true;
-    return refuse("Origin", origin->value, problem);
+    return refuse_cross_site("Origin", origin->value, problem);
 }

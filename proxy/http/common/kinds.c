@@ -1,6 +1,6 @@
 #include "proxy/http/common/parsed.h"
 
-static bool is_blind_kind(const struct quo_namespace *ns)
+static bool has_only_blind_writes(const struct quo_namespace *ns)
 {
     return ns->kind == QUO_KIND_LWW || ns->kind == QUO_KIND_CRDT;
 }
@@ -12,7 +12,7 @@ bool quo_kinds_needs_consensus(const struct quo_parsed *parsed)
 }
 
 /* Says why a write needs consensus. */
-static const char *need_of(const struct quo_parsed *parsed)
+static const char *why_needs_consensus(const struct quo_parsed *parsed)
 {
     if (parsed->route == QUO_ROUTE_ADD)
         return "adds to a counter";
@@ -25,13 +25,13 @@ bool quo_kinds_check_write(const struct quo_parsed *parsed, struct quo_problem *
 {
     const struct quo_namespace *ns = parsed->ns;
 
-    if (is_blind_kind(ns)) {
+    if (has_only_blind_writes(ns)) {
         if (!quo_kinds_needs_consensus(parsed))
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "The write %s, but in namespace %s, of kind %s, writes do not read the "
                         "existing data. Kinds cas and mixed allow it.",
-                        need_of(parsed), ns->name, quo_kind_name(ns->kind));
+                        why_needs_consensus(parsed), ns->name, quo_kind_name(ns->kind));
     }
     if (!ns->require_idempotency_key || parsed->write.has_opid)
         return true;
@@ -44,7 +44,7 @@ bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_pro
     const struct quo_namespace *ns = parsed->ns;
     const struct quo_consistency *want = &parsed->consistency;
 
-    if (want->strong || is_blind_kind(ns))
+    if (want->strong || has_only_blind_writes(ns))
         return true;
     if (ns->kind == QUO_KIND_CAS)
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
@@ -58,11 +58,12 @@ bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_pro
         problem, QUO_PROBLEM_KIND_MISMATCH,
         "The write %s, which needs consensus, but level %s with w=%u and dw=%u is below the quorum "
         "of %u of namespace %s. Leave out the level and numbers, or ask for strong or all.",
-        need_of(parsed), quo_level_name(want->level), want->w, want->dw, ns->ws, ns->name);
+        why_needs_consensus(parsed), quo_level_name(want->level), want->w, want->dw, ns->ws,
+        ns->name);
 }
 
 /* Says why the write may not fall back to a weaker level, or returns NULL if it may. */
-static const char *find_need(const struct quo_parsed *parsed)
+static const char *why_fallback_is_forbidden(const struct quo_parsed *parsed)
 {
     if (parsed->ns->kind == QUO_KIND_CAS)
         return "its namespace is of kind cas, where every write goes through consensus";
@@ -82,7 +83,7 @@ static const char *find_need(const struct quo_parsed *parsed)
 
 bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const char *need = find_need(parsed);
+    const char *need = why_fallback_is_forbidden(parsed);
 
     if (parsed->consistency.fallback == 0 || need == NULL)
         return true;
@@ -105,7 +106,7 @@ bool quo_kinds_check_operation(const struct quo_parsed *parsed, struct quo_probl
                         "replica may still receive it later. Only writes through consensus can be "
                         "stopped, in kinds cas and mixed.");
     }
-    if (!is_blind_kind(parsed->ns))
+    if (!has_only_blind_writes(parsed->ns))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                     "In namespace %s, of kind %s, the id of a write is a v and its version; this "

@@ -7,7 +7,7 @@
 
 #define ANY_TYPE "application/octet-stream"
 
-static bool is_json(const struct quo_record *record)
+static bool is_json_value(const struct quo_record *record)
 {
     const struct quo_slice type = record->content_type;
     char why[8];
@@ -17,8 +17,8 @@ static bool is_json(const struct quo_record *record)
 }
 
 /* Writes the member named `text`, or the one named `base64` if the bytes are not UTF-8. */
-static void put_bytes(struct quo_json_writer *w, const char *text, const char *base64,
-                      struct quo_slice bytes)
+static void put_text_or_base64(struct quo_json_writer *w, const char *text, const char *base64,
+                               struct quo_slice bytes)
 {
     if (quo_utf8_is_valid(bytes))
         quo_json_bytes(w, text, bytes);
@@ -29,11 +29,11 @@ static void put_bytes(struct quo_json_writer *w, const char *text, const char *b
 void quo_value_put_write(struct quo_json_writer *w, struct quo_slice key,
                          const struct quo_record *record, uint64_t expires_ms)
 {
-    put_bytes(w, "key", "key-base64", key);
+    put_text_or_base64(w, "key", "key-base64", key);
     if (record->content_type.len > 0 && !quo_slice_is(record->content_type, ANY_TYPE))
         quo_json_any(w, "content-type", record->content_type);
     quo_json_moment(w, "expires", expires_ms);
-    put_bytes(w, "value", "base64", record->value);
+    put_text_or_base64(w, "value", "base64", record->value);
 }
 
 void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
@@ -47,7 +47,7 @@ void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
         return;
     quo_json_any(w, "content-type",
                  record.content_type.len > 0 ? record.content_type : quo_slice_of(ANY_TYPE));
-    if (!as_bytes && is_json(&record)) {
+    if (!as_bytes && is_json_value(&record)) {
         quo_json_string(w, "encoding", "json");
         quo_json_raw(w, "value", quo_json_text(record.value));
         return;

@@ -59,8 +59,9 @@ bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_p
            quo_query_refuse(query, parameter, "the id of an entry was expected", problem);
 }
 
-static bool parse_ask(const struct quo_http_request *request, const struct quo_query_string *query,
-                      struct quo_ask *ret, struct quo_problem *problem)
+static bool parse_consistency(const struct quo_http_request *request,
+                              const struct quo_query_string *query, struct quo_ask *ret,
+                              struct quo_problem *problem)
 {
     const struct quo_http_header *header = quo_request_header(request, "consistency");
     struct quo_ask from_header;
@@ -88,7 +89,7 @@ static bool parse_ask(const struct quo_http_request *request, const struct quo_q
     return true;
 }
 
-static bool is_whole_value(const struct quo_parsed *parsed)
+static bool writes_whole_value(const struct quo_parsed *parsed)
 {
     return (parsed->route == QUO_ROUTE_KEY && parsed->method == QUO_METHOD_PUT) ||
            (parsed->route == QUO_ROUTE_TIMELINE && parsed->method == QUO_METHOD_POST);
@@ -97,13 +98,13 @@ static bool is_whole_value(const struct quo_parsed *parsed)
 /* Only a value that is written has a time to live. */
 static bool check_ttl(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (parsed->ask.never_expires && !is_whole_value(parsed))
+    if (parsed->ask.never_expires && !writes_whole_value(parsed))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl=none is only for PUT, and for appending to a timeline.");
     if ((parsed->ask.ttl_ms != 0 || parsed->ask.never_expires) && parsed->ask.expires_ms != 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl and expires both say when the value ends: leave one of them out.");
-    if ((parsed->ask.ttl_ms == 0 && parsed->ask.expires_ms == 0) || is_whole_value(parsed) ||
+    if ((parsed->ask.ttl_ms == 0 && parsed->ask.expires_ms == 0) || writes_whole_value(parsed) ||
         parsed->method == QUO_METHOD_PATCH)
         return true;
     return QUO_FAIL(
@@ -113,8 +114,8 @@ static bool check_ttl(const struct quo_parsed *parsed, struct quo_problem *probl
 }
 
 /* A snapshot is read from the replicas that were counted when it was taken, a quorum [I4]. */
-static bool parse_snapshot(const struct quo_query_string *query, struct quo_ask *ask,
-                           struct quo_problem *problem)
+static bool parse_snapshot_id(const struct quo_query_string *query, struct quo_ask *ask,
+                              struct quo_problem *problem)
 {
     const struct quo_slice id = query->values[QUO_PARAMETER_SNAPSHOT];
     struct quo_ask meant = QUO_ASK_NOTHING;
@@ -141,9 +142,10 @@ static bool parse_snapshot(const struct quo_query_string *query, struct quo_ask 
 bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_parsed *parsed,
                            struct quo_problem *problem)
 {
-    return parse_ask(parsed->request, query, &parsed->ask, problem) && check_ttl(parsed, problem) &&
+    return parse_consistency(parsed->request, query, &parsed->ask, problem) &&
+           check_ttl(parsed, problem) &&
            (!quo_query_has(query, QUO_PARAMETER_SNAPSHOT) ||
-            parse_snapshot(query, &parsed->ask, problem));
+            parse_snapshot_id(query, &parsed->ask, problem));
 }
 
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
@@ -181,7 +183,7 @@ bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_pro
                         "before. Leave it out, or correct the clocks.");
     /* This comes after the digest was made, so a retry is the same request though the default
      * changes. A patch or an addition gets the default only if it creates the key. */
-    if (is_whole_value(parsed) && parsed->ask.ttl_ms == 0 && !parsed->ask.never_expires)
+    if (writes_whole_value(parsed) && parsed->ask.ttl_ms == 0 && !parsed->ask.never_expires)
         parsed->ask.ttl_ms = parsed->write.ttl_ms = parsed->ns->ttl_s * UINT64_C(1000);
     if (expires_ms == 0)
         return true;
@@ -197,7 +199,7 @@ bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_pro
 
 bool quo_request_check_quota(struct quo_parsed *parsed, uint64_t bytes, struct quo_problem *problem)
 {
-    const bool adds_data = is_whole_value(parsed) || parsed->method == QUO_METHOD_PATCH ||
+    const bool adds_data = writes_whole_value(parsed) || parsed->method == QUO_METHOD_PATCH ||
                            parsed->route == QUO_ROUTE_ADD || parsed->route == QUO_ROUTE_SET_ADD;
 
     if (!adds_data || bytes < parsed->ns->bytes_max)
@@ -208,7 +210,7 @@ bool quo_request_check_quota(struct quo_parsed *parsed, uint64_t bytes, struct q
     return parsed->write.only_replays;
 }
 
-static enum quo_request_type submission_type(const struct quo_parsed *parsed)
+static enum quo_request_type service_request_type(const struct quo_parsed *parsed)
 {
     switch (parsed->method) {
     case QUO_METHOD_PUT:
@@ -226,7 +228,7 @@ static enum quo_request_type submission_type(const struct quo_parsed *parsed)
 
 struct quo_request quo_request_submission(const struct quo_parsed *parsed, struct quo_slice body)
 {
-    enum quo_request_type type = submission_type(parsed);
+    enum quo_request_type type = service_request_type(parsed);
     struct quo_request ret = {
         .type = type,
         .ns = parsed->ns,
@@ -246,7 +248,7 @@ struct quo_request quo_request_submission(const struct quo_parsed *parsed, struc
     return ret;
 }
 
-static bool is_field_text(struct quo_slice text)
+static bool is_valid_header_value(struct quo_slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
         if ((text.data[i] < 0x20 && text.data[i] != '\t') || text.data[i] == 0x7f)
@@ -266,7 +268,7 @@ static bool parse_content_type(struct quo_parsed *ret, struct quo_problem *probl
                                  QUO_PROBLEM_BAD_HEADER,
                                  "Content-Type has %zu bytes; at most %u are kept.",
                                  type->value.len, QUO_CONTENT_TYPE_MAX);
-    if (!is_field_text(type->value))
+    if (!is_valid_header_value(type->value))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Content-Type holds a control character.");
     if (ret->route == QUO_ROUTE_TIMELINE && !quo_utf8_is_valid(type->value))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
@@ -277,7 +279,8 @@ static bool parse_content_type(struct quo_parsed *ret, struct quo_problem *probl
 }
 
 /* Refuses encoded and partial bodies, which could be neither returned as sent nor read as JSON. */
-static bool check_encoding(const struct quo_http_request *request, struct quo_problem *problem)
+static bool check_content_encoding(const struct quo_http_request *request,
+                                   struct quo_problem *problem)
 {
     const struct quo_http_header *encoding = quo_request_header(request, "content-encoding");
 
@@ -306,7 +309,7 @@ bool quo_body_check(struct quo_parsed *ret, struct quo_problem *problem)
 
     if (ret->method == QUO_METHOD_DELETE)
         return true;
-    return check_encoding(ret->request, problem) &&
+    return check_content_encoding(ret->request, problem) &&
            (!is_value || (parse_content_type(ret, problem) &&
                           quo_body_check_size(ret->request, "value", ret->ns, problem)));
 }

@@ -52,7 +52,8 @@ bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)
     return false;
 }
 
-static bool refuse_name(struct quo_slice name, unsigned allowed, struct quo_problem *problem)
+static bool refuse_unknown_parameter(struct quo_slice name, unsigned allowed,
+                                     struct quo_problem *problem)
 {
     char list[LIST_MAX] = "";
     size_t len = 0;
@@ -69,15 +70,15 @@ static bool refuse_name(struct quo_slice name, unsigned allowed, struct quo_prob
 }
 
 /* Parses one name=value pair. */
-static bool take_pair(struct quo_slice pair, unsigned allowed, struct quo_query_string *query,
-                      struct quo_problem *problem)
+static bool parse_name_value(struct quo_slice pair, unsigned allowed,
+                             struct quo_query_string *query, struct quo_problem *problem)
 {
     struct quo_slice value = pair;
     const struct quo_slice name = quo_slice_cut(&value, '=');
     enum quo_parameter parameter;
 
     if (!quo_parameter_find(name, &parameter) || (allowed >> parameter & 1) == 0)
-        return refuse_name(name, allowed, problem);
+        return refuse_unknown_parameter(name, allowed, problem);
     if (quo_query_has(query, parameter))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY, "The query parameter %s is given twice.",
                         names[parameter]);
@@ -93,7 +94,7 @@ bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_s
     while (text.len > 0) {
         const struct quo_slice pair = quo_slice_cut(&text, '&');
 
-        if (pair.len > 0 && !take_pair(pair, allowed, ret, problem))
+        if (pair.len > 0 && !parse_name_value(pair, allowed, ret, problem))
             return false;
     }
     return true;
@@ -108,7 +109,7 @@ bool quo_query_parse_one(struct quo_slice text, enum quo_parameter parameter,
         struct quo_slice value = pair;
 
         if (quo_slice_is(quo_slice_cut(&value, '='), names[parameter]) &&
-            !take_pair(pair, 1u << parameter, ret, problem))
+            !parse_name_value(pair, 1u << parameter, ret, problem))
             return false;
     }
     return true;
@@ -163,8 +164,8 @@ bool quo_query_switch(const struct quo_query_string *query, enum quo_parameter p
 
 #define LIMIT_DIGITS_MAX 32u
 
-static bool set_limit(const struct quo_query_string *query, struct quo_paging *paging,
-                      struct quo_problem *problem)
+static bool parse_limit(const struct quo_query_string *query, struct quo_paging *paging,
+                        struct quo_problem *problem)
 {
     uint8_t digits[LIMIT_DIGITS_MAX];
     struct quo_slice text;
@@ -181,8 +182,8 @@ static bool set_limit(const struct quo_query_string *query, struct quo_paging *p
     return quo_query_refuse(query, QUO_PARAMETER_LIMIT, wanted, problem);
 }
 
-static bool set_prefix(struct quo_slice text, struct quo_paging *paging,
-                       struct quo_problem *problem)
+static bool parse_prefix(struct quo_slice text, struct quo_paging *paging,
+                         struct quo_problem *problem)
 {
     size_t at = 0;
 
@@ -202,7 +203,8 @@ static bool set_prefix(struct quo_slice text, struct quo_paging *paging,
     }
 }
 
-static struct quo_slice value_of(const struct quo_query_string *query, enum quo_parameter parameter)
+static struct quo_slice value_or_empty(const struct quo_query_string *query,
+                                       enum quo_parameter parameter)
 {
     return quo_query_has(query, parameter) ? query->values[parameter] : quo_slice(NULL, 0);
 }
@@ -211,17 +213,17 @@ bool quo_paging_of_query(const struct quo_query_string *query, struct quo_paging
                          struct quo_problem *problem)
 {
     ret->limit = QUO_PAGE_DEFAULT;
-    ret->cursor = value_of(query, QUO_PARAMETER_CURSOR);
-    ret->before = value_of(query, QUO_PARAMETER_BEFORE);
-    if (quo_query_has(query, QUO_PARAMETER_LIMIT) && !set_limit(query, ret, problem))
+    ret->cursor = value_or_empty(query, QUO_PARAMETER_CURSOR);
+    ret->before = value_or_empty(query, QUO_PARAMETER_BEFORE);
+    if (quo_query_has(query, QUO_PARAMETER_LIMIT) && !parse_limit(query, ret, problem))
         return false;
-    return set_prefix(value_of(query, QUO_PARAMETER_PREFIX), ret, problem);
+    return parse_prefix(value_or_empty(query, QUO_PARAMETER_PREFIX), ret, problem);
 }
 
 bool quo_paging_values(const struct quo_query_string *query, bool *ret_values, bool *ret_bytes,
                        struct quo_problem *problem)
 {
-    const struct quo_slice text = value_of(query, QUO_PARAMETER_VALUES);
+    const struct quo_slice text = value_or_empty(query, QUO_PARAMETER_VALUES);
 
     *ret_bytes = quo_slice_is(text, "bytes");
     *ret_values = *ret_bytes || quo_slice_is(text, "1");

@@ -19,8 +19,8 @@ bool quo_json_body_check(struct quo_slice text, const char *what, struct quo_pro
                     what, fault.at, fault.what);
 }
 
-static int take_part(struct quo_json_reader *reader, enum quo_json_part part, const void *text,
-                     size_t len)
+static int forward_token(struct quo_json_reader *reader, enum quo_json_part part, const void *text,
+                         size_t len)
 {
     if (reader->depth == 0)
         return QUO_JSON_FAIL(reader, "%s", reader->wanted);
@@ -29,44 +29,44 @@ static int take_part(struct quo_json_reader *reader, enum quo_json_part part, co
 
 static int on_null(void *reader)
 {
-    return take_part(reader, QUO_JSON_PART_NULL, NULL, 0);
+    return forward_token(reader, QUO_JSON_PART_NULL, NULL, 0);
 }
 
 static int on_boolean(void *reader, int value)
 {
-    return take_part(reader, QUO_JSON_PART_BOOLEAN, value ? "1" : "0", 1);
+    return forward_token(reader, QUO_JSON_PART_BOOLEAN, value ? "1" : "0", 1);
 }
 
 static int on_number(void *reader, const char *text, size_t len)
 {
-    return take_part(reader, QUO_JSON_PART_NUMBER, text, len);
+    return forward_token(reader, QUO_JSON_PART_NUMBER, text, len);
 }
 
 static int on_string(void *reader, const unsigned char *text, size_t len)
 {
-    return take_part(reader, QUO_JSON_PART_TEXT, text, len);
+    return forward_token(reader, QUO_JSON_PART_TEXT, text, len);
 }
 
-static int on_name(void *reader, const unsigned char *text, size_t len)
+static int on_member_name(void *reader, const unsigned char *text, size_t len)
 {
-    return take_part(reader, QUO_JSON_PART_NAME, text, len);
+    return forward_token(reader, QUO_JSON_PART_NAME, text, len);
 }
 
-static int on_list(void *reader)
+static int on_list_begin(void *reader)
 {
-    return take_part(reader, QUO_JSON_PART_LIST, NULL, 0);
+    return forward_token(reader, QUO_JSON_PART_LIST, NULL, 0);
 }
 
 static int on_list_end(void *reader)
 {
-    return take_part(reader, QUO_JSON_PART_LIST_END, NULL, 0);
+    return forward_token(reader, QUO_JSON_PART_LIST_END, NULL, 0);
 }
 
-static int on_object(void *context)
+static int on_object_begin(void *context)
 {
     struct quo_json_reader *reader = context;
 
-    return reader->depth++ == 0 || take_part(reader, QUO_JSON_PART_OBJECT, NULL, 0);
+    return reader->depth++ == 0 || forward_token(reader, QUO_JSON_PART_OBJECT, NULL, 0);
 }
 
 static int on_object_end(void *context)
@@ -84,10 +84,10 @@ bool quo_json_body_read(struct quo_slice text, struct quo_json_reader *reader)
         .yajl_boolean = on_boolean,
         .yajl_number = on_number,
         .yajl_string = on_string,
-        .yajl_start_map = on_object,
-        .yajl_map_key = on_name,
+        .yajl_start_map = on_object_begin,
+        .yajl_map_key = on_member_name,
         .yajl_end_map = on_object_end,
-        .yajl_start_array = on_list,
+        .yajl_start_array = on_list_begin,
         .yajl_end_array = on_list_end,
     };
     const struct quo_slice document = quo_json_text(text);
@@ -115,8 +115,8 @@ struct string_list {
     enum quo_json_part last; /* 0 before the first part. */
 };
 
-static bool take_listed(struct quo_json_reader *reader, enum quo_json_part part,
-                        struct quo_slice text)
+static bool on_list_token(struct quo_json_reader *reader, enum quo_json_part part,
+                          struct quo_slice text)
 {
     struct string_list *list = QUO_CONTAINER_OF(reader, struct string_list, reader);
     const enum quo_json_part last = list->last;
@@ -135,7 +135,7 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
 {
     char wanted[96];
     struct string_list list = {
-        .reader = {.what = "body", .wanted = wanted, .take = take_listed, .problem = problem},
+        .reader = {.what = "body", .wanted = wanted, .take = on_list_token, .problem = problem},
         .member = member,
         .take = take,
         .context = context};

@@ -25,8 +25,8 @@ bool quo_session_add(struct quo_slice text, const struct quo_token_secret *secre
 
 /* Merges the tokens of one header line. An intermediary may have joined several lines with commas
  * (RFC 9110 section 5.3). */
-static bool merge_line(struct quo_slice line, const struct quo_token_secret *secret,
-                       struct quo_token *token, struct quo_problem *problem)
+static bool merge_header_tokens(struct quo_slice line, const struct quo_token_secret *secret,
+                                struct quo_token *token, struct quo_problem *problem)
 {
     do {
         if (!quo_session_add(quo_slice_trim(quo_slice_cut(&line, ','), " \t"), secret, token,
@@ -49,7 +49,7 @@ bool quo_session_parse(const struct quo_http_request *request,
 
         if (!quo_slice_equal(header->name, name))
             continue;
-        if (!merge_line(header->value, secret, ret, problem))
+        if (!merge_header_tokens(header->value, secret, ret, problem))
             return false;
         *ret_has = true;
     }

@@ -4,7 +4,7 @@
 
 /* What is on no disk is shown to no reader yet, and may be lost: its session could neither read it
  * nor, once the token does not list the key any more, notice that. */
-static void want_disk(struct quo_consistency *want)
+static void require_durable_write(struct quo_consistency *want)
 {
     if (want->dw == 0 && want->w > 0 && !QUO_MUTANT(SESSION_WRITE_UNSYNCED))
         want->dw = 1;
@@ -19,7 +19,7 @@ void quo_session_ask(const struct quo_token *token, struct quo_token_key key,
 
     if (operation->type != QUO_REQUEST_GET) {
         operation->above = token->max_hlc;
-        want_disk(&operation->consistency);
+        require_durable_write(&operation->consistency);
     } else if (listed != NULL) {
         operation->fresh.least = listed->seen;
         operation->fresh.is_firm = listed->is_firm;

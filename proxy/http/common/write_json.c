@@ -12,7 +12,7 @@
 #include "proxy/text/utf8.h"
 #include "quorate/collection.h"
 
-static void print_text(void *context, const char *bytes, size_t len)
+static void append_to_output(void *context, const char *bytes, size_t len)
 {
     struct quo_json_writer *w = context;
 
@@ -21,7 +21,7 @@ static void print_text(void *context, const char *bytes, size_t len)
 }
 
 /* Writes the member's name, if it has one. Returns false if the writer has no generator. */
-static bool put_name(struct quo_json_writer *w, const char *name)
+static bool put_member_name(struct quo_json_writer *w, const char *name)
 {
     if (w->gen != NULL && name != NULL)
         yajl_gen_string(w->gen, (const unsigned char *)name, strlen(name));
@@ -34,7 +34,7 @@ void quo_json_begin(struct quo_json_writer *w, struct quo_text *text)
     w->text = text;
     w->lists = 0;
     if (w->gen != NULL)
-        yajl_gen_config(w->gen, yajl_gen_print_callback, print_text, w);
+        yajl_gen_config(w->gen, yajl_gen_print_callback, append_to_output, w);
     else
         text->failed = true;
     quo_json_object(w, NULL);
@@ -59,21 +59,21 @@ size_t quo_json_finish(struct quo_json_writer *w, const char *ending)
     quo_json_end(w);
     if (w->gen != NULL)
         yajl_gen_free(w->gen);
-    print_text(w, ending, strlen(ending));
+    append_to_output(w, ending, strlen(ending));
     return w->text->failed ? 0 : w->text->size;
 }
 
 void quo_json_object(struct quo_json_writer *w, const char *name)
 {
     w->lists <<= 1;
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_map_open(w->gen);
 }
 
 void quo_json_list(struct quo_json_writer *w, const char *name)
 {
     w->lists = w->lists << 1 | 1;
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_array_open(w->gen);
 }
 
@@ -86,7 +86,7 @@ void quo_json_end(struct quo_json_writer *w)
 
 void quo_json_bytes(struct quo_json_writer *w, const char *name, struct quo_slice text)
 {
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_string(w->gen, text.len > 0 ? text.data : (const uint8_t *)"", text.len);
 }
 
@@ -111,13 +111,13 @@ void quo_json_format(struct quo_json_writer *w, const char *name, const char *fo
 
 void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice json)
 {
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_number(w->gen, (const char *)json.data, json.len); /* It copies any text. */
 }
 
 void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number)
 {
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_integer(w->gen, number);
 }
 
@@ -128,13 +128,13 @@ void quo_json_number(struct quo_json_writer *w, const char *name, uint64_t numbe
 
 void quo_json_bool(struct quo_json_writer *w, const char *name, bool value)
 {
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_bool(w->gen, value);
 }
 
 void quo_json_null(struct quo_json_writer *w, const char *name)
 {
-    if (put_name(w, name))
+    if (put_member_name(w, name))
         yajl_gen_null(w->gen);
 }
 

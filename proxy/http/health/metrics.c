@@ -26,7 +26,7 @@ struct place {
 #define HTTP(field) ((struct place){PART_HTTP, offsetof(struct quo_http_stats, field)})
 
 /* The counter `index` places after `place`, summed over the loops. */
-static uint64_t sum(const struct quo_http_sources *sources, struct place place, size_t index)
+static uint64_t sum_loops(const struct quo_http_sources *sources, struct place place, size_t index)
 {
     uint64_t total = 0;
 
@@ -57,15 +57,15 @@ static const struct {
 #undef QUO_HTTP_COUNTER
 };
 
-static void add_counters(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_unlabelled_counters(const struct quo_http_sources *sources, struct quo_text *text)
 {
     for (size_t i = 0; i < QUO_COUNT(counters); i++) {
         quo_metric_head(text, counters[i].metric, "counter", counters[i].help);
-        quo_metric_value(text, counters[i].metric, "", sum(sources, counters[i].place, 0));
+        quo_metric_value(text, counters[i].metric, "", sum_loops(sources, counters[i].place, 0));
     }
 }
 
-static void add_durations(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_latency_histograms(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_request_duration_seconds";
     const struct quo_histogram *histograms[QUO_LOOPS_MAX];
@@ -86,7 +86,7 @@ static void add_durations(const struct quo_http_sources *sources, struct quo_tex
 
 /* Returns whether this verdict is possible. Reads are never written or declined, writes are never
  * found or absent, and only a read at level session can be unsatisfied. */
-static bool may_end(bool is_write, int level, int verdict)
+static bool is_verdict_possible(bool is_write, int level, int verdict)
 {
     switch (verdict) {
     case QUO_VERDICT_UNSATISFIED:
@@ -102,7 +102,7 @@ static bool may_end(bool is_write, int level, int verdict)
     }
 }
 
-static void add_verdicts(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_verdict_counters(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_requests_total";
     char labels[96];
@@ -111,9 +111,9 @@ static void add_verdicts(const struct quo_http_sources *sources, struct quo_text
     for (int op = 0; op < 2; op++) {
         for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
             for (int verdict = QUO_VERDICT_FOUND; verdict < (int)QUO_VERDICTS; verdict++) {
-                uint64_t count = sum(sources, SERVICE(verdicts[op][level]), (size_t)verdict);
+                uint64_t count = sum_loops(sources, SERVICE(verdicts[op][level]), (size_t)verdict);
 
-                if (count == 0 && !may_end(op == 1, level, verdict))
+                if (count == 0 && !is_verdict_possible(op == 1, level, verdict))
                     continue;
                 snprintf(labels, sizeof labels, "op=\"%s\",level=\"%s\",verdict=\"%s\"",
                          op_names[op], quo_level_name((enum quo_level)level),
@@ -124,7 +124,7 @@ static void add_verdicts(const struct quo_http_sources *sources, struct quo_text
     }
 }
 
-static void add_fallbacks(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_fallback_counters(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_fallbacks_total";
     char labels[64];
@@ -136,13 +136,13 @@ static void add_fallbacks(const struct quo_http_sources *sources, struct quo_tex
             snprintf(labels, sizeof labels, "asked=\"%s\",level=\"%s\"",
                      quo_level_name((enum quo_level)asked), quo_level_name((enum quo_level)level));
             quo_metric_value(text, name, labels,
-                             sum(sources, SERVICE(fallbacks[asked]), (size_t)level));
+                             sum_loops(sources, SERVICE(fallbacks[asked]), (size_t)level));
         }
     }
 }
 
 /* Writes how stale reads were, for those that were afterwards compared with all replicas. */
-static void add_behind(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_staleness_metrics(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *behind = "quo_read_behind_seconds", *current = "quo_reads_current_total";
     const struct quo_histogram *histograms[QUO_LOOPS_MAX];
@@ -160,11 +160,12 @@ static void add_behind(const struct quo_http_sources *sources, struct quo_text *
                     "Reads that were checked against all replicas, and had missed no write.");
     for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_BOUNDED; level++) {
         snprintf(labels, sizeof labels, "level=\"%s\"", quo_level_name((enum quo_level)level));
-        quo_metric_value(text, current, labels, sum(sources, SERVICE(not_behind), (size_t)level));
+        quo_metric_value(text, current, labels,
+                         sum_loops(sources, SERVICE(not_behind), (size_t)level));
     }
 }
 
-static void add_scans(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_scan_metrics(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_scans_total", *duration = "quo_scan_duration_seconds";
     static const enum quo_verdict ends[] = {QUO_VERDICT_FOUND, QUO_VERDICT_UNAVAILABLE,
@@ -175,7 +176,7 @@ static void add_scans(const struct quo_http_sources *sources, struct quo_text *t
     quo_metric_head(text, name, "counter", "Scans of a partition, by outcome.");
     for (size_t i = 0; i < QUO_COUNT(ends); i++) {
         snprintf(labels, sizeof labels, "verdict=\"%s\"", verdict_names[ends[i]]);
-        quo_metric_value(text, name, labels, sum(sources, SERVICE(scan_verdicts), ends[i]));
+        quo_metric_value(text, name, labels, sum_loops(sources, SERVICE(scan_verdicts), ends[i]));
     }
     quo_metric_head(text, duration, "histogram", "Time from the start of a scan to its result.");
     for (uint32_t i = 0; i < sources->loops; i++)
@@ -183,14 +184,14 @@ static void add_scans(const struct quo_http_sources *sources, struct quo_text *t
     quo_metric_histogram(text, duration, "", histograms, sources->loops);
 }
 
-static void add_responses(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_status_code_counters(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_http_responses_total";
     char labels[32];
 
     quo_metric_head(text, name, "counter", "Responses by status code.");
     for (int status = 100; status < 600; status++) {
-        uint64_t count = sum(sources, HTTP(responses), (size_t)status);
+        uint64_t count = sum_loops(sources, HTTP(responses), (size_t)status);
 
         if (count == 0)
             continue;
@@ -199,7 +200,7 @@ static void add_responses(const struct quo_http_sources *sources, struct quo_tex
     }
 }
 
-static void add_floods(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_flood_counters(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_http_floods_total";
     char labels[32];
@@ -207,7 +208,7 @@ static void add_floods(const struct quo_http_sources *sources, struct quo_text *
     quo_metric_head(text, name, "counter", "HTTP/2 connections closed for a flood of frames.");
     for (int flood = QUO_FLOOD_NONE + 1; flood < QUO_FLOOD_COUNT; flood++) {
         snprintf(labels, sizeof labels, "kind=\"%s\"", quo_flood_name((enum quo_flood)flood));
-        quo_metric_value(text, name, labels, sum(sources, HTTP(floods), (size_t)flood));
+        quo_metric_value(text, name, labels, sum_loops(sources, HTTP(floods), (size_t)flood));
     }
 }
 
@@ -236,7 +237,7 @@ void quo_http_shortage(const struct quo_http_sources *sources, struct quo_shorta
 
 /* Returns the upper bound in us of the bucket with the median; for the last bucket, its lower
  * bound. */
-static uint64_t median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS], uint64_t total)
+static uint64_t histogram_median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS], uint64_t total)
 {
     uint64_t passed = 0;
     size_t bucket = 0;
@@ -249,17 +250,17 @@ static uint64_t median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS], uint64_t
 struct quo_audit_report quo_http_promises(const struct quo_http_sources *sources)
 {
     struct quo_audit_report ret = {
-        .checked = sum(sources, SERVICE(audit_checked), 0),
-        .violations = sum(sources, SERVICE(audit_violations), 0),
-        .current = sum(sources, SERVICE(not_behind), QUO_LEVEL_EVENTUAL),
+        .checked = sum_loops(sources, SERVICE(audit_checked), 0),
+        .violations = sum_loops(sources, SERVICE(audit_violations), 0),
+        .current = sum_loops(sources, SERVICE(not_behind), QUO_LEVEL_EVENTUAL),
     };
     uint64_t counts[QUO_HISTOGRAM_BUCKETS];
 
     for (size_t i = 0; i < QUO_HISTOGRAM_BUCKETS; i++) {
-        counts[i] = sum(sources, SERVICE(behind[QUO_LEVEL_EVENTUAL].buckets), i);
+        counts[i] = sum_loops(sources, SERVICE(behind[QUO_LEVEL_EVENTUAL].buckets), i);
         ret.behind += counts[i];
     }
-    ret.behind_us = ret.behind > 0 ? median_us(counts, ret.behind) : 0;
+    ret.behind_us = ret.behind > 0 ? histogram_median_us(counts, ret.behind) : 0;
     return ret;
 }
 
@@ -278,21 +279,21 @@ static void add_gauge(struct quo_text *text, const char *name, const char *help,
     quo_metric_value(text, name, "", value);
 }
 
-static void add_gauges(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_text *text)
 {
     /* The counts of ends are read before those of beginnings, so that no difference is negative. */
-    uint64_t closed = sum(sources, HTTP(closed), 0);
-    uint64_t tls_closed = sum(sources, HTTP(tls_closed), 0);
-    uint64_t ended = sum(sources, HTTP(cancelled), 0);
+    uint64_t closed = sum_loops(sources, HTTP(closed), 0);
+    uint64_t tls_closed = sum_loops(sources, HTTP(tls_closed), 0);
+    uint64_t ended = sum_loops(sources, HTTP(cancelled), 0);
 
     for (size_t status = 100; status < 600; status++)
-        ended += sum(sources, HTTP(responses), status);
+        ended += sum_loops(sources, HTTP(responses), status);
     add_gauge(text, "quo_http_connections", "Connections that are open.",
-              sum(sources, HTTP(accepted), 0) - closed);
+              sum_loops(sources, HTTP(accepted), 0) - closed);
     add_gauge(text, "quo_tls_connections", "Open connections that use TLS.",
-              sum(sources, HTTP(tls_handshakes), 0) - tls_closed);
+              sum_loops(sources, HTTP(tls_handshakes), 0) - tls_closed);
     add_gauge(text, "quo_http_requests_waiting", "Requests that are waiting for their response.",
-              sum(sources, HTTP(requests), 0) - ended);
+              sum_loops(sources, HTTP(requests), 0) - ended);
     add_gauge(text, "quo_partitions_lacking_quorum",
               "Partitions in which strong operations of some namespace would fail now.",
               quo_http_lacking(sources));
@@ -315,8 +316,8 @@ static void add_gauges(const struct quo_http_sources *sources, struct quo_text *
                   (uint64_t)quo_member_tls_expires(sources->links));
 }
 
-static void add_namespaces(const struct quo_http_sources *sources, const struct quo_map *map,
-                           struct quo_text *text)
+static void add_namespace_quorum_gauges(const struct quo_http_sources *sources,
+                                        const struct quo_map *map, struct quo_text *text)
 {
     static const char metric[] = "quo_namespace_partitions_lacking_quorum";
     struct quo_shortage shortage;
@@ -333,7 +334,7 @@ static void add_namespaces(const struct quo_http_sources *sources, const struct 
     }
 }
 
-static void add_open(const struct quo_http_open *open, struct quo_text *text)
+static void add_open_access_gauges(const struct quo_http_open *open, struct quo_text *text)
 {
     static const char metric[] = "quo_open";
 
@@ -345,15 +346,15 @@ static void add_open(const struct quo_http_open *open, struct quo_text *text)
     quo_metric_value(text, metric, "warning=\"cluster.open\"", open->cluster_open);
 }
 
-static const char *node_labels(const struct quo_node_info *node, char out[NODE_LABELS_MAX])
+static const char *format_node_labels(const struct quo_node_info *node, char out[NODE_LABELS_MAX])
 {
     snprintf(out, NODE_LABELS_MAX, "node=\"%s\",replica=\"%016" PRIx64 "\"", node->name,
              node->replica);
     return out;
 }
 
-static void add_nodes(const struct quo_http_sources *sources, const struct quo_map *map,
-                      struct quo_env *env, struct quo_text *text)
+static void add_node_link_gauges(const struct quo_http_sources *sources, const struct quo_map *map,
+                                 struct quo_env *env, struct quo_text *text)
 {
     static const char loops[] = "quo_node_connections", clock[] = "quo_node_clock_offset_seconds";
     char labels[NODE_LABELS_MAX];
@@ -361,16 +362,16 @@ static void add_nodes(const struct quo_http_sources *sources, const struct quo_m
     quo_metric_head(text, "quo_node_up", "gauge", "Whether this proxy reaches the storage node.");
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0)
-            quo_metric_value(text, "quo_node_up", node_labels(&map->nodes[i], labels),
-                             sum(sources, SERVICE(node_up), i) > 0);
+            quo_metric_value(text, "quo_node_up", format_node_labels(&map->nodes[i], labels),
+                             sum_loops(sources, SERVICE(node_up), i) > 0);
     }
 
     quo_metric_head(text, loops, "gauge",
                     "Event loops of this proxy that are connected to the storage node.");
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0)
-            quo_metric_value(text, loops, node_labels(&map->nodes[i], labels),
-                             sum(sources, SERVICE(node_up), i));
+            quo_metric_value(text, loops, format_node_labels(&map->nodes[i], labels),
+                             sum_loops(sources, SERVICE(node_up), i));
     }
     quo_metric_head(text, clock, "gauge",
                     "By how much the storage node's clock is ahead of this proxy's, as of its last "
@@ -380,11 +381,11 @@ static void add_nodes(const struct quo_http_sources *sources, const struct quo_m
 
         if (map->nodes[i].port != 0 && quo_node_clocks_ahead(sources->clocks, i, quo_wall_ms(env),
                                                              quo_mono_us(env), &ahead_ms))
-            quo_metric_signed_ms(text, clock, node_labels(&map->nodes[i], labels), ahead_ms);
+            quo_metric_signed_ms(text, clock, format_node_labels(&map->nodes[i], labels), ahead_ms);
     }
 }
 
-static void add_build(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_build_info(const struct quo_http_sources *sources, struct quo_text *text)
 {
     char labels[128];
 
@@ -397,23 +398,24 @@ static void add_build(const struct quo_http_sources *sources, struct quo_text *t
 void quo_http_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
                          struct quo_env *env, struct quo_text *text)
 {
-    add_build(sources, text);
-    add_durations(sources, text);
-    add_verdicts(sources, text);
-    add_fallbacks(sources, text);
-    add_behind(sources, text);
-    add_scans(sources, text);
-    add_counters(sources, text);
-    add_gauges(sources, text);
-    add_namespaces(sources, map, text);
-    add_open(&sources->open, text);
-    add_nodes(sources, map, env, text);
-    add_responses(sources, text);
-    add_floods(sources, text);
+    add_build_info(sources, text);
+    add_latency_histograms(sources, text);
+    add_verdict_counters(sources, text);
+    add_fallback_counters(sources, text);
+    add_staleness_metrics(sources, text);
+    add_scan_metrics(sources, text);
+    add_unlabelled_counters(sources, text);
+    add_proxy_gauges(sources, text);
+    add_namespace_quorum_gauges(sources, map, text);
+    add_open_access_gauges(&sources->open, text);
+    add_node_link_gauges(sources, map, env, text);
+    add_status_code_counters(sources, text);
+    add_flood_counters(sources, text);
     quo_metric_process(text);
 }
 
-static void add_refusals(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_access_refusal_counters(const struct quo_http_sources *sources,
+                                        struct quo_text *text)
 {
     const char *name = "quo_refused_total";
     char labels[48];
@@ -422,11 +424,11 @@ static void add_refusals(const struct quo_http_sources *sources, struct quo_text
                     "Requests, and lines of batches, that were refused for who sent them.");
     for (int why = QUO_REFUSAL_NONE + 1; why < QUO_REFUSAL_COUNT; why++) {
         snprintf(labels, sizeof labels, "why=\"%s\"", quo_refusal_name((enum quo_refusal)why));
-        quo_metric_value(text, name, labels, sum(sources, HTTP(refusals), (size_t)why));
+        quo_metric_value(text, name, labels, sum_loops(sources, HTTP(refusals), (size_t)why));
     }
 }
 
-static void add_identities(const struct quo_access *access, struct quo_text *text)
+static void add_requests_per_identity(const struct quo_access *access, struct quo_text *text)
 {
     const char *name = "quo_identity_requests_total";
     char labels[QUO_IDENTITY_NAME_MAX + 16];
@@ -453,8 +455,8 @@ void quo_http_access_exposition(const struct quo_http_sources *sources,
                     "be the same at all proxies.");
     snprintf(labels, sizeof labels, "sha256=\"%s\"", access->sha256);
     quo_metric_value(text, "quo_access_info", labels, 1);
-    add_refusals(sources, text);
-    add_identities(access, text);
+    add_access_refusal_counters(sources, text);
+    add_requests_per_identity(access, text);
 }
 
 static void add_node_gauge(const struct quo_node_gauges *gauges, const struct quo_map *map,
@@ -466,7 +468,7 @@ static void add_node_gauge(const struct quo_node_gauges *gauges, const struct qu
     quo_metric_head(text, metric, "gauge", help);
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0 && quo_node_gauge(gauges, i, gauge) != QUO_GAUGE_UNKNOWN)
-            quo_metric_value(text, metric, node_labels(&map->nodes[i], labels),
+            quo_metric_value(text, metric, format_node_labels(&map->nodes[i], labels),
                              quo_node_gauge(gauges, i, gauge));
     }
 }

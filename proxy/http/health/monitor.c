@@ -52,7 +52,7 @@ void quo_monitor_reports(struct quo_monitor *monitor, const struct quo_traffic_s
     }
 }
 
-static void on_tried(void *context, const struct quo_trial_result *result)
+static void on_trial_finished(void *context, const struct quo_trial_result *result)
 {
     struct quo_monitor *monitor = context;
 
@@ -83,7 +83,7 @@ void quo_monitor_failures(struct quo_monitor *monitor, struct quo_service *servi
     monitor->tried_us = now_us;
     monitor->failures = failures;
     monitor->is_trying = is_due;
-    if (is_due && quo_trial_begin(service, TRIAL_MS, on_tried, monitor, &job) != QUO_OK)
+    if (is_due && quo_trial_begin(service, TRIAL_MS, on_trial_finished, monitor, &job) != QUO_OK)
         monitor->is_trying = false;
 }
 

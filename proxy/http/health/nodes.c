@@ -25,14 +25,15 @@ void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_surve
     }
 }
 
-static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_gauge_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     quo_node_gauges_hear(context, answers, count);
 }
 
 /* Nodes are asked again sooner if a reachable one reported nothing the last time. */
-static bool is_due(const struct quo_node_gauges *gauges, const struct quo_service *service,
-                   const struct quo_map *map, uint64_t passed_us)
+static bool is_gauge_poll_due(const struct quo_node_gauges *gauges,
+                              const struct quo_service *service, const struct quo_map *map,
+                              uint64_t passed_us)
 {
     const struct quo_service_stats *stats = quo_service_stats(service);
     bool is_complete = true;
@@ -50,23 +51,23 @@ void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *se
     quo_ticket ticket = 0;
 
     /* Only the loop that succeeds in storing the time asks. */
-    if ((asked_us != 0 && !is_due(gauges, service, map, now_us - asked_us)) ||
+    if ((asked_us != 0 && !is_gauge_poll_due(gauges, service, map, now_us - asked_us)) ||
         !atomic_compare_exchange_strong(&gauges->asked_us, &asked_us, now_us))
         return;
     /* If no node can be reached, as at the start, the next call tries again. */
-    if (quo_gauges_ask(service, NULL, 0, TIMEOUT_MS, on_gauges, gauges, &ticket) != QUO_OK ||
+    if (quo_gauges_ask(service, NULL, 0, TIMEOUT_MS, on_gauge_answers, gauges, &ticket) != QUO_OK ||
         ticket == 0)
         atomic_store(&gauges->asked_us, 0);
 }
 
 /* Returns the shorter of two round-trip times, where 0 means unknown. */
-static uint32_t choose_way(uint32_t a, uint32_t b)
+static uint32_t min_round_trip(uint32_t a, uint32_t b)
 {
     return a == 0 || (b != 0 && b < a) ? b : a;
 }
 
-static void note_ways(struct quo_node_timings *pace, const uint32_t *way_us, uint32_t count,
-                      uint64_t now_us)
+static void record_min_round_trips(struct quo_node_timings *pace, const uint32_t *way_us,
+                                   uint32_t count, uint64_t now_us)
 {
     if (now_us - pace->way_since_us >= QUO_PACE_WAY_US) {
         memcpy(pace->way_before_us, pace->way_us, sizeof pace->way_us);
@@ -74,7 +75,7 @@ static void note_ways(struct quo_node_timings *pace, const uint32_t *way_us, uin
         pace->way_since_us = now_us;
     }
     for (uint32_t i = 0; i < count; i++)
-        pace->way_us[i] = choose_way(pace->way_us[i], way_us[i]);
+        pace->way_us[i] = min_round_trip(pace->way_us[i], way_us[i]);
 }
 
 void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latency_us,
@@ -85,14 +86,14 @@ void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latenc
     if (now_us - pace->looked_us < QUO_PACE_LOOK_US)
         return;
     pace->looked_us = now_us;
-    note_ways(pace, way_us, count, now_us);
+    record_min_round_trips(pace, way_us, count, now_us);
     for (uint32_t i = 0; i < count; i++) {
         if (latency_us[i] > 0)
             best_us = QUO_MIN(best_us, latency_us[i]);
     }
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t usual_us =
-            QUO_MAX(best_us, choose_way(pace->way_us[i], pace->way_before_us[i]));
+            QUO_MAX(best_us, min_round_trip(pace->way_us[i], pace->way_before_us[i]));
         const bool is_late =
             latency_us[i] >= QUO_PACE_LATE_US && latency_us[i] >= QUO_PACE_FACTOR * usual_us;
         if (!is_late)

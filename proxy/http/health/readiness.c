@@ -8,7 +8,8 @@
 /* At most this many namespaces are named; the others are only counted. */
 #define NAMED_MAX 2u
 
-static const char *name_some(const char *const names[NAMED_MAX], uint32_t count, char *out)
+static const char *format_namespace_names(const char *const names[NAMED_MAX], uint32_t count,
+                                          char *out)
 {
     if (count == 1)
         snprintf(out, QUO_SHORTAGE_TEXT_MAX, " for namespace %s", names[0]);
@@ -41,14 +42,14 @@ const char *quo_shortage_text(const struct quo_map *map, const struct quo_shorta
     if (lacking == 0 || lacking == all)
         return out;
     if (shows_names)
-        return name_some(names, lacking, out);
+        return format_namespace_names(names, lacking, out);
     snprintf(out, QUO_SHORTAGE_TEXT_MAX, " for %u of %u namespaces", (unsigned)lacking,
              (unsigned)all);
     return out;
 }
 
 /* Returns whether some loop reaches no node at all, so that its connections get only 503. */
-static bool is_cut_off(const struct quo_http_sources *sources, const struct quo_map *map)
+static bool is_cut_off_from_nodes(const struct quo_http_sources *sources, const struct quo_map *map)
 {
     for (uint32_t i = 0; i < sources->loops; i++) {
         uint32_t reached = 0;
@@ -85,8 +86,9 @@ uint32_t quo_http_clocks_apart(const struct quo_http_sources *sources, const str
     return apart;
 }
 
-static void add_clocks(const struct quo_http_sources *sources, const struct quo_map *map,
-                       struct quo_env *env, struct quo_text *text)
+static void add_clock_skew_warning(const struct quo_http_sources *sources,
+                                   const struct quo_map *map, struct quo_env *env,
+                                   struct quo_text *text)
 {
     const char *node = "";
     int64_t ahead_ms = 0;
@@ -123,7 +125,7 @@ bool quo_http_readiness(const struct quo_http_sources *sources, const struct quo
                      "not ready: nodes refuse this proxy's cluster map in %" PRIu64
                      " of %u partitions; give it the nodes' map and restart it\n",
                      refused, partitions);
-    else if (is_cut_off(sources, map))
+    else if (is_cut_off_from_nodes(sources, map))
         quo_text_add(text, "not ready: no storage node can be reached\n");
     else if (needs_quorum && shortage.partitions > 0)
         quo_text_add(text, "not ready: %u of %u partitions lack a quorum%s\n", shortage.partitions,
@@ -138,6 +140,6 @@ bool quo_http_readiness(const struct quo_http_sources *sources, const struct quo
                      "none are served %s\n",
                      shortage.partitions, partitions, whose,
                      whose[0] == '\0' ? "there" : "for these keys");
-    add_clocks(sources, map, env, text);
+    add_clock_skew_warning(sources, map, env, text);
     return ready;
 }

@@ -17,8 +17,8 @@ const char *quo_traffic_result_name(enum quo_traffic_count result)
     return names[result];
 }
 
-static void sum_loops(const struct quo_http_sources *sources, uint32_t index,
-                      uint64_t ret[QUO_TRAFFIC_COUNTS])
+static void sum_over_event_loops(const struct quo_http_sources *sources, uint32_t index,
+                                 uint64_t ret[QUO_TRAFFIC_COUNTS])
 {
     memset(ret, 0, QUO_TRAFFIC_COUNTS * sizeof *ret);
     for (uint32_t loop = 0; loop < sources->loops; loop++) {
@@ -34,7 +34,8 @@ static void sum_loops(const struct quo_http_sources *sources, uint32_t index,
 
 /* Keys */
 
-static void count_key(struct quo_hot_keys *hot, uint32_t ns, struct quo_slice key, uint32_t weight)
+static void count_hot_key(struct quo_hot_keys *hot, uint32_t ns, struct quo_slice key,
+                          uint32_t weight)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325) + ((uint64_t)ns << 32); /* FNV-1a */
 
@@ -66,7 +67,7 @@ void quo_traffic_sample(struct quo_traffic *traffic, struct quo_key_sampler *sam
     sampler->skip = sampler->skipped = (sampler->chance >> 8) % ++sampler->taken;
     key.len = QUO_MIN(key.len, QUO_TRAFFIC_TEXT_MAX);
     pthread_mutex_lock(&traffic->lock);
-    count_key(&traffic->current.hot, ns, key, weight);
+    count_hot_key(&traffic->current.hot, ns, key, weight);
     pthread_mutex_unlock(&traffic->lock);
 }
 
@@ -85,7 +86,7 @@ bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sour
         traffic->current.began_us = now_us;
         memset(&traffic->current.hot, 0, sizeof traffic->current.hot);
         for (uint32_t i = 0; i < map->namespace_count; i++)
-            sum_loops(sources, i, traffic->current.counts[i]);
+            sum_over_event_loops(sources, i, traffic->current.counts[i]);
     }
     const bool is_due = now_us >= traffic->posted_us + POST_EVERY_US;
     if (is_due)
@@ -94,8 +95,8 @@ bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sour
     return is_due;
 }
 
-static void put_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, uint8_t count,
-                    struct quo_slice text)
+static void put_report_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, uint8_t count,
+                           struct quo_slice text)
 {
     uint8_t head[6 + 8 * (QUO_TRAFFIC_COUNTS + QUO_FACTS)] = {[4] = count, [5] = (uint8_t)text.len};
 
@@ -107,14 +108,14 @@ static void put_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, u
 }
 
 /* Keys that were sampled only once are left out, because any key can be hit once by chance. */
-static void put_keys(struct quo_text *out, const struct quo_hot_keys *hot, uint64_t span_ms)
+static void put_hot_key_rows(struct quo_text *out, const struct quo_hot_keys *hot, uint64_t span_ms)
 {
     for (size_t i = 0; i < QUO_TRAFFIC_KEYS_MAX; i++) {
         const struct quo_traffic_key *key = &hot->keys[i];
         const uint64_t requests = key->requests * QUO_TRAFFIC_SECONDS * 1000 / span_ms;
 
         if (hot->is_repeated[i] && key->len > 0)
-            put_row(out, key->ns, &requests, 1, quo_slice(key->bytes, key->len));
+            put_report_row(out, key->ns, &requests, 1, quo_slice(key->bytes, key->len));
     }
 }
 
@@ -126,22 +127,23 @@ bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sourc
     pthread_mutex_lock(&traffic->lock);
     const uint64_t began_us = traffic->previous.began_us;
     const uint64_t span_ms = (QUO_MAX(now_us, began_us + PERIOD_US) - began_us) / 1000;
-    put_row(out, 0, &traffic->id, 1, quo_slice_of(traffic->name));
+    put_report_row(out, 0, &traffic->id, 1, quo_slice_of(traffic->name));
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         uint64_t counts[QUO_TRAFFIC_COUNTS], any = 0;
 
-        sum_loops(sources, i, counts);
+        sum_over_event_loops(sources, i, counts);
         for (size_t at = 0; at < QUO_TRAFFIC_COUNTS; at++) {
             counts[at] -= traffic->previous.counts[i][at];
             counts[at] = counts[at] * QUO_TRAFFIC_SECONDS * 1000 / span_ms;
             any |= counts[at];
         }
         if (any != 0)
-            put_row(out, map->namespaces[i].id, counts, QUO_TRAFFIC_COUNTS, quo_slice(NULL, 0));
+            put_report_row(out, map->namespaces[i].id, counts, QUO_TRAFFIC_COUNTS,
+                           quo_slice(NULL, 0));
         has_requests |= any != 0;
     }
-    put_keys(out, &traffic->previous.hot, span_ms);
-    put_keys(out, &traffic->current.hot, span_ms);
+    put_hot_key_rows(out, &traffic->previous.hot, span_ms);
+    put_hot_key_rows(out, &traffic->current.hot, span_ms);
     pthread_mutex_unlock(&traffic->lock);
     return has_requests;
 }
@@ -155,15 +157,15 @@ void quo_traffic_report_facts(const struct quo_traffic *traffic,
     memcpy(values, facts->values, sizeof values);
     values[QUO_FACT_ID] = traffic->id;
     snprintf(text, sizeof text, "%s %s", facts->build, facts->name);
-    put_row(out, 0, values, QUO_FACTS, quo_slice_of(text));
+    put_report_row(out, 0, values, QUO_FACTS, quo_slice_of(text));
 }
 
 /* Metrics */
 
 /* Writes one counter for each namespace, or one for each namespace and result. */
-static void add_counts(const struct quo_http_sources *sources, const struct quo_map *map,
-                       enum quo_traffic_count first, const char *name, const char *help,
-                       struct quo_text *text)
+static void add_namespace_metric(const struct quo_http_sources *sources, const struct quo_map *map,
+                                 enum quo_traffic_count first, const char *name, const char *help,
+                                 struct quo_text *text)
 {
     uint64_t counts[QUO_TRAFFIC_COUNTS];
     char labels[LABELS_MAX];
@@ -172,7 +174,7 @@ static void add_counts(const struct quo_http_sources *sources, const struct quo_
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (quo_namespace_is_hidden(&map->namespaces[i]))
             continue;
-        sum_loops(sources, i, counts);
+        sum_over_event_loops(sources, i, counts);
         for (int at = first; at < QUO_MAX((int)first + 1, QUO_TRAFFIC_RESULTS); at++) {
             const bool is_result = at < QUO_TRAFFIC_RESULTS;
 
@@ -191,12 +193,12 @@ void quo_traffic_exposition(const struct quo_http_sources *sources, const struct
     const struct quo_histogram *histograms[QUO_LOOPS_MAX];
     char labels[LABELS_MAX];
 
-    add_counts(sources, map, QUO_TRAFFIC_SERVED, "quo_namespace_requests_total",
-               "Requests and lines of batches, by result.", text);
-    add_counts(sources, map, QUO_TRAFFIC_RECEIVED, "quo_namespace_received_bytes_total",
-               "Bytes in the bodies of requests.", text);
-    add_counts(sources, map, QUO_TRAFFIC_SENT, "quo_namespace_sent_bytes_total",
-               "Bytes in the bodies of responses.", text);
+    add_namespace_metric(sources, map, QUO_TRAFFIC_SERVED, "quo_namespace_requests_total",
+                         "Requests and lines of batches, by result.", text);
+    add_namespace_metric(sources, map, QUO_TRAFFIC_RECEIVED, "quo_namespace_received_bytes_total",
+                         "Bytes in the bodies of requests.", text);
+    add_namespace_metric(sources, map, QUO_TRAFFIC_SENT, "quo_namespace_sent_bytes_total",
+                         "Bytes in the bodies of responses.", text);
     quo_metric_head(text, duration, "histogram",
                     "Time until the response, for requests that do not wait for a change.");
     for (uint32_t i = 0; i < map->namespace_count; i++) {

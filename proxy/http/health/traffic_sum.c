@@ -21,7 +21,7 @@ struct row {
     struct quo_slice text;
 };
 
-static bool take_row(struct quo_slice *rest, struct row *ret)
+static bool decode_report_row(struct quo_slice *rest, struct row *ret)
 {
     const uint8_t *at = rest->data;
 
@@ -50,7 +50,7 @@ static void copy_printable(char *out, size_t size, struct quo_slice text)
 }
 
 /* Returns NULL if the sum already has this proxy, or has no room for it. */
-static struct quo_proxy_facts *add_proxy(struct quo_traffic_sum *sum, const struct row *row)
+static struct quo_proxy_facts *add_proxy_if_new(struct quo_traffic_sum *sum, const struct row *row)
 {
     const uint64_t id = quo_get_u64(row->sent);
 
@@ -66,7 +66,7 @@ static struct quo_proxy_facts *add_proxy(struct quo_traffic_sum *sum, const stru
     return proxy;
 }
 
-static void add_facts(struct quo_proxy_facts *proxy, const struct row *row)
+static void decode_proxy_facts(struct quo_proxy_facts *proxy, const struct row *row)
 {
     const uint8_t *text = row->text.data, *space = memchr(text, ' ', row->text.len);
 
@@ -80,8 +80,8 @@ static void add_facts(struct quo_proxy_facts *proxy, const struct row *row)
     proxy->is_known = true;
 }
 
-static void add_namespace(struct quo_traffic_sum *sum, const struct quo_namespace *ns,
-                          const uint64_t *counts, const struct quo_proxy_facts *proxy)
+static void add_namespace_traffic(struct quo_traffic_sum *sum, const struct quo_namespace *ns,
+                                  const uint64_t *counts, const struct quo_proxy_facts *proxy)
 {
     const uint64_t bad =
         counts[QUO_TRAFFIC_DELAYED] + counts[QUO_TRAFFIC_OVERLOADED] + counts[QUO_TRAFFIC_FAILED];
@@ -102,7 +102,7 @@ static void add_namespace(struct quo_traffic_sum *sum, const struct quo_namespac
 }
 
 /* When the list is full, a key replaces the least busy one. */
-static void add_key(struct quo_traffic_sum *sum, const struct row *row)
+static void add_hot_key(struct quo_traffic_sum *sum, const struct row *row)
 {
     struct quo_traffic_key *to = sum->keys;
 
@@ -122,14 +122,14 @@ static void add_key(struct quo_traffic_sum *sum, const struct row *row)
     quo_slice_copy(to->bytes, row->text);
 }
 
-static int compare_namespaces(const void *a, const void *b)
+static int compare_namespace_requests(const void *a, const void *b)
 {
     const struct quo_namespace_traffic *x = a, *y = b;
 
     return (x->requests < y->requests) - (x->requests > y->requests);
 }
 
-static int compare_keys(const void *a, const void *b)
+static int compare_key_requests(const void *a, const void *b)
 {
     const struct quo_traffic_key *x = a, *y = b;
 
@@ -142,25 +142,26 @@ void quo_traffic_add(struct quo_traffic_sum *sum, const struct quo_map *map,
     struct quo_proxy_facts *proxy = NULL;
     struct row row;
 
-    while (take_row(&reports, &row)) {
+    while (decode_report_row(&reports, &row)) {
         if (row.ns == 0 && row.count == 1)
-            proxy = add_proxy(sum, &row);
+            proxy = add_proxy_if_new(sum, &row);
         else if (row.ns == 0 && proxy != NULL)
-            add_facts(proxy, &row);
+            decode_proxy_facts(proxy, &row);
         const struct quo_namespace *ns =
             proxy != NULL && row.ns != 0 ? quo_map_namespace_by_id(map, row.ns) : NULL;
         if (ns == NULL || quo_namespace_is_hidden(ns))
             continue;
         if (row.text.len > 0)
-            add_key(sum, &row);
+            add_hot_key(sum, &row);
         else
-            add_namespace(sum, ns, row.counts, proxy);
+            add_namespace_traffic(sum, ns, row.counts, proxy);
     }
-    qsort(sum->namespaces, sum->namespace_count, sizeof sum->namespaces[0], compare_namespaces);
-    qsort(sum->keys, sum->key_count, sizeof sum->keys[0], compare_keys);
+    qsort(sum->namespaces, sum->namespace_count, sizeof sum->namespaces[0],
+          compare_namespace_requests);
+    qsort(sum->keys, sum->key_count, sizeof sum->keys[0], compare_key_requests);
 }
 
-static unsigned troubling_percent(uint64_t count, uint64_t requests)
+static unsigned percent_if_notable(uint64_t count, uint64_t requests)
 {
     return count >= TROUBLING_MIN && requests > 0 ? (unsigned)(count * 100 / requests) : 0;
 }
@@ -178,25 +179,25 @@ bool quo_traffic_is_heavy(const struct quo_namespace_traffic *traffic)
 
 unsigned quo_traffic_delayed_percent(const struct quo_namespace_traffic *traffic)
 {
-    return troubling_percent(traffic->counts[QUO_TRAFFIC_DELAYED], traffic->requests);
+    return percent_if_notable(traffic->counts[QUO_TRAFFIC_DELAYED], traffic->requests);
 }
 
 unsigned quo_traffic_overloaded_percent(const struct quo_namespace_traffic *traffic)
 {
     if (!quo_traffic_is_heavy(traffic) &&
-        troubling_percent(traffic->counts[QUO_TRAFFIC_OVERLOADED], traffic->requests) == 0)
+        percent_if_notable(traffic->counts[QUO_TRAFFIC_OVERLOADED], traffic->requests) == 0)
         return 0;
-    return troubling_percent(traffic->counts[QUO_TRAFFIC_DELAYED] +
-                                 traffic->counts[QUO_TRAFFIC_OVERLOADED],
-                             traffic->requests);
+    return percent_if_notable(traffic->counts[QUO_TRAFFIC_DELAYED] +
+                                  traffic->counts[QUO_TRAFFIC_OVERLOADED],
+                              traffic->requests);
 }
 
 unsigned quo_traffic_failed_percent(const struct quo_namespace_traffic *traffic)
 {
-    return troubling_percent(traffic->counts[QUO_TRAFFIC_FAILED], traffic->requests);
+    return percent_if_notable(traffic->counts[QUO_TRAFFIC_FAILED], traffic->requests);
 }
 
-static uint32_t cut_count(uint64_t count)
+static uint32_t clamp_to_u32(uint64_t count)
 {
     return (uint32_t)QUO_MIN(count, UINT32_MAX);
 }
@@ -212,11 +213,11 @@ void quo_history_add(struct quo_history *history, const struct quo_traffic_sum *
 
         for (uint32_t at = 0; at < sum->namespace_count; at++)
             one = sum->namespaces[at].ns == &map->namespaces[i] ? &sum->namespaces[at] : one;
-        point->requests = cut_count(one->requests);
+        point->requests = clamp_to_u32(one->requests);
         point->errors =
-            cut_count(one->counts[QUO_TRAFFIC_OVERLOADED] + one->counts[QUO_TRAFFIC_FAILED]);
-        point->mean_us = cut_count(one->counts[QUO_TRAFFIC_TIME_US] /
-                                   QUO_MAX(one->counts[QUO_TRAFFIC_TIMED], 1));
+            clamp_to_u32(one->counts[QUO_TRAFFIC_OVERLOADED] + one->counts[QUO_TRAFFIC_FAILED]);
+        point->mean_us = clamp_to_u32(one->counts[QUO_TRAFFIC_TIME_US] /
+                                      QUO_MAX(one->counts[QUO_TRAFFIC_TIMED], 1));
     }
     history->count++;
 }

@@ -30,9 +30,9 @@ struct trial {
     struct quo_trial_result result;
 };
 
-static void continue_chain(struct chain *chain);
+static void probe_next_or_finish(struct chain *chain);
 
-static void end_chain(struct trial *trial)
+static void finish_probe_chain(struct trial *trial)
 {
     if (--trial->running > 0)
         return;
@@ -41,37 +41,37 @@ static void end_chain(struct trial *trial)
     quo_job_end(&trial->job);
 }
 
-static void note_attempt(struct chain *chain, bool has_worked)
+static void record_probe(struct chain *chain, bool has_worked)
 {
     struct trial *trial = chain->trial;
 
     chain->failures = has_worked ? 0 : chain->failures + 1;
     chain->step += has_worked;
     if (chain->failures < ATTEMPTS) {
-        continue_chain(chain);
+        probe_next_or_finish(chain);
         return;
     }
     trial->result.failed[chain - trial->chains] = trial->namespaces[chain->step]->id;
-    end_chain(trial);
+    finish_probe_chain(trial);
 }
 
-static void on_read(void *context, const struct quo_response *response)
+static void on_read_probe_done(void *context, const struct quo_response *response)
 {
-    note_attempt(context,
+    record_probe(context,
                  response->verdict == QUO_VERDICT_ABSENT || response->verdict == QUO_VERDICT_FOUND);
 }
 
-static void on_listed(void *context, const struct quo_list_answer *list)
+static void on_list_probe_done(void *context, const struct quo_list_answer *list)
 {
-    note_attempt(context, list->verdict == QUO_VERDICT_FOUND);
+    record_probe(context, list->verdict == QUO_VERDICT_FOUND);
 }
 
-static void on_changes(void *context, const struct quo_changes_answer *page)
+static void on_feed_probe_done(void *context, const struct quo_changes_answer *page)
 {
-    note_attempt(context, page->verdict == QUO_VERDICT_FOUND || page->refusal == QUO_CHANGES_OFF);
+    record_probe(context, page->verdict == QUO_VERDICT_FOUND || page->refusal == QUO_CHANGES_OFF);
 }
 
-static enum quo_status begin_attempt(struct chain *chain)
+static enum quo_status start_probe(struct chain *chain)
 {
     const struct trial *trial = chain->trial;
     const struct quo_namespace *ns = trial->namespaces[chain->step];
@@ -87,7 +87,7 @@ static enum quo_status begin_attempt(struct chain *chain)
                                          .ns = ns,
                                          .key = key,
                                          .consistency = quo_strong_consistency(ns, ask.timeout_ms)};
-        return quo_service_submit(trial->job.service, &read, on_read, chain, &ticket);
+        return quo_service_submit(trial->job.service, &read, on_read_probe_done, chain, &ticket);
     }
     if (chain == &trial->chains[QUO_TRIAL_CHANGES]) {
         const struct quo_changes_request changes = {.ns = ns,
@@ -95,25 +95,25 @@ static enum quo_status begin_attempt(struct chain *chain)
                                                     .mode = QUO_CHANGES_NOW,
                                                     .limit = 1,
                                                     .timeout_ms = ask.timeout_ms};
-        return quo_service_changes(trial->job.service, &changes, on_changes, chain, &job);
+        return quo_service_changes(trial->job.service, &changes, on_feed_probe_done, chain, &job);
     }
     if (quo_scan_resolve(ns, &ask, &list.consistency, why, sizeof why) != QUO_OK)
         return QUO_INVALID;
-    return quo_service_list_sorted(trial->job.service, &list, 0, on_listed, chain, &job);
+    return quo_service_list_sorted(trial->job.service, &list, 0, on_list_probe_done, chain, &job);
 }
 
-static void continue_chain(struct chain *chain)
+static void probe_next_or_finish(struct chain *chain)
 {
     struct trial *trial = chain->trial;
     const bool is_late = chain->failures == 0 &&
                          quo_job_elapsed_us(&trial->job) > trial->attempt_ms * UINT64_C(1000);
 
     if (chain->step == trial->count || is_late || !trial->job.is_wanted ||
-        begin_attempt(chain) != QUO_OK)
-        end_chain(trial);
+        start_probe(chain) != QUO_OK)
+        finish_probe_chain(trial);
 }
 
-static void choose_namespaces(struct trial *trial, uint64_t chance)
+static void choose_namespaces_to_probe(struct trial *trial, uint64_t chance)
 {
     const struct quo_map *map = trial->job.map;
     struct quo_shortage shortage;
@@ -127,7 +127,7 @@ static void choose_namespaces(struct trial *trial, uint64_t chance)
     }
 }
 
-static bool has_older_node(const struct quo_job *job)
+static bool has_node_without_change_feed(const struct quo_job *job)
 {
     for (uint32_t i = 0; i < job->map->node_count; i++) {
         if (job->liveness->peers[i].up &&
@@ -147,18 +147,18 @@ enum quo_status quo_trial_begin(struct quo_service *service, uint32_t timeout_ms
         return status;
     struct trial *trial = QUO_CONTAINER_OF(job, struct trial, job);
     const uint64_t chance = quo_random(job->env) >> 1;
-    const uint32_t kinds = has_older_node(job) ? QUO_TRIAL_READ + 1 : QUO_TRIAL_KINDS;
+    const uint32_t kinds = has_node_without_change_feed(job) ? QUO_TRIAL_READ + 1 : QUO_TRIAL_KINDS;
     trial->done = done;
     trial->context = context;
     trial->attempt_ms = QUO_MAX(timeout_ms / ATTEMPTS, ATTEMPT_MIN_MS);
     trial->running = kinds + 1;
     snprintf(trial->key, sizeof trial->key, "quorate-trial-%016" PRIx64, chance);
-    choose_namespaces(trial, chance);
+    choose_namespaces_to_probe(trial, chance);
     quo_job_begin(job, ret_job);
     for (uint32_t i = 0; i < kinds; i++) {
         trial->chains[i].trial = trial;
-        continue_chain(&trial->chains[i]);
+        probe_next_or_finish(&trial->chains[i]);
     }
-    end_chain(trial);
+    finish_probe_chain(trial);
     return quo_job_begun(ret_job, QUO_OK);
 }

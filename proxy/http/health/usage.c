@@ -11,8 +11,8 @@
 
 /* Keys are hashed, so the nodes that answer are a fair sample: their bytes per partition hold for
  * all partitions. */
-static void estimate_namespace(struct quo_usages *usages, uint32_t index,
-                               const struct quo_survey_answer *answers, uint32_t count)
+static void estimate_namespace_bytes(struct quo_usages *usages, uint32_t index,
+                                     const struct quo_survey_answer *answers, uint32_t count)
 {
     const uint32_t id = usages->ids[index];
     double bytes = 0, partitions = 0;
@@ -34,12 +34,12 @@ static void estimate_namespace(struct quo_usages *usages, uint32_t index,
                                                     (double)QUO_NAMESPACE_BYTES_MAX);
 }
 
-static void on_used(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_usage_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_usages *usages = context;
 
     for (uint32_t i = 0; i < QUO_NAMESPACES_MAX && usages->ids[i] != 0; i++)
-        estimate_namespace(usages, i, answers, count);
+        estimate_namespace_bytes(usages, i, answers, count);
 }
 
 void quo_usages_look(struct quo_usages *usages, struct quo_service *service,
@@ -56,7 +56,7 @@ void quo_usages_look(struct quo_usages *usages, struct quo_service *service,
     /* Only the loop that succeeds in storing the time asks. */
     if (now_us >= asked_us + every_us &&
         atomic_compare_exchange_strong(&usages->asked_us, &asked_us, now_us) &&
-        !quo_usage_ask(service, TIMEOUT_MS, on_used, usages))
+        !quo_usage_ask(service, TIMEOUT_MS, on_usage_answers, usages))
         usages->asked_us = 0;
 }
 
@@ -68,8 +68,8 @@ uint64_t quo_usages_bytes(const struct quo_usages *usages, const struct quo_map 
     return more > 0 ? more - 1 : 0;
 }
 
-static void add_gauge(const struct quo_usages *usages, const struct quo_map *map, const char *name,
-                      const char *help, struct quo_text *text)
+static void add_bytes_gauge(const struct quo_usages *usages, const struct quo_map *map,
+                            const char *name, const char *help, struct quo_text *text)
 {
     char labels[QUO_NAME_MAX + sizeof "namespace=\"\""];
 
@@ -87,7 +87,8 @@ static void add_gauge(const struct quo_usages *usages, const struct quo_map *map
 void quo_usages_exposition(const struct quo_usages *usages, const struct quo_map *map,
                            struct quo_text *text)
 {
-    add_gauge(usages, map, "quo_namespace_bytes",
-              "Bytes of one copy of the namespace's data, before compression.", text);
-    add_gauge(NULL, map, "quo_namespace_bytes_max", "The namespace's quota, if it has one.", text);
+    add_bytes_gauge(usages, map, "quo_namespace_bytes",
+                    "Bytes of one copy of the namespace's data, before compression.", text);
+    add_bytes_gauge(NULL, map, "quo_namespace_bytes_max", "The namespace's quota, if it has one.",
+                    text);
 }

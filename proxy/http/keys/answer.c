@@ -5,13 +5,14 @@
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/keys/keys.h"
 
-static void add_value(const struct quo_answer_case *of, struct quo_answer *ret, int64_t value)
+static void add_counter_json(const struct quo_answer_case *of, struct quo_answer *ret,
+                             int64_t value)
 {
     const char *quote = of->operation->numbers_are_text ? "\"" : "";
     quo_answer_print_json(ret, "{\"value\":%s%" PRId64 "%s}\n", quote, value, quote);
 }
 
-static void answer_added(const struct quo_answer_case *of, struct quo_answer *ret)
+static void answer_counter_addition(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_response *response = of->response;
 
@@ -19,7 +20,7 @@ static void answer_added(const struct quo_answer_case *of, struct quo_answer *re
     quo_answer_add_replayed(ret, response);
     if (response->change.has_counter) {
         quo_answer_add_change(ret, response);
-        add_value(of, ret, response->change.counter);
+        add_counter_json(of, ret, response->change.counter);
         return;
     }
     /* No value can be shown. In kind crdt, the additions at other replicas are not known here. And
@@ -29,8 +30,8 @@ static void answer_added(const struct quo_answer_case *of, struct quo_answer *re
 }
 
 /* Answers with `value`, or with a problem if `fault` gives the reason why there is no number. */
-static void answer_number(const struct quo_answer_case *of, const char *fault, int64_t value,
-                          struct quo_version tag, struct quo_answer *ret)
+static void answer_counter(const struct quo_answer_case *of, const char *fault, int64_t value,
+                           struct quo_version tag, struct quo_answer *ret)
 {
     struct quo_problem problem;
 
@@ -43,11 +44,11 @@ static void answer_number(const struct quo_answer_case *of, const char *fault, i
     const char *etag = quo_answer_add_etag(ret, tag);
     quo_answer_add_ttl(ret, of->response);
     if (quo_answer_meets(of, etag, ret))
-        add_value(of, ret, value);
+        add_counter_json(of, ret, value);
 }
 
 /* Answers a read of a counter that is an ordinary key. */
-static void answer_counter(const struct quo_answer_case *of, struct quo_answer *ret)
+static void answer_counter_read(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_record *record = &of->response->record;
     int64_t value = 0;
@@ -57,12 +58,12 @@ static void answer_counter(const struct quo_answer_case *of, struct quo_answer *
         return;
     }
     const bool is_number = quo_counter_parse(record->value, &value);
-    answer_number(of, is_number ? NULL : "The value of the key is not a number.", value,
-                  record->changed, ret);
+    answer_counter(of, is_number ? NULL : "The value of the key is not a number.", value,
+                   record->changed, ret);
 }
 
 /* No single version identifies the sum of all slots, so the ETag is made from the number. */
-static struct quo_version tag_of_sum(const struct quo_operation *operation, int64_t value)
+static struct quo_version etag_of_counter(const struct quo_operation *operation, int64_t value)
 {
     return (struct quo_version){operation->numbers_are_text, (uint64_t)value};
 }
@@ -74,7 +75,7 @@ bool quo_answer_sum_is_news(const struct quo_operation *operation,
     int64_t value = 0;
 
     return (is_there && !quo_slot_sum_value(sum, &value)) ||
-           quo_answer_tag_is_news(operation, is_there, tag_of_sum(operation, value));
+           quo_answer_tag_is_news(operation, is_there, etag_of_counter(operation, value));
 }
 
 void quo_answer_sum(const struct quo_operation *operation, const struct quo_response *response,
@@ -89,11 +90,11 @@ void quo_answer_sum(const struct quo_operation *operation, const struct quo_resp
         return;
     }
     const bool fits = quo_slot_sum_value(sum, &value);
-    answer_number(&of,
-                  fits ? NULL
-                       : "The sum of what the replicas have added does not fit into 64 bits. Add "
-                         "in the other direction.",
-                  value, tag_of_sum(operation, value), ret);
+    answer_counter(&of,
+                   fits ? NULL
+                        : "The sum of what the replicas have added does not fit into 64 bits. Add "
+                          "in the other direction.",
+                   value, etag_of_counter(operation, value), ret);
 }
 
 /* The outcome of a write, as it is reported to the client. */
@@ -108,7 +109,8 @@ struct story {
 
 /* A blind write is recognised by its version. Once the record is newer, the write can never become
  * visible, and nobody can tell whether it ever was. */
-static struct story tell_blind(const struct quo_record *record, struct quo_version version)
+static struct story outcome_of_blind_write(const struct quo_record *record,
+                                           struct quo_version version)
 {
     struct story ret = {.state = QUO_OPERATION_IN_FLIGHT, .changed = version};
 
@@ -123,14 +125,15 @@ static struct story tell_blind(const struct quo_record *record, struct quo_versi
  * QUO_SINCE_EVER was given out after the write was decided: its record may have been collected
  * since, or it is a batch that another key refused. Any other write is over once it is old, unless
  * the key still has an intent. */
-static bool is_long_over(const struct quo_operation_id *id, const struct quo_record *record)
+static bool is_write_certainly_over(const struct quo_operation_id *id,
+                                    const struct quo_record *record)
 {
     if (id->since == QUO_SINCE_EVER)
         return record == NULL || quo_opid_is_atomic(&id->opid);
     return id->is_old && (record == NULL || (record->flags & QUO_RECORD_INTENT) == 0);
 }
 
-static struct story tell_read(const struct quo_answer_case *of)
+static struct story outcome_from_record(const struct quo_answer_case *of)
 {
     const struct quo_operation *operation = of->operation;
     const struct quo_record *record = quo_response_record(of->response);
@@ -138,10 +141,10 @@ static struct story tell_read(const struct quo_answer_case *of)
     struct story ret = {0};
 
     if (operation->id.is_blind)
-        return tell_blind(record, operation->id.version);
+        return outcome_of_blind_write(record, operation->id.version);
     ret.state = quo_change_state(record, &operation->id.opid, operation->id.since,
                                  operation->ns->retention_s, &entry);
-    if (ret.state == QUO_OPERATION_IN_FLIGHT && is_long_over(&operation->id, record))
+    if (ret.state == QUO_OPERATION_IN_FLIGHT && is_write_certainly_over(&operation->id, record))
         ret.state = QUO_OPERATION_EXPIRED;
     ret.has_code = ret.state == QUO_OPERATION_APPLIED || ret.state == QUO_OPERATION_NOT_APPLIED;
     ret.code = entry.code;
@@ -152,13 +155,13 @@ static struct story tell_read(const struct quo_answer_case *of)
 }
 
 /* Returns whether a resolution decided nothing, so that the client must first remove the cause. */
-static bool is_undecided(enum quo_change_code code)
+static bool is_resolution_undecided(enum quo_change_code code)
 {
     return code == QUO_CHANGE_RING_FULL || code == QUO_CHANGE_NO_MEMORY ||
            code == QUO_CHANGE_KEY_REUSED;
 }
 
-static struct story tell_resolved(const struct quo_change_result *change)
+static struct story outcome_from_resolution(const struct quo_change_result *change)
 {
     if (change->code == QUO_CHANGE_HISTORY_LOST)
         return (struct story){.state = QUO_OPERATION_EXPIRED};
@@ -173,7 +176,7 @@ static struct story tell_resolved(const struct quo_change_result *change)
     };
 }
 
-static const char *state_name(enum quo_operation_state state)
+static const char *operation_state_name(enum quo_operation_state state)
 {
     switch (state) {
     case QUO_OPERATION_APPLIED:
@@ -188,13 +191,13 @@ static const char *state_name(enum quo_operation_state state)
     return "unknown";
 }
 
-static const char *code_name(enum quo_change_code code)
+static const char *change_code_name(enum quo_change_code code)
 {
     return code == QUO_CHANGE_DONE ? "done" : quo_problem_info(quo_declined_problem(code))->slug;
 }
 
-static void tell_story(const struct quo_operation *operation, const struct story *story,
-                       struct quo_answer *ret)
+static void put_outcome_json(const struct quo_operation *operation, const struct story *story,
+                             struct quo_answer *ret)
 {
     char path[QUO_OPERATION_PATH_MAX];
     struct quo_json_writer writer, *w = &writer;
@@ -203,9 +206,9 @@ static void tell_story(const struct quo_operation *operation, const struct story
     quo_json_bytes(w, "operation",
                    quo_slice(path, quo_operation_path(operation->ns->name, operation->key,
                                                       &operation->id, path)));
-    quo_json_string(w, "state", state_name(story->state));
+    quo_json_string(w, "state", operation_state_name(story->state));
     if (story->has_code)
-        quo_json_string(w, "code", code_name(story->code));
+        quo_json_string(w, "code", change_code_name(story->code));
     if (story->state == QUO_OPERATION_APPLIED && !quo_version_is_none(story->changed))
         quo_json_etag(w, "etag", story->changed);
     if (story->has_value && operation->numbers_are_text)
@@ -215,23 +218,23 @@ static void tell_story(const struct quo_operation *operation, const struct story
     quo_answer_add_json(ret, quo_slice(ret->document, quo_json_finish(w, "\n")));
 }
 
-static void answer_operation(const struct quo_answer_case *of, struct quo_answer *ret)
+static void answer_write_outcome(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_response *response = of->response;
     bool is_read = of->operation->route == QUO_ROUTE_OPERATION;
     struct story story;
 
-    if (!is_read && is_undecided(response->change.code)) {
+    if (!is_read && is_resolution_undecided(response->change.code)) {
         quo_answer_declined(of, ret);
         return;
     }
-    story = is_read ? tell_read(of) : tell_resolved(&response->change);
+    story = is_read ? outcome_from_record(of) : outcome_from_resolution(&response->change);
     quo_answer_begin_data(ret, 200, of);
-    tell_story(of->operation, &story, ret);
+    put_outcome_json(of->operation, &story, ret);
 }
 
 /* Returns whether a resolution found that the write's outcome can no longer be determined. */
-static bool is_untold(const struct quo_answer_case *of)
+static bool is_outcome_lost(const struct quo_answer_case *of)
 {
     return of->operation->route == QUO_ROUTE_RESOLVE &&
            of->response->verdict == QUO_VERDICT_TIMEOUT &&
@@ -249,24 +252,24 @@ void quo_answer_data(const struct quo_operation *operation, const struct quo_res
     case QUO_VERDICT_FOUND:
     case QUO_VERDICT_ABSENT:
         if (operation->route == QUO_ROUTE_COUNTER)
-            answer_counter(&of, ret);
+            answer_counter_read(&of, ret);
         else
-            (is_key ? quo_answer_read : answer_operation)(&of, ret);
+            (is_key ? quo_answer_read : answer_write_outcome)(&of, ret);
         break;
     case QUO_VERDICT_WRITTEN:
         if (operation->route == QUO_ROUTE_ADD)
-            answer_added(&of, ret);
+            answer_counter_addition(&of, ret);
         else
-            (is_key ? quo_answer_written : answer_operation)(&of, ret);
+            (is_key ? quo_answer_written : answer_write_outcome)(&of, ret);
         break;
     case QUO_VERDICT_DECLINED:
-        (is_key ? quo_answer_declined : answer_operation)(&of, ret);
+        (is_key ? quo_answer_declined : answer_write_outcome)(&of, ret);
         break;
     case QUO_VERDICT_UNAVAILABLE:
     case QUO_VERDICT_TIMEOUT:
     case QUO_VERDICT_REFUSED:
     case QUO_VERDICT_UNSATISFIED:
-        (is_untold(&of) ? answer_operation : quo_answer_failure)(&of, ret);
+        (is_outcome_lost(&of) ? answer_write_outcome : quo_answer_failure)(&of, ret);
         break;
     }
 }

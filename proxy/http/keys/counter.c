@@ -7,13 +7,13 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/keys/keys.h"
 
-static bool has_meaning(enum quo_level level)
+static bool is_crdt_level(enum quo_level level)
 {
     return level == QUO_LEVEL_EVENTUAL || level == QUO_LEVEL_QUORUM || level == QUO_LEVEL_ALL;
 }
 
-static enum quo_status resolve_addition(const struct quo_parsed *parsed,
-                                        struct quo_consistency *ret, char *why, size_t why_size)
+static enum quo_status resolve_add_level(const struct quo_parsed *parsed,
+                                         struct quo_consistency *ret, char *why, size_t why_size)
 {
     struct quo_ask ask = parsed->ask;
     struct quo_consistency c;
@@ -21,7 +21,7 @@ static enum quo_status resolve_addition(const struct quo_parsed *parsed,
     if (!ask.has_level && ask.w < 0 && ask.dw < 0) {
         ask.has_level = true;
         ask.level =
-            has_meaning(parsed->ns->write_level) ? parsed->ns->write_level : QUO_LEVEL_QUORUM;
+            is_crdt_level(parsed->ns->write_level) ? parsed->ns->write_level : QUO_LEVEL_QUORUM;
     }
     enum quo_status status = quo_consistency_resolve(parsed->ns, &ask, true, &c, why, why_size);
     if (status != QUO_OK)
@@ -35,28 +35,28 @@ static enum quo_status resolve_addition(const struct quo_parsed *parsed,
     return QUO_OK;
 }
 
-static bool resolve_level(struct quo_parsed *parsed, struct quo_problem *problem)
+static bool resolve_crdt_level(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     const struct quo_ask *ask = &parsed->ask;
     char why[256];
     enum quo_status status;
 
-    if (ask->has_level && !has_meaning(ask->level))
+    if (ask->has_level && !is_crdt_level(ask->level))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                         "A counter of kind crdt is the sum of what each replica has added. It has "
                         "no single state, which level %s needs: use eventual, quorum (%u of %u "
                         "replicas to write, %u to read) or all, or a counter of kind cas or mixed.",
                         quo_level_name(ask->level), parsed->ns->ws, parsed->ns->n, parsed->ns->rs);
     status = parsed->route == QUO_ROUTE_ADD
-                 ? resolve_addition(parsed, &parsed->consistency, why, sizeof why)
+                 ? resolve_add_level(parsed, &parsed->consistency, why, sizeof why)
                  : quo_scan_resolve(parsed->ns, ask, &parsed->consistency, why, sizeof why);
     if (status != QUO_OK)
         quo_problem_set(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
     return status == QUO_OK;
 }
 
-static bool refuse_addition(const struct quo_parsed *parsed, const char *what,
-                            struct quo_problem *problem)
+static bool refuse_crdt_option(const struct quo_parsed *parsed, const char *what,
+                               struct quo_problem *problem)
 {
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                     "The addition has %s, which needs consensus, but the replicas of namespace %s, "
@@ -67,18 +67,18 @@ static bool refuse_addition(const struct quo_parsed *parsed, const char *what,
 bool quo_counter_check(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (ret->write.condition != QUO_CONDITION_NONE)
-        return refuse_addition(ret, "a condition", problem);
+        return refuse_crdt_option(ret, "a condition", problem);
     if (!quo_request_check_name(ret, problem))
         return false;
     ret->prefix_len = quo_collection_prefix(quo_slice(ret->key, ret->key_len), ret->prefix);
-    return resolve_level(ret, problem);
+    return resolve_crdt_level(ret, problem);
 }
 
 bool quo_counter_check_body(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     return !parsed->write.has_min && !parsed->write.has_max
                ? true
-               : refuse_addition(parsed, "bounds", problem);
+               : refuse_crdt_option(parsed, "bounds", problem);
 }
 
 #define WANTED "an object like {\"by\": 1, \"min\": 0, \"max\": 100} was expected"
@@ -92,7 +92,7 @@ struct addition {
     int64_t *member;
 };
 
-static bool take_name(struct addition *a, struct quo_slice name)
+static bool read_member_name(struct addition *a, struct quo_slice name)
 {
     const struct {
         const char *name;
@@ -118,7 +118,7 @@ static bool take_name(struct addition *a, struct quo_slice name)
                          QUO_QUOTE(name));
 }
 
-static bool parse_number(struct quo_slice text, int64_t *ret)
+static bool parse_int64(struct quo_slice text, int64_t *ret)
 {
     char copy[NUMBER_MAX + 1] = "", *end;
 
@@ -131,16 +131,16 @@ static bool parse_number(struct quo_slice text, int64_t *ret)
 }
 
 /* Numbers may be strings, because JavaScript cannot otherwise write one above 2^53. */
-static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
-                      struct quo_slice text)
+static bool on_json_token(struct quo_json_reader *reader, enum quo_json_part part,
+                          struct quo_slice text)
 {
     struct addition *a = QUO_CONTAINER_OF(reader, struct addition, reader);
 
     if (part == QUO_JSON_PART_NAME)
-        return take_name(a, text);
+        return read_member_name(a, text);
     if (part != QUO_JSON_PART_NUMBER && part != QUO_JSON_PART_TEXT)
         return QUO_JSON_FAIL(reader, "%s", WANTED);
-    return (part == QUO_JSON_PART_NUMBER ? parse_number : quo_counter_parse)(text, a->member) ||
+    return (part == QUO_JSON_PART_NUMBER ? parse_int64 : quo_counter_parse)(text, a->member) ||
            QUO_JSON_FAIL(reader, "%s is %s, and must be a whole number of 64 bits", a->name,
                          QUO_QUOTE(text));
 }
@@ -149,7 +149,7 @@ bool quo_counter_body_parse(struct quo_slice body, struct quo_write *ret,
                             struct quo_problem *problem)
 {
     struct addition a = {
-        .reader = {.what = "body", .wanted = WANTED, .take = take_part, .problem = problem},
+        .reader = {.what = "body", .wanted = WANTED, .take = on_json_token, .problem = problem},
         .write = *ret};
 
     a.write.by = a.write.min = a.write.max = 0;

@@ -24,7 +24,7 @@ struct replicas_work {
     uint8_t key[];
 };
 
-static void finish_exchange(struct quo_http_exchange *exchange)
+static void send_replica_report(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
     const struct replicas_work *work = exchange->work;
@@ -37,8 +37,8 @@ static void finish_exchange(struct quo_http_exchange *exchange)
 }
 
 /* Starts afresh with the replicas that the entry names. */
-static void use_entry(struct replicas_work *work, const struct quo_entry *entry,
-                      const struct quo_map *map)
+static void reset_replica_list(struct replicas_work *work, const struct quo_entry *entry,
+                               const struct quo_map *map)
 {
     struct quo_plan plan;
 
@@ -52,13 +52,14 @@ static void use_entry(struct replicas_work *work, const struct quo_entry *entry,
     }
 }
 
-static void ask_all(struct quo_http_exchange *exchange);
+static void query_all_replicas(struct quo_http_exchange *exchange);
 
 /* Asks for a whole record that no replica has sent yet, because only the record says when the value
  * changed. Returns whether it asked. */
-static bool ask_rest(struct quo_http_exchange *exchange);
+static bool fetch_missing_record(struct quo_http_exchange *exchange);
 
-static void on_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_replica_answers(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
     struct replicas_work *work = exchange->work;
@@ -72,16 +73,16 @@ static void on_answers(void *context, const struct quo_survey_answer *answers, u
             newer = entry;
     }
     if (newer.epoch > work->entry.epoch && work->entries < ENTRIES_MAX) {
-        use_entry(work, &newer, exchange->http->options.map);
-        ask_all(exchange);
-    } else if (!ask_rest(exchange)) {
-        finish_exchange(exchange);
+        reset_replica_list(work, &newer, exchange->http->options.map);
+        query_all_replicas(exchange);
+    } else if (!fetch_missing_record(exchange)) {
+        send_replica_report(exchange);
     }
 }
 
 /* Returns how long to wait for answers. If a replica does not answer, some time must be left to ask
  * another one for the whole record. */
-static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
+static uint32_t query_timeout_ms(const struct quo_http_exchange *exchange, bool in_full)
 {
     const struct replicas_work *work = exchange->work;
     const uint64_t now_us = quo_mono_us(exchange->http->env);
@@ -91,7 +92,7 @@ static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
 }
 
 /* Queries the replicas at the first `count` indices in work->asked. */
-static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, bool in_full)
+static void query_chosen_replicas(struct quo_http_exchange *exchange, uint32_t count, bool in_full)
 {
     struct replicas_work *work = exchange->work;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
@@ -108,17 +109,17 @@ static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, boo
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_REPLY,
                                                  .node_count = count,
                                                  .nodes = nodes,
-                                                 .timeout_ms = wait_ms(exchange, in_full)};
+                                                 .timeout_ms = query_timeout_ms(exchange, in_full)};
 
     for (uint32_t i = 0; i < count; i++)
         nodes[i] = (uint32_t)work->replicas.of[work->asked[i]].node;
     quo_http_exchange_begun(exchange,
                             quo_survey_query(exchange->http->options.service, question, &message,
-                                             on_answers, exchange, &begun.ticket),
+                                             on_replica_answers, exchange, &begun.ticket),
                             &begun);
 }
 
-static void ask_all(struct quo_http_exchange *exchange)
+static void query_all_replicas(struct quo_http_exchange *exchange)
 {
     struct replicas_work *work = exchange->work;
     uint32_t count = 0;
@@ -128,12 +129,12 @@ static void ask_all(struct quo_http_exchange *exchange)
             work->asked[count++] = i;
     }
     if (count == 0)
-        finish_exchange(exchange);
+        send_replica_report(exchange);
     else
-        ask_replicas(exchange, count, false);
+        query_chosen_replicas(exchange, count, false);
 }
 
-static bool ask_rest(struct quo_http_exchange *exchange)
+static bool fetch_missing_record(struct quo_http_exchange *exchange)
 {
     struct replicas_work *work = exchange->work;
     const int unknown = quo_key_replicas_unknown(&work->replicas);
@@ -142,12 +143,12 @@ static bool ask_rest(struct quo_http_exchange *exchange)
         return false;
     work->replicas.of[unknown].was_asked_in_full = true;
     work->asked[0] = (uint8_t)unknown;
-    ask_replicas(exchange, 1, true);
+    query_chosen_replicas(exchange, 1, true);
     return true;
 }
 
 /* This route takes no level, because it shows each replica separately. */
-static bool parse_replicas(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_replicas_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
@@ -156,7 +157,7 @@ static bool parse_replicas(struct quo_parsed *ret, struct quo_problem *problem)
            quo_request_parse_timeout(&query, ret->ns->timeout_ms, ret, problem);
 }
 
-static void begin_replicas(struct quo_http_exchange *exchange)
+static void begin_replicas_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_http *http = exchange->http;
@@ -176,11 +177,11 @@ static void begin_replicas(struct quo_http_exchange *exchange)
         .key_len = key.len,
     };
     memcpy(work->key, key.data, key.len);
-    use_entry(work, quo_service_replicas(http->options.service, work->partition),
-              http->options.map);
+    reset_replica_list(work, quo_service_replicas(http->options.service, work->partition),
+                       http->options.map);
     quo_http_exchange_wait(exchange);
     exchange->work = work;
-    ask_all(exchange);
+    query_all_replicas(exchange);
 }
 
-const struct quo_handler quo_replicas_handler = {parse_replicas, begin_replicas};
+const struct quo_handler quo_replicas_handler = {parse_replicas_request, begin_replicas_request};

@@ -35,7 +35,7 @@ static const struct {
 
 /* Collecting the replies */
 
-static void learn_holder(struct quo_key_holder *holder, const struct quo_record *record)
+static void save_intent_holder(struct quo_key_holder *holder, const struct quo_record *record)
 {
     struct quo_intent intent;
 
@@ -48,10 +48,10 @@ static void learn_holder(struct quo_key_holder *holder, const struct quo_record 
     memcpy(holder->key, intent.key.data, intent.key.len);
 }
 
-static void learn_record(struct quo_key_replicas *replicas, const struct quo_record *record)
+static void save_record_details(struct quo_key_replicas *replicas, const struct quo_record *record)
 {
     if (quo_version_compare(record->version, replicas->holder.of) > 0)
-        learn_holder(&replicas->holder, record);
+        save_intent_holder(&replicas->holder, record);
     for (uint8_t i = 0; i < replicas->count; i++) {
         struct quo_key_replica *one = &replicas->of[i];
         if (!quo_version_equal(one->version, record->version))
@@ -65,7 +65,7 @@ static void learn_record(struct quo_key_replicas *replicas, const struct quo_rec
 }
 
 /* Replies arrive in any order, so this copies the details from a replica with the same version. */
-static void learn_of_others(struct quo_key_replicas *replicas, uint8_t i)
+static void copy_details_of_same_version(struct quo_key_replicas *replicas, uint8_t i)
 {
     for (uint8_t k = 0; k < replicas->count; k++) {
         const struct quo_key_replica *other = &replicas->of[k];
@@ -107,12 +107,12 @@ void quo_key_replicas_hear(struct quo_key_replicas *replicas, uint8_t i, struct 
     one->version = reply.version;
     one->on_disk = (reply.flags & QUO_REPLY_DURABLE) != 0;
     if ((reply.flags & QUO_REPLY_VALUE) != 0 && quo_record_decode(reply.record, &record) == QUO_OK)
-        learn_record(replicas, &record);
+        save_record_details(replicas, &record);
     else
-        learn_of_others(replicas, i);
+        copy_details_of_same_version(replicas, i);
 }
 
-static bool shows_record(const struct quo_key_replica *one)
+static bool has_record(const struct quo_key_replica *one)
 {
     return one->is_heard && one->refusal == QUO_OK && !quo_version_is_none(one->version);
 }
@@ -121,7 +121,7 @@ int quo_key_replicas_unknown(const struct quo_key_replicas *replicas)
 {
     for (uint8_t i = 0; i < replicas->count; i++) {
         const struct quo_key_replica *one = &replicas->of[i];
-        if (shows_record(one) && !one->is_known && !one->was_asked_in_full)
+        if (has_record(one) && !one->is_known && !one->was_asked_in_full)
             return i;
     }
     return -1;
@@ -130,19 +130,19 @@ int quo_key_replicas_unknown(const struct quo_key_replicas *replicas)
 /* Interpreting the replies */
 
 /* Returns whether there is no record, or only a consensus record that never had a value. */
-static bool is_nothing(const struct quo_key_replica *one)
+static bool never_had_value(const struct quo_key_replica *one)
 {
-    return !shows_record(one) || (one->is_known && quo_version_is_none(one->changed));
+    return !has_record(one) || (one->is_known && quo_version_is_none(one->changed));
 }
 
 /* Returns the replica with the newest record, or NULL if none has one. */
-static const struct quo_key_replica *find_newest(const struct quo_key_replicas *replicas)
+static const struct quo_key_replica *find_newest_replica(const struct quo_key_replicas *replicas)
 {
     const struct quo_key_replica *newest = NULL;
 
     for (uint8_t i = 0; i < replicas->count; i++) {
         const struct quo_key_replica *one = &replicas->of[i];
-        if (shows_record(one) &&
+        if (has_record(one) &&
             (newest == NULL || quo_version_compare(one->version, newest->version) > 0))
             newest = one;
     }
@@ -156,14 +156,14 @@ static bool is_same_value(const struct quo_key_replica *a, const struct quo_key_
            (a->is_known && b->is_known && quo_version_equal(a->changed, b->changed));
 }
 
-static enum replica_state state_of(const struct quo_key_replica *one,
-                                   const struct quo_key_replica *newest, uint64_t now_ms)
+static enum replica_state classify_replica(const struct quo_key_replica *one,
+                                           const struct quo_key_replica *newest, uint64_t now_ms)
 {
     if (!one->is_heard)
         return STATE_SILENT;
     if (one->refusal != QUO_OK)
         return STATE_REFUSED;
-    if (is_nothing(one))
+    if (never_had_value(one))
         return STATE_ABSENT;
     if (!is_same_value(one, newest))
         return STATE_OLDER;
@@ -181,15 +181,15 @@ struct findings {
     uint8_t agree;           /* The replicas that would answer a read as the newest does. */
 };
 
-static struct findings judge_replicas(const struct quo_key_replicas *replicas, uint64_t now_ms)
+static struct findings classify_replicas(const struct quo_key_replicas *replicas, uint64_t now_ms)
 {
-    const struct quo_key_replica *newest = find_newest(replicas);
+    const struct quo_key_replica *newest = find_newest_replica(replicas);
     struct findings ret = {.best = STATE_ABSENT};
 
     if (newest != NULL)
-        ret.best = state_of(newest, newest, now_ms);
+        ret.best = classify_replica(newest, newest, now_ms);
     for (uint8_t i = 0; i < replicas->count; i++) {
-        ret.of[i] = state_of(&replicas->of[i], newest, now_ms);
+        ret.of[i] = classify_replica(&replicas->of[i], newest, now_ms);
         ret.counts[ret.of[i]]++;
     }
     ret.agree = ret.counts[ret.best];
@@ -200,8 +200,8 @@ static struct findings judge_replicas(const struct quo_key_replicas *replicas, u
 
 /* The document */
 
-static const char *name_of(const struct quo_key_replica *one, const struct quo_map *map,
-                           char out[QUO_HEX_TEXT + 1])
+static const char *node_name(const struct quo_key_replica *one, const struct quo_map *map,
+                             char out[QUO_HEX_TEXT + 1])
 {
     if (one->node >= 0 && (uint32_t)one->node < map->node_count)
         return map->nodes[one->node].name;
@@ -211,9 +211,10 @@ static const char *name_of(const struct quo_key_replica *one, const struct quo_m
 }
 
 /* Appends a clause such as "; node-2 and node-3 have something older". */
-static void say_others(struct quo_text *sentence, const struct quo_key_replicas *replicas,
-                       const struct findings *found, enum replica_state state,
-                       const struct quo_map *map)
+static void describe_replicas_in_state(struct quo_text *sentence,
+                                       const struct quo_key_replicas *replicas,
+                                       const struct findings *found, enum replica_state state,
+                                       const struct quo_map *map)
 {
     const uint8_t count = found->counts[state];
     uint8_t said = 0;
@@ -225,14 +226,15 @@ static void say_others(struct quo_text *sentence, const struct quo_key_replicas 
         if (found->of[i] != state)
             continue;
         const char *before = said == 0 ? "; " : said + 1 == count ? " and " : ", ";
-        quo_text_add(sentence, "%s%s", before, name_of(&replicas->of[i], map, hex));
+        quo_text_add(sentence, "%s%s", before, node_name(&replicas->of[i], map, hex));
         said++;
     }
     quo_text_add(sentence, " %s", count == 1 ? states[state].one : states[state].many);
 }
 
-static void write_summary(struct quo_text *sentence, const struct quo_key_replicas *replicas,
-                          const struct findings *found, const struct quo_map *map)
+static void write_summary_sentence(struct quo_text *sentence,
+                                   const struct quo_key_replicas *replicas,
+                                   const struct findings *found, const struct quo_map *map)
 {
     const uint8_t like_best = found->counts[found->best];
 
@@ -242,7 +244,7 @@ static void write_summary(struct quo_text *sentence, const struct quo_key_replic
         quo_text_add(sentence, "%u of %u replicas %s", like_best, replicas->count,
                      like_best == 1 ? states[found->best].one : states[found->best].many);
     for (int state = 0; state < STATE_COUNT; state++)
-        say_others(sentence, replicas, found, (enum replica_state)state, map);
+        describe_replicas_in_state(sentence, replicas, found, (enum replica_state)state, map);
     quo_text_add(sentence, ".");
     /* Most people look here because a read has surprised them. */
     const unsigned others = found->counts[STATE_OLDER] +
@@ -252,7 +254,7 @@ static void write_summary(struct quo_text *sentence, const struct quo_key_replic
 }
 
 /* Writes the details of the value, if they are known. */
-static void put_value(struct quo_json_writer *w, const struct quo_key_replica *one)
+static void put_value_metadata(struct quo_json_writer *w, const struct quo_key_replica *one)
 {
     if (!one->is_known)
         return;
@@ -270,12 +272,12 @@ static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
     char text[QUO_HEX_TEXT + 1], ms[32];
 
     quo_json_object(w, NULL);
-    quo_json_string(w, "node", name_of(one, map, text));
+    quo_json_string(w, "node", node_name(one, map, text));
     quo_json_string(w, "state", states[state].name);
     if (state == STATE_REFUSED)
         quo_json_string(w, "reason", quo_status_text(one->refusal));
-    if (one->is_heard && one->refusal == QUO_OK && !is_nothing(one)) {
-        put_value(w, one);
+    if (one->is_heard && one->refusal == QUO_OK && !never_had_value(one)) {
+        put_value_metadata(w, one);
         quo_json_bool(w, "disk", one->on_disk);
     }
     const int len = snprintf(ms, sizeof ms, "%" PRIu64 ".%" PRIu64, one->took_us / 1000,
@@ -285,11 +287,11 @@ static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
 }
 
 /* An intent is shown only if it is in the newest record. */
-static void put_holder(struct quo_json_writer *w, const struct quo_key_replicas *replicas,
-                       const struct quo_map *map)
+static void put_intent_holder(struct quo_json_writer *w, const struct quo_key_replicas *replicas,
+                              const struct quo_map *map)
 {
     const struct quo_key_holder *holder = &replicas->holder;
-    const struct quo_key_replica *newest = find_newest(replicas);
+    const struct quo_key_replica *newest = find_newest_replica(replicas);
     const struct quo_namespace *ns = quo_map_namespace_by_id(map, holder->ns);
     char path[QUO_OPERATION_PATH_MAX];
 
@@ -306,18 +308,18 @@ static void put_holder(struct quo_json_writer *w, const struct quo_key_replicas 
 void quo_key_replicas_render(const struct quo_key_replicas *replicas, const struct quo_map *map,
                              uint64_t now_ms, struct quo_text *text)
 {
-    const struct findings found = judge_replicas(replicas, now_ms);
+    const struct findings found = classify_replicas(replicas, now_ms);
     struct quo_json_writer writer, *w = &writer;
     struct quo_text summary = {0};
 
-    write_summary(&summary, replicas, &found, map);
+    write_summary_sentence(&summary, replicas, &found, map);
     quo_json_begin(w, text);
     quo_json_number(w, "n", replicas->count);
     quo_json_number(w, "agree", found.agree);
     quo_json_string(w, "summary", summary.data);
     text->failed |= summary.failed;
     quo_text_free(&summary);
-    put_holder(w, replicas, map);
+    put_intent_holder(w, replicas, map);
     quo_json_list(w, "replicas");
     for (uint8_t i = 0; i < replicas->count; i++)
         put_replica(w, map, &replicas->of[i], found.of[i]);

@@ -6,7 +6,7 @@
 
 /* Tells a merge patch from a JSON Patch (RFC 6902), an array that may also come as
  * application/json. */
-static bool is_object(struct quo_slice body)
+static bool is_json_object(struct quo_slice body)
 {
     const struct quo_slice text = quo_json_text(body);
     size_t at = 0;
@@ -16,7 +16,7 @@ static bool is_object(struct quo_slice body)
     return at < text.len && text.data[at] == '{';
 }
 
-static bool check_patch(const struct quo_parsed *parsed, struct quo_problem *problem)
+static bool check_merge_patch(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     const struct quo_http_header *type = quo_request_header(parsed->request, "content-type");
     char why[256];
@@ -30,7 +30,7 @@ static bool check_patch(const struct quo_parsed *parsed, struct quo_problem *pro
         return false;
     switch (quo_json_check(parsed->request->body, why, sizeof why)) {
     case QUO_OK:
-        if (is_said || is_object(parsed->request->body))
+        if (is_said || is_json_object(parsed->request->body))
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
                         "The patch is not a JSON object, and would replace the whole value. If you "
@@ -48,14 +48,14 @@ static bool check_body(struct quo_parsed *ret, struct quo_problem *problem)
     if (!quo_body_check(ret, problem))
         return false;
     if (ret->method == QUO_METHOD_PATCH)
-        return check_patch(ret, problem);
+        return check_merge_patch(ret, problem);
     return ret->method != QUO_METHOD_POST ||
            (quo_json_size_check(ret->request, ":add", QUO_COUNTER_BODY_MAX, problem) &&
             quo_counter_body_parse(ret->request->body, &ret->write, problem));
 }
 
 /* Returns the level that is named, or the namespace's default; 0 if only numbers are given. */
-static int asked_level(const struct quo_parsed *parsed, bool is_write)
+static int requested_level(const struct quo_parsed *parsed, bool is_write)
 {
     const struct quo_ask *ask = &parsed->ask;
 
@@ -73,7 +73,7 @@ static bool resolve_consistency(struct quo_parsed *parsed, bool decided,
                                 struct quo_problem *problem)
 {
     bool is_write = quo_method_is_write(parsed->method);
-    int level = asked_level(parsed, is_write);
+    int level = requested_level(parsed, is_write);
     bool is_raised = decided && is_write && level == QUO_LEVEL_SESSION;
     struct quo_ask ask = parsed->ask;
     char why[256];
@@ -93,13 +93,13 @@ static bool resolve_consistency(struct quo_parsed *parsed, bool decided,
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-static bool parse_idempotency(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_idempotency_key(struct quo_parsed *ret, struct quo_problem *problem)
 {
     ret->write.has_opid = quo_request_header(ret->request, "idempotency-key") != NULL;
     return !ret->write.has_opid || quo_idempotency_parse(ret->request, &ret->write.opid, problem);
 }
 
-static bool check_write(struct quo_parsed *parsed, struct quo_problem *problem)
+static bool check_kind_and_level(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     return quo_kinds_check_write(parsed, problem) &&
            resolve_consistency(
@@ -108,14 +108,14 @@ static bool check_write(struct quo_parsed *parsed, struct quo_problem *problem)
            quo_kinds_check_consistency(parsed, problem);
 }
 
-static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     bool has_slots = quo_counter_has_slots(ret->ns, ret->route);
 
     if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem) ||
-        !parse_idempotency(ret, problem))
+        !parse_idempotency_key(ret, problem))
         return false;
-    if (has_slots ? !quo_counter_check(ret, problem) : !check_write(ret, problem))
+    if (has_slots ? !quo_counter_check(ret, problem) : !check_kind_and_level(ret, problem))
         return false;
     if (!quo_kinds_check_fallback(ret, problem))
         return false;
@@ -127,8 +127,8 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
     return true;
 }
 
-static bool parse_operation(struct quo_slice id, struct quo_parsed *ret,
-                            struct quo_problem *problem)
+static bool parse_operation_id(struct quo_slice id, struct quo_parsed *ret,
+                               struct quo_problem *problem)
 {
     if (!quo_operation_id_parse(id, &ret->operation))
         return QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND,
@@ -149,15 +149,15 @@ static bool parse_operation(struct quo_slice id, struct quo_parsed *ret,
     return true;
 }
 
-static bool reads_value(const struct quo_parsed *parsed)
+static bool is_value_read(const struct quo_parsed *parsed)
 {
     return (parsed->route == QUO_ROUTE_KEY || parsed->route == QUO_ROUTE_COUNTER) &&
            !quo_method_is_write(parsed->method);
 }
 
 /* Parses `as`, the outcome to assume for an atomic batch if the real one is no longer known. */
-static bool parse_as(const struct quo_query_string *query, struct quo_parsed *ret,
-                     struct quo_problem *problem)
+static bool parse_assumed_outcome(const struct quo_query_string *query, struct quo_parsed *ret,
+                                  struct quo_problem *problem)
 {
     if (!quo_query_has(query, QUO_PARAMETER_AS))
         return true;
@@ -179,14 +179,14 @@ static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
 {
     const unsigned numbers = ret->route == QUO_ROUTE_KEY ? 0 : QUO_PARAMETER_BIT(NUMBERS);
     const unsigned when =
-        reads_value(ret) ? QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) : 0;
+        is_value_read(ret) ? QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) : 0;
     const unsigned as = ret->route == QUO_ROUTE_RESOLVE ? QUO_PARAMETER_BIT(AS) : 0;
     const unsigned period =
         quo_method_is_write(ret->method) && as == 0 ? QUO_PARAMETERS_OF_PERIOD : 0;
 
     if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | when | as | period, ret_query,
                          problem) ||
-        !parse_as(ret_query, ret, problem))
+        !parse_assumed_outcome(ret_query, ret, problem))
         return false;
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&
         !quo_ask_wait_of_query(ret_query, &ret->wait_ms, problem))
@@ -209,9 +209,9 @@ bool quo_key_parse(struct quo_parsed *ret, struct quo_problem *problem)
         return false;
     ret->write.ttl_ms = ret->ask.ttl_ms;
     if (ret->route == QUO_ROUTE_OPERATION || ret->route == QUO_ROUTE_RESOLVE)
-        return parse_operation(ret->target.captures[2], ret, problem);
+        return parse_operation_id(ret->target.captures[2], ret, problem);
     if (quo_method_is_write(ret->method))
-        return parse_write(ret, problem);
+        return parse_write_request(ret, problem);
     if (ret->route == QUO_ROUTE_COUNTER && !quo_kinds_check_counter(ret, problem))
         return false;
     return quo_counter_has_slots(ret->ns, ret->route) ? quo_counter_check(ret, problem)

@@ -13,7 +13,7 @@ struct listing_body {
     size_t cursor_len; /* 0 if this is the last page. */
 };
 
-static void make_cursor(struct listing_body *page, const struct quo_map *map)
+static void make_next_page_cursor(struct listing_body *page, const struct quo_map *map)
 {
     const struct quo_operation *operation = page->operation;
     const struct quo_list_scope scope = {
@@ -29,8 +29,8 @@ static void make_cursor(struct listing_body *page, const struct quo_map *map)
 
 /* The ETag covers each key and its version, the page's format, and whether more keys follow. */
 
-static struct quo_version tag_of(const struct quo_operation *operation,
-                                 const struct quo_list_answer *list)
+static struct quo_version page_etag(const struct quo_operation *operation,
+                                    const struct quo_list_answer *list)
 {
     const uint8_t about[] = {
         list->more,
@@ -55,11 +55,11 @@ static struct quo_version tag_of(const struct quo_operation *operation,
 bool quo_answer_list_is_news(const struct quo_operation *operation,
                              const struct quo_list_answer *list)
 {
-    return quo_answer_tag_is_news(operation, true, tag_of(operation, list));
+    return quo_answer_tag_is_news(operation, true, page_etag(operation, list));
 }
 
 /* Returns the path segment for the type of thing that is listed. */
-static const char *listed_name(const struct quo_operation *operation)
+static const char *route_path_segment(const struct quo_operation *operation)
 {
     switch (operation->route) {
     case QUO_ROUTE_TIMELINES:
@@ -75,7 +75,7 @@ static const char *listed_name(const struct quo_operation *operation)
 
 /* The Link */
 
-static void add_link(struct quo_text *text, const struct listing_body *page)
+static void add_next_page_link(struct quo_text *text, const struct listing_body *page)
 {
     const struct quo_operation *operation = page->operation;
     char prefix[3 * QUO_KEY_MAX], ask[QUO_ASK_TEXT_MAX];
@@ -86,7 +86,7 @@ static void add_link(struct quo_text *text, const struct listing_body *page)
                          : operation->wants_bytes  ? "values=bytes&"
                          : operation->wants_values ? "values=1&"
                                                    : "";
-    quo_text_add(text, "</v1/%s/%s?prefix=%.*s&limit=%u&%s%s", listed_name(operation),
+    quo_text_add(text, "</v1/%s/%s?prefix=%.*s&limit=%u&%s%s", route_path_segment(operation),
                  operation->ns->name, (int)len, prefix, operation->limit, values, ask);
     if (operation->partitions.end != 0)
         quo_text_add(text, "partitions=%u-%u&", operation->partitions.first,
@@ -114,7 +114,7 @@ static void put_cursor(struct quo_json_writer *w, const struct listing_body *pag
 
 /* Writes for each key the batch line that restores it or, if its value is not shown, its ordinary
  * listing. The last line has all that a backup needs to know, so it need not parse the others. */
-static void put_lines(struct quo_json_writer *w, const struct listing_body *page)
+static void put_backup_lines(struct quo_json_writer *w, const struct listing_body *page)
 {
     uint32_t largest = 0;
 
@@ -137,11 +137,11 @@ static void put_lines(struct quo_json_writer *w, const struct listing_body *page
     quo_json_number(w, "largest", largest);
 }
 
-static void put_page(struct quo_json_writer *w, const struct listing_body *page)
+static void put_page_json(struct quo_json_writer *w, const struct listing_body *page)
 {
     const bool is_of_keys = page->operation->route == QUO_ROUTE_LIST;
 
-    quo_json_list(w, is_of_keys ? "keys" : listed_name(page->operation));
+    quo_json_list(w, is_of_keys ? "keys" : route_path_segment(page->operation));
     for (uint32_t i = 0; i < page->list->count; i++) {
         quo_json_object(w, NULL);
         if (is_of_keys)
@@ -163,14 +163,14 @@ void quo_answer_list(const struct quo_operation *operation, const struct quo_lis
     struct quo_json_writer w;
 
     if (!quo_answer_begin_page(&of, ret) ||
-        !quo_answer_meets(&of, quo_answer_add_etag(ret, tag_of(operation, list)), ret))
+        !quo_answer_meets(&of, quo_answer_add_etag(ret, page_etag(operation, list)), ret))
         return;
-    make_cursor(&page, map);
+    make_next_page_cursor(&page, map);
     if (page.cursor_len > 0)
-        add_link(text, &page);
+        add_next_page_link(text, &page);
     const size_t link_len = text->size;
     quo_json_begin(&w, text);
-    (operation->wants_lines ? put_lines : put_page)(&w, &page);
+    (operation->wants_lines ? put_backup_lines : put_page_json)(&w, &page);
     ret->lacks_memory = quo_json_finish(&w, "\n") == 0;
     if (ret->lacks_memory)
         return;

@@ -23,8 +23,8 @@ static bool parse_prefix(const struct quo_query_string *query, struct quo_parsed
                     "append one key to the path, or use quorate namespace remove.");
 }
 
-static bool parse_trim(const struct quo_query_string *query, struct quo_parsed *ret,
-                       struct quo_problem *problem)
+static bool parse_timeline_trim(const struct quo_query_string *query, struct quo_parsed *ret,
+                                struct quo_problem *problem)
 {
     struct quo_entry_id before = {0};
     uint64_t keep = 0;
@@ -45,8 +45,8 @@ static bool parse_trim(const struct quo_query_string *query, struct quo_parsed *
     return true;
 }
 
-static bool parse_name(const struct quo_query_string *query, struct quo_parsed *ret,
-                       struct quo_problem *problem)
+static bool parse_collection_name(const struct quo_query_string *query, struct quo_parsed *ret,
+                                  struct quo_problem *problem)
 {
     const bool is_counter = ret->route == QUO_ROUTE_COUNTER;
 
@@ -56,10 +56,10 @@ static bool parse_name(const struct quo_query_string *query, struct quo_parsed *
     if (ret->ns->kind != QUO_KIND_CRDT)
         return true;
     ret->listed = is_counter ? QUO_COLLECTION_COUNTER : quo_route_collection(ret->route);
-    return quo_request_check_name(ret, problem) && parse_trim(query, ret, problem);
+    return quo_request_check_name(ret, problem) && parse_timeline_trim(query, ret, problem);
 }
 
-static bool check_requests(struct quo_parsed *ret, struct quo_problem *problem)
+static bool check_delete_options(struct quo_parsed *ret, struct quo_problem *problem)
 {
     char why[256];
 
@@ -79,7 +79,7 @@ static bool check_requests(struct quo_parsed *ret, struct quo_problem *problem)
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-static bool parse_deletion(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_delete_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool is_prefix = ret->route == QUO_ROUTE_LIST;
     const unsigned trims = QUO_PARAMETER_BIT(BEFORE) | QUO_PARAMETER_BIT(KEEP);
@@ -92,11 +92,11 @@ static bool parse_deletion(struct quo_parsed *ret, struct quo_problem *problem)
            quo_query_parse(ret->target.query,
                            QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | own, &query,
                            problem) &&
-           (is_prefix ? parse_prefix : parse_name)(&query, ret, problem) &&
-           quo_request_parse_ask(&query, ret, problem) && check_requests(ret, problem);
+           (is_prefix ? parse_prefix : parse_collection_name)(&query, ret, problem) &&
+           quo_request_parse_ask(&query, ret, problem) && check_delete_options(ret, problem);
 }
 
-static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
+static void on_deletion_done(void *context, const struct quo_deletion_answer *deleted)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -142,8 +142,8 @@ static void begin_deletion(struct quo_http_exchange *exchange)
     quo_http_exchange_wait(exchange);
     quo_http_exchange_begun(exchange,
                             quo_service_delete(exchange->http->options.service, &request,
-                                               on_deleted, exchange, &begun.job),
+                                               on_deletion_done, exchange, &begun.job),
                             &begun);
 }
 
-const struct quo_handler quo_deletion_handler = {parse_deletion, begin_deletion};
+const struct quo_handler quo_deletion_handler = {parse_delete_request, begin_deletion};

@@ -3,7 +3,7 @@
 #include "proxy/http/server/exchange.h"
 #include "proxy/listing/names.h"
 
-static void on_answer(void *context, const struct quo_list_answer *list)
+static void on_page_listed(void *context, const struct quo_list_answer *list)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -15,7 +15,7 @@ static void on_answer(void *context, const struct quo_list_answer *list)
     quo_http_reply(exchange, list->newest.hlc);
 }
 
-static struct quo_list_request request_of(const struct quo_operation *operation)
+static struct quo_list_request make_list_request(const struct quo_operation *operation)
 {
     return (struct quo_list_request){
         .ns = operation->ns,
@@ -28,7 +28,7 @@ static struct quo_list_request request_of(const struct quo_operation *operation)
 
 /* Nodes of earlier releases cannot list in key order. If the client did not ask for that order, a
  * failed listing is retried partition by partition, in the time that is left. */
-static void on_sorted(void *context, const struct quo_list_answer *list)
+static void answer_or_retry_unsorted(void *context, const struct quo_list_answer *list)
 {
     struct quo_http_exchange *exchange = context;
     const bool has_failed =
@@ -37,19 +37,19 @@ static void on_sorted(void *context, const struct quo_list_answer *list)
 
     if (!has_failed || exchange->request == NULL ||
         elapsed_ms >= exchange->operation.consistency.timeout_ms) {
-        on_answer(context, list);
+        on_page_listed(context, list);
         return;
     }
-    struct quo_list_request request = request_of(&exchange->operation);
+    struct quo_list_request request = make_list_request(&exchange->operation);
     request.consistency.timeout_ms -= (uint32_t)elapsed_ms;
     struct quo_begun begun = {0};
     quo_http_exchange_begun(exchange,
                             quo_service_list(exchange->http->options.service, &request, 0,
-                                             on_answer, exchange, &begun.job),
+                                             on_page_listed, exchange, &begun.job),
                             &begun);
 }
 
-static bool is_news(void *context, const struct quo_list_answer *list)
+static bool has_page_changed(void *context, const struct quo_list_answer *list)
 {
     const struct quo_http_exchange *exchange = context;
 
@@ -57,11 +57,11 @@ static bool is_news(void *context, const struct quo_list_answer *list)
     return exchange->request == NULL || quo_answer_list_is_news(&exchange->operation, list);
 }
 
-static enum quo_status start_job(struct quo_http_exchange *exchange,
-                                 const struct quo_parsed *parsed, struct quo_begun *ret)
+static enum quo_status start_listing_job(struct quo_http_exchange *exchange,
+                                         const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
-    struct quo_list_request request = request_of(&exchange->operation);
+    struct quo_list_request request = make_list_request(&exchange->operation);
     const uint32_t value_max =
         parsed->wants_values ? QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX : 0;
 
@@ -69,15 +69,15 @@ static enum quo_status start_job(struct quo_http_exchange *exchange,
     request.partition = parsed->place.partition;
     request.after = quo_slice(parsed->place.after, parsed->place.after_len);
     if (parsed->route != QUO_ROUTE_LIST)
-        return quo_service_names(service, &request, on_answer, exchange, &ret->job);
+        return quo_service_names(service, &request, on_page_listed, exchange, &ret->job);
     if (!parsed->place.is_sorted)
-        return quo_service_list(service, &request, value_max, on_answer, exchange, &ret->job);
+        return quo_service_list(service, &request, value_max, on_page_listed, exchange, &ret->job);
     if (parsed->wait_ms > 0)
-        return quo_service_list_wait(service, &request, value_max, parsed->wait_ms, is_news,
-                                     on_answer, exchange, &ret->ticket);
+        return quo_service_list_wait(service, &request, value_max, parsed->wait_ms,
+                                     has_page_changed, on_page_listed, exchange, &ret->ticket);
     return quo_service_list_sorted(service, &request, value_max,
-                                   parsed->wants_order ? on_answer : on_sorted, exchange,
-                                   &ret->job);
+                                   parsed->wants_order ? on_page_listed : answer_or_retry_unsorted,
+                                   exchange, &ret->job);
 }
 
 static void begin_listing(struct quo_http_exchange *exchange)
@@ -91,7 +91,7 @@ static void begin_listing(struct quo_http_exchange *exchange)
     exchange->operation.key =
         quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
     quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange, start_job(exchange, parsed, &begun), &begun);
+    quo_http_exchange_begun(exchange, start_listing_job(exchange, parsed, &begun), &begun);
 }
 
 const struct quo_handler quo_listing_handler = {quo_listing_parse, begin_listing};

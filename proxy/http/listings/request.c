@@ -11,7 +11,7 @@
     (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES) | QUO_PARAMETER_BIT(PARTITIONS))
 
 /* Sets the type of collection to list. Returns false if the namespace's kind has none. */
-static bool set_listed(struct quo_parsed *ret, struct quo_problem *problem)
+static bool set_collection_type(struct quo_parsed *ret, struct quo_problem *problem)
 {
     ret->listed = QUO_COLLECTION_NONE;
     if (ret->route == QUO_ROUTE_LIST)
@@ -28,8 +28,8 @@ static bool set_listed(struct quo_parsed *ret, struct quo_problem *problem)
 /* Listings of names cannot wait. Any write to a collection may add or remove a name, and finding
  * out looks up every name, so one waiting client would keep a busy namespace under constant reads.
  */
-static bool set_wait(const struct quo_query_string *query, struct quo_parsed *ret,
-                     struct quo_problem *problem)
+static bool parse_wait_time(const struct quo_query_string *query, struct quo_parsed *ret,
+                            struct quo_problem *problem)
 {
     if (!quo_query_has(query, QUO_PARAMETER_WAIT))
         return true;
@@ -41,8 +41,8 @@ static bool set_wait(const struct quo_query_string *query, struct quo_parsed *re
         "time, or write a key for each name and use wait with a listing of these keys.");
 }
 
-static bool set_values(const struct quo_query_string *query, struct quo_parsed *ret,
-                       struct quo_problem *problem)
+static bool parse_values_option(const struct quo_query_string *query, struct quo_parsed *ret,
+                                struct quo_problem *problem)
 {
     const struct quo_slice text = query->values[QUO_PARAMETER_VALUES];
 
@@ -55,7 +55,8 @@ static bool set_values(const struct quo_query_string *query, struct quo_parsed *
 }
 
 /* Parses a range such as "0-255", or a single number such as "7". */
-static bool parse_partitions(struct quo_slice text, uint32_t count, struct quo_list_partitions *ret)
+static bool parse_partition_range(struct quo_slice text, uint32_t count,
+                                  struct quo_list_partitions *ret)
 {
     const struct quo_slice from = quo_slice_cut(&text, '-');
     uint64_t first, last;
@@ -67,8 +68,8 @@ static bool parse_partitions(struct quo_slice text, uint32_t count, struct quo_l
     return true;
 }
 
-static bool set_partitions(const struct quo_query_string *query, struct quo_parsed *ret,
-                           struct quo_problem *problem)
+static bool parse_partitions_option(const struct quo_query_string *query, struct quo_parsed *ret,
+                                    struct quo_problem *problem)
 {
     const unsigned sorting =
         QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT);
@@ -85,30 +86,30 @@ static bool set_partitions(const struct quo_query_string *query, struct quo_pars
     ret->wants_order = false;
     snprintf(wanted, sizeof wanted, "a number or a range within 0-%u was expected",
              ret->map->partition_count - 1);
-    return parse_partitions(text, ret->map->partition_count, &ret->partitions) ||
+    return parse_partition_range(text, ret->map->partition_count, &ret->partitions) ||
            quo_query_refuse(query, QUO_PARAMETER_PARTITIONS, wanted, problem);
 }
 
-static bool set_order(const struct quo_query_string *query, struct quo_parsed *ret,
-                      struct quo_problem *problem)
+static bool parse_order_values_wait(const struct quo_query_string *query, struct quo_parsed *ret,
+                                    struct quo_problem *problem)
 {
     const struct quo_slice order = query->values[QUO_PARAMETER_ORDER];
 
     if (quo_query_has(query, QUO_PARAMETER_ORDER) && !quo_slice_is(order, "key"))
         return quo_query_refuse(query, QUO_PARAMETER_ORDER, "key was expected", problem);
-    if (!set_values(query, ret, problem))
+    if (!parse_values_option(query, ret, problem))
         return false;
     ret->wants_order = ret->route != QUO_ROUTE_LIST || ret->wants_values ||
                        quo_query_has(query, QUO_PARAMETER_ORDER) ||
                        quo_query_has(query, QUO_PARAMETER_AFTER) ||
                        quo_query_has(query, QUO_PARAMETER_WAIT);
-    return set_wait(query, ret, problem);
+    return parse_wait_time(query, ret, problem);
 }
 
 /* An `after` that sorts before the prefix excludes nothing. One that sorts after all keys with the
  * prefix is refused. */
-static bool set_after(const struct quo_query_string *query, struct quo_parsed *ret,
-                      struct quo_problem *problem)
+static bool parse_after_key(const struct quo_query_string *query, struct quo_parsed *ret,
+                            struct quo_problem *problem)
 {
     const struct quo_slice text = query->values[QUO_PARAMETER_AFTER];
     struct quo_list_place *place = &ret->place;
@@ -135,8 +136,8 @@ static bool refuse_cursor(const char *why, struct quo_problem *problem)
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CURSOR, "%s", why);
 }
 
-static bool find_place(const struct quo_query_string *query, struct quo_parsed *ret,
-                       struct quo_problem *problem)
+static bool parse_page_start(const struct quo_query_string *query, struct quo_parsed *ret,
+                             struct quo_problem *problem)
 {
     const struct quo_list_scope scope = {ret->map, quo_collection_ns(ret->ns->id, ret->listed),
                                          quo_slice(ret->key, ret->key_len)};
@@ -149,7 +150,7 @@ static bool find_place(const struct quo_query_string *query, struct quo_parsed *
     ret->place.partition = (uint16_t)range.first;
     ret->place.after_len = 0;
     if (cursor.len == 0)
-        return set_after(query, ret, problem);
+        return parse_after_key(query, ret, problem);
     if (quo_query_has(query, QUO_PARAMETER_AFTER))
         return refuse_cursor(
             "cursor and after both say where the page begins: leave one of them out.", problem);
@@ -165,7 +166,7 @@ static bool find_place(const struct quo_query_string *query, struct quo_parsed *
 }
 
 /* If `after` is longer than any name can be, only its beginning matters. */
-static bool fit_names(struct quo_parsed *ret, struct quo_problem *problem)
+static bool enforce_name_length(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (ret->listed == QUO_COLLECTION_NONE)
         return true;
@@ -182,14 +183,16 @@ bool quo_listing_parse(struct quo_parsed *ret, struct quo_problem *problem)
     struct quo_paging paging;
     struct quo_query_string query;
     const unsigned of_keys = ret->route == QUO_ROUTE_LIST ? PARAMETERS_OF_KEYS : 0;
-    if (!quo_request_find_namespace(ret, problem) || !set_listed(ret, problem) ||
+    if (!quo_request_find_namespace(ret, problem) || !set_collection_type(ret, problem) ||
         !quo_query_parse(ret->target.query, PARAMETERS | of_keys, &query, problem) ||
-        !quo_paging_of_query(&query, &paging, problem) || !set_order(&query, ret, problem) ||
-        !set_partitions(&query, ret, problem) || !quo_request_parse_ask(&query, ret, problem))
+        !quo_paging_of_query(&query, &paging, problem) ||
+        !parse_order_values_wait(&query, ret, problem) ||
+        !parse_partitions_option(&query, ret, problem) ||
+        !quo_request_parse_ask(&query, ret, problem))
         return false;
     ret->limit = paging.limit;
     ret->key_len = paging.prefix_len;
     memcpy(ret->key, paging.prefix, paging.prefix_len);
-    return quo_request_resolve_scan(ret, problem) && find_place(&query, ret, problem) &&
-           fit_names(ret, problem);
+    return quo_request_resolve_scan(ret, problem) && parse_page_start(&query, ret, problem) &&
+           enforce_name_length(ret, problem);
 }

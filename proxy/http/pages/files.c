@@ -30,7 +30,7 @@ struct quo_slice quo_page(void)
 }
 
 /* Returns the text of the page between the first `tag` and the next `end`. */
-static struct quo_slice inside(const char *tag, const char *end)
+static struct quo_slice text_between(const char *tag, const char *end)
 {
     const struct quo_slice page = quo_page();
     const uint8_t *from = memmem(page.data, page.len, tag, strlen(tag));
@@ -42,7 +42,7 @@ static struct quo_slice inside(const char *tag, const char *end)
     return quo_slice(from, (size_t)(to - from));
 }
 
-static bool hash(struct quo_slice text, char out[QUO_BASE64_SIZE(QUO_SHA256_SIZE) + 1])
+static bool sha256_base64(struct quo_slice text, char out[QUO_BASE64_SIZE(QUO_SHA256_SIZE) + 1])
 {
     uint8_t sha256[QUO_SHA256_SIZE];
 
@@ -56,8 +56,8 @@ bool quo_page_policy(char out[QUO_PAGE_POLICY_MAX])
 {
     char style[QUO_BASE64_SIZE(QUO_SHA256_SIZE) + 1], script[sizeof style];
 
-    if (!hash(inside("<style>", "</style>"), style) ||
-        !hash(inside("<script>", "</script>"), script))
+    if (!sha256_base64(text_between("<style>", "</style>"), style) ||
+        !sha256_base64(text_between("<script>", "</script>"), script))
         return false;
     snprintf(out, QUO_PAGE_POLICY_MAX,
              "default-src 'none'; script-src 'sha256-%s'; style-src 'sha256-%s'; img-src data:; "

@@ -6,7 +6,7 @@
 #define PLAIN "text/plain; charset=utf-8"
 
 /* Only browsers name text/html in Accept; other clients accept anything, or send no such header. */
-static bool parse_index(struct quo_parsed *ret, struct quo_problem *problem)
+static bool detect_html_client(struct quo_parsed *ret, struct quo_problem *problem)
 {
     static const char type[] = "text/html";
     const struct quo_http_header *accept = quo_request_header(ret->request, "accept");
@@ -17,7 +17,7 @@ static bool parse_index(struct quo_parsed *ret, struct quo_problem *problem)
     return true;
 }
 
-static void show_index(struct quo_http_exchange *exchange)
+static void serve_index(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
     char page[PAGE_MAX], policy[QUO_PAGE_POLICY_MAX];
@@ -30,24 +30,24 @@ static void show_index(struct quo_http_exchange *exchange)
     quo_http_reply(exchange, 0);
 }
 
-static void show_page(struct quo_http_exchange *exchange, const char *type, struct quo_slice page)
+static void send_page(struct quo_http_exchange *exchange, const char *type, struct quo_slice page)
 {
     quo_answer_page(200, type, page, quo_http_exchange_facts(exchange), &exchange->http->answer);
     quo_http_reply(exchange, 0);
 }
 
-static void show_openapi(struct quo_http_exchange *exchange)
+static void serve_openapi(struct quo_http_exchange *exchange)
 {
-    show_page(exchange, "application/yaml", quo_openapi());
+    send_page(exchange, "application/yaml", quo_openapi());
 }
 
-static void show_life(struct quo_http_exchange *exchange)
+static void serve_liveness(struct quo_http_exchange *exchange)
 {
-    show_page(exchange, PLAIN, quo_slice_of("alive\n"));
+    send_page(exchange, PLAIN, quo_slice_of("alive\n"));
 }
 
 /* Notes that a client was told "ready", and whether it polls often enough to notice a change. */
-static void note_watcher(struct quo_http *http)
+static void record_readiness_poll(struct quo_http *http)
 {
     struct quo_http_shared *shared = http->options.shared;
     const uint64_t now_us = quo_mono_us(http->env);
@@ -58,7 +58,7 @@ static void note_watcher(struct quo_http *http)
 }
 
 /* A proxy that has just started connects to the nodes one by one, and may still lack quorums. */
-static bool is_connecting(struct quo_http *http)
+static bool is_connecting_to_nodes(struct quo_http *http)
 {
     struct quo_http_shared *shared = http->options.shared;
 
@@ -68,7 +68,7 @@ static bool is_connecting(struct quo_http *http)
            quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US;
 }
 
-static bool parse_ready(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_readiness_query(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
@@ -76,7 +76,7 @@ static bool parse_ready(struct quo_parsed *ret, struct quo_problem *problem)
            quo_query_switch(&query, QUO_PARAMETER_QUORUM, &ret->needs_quorum, problem);
 }
 
-static void show_readiness(struct quo_http_exchange *exchange)
+static void serve_readiness(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
     struct quo_text *text = &http->text;
@@ -90,14 +90,14 @@ static void show_readiness(struct quo_http_exchange *exchange)
         quo_text_add(text, "not ready: asking the nodes for their cluster map\n");
     else
         ready = quo_http_readiness(http->options.sources, http->options.map,
-                                   http->parsed.needs_quorum || is_connecting(http),
+                                   http->parsed.needs_quorum || is_connecting_to_nodes(http),
                                    http->access == NULL, http->env, text);
     if (ready)
-        note_watcher(http);
+        record_readiness_poll(http);
     quo_http_reply_text(exchange, ready ? 200 : 503, PLAIN);
 }
 
-static void refuse_name(struct quo_http_exchange *exchange, const char *what)
+static void refuse_not_found(struct quo_http_exchange *exchange, const char *what)
 {
     struct quo_problem problem;
 
@@ -106,16 +106,16 @@ static void refuse_name(struct quo_http_exchange *exchange, const char *what)
     quo_http_refuse(exchange, &problem);
 }
 
-static void show_problem(struct quo_http_exchange *exchange)
+static void serve_problem_type_page(struct quo_http_exchange *exchange)
 {
     const enum quo_problem_type type =
         quo_problem_by_slug(exchange->http->parsed.target.captures[0]);
     char page[PAGE_MAX];
 
     if (type != QUO_PROBLEM_NONE)
-        show_page(exchange, PLAIN, quo_slice(page, quo_problem_page(type, page, sizeof page)));
+        send_page(exchange, PLAIN, quo_slice(page, quo_problem_page(type, page, sizeof page)));
     else
-        refuse_name(exchange, "problem");
+        refuse_not_found(exchange, "problem");
 }
 
 static const char relation_page[] =
@@ -126,15 +126,15 @@ static const char relation_page[] =
     "POST to the same path with :resolve behind it has it decided: it took effect, or it never "
     "will.\n";
 
-static void show_relation(struct quo_http_exchange *exchange)
+static void serve_link_relation_page(struct quo_http_exchange *exchange)
 {
     if (quo_slice_is(exchange->http->parsed.target.captures[0], "operation"))
-        show_page(exchange, PLAIN, quo_slice_of(relation_page));
+        send_page(exchange, PLAIN, quo_slice_of(relation_page));
     else
-        refuse_name(exchange, "relation");
+        refuse_not_found(exchange, "relation");
 }
 
-static void add_state(struct quo_cluster_state *state, struct quo_text *text)
+static void add_etcd_outage_metric(struct quo_cluster_state *state, struct quo_text *text)
 {
     static const char name[] = "quo_cluster_state_unavailable_seconds";
     struct quo_state_trouble trouble;
@@ -148,7 +148,7 @@ static void add_state(struct quo_cluster_state *state, struct quo_text *text)
     quo_metric_value(text, name, "", (trouble.us + 999999) / 1000000);
 }
 
-static void show_metrics(struct quo_http_exchange *exchange)
+static void serve_metrics(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
 
@@ -156,16 +156,16 @@ static void show_metrics(struct quo_http_exchange *exchange)
     quo_traffic_exposition(http->options.sources, http->options.map, &http->text);
     quo_node_gauges_exposition(&http->options.shared->gauges, http->options.map, &http->text);
     quo_usages_exposition(&http->options.shared->usages, http->options.map, &http->text);
-    add_state(http->options.updates->state, &http->text);
+    add_etcd_outage_metric(http->options.updates->state, &http->text);
     if (http->access != NULL)
         quo_http_access_exposition(http->options.sources, http->access, &http->text);
     quo_http_reply_text(exchange, 200, "text/plain; version=0.0.4; charset=utf-8");
 }
 
-const struct quo_handler quo_index_handler = {parse_index, show_index};
-const struct quo_handler quo_openapi_handler = {NULL, show_openapi};
-const struct quo_handler quo_live_handler = {NULL, show_life};
-const struct quo_handler quo_ready_handler = {parse_ready, show_readiness};
-const struct quo_handler quo_metrics_handler = {NULL, show_metrics};
-const struct quo_handler quo_problem_handler = {NULL, show_problem};
-const struct quo_handler quo_relation_handler = {NULL, show_relation};
+const struct quo_handler quo_index_handler = {detect_html_client, serve_index};
+const struct quo_handler quo_openapi_handler = {NULL, serve_openapi};
+const struct quo_handler quo_live_handler = {NULL, serve_liveness};
+const struct quo_handler quo_ready_handler = {parse_readiness_query, serve_readiness};
+const struct quo_handler quo_metrics_handler = {NULL, serve_metrics};
+const struct quo_handler quo_problem_handler = {NULL, serve_problem_type_page};
+const struct quo_handler quo_relation_handler = {NULL, serve_link_relation_page};

@@ -10,7 +10,7 @@ struct merger {
     bool has_any;
 };
 
-static bool take(void *context, struct quo_slice text, struct quo_problem *problem)
+static bool merge_one_token(void *context, struct quo_slice text, struct quo_problem *problem)
 {
     struct merger *merger = context;
 
@@ -29,7 +29,7 @@ bool quo_session_merge(const struct quo_http_request *request,
         return false;
     if (request->body.len > 0 &&
         (!quo_json_size_check(request, ":merge", QUO_SESSION_BODY_MAX, problem) ||
-         !quo_string_list_parse(request->body, "tokens", take, &merger, problem)))
+         !quo_string_list_parse(request->body, "tokens", merge_one_token, &merger, problem)))
         return false;
     if (has_header || merger.has_any)
         return true;

@@ -21,7 +21,8 @@ static void put_snapshot(struct quo_json_writer *w, const struct quo_snapshot_it
     quo_json_moment(w, "expires", now_ms + item->left_ms);
 }
 
-static void answer_taken(struct quo_http_exchange *exchange, const struct quo_snapshot_item *item)
+static void answer_snapshot_created(struct quo_http_exchange *exchange,
+                                    const struct quo_snapshot_item *item)
 {
     struct quo_answer *answer = &exchange->http->answer;
     char path[sizeof PATH + QUO_VERSION_TEXT] = PATH;
@@ -37,8 +38,8 @@ static void answer_taken(struct quo_http_exchange *exchange, const struct quo_sn
     quo_http_reply(exchange, 0);
 }
 
-static void answer_listed(struct quo_http_exchange *exchange,
-                          const struct quo_snapshot_answer *found)
+static void answer_snapshot_list(struct quo_http_exchange *exchange,
+                                 const struct quo_snapshot_answer *found)
 {
     struct quo_json_writer writer, *w = &writer;
 
@@ -54,7 +55,7 @@ static void answer_listed(struct quo_http_exchange *exchange,
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-static void answer_ended(struct quo_http_exchange *exchange)
+static void answer_snapshot_deleted(struct quo_http_exchange *exchange)
 {
     quo_answer_begin(&exchange->http->answer, 204, quo_http_exchange_facts(exchange));
     quo_answer_add_caching(&exchange->http->answer);
@@ -88,7 +89,7 @@ static void answer_failure(struct quo_http_exchange *exchange, enum quo_status s
     quo_http_refuse(exchange, &problem);
 }
 
-static void on_answer(void *context, const struct quo_snapshot_answer *found)
+static void on_snapshot_result(void *context, const struct quo_snapshot_answer *found)
 {
     struct quo_http_exchange *exchange = context;
 
@@ -97,16 +98,16 @@ static void on_answer(void *context, const struct quo_snapshot_answer *found)
     if (found->status != QUO_OK)
         answer_failure(exchange, found->status);
     else if (exchange->operation.method == QUO_METHOD_POST)
-        answer_taken(exchange, &found->items[0]);
+        answer_snapshot_created(exchange, &found->items[0]);
     else if (exchange->operation.method == QUO_METHOD_DELETE)
-        answer_ended(exchange);
+        answer_snapshot_deleted(exchange);
     else
-        answer_listed(exchange, found);
+        answer_snapshot_list(exchange, found);
 }
 
 /* ---- the request ---- */
 
-static bool parse_snapshots(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_snapshot_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned of_post = ret->method == QUO_METHOD_POST ? QUO_PARAMETER_BIT(NAMESPACES) : 0;
     const struct quo_slice id = ret->target.captures[0];
@@ -123,7 +124,8 @@ static bool parse_snapshots(struct quo_parsed *ret, struct quo_problem *problem)
 }
 
 /* Finds the quorums for the namespaces that are named, or else for all that the sender may read. */
-static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct quo_problem *problem)
+static bool find_namespace_quorums(const struct quo_http *http, quo_quorums *ret,
+                                   struct quo_problem *problem)
 {
     const struct quo_map *map = http->options.map;
     uint8_t text[QUO_NAMESPACES_MAX * (QUO_NAME_MAX + 1)];
@@ -153,7 +155,7 @@ static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct q
 }
 
 /* All proxies compute the same hash, so an identity's limit holds for the whole cluster. */
-static uint16_t owner_of(const struct quo_access_identity *who)
+static uint16_t hash_owner_name(const struct quo_access_identity *who)
 {
     uint8_t hash[QUO_SHA256_SIZE];
 
@@ -162,7 +164,7 @@ static uint16_t owner_of(const struct quo_access_identity *who)
     return QUO_MAX(quo_get_u16(hash), 1);
 }
 
-static void begin_snapshots(struct quo_http_exchange *exchange)
+static void begin_snapshot_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_snapshot_request request = {
@@ -171,13 +173,13 @@ static void begin_snapshots(struct quo_http_exchange *exchange)
                                                       : QUO_SNAPSHOT_LIST,
         .id = parsed->ask.snapshot,
         .timeout_ms = parsed->ask.timeout_ms,
-        .owner = owner_of(exchange->http->who),
+        .owner = hash_owner_name(exchange->http->who),
     };
     struct quo_begun begun = {0};
     struct quo_problem problem;
 
     if (parsed->method == QUO_METHOD_POST &&
-        !find_quorums(exchange->http, &request.quorums, &problem)) {
+        !find_namespace_quorums(exchange->http, &request.quorums, &problem)) {
         quo_http_doubt_namespace(exchange->http, &problem);
         quo_http_refuse(exchange, &problem);
         return;
@@ -187,8 +189,8 @@ static void begin_snapshots(struct quo_http_exchange *exchange)
     quo_http_exchange_wait(exchange);
     quo_http_exchange_begun(exchange,
                             quo_service_snapshot(exchange->http->options.service, &request,
-                                                 on_answer, exchange, &begun.job),
+                                                 on_snapshot_result, exchange, &begun.job),
                             &begun);
 }
 
-const struct quo_handler quo_snapshot_handler = {parse_snapshots, begin_snapshots};
+const struct quo_handler quo_snapshot_handler = {parse_snapshot_request, begin_snapshot_request};
