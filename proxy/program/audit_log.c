@@ -5,7 +5,7 @@
 
 #define REPLICAS_MAX 512u
 
-static const char *describe_finding(enum quo_audit_kind kind)
+static const char *describe_violation(enum quo_audit_kind kind)
 {
     switch (kind) {
     case QUO_AUDIT_WENT_BACK:
@@ -19,8 +19,8 @@ static const char *describe_finding(enum quo_audit_kind kind)
 }
 
 /* Lists the replicas that answered, as "node-1 node-2", cut to fit. */
-static const char *list_replicas(const struct quo_receipt *receipt, const struct quo_map *map,
-                                 char out[REPLICAS_MAX])
+static const char *format_answering_replicas(const struct quo_receipt *receipt,
+                                             const struct quo_map *map, char out[REPLICAS_MAX])
 {
     size_t at = 0;
 
@@ -54,7 +54,7 @@ void quo_audit_log(void *context, const struct quo_audit_finding *finding)
             "promise' in deploy/docs/trouble.md\"",
             ns != NULL ? ns->name : "?", quo_log_quote(finding->key, key, sizeof key),
             finding->is_write ? "write" : "read", quo_level_name(receipt->level),
-            describe_finding(finding->kind), shown, receipt->epoch,
-            list_replicas(receipt, log->map, replicas), expected, finding->expected_epoch,
-            finding->ago_us / 1000, log->gate.left_out);
+            describe_violation(finding->kind), shown, receipt->epoch,
+            format_answering_replicas(receipt, log->map, replicas), expected,
+            finding->expected_epoch, finding->ago_us / 1000, log->gate.left_out);
 }

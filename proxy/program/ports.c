@@ -51,12 +51,12 @@ static uint16_t listen_for_clients(bool wanted, const char *host, uint64_t port_
     return port;
 }
 
-static const char *tls_host(void)
+static const char *tls_listen_host(void)
 {
     return settings->tls_host[0] != '\0' ? settings->tls_host : settings->listen_host;
 }
 
-static const char *peers_host(const struct quo_proxy_common *common)
+static const char *peers_listen_host(const struct quo_proxy_common *common)
 {
     return settings->peers_host[0] != '\0' ? settings->peers_host
                                            : common->map->map.proxies[common->own].host;
@@ -69,13 +69,13 @@ static uint16_t listen_for_proxies(struct quo_proxy_common *common)
     char why[WHY_MAX];
     uint16_t port;
 
-    if (quo_listen(peers_host(common), wanted, common->sources.loops, common->peers_listeners,
-                   &port, why, sizeof why) != QUO_OK)
+    if (quo_listen(peers_listen_host(common), wanted, common->sources.loops,
+                   common->peers_listeners, &port, why, sizeof why) != QUO_OK)
         quo_fail("cannot listen for other proxies on %s", why);
     return port;
 }
 
-static void warn_of_strangers(const char *event, const char *host, uint16_t port, const char *text)
+static void warn_of_open_port(const char *event, const char *host, uint16_t port, const char *text)
 {
     char quoted[320];
 
@@ -84,7 +84,8 @@ static void warn_of_strangers(const char *event, const char *host, uint16_t port
 }
 
 /* An unprotected port causes only a warning, because a firewall may be protecting it. */
-static void look_for_strangers(struct quo_proxy_common *common, const struct quo_proxy_ports *ports)
+static void check_for_unprotected_ports(struct quo_proxy_common *common,
+                                        const struct quo_proxy_ports *ports)
 {
     struct quo_http_open *open = &common->sources.open;
     const bool plain = quo_listeners_are_public(&common->listeners[0]);
@@ -96,16 +97,16 @@ static void look_for_strangers(struct quo_proxy_common *common, const struct quo
     open->cluster_open = quo_listeners_are_public(&common->peers_listeners[0]) &&
                          (common->links == NULL || quo_member_tls_takes_plain(common->links));
     if (open->access_open)
-        warn_of_strangers("access.open", plain ? settings->listen_host : tls_host(),
+        warn_of_open_port("access.open", plain ? settings->listen_host : tls_listen_host(),
                           plain ? ports->plain : ports->secure,
                           "why=\"anybody who reaches this port can read and write everything\" "
                           "do=\"set access, or block the port with a firewall\"");
     if (open->access_readable)
-        warn_of_strangers("access.readable", settings->listen_host, ports->plain,
+        warn_of_open_port("access.readable", settings->listen_host, ports->plain,
                           "why=\"clients send tokens over plain HTTP, where others can read them\" "
                           "do=\"serve HTTPS only, or block the port with a firewall\"");
     if (open->cluster_open)
-        warn_of_strangers("cluster.open", peers_host(common), ports->peers,
+        warn_of_open_port("cluster.open", peers_listen_host(common), ports->peers,
                           "why=\"anybody who reaches this port can read and change everything\" "
                           "do=\"set cluster.tls to only, or let only proxies reach the port\"");
 }
@@ -126,12 +127,12 @@ struct quo_proxy_ports quo_proxy_listen(struct quo_proxy_common *common)
     struct quo_proxy_ports ports = {
         .plain = listen_for_clients(settings->listen_plain, settings->listen_host,
                                     settings->listen_port, loops, common->listeners),
-        .secure = listen_for_clients(common->tls != NULL, tls_host(), settings->tls_port, loops,
-                                     common->tls_listeners),
+        .secure = listen_for_clients(common->tls != NULL, tls_listen_host(), settings->tls_port,
+                                     loops, common->tls_listeners),
     };
 
     if (quo_proxy_is_named(common))
         ports.peers = listen_for_proxies(common);
-    look_for_strangers(common, &ports);
+    check_for_unprotected_ports(common, &ports);
     return ports;
 }

@@ -31,7 +31,7 @@ static const struct quo_config_key keys[] = {
 #undef QUO_SWITCH
 };
 
-static error_t parse_argument(int key, char *argument, struct argp_state *state)
+static error_t pass_input_to_child_parser(int key, char *argument, struct argp_state *state)
 {
     (void)argument;
     if (key != ARGP_KEY_INIT)
@@ -44,7 +44,7 @@ void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret)
 {
     static const struct argp_child children[] = {{&quo_program_argp, 0, NULL, 0}, {0}};
     static const struct argp argp = {
-        .parser = parse_argument,
+        .parser = pass_input_to_child_parser,
         .doc = "Serves keys and values over HTTP from the storage nodes of a cluster map.",
         .children = children,
     };
@@ -57,8 +57,8 @@ void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret)
 #define WHY_MAX 1024u
 
 /* A right to an unknown namespace is only a warning: it may be a typo, or meant for later. */
-static void warn_of_namespaces(const struct quo_access_identity *identity,
-                               const struct quo_map *map)
+static void warn_of_unknown_namespaces(const struct quo_access_identity *identity,
+                                       const struct quo_map *map)
 {
     char quoted[2 * QUO_NAME_MAX];
 
@@ -76,7 +76,7 @@ static void warn_of_namespaces(const struct quo_access_identity *identity,
 void quo_proxy_log_access(const struct quo_access *access, const struct quo_map *map)
 {
     for (uint32_t i = 0; i < access->identity_count; i++)
-        warn_of_namespaces(&access->identities[i], map);
+        warn_of_unknown_namespaces(&access->identities[i], map);
     quo_log(QUO_LOG_INFO, "access.loaded", "identities=%u sha256=%s", access->identity_count,
             access->sha256);
 }
@@ -112,14 +112,15 @@ struct quo_access *quo_proxy_read_access(const struct quo_program *program,
 
 static struct quo_proxy_settings *const settings = &quo_proxy_settings;
 
-static void refuse_useless(const struct quo_program *program, const char *name, const char *value)
+static void refuse_without_etcd(const struct quo_program *program, const char *name,
+                                const char *value)
 {
     if (value[0] != '\0')
         quo_program_refuse_setting(program, name, "has no effect without etcd.endpoints");
 }
 
-static void refuse_half(const struct quo_program *program, const char *name, const char *value,
-                        const char *other_name, const char *other)
+static void require_together(const struct quo_program *program, const char *name, const char *value,
+                             const char *other_name, const char *other)
 {
     if (value[0] != '\0' && other[0] == '\0')
         quo_program_refuse_setting(program, name, "needs %s", other_name);
@@ -127,7 +128,8 @@ static void refuse_half(const struct quo_program *program, const char *name, con
         quo_program_refuse_setting(program, other_name, "needs %s", name);
 }
 
-static void check_files(const struct quo_program *program, const struct quo_etcd_options *options)
+static void check_etcd_files(const struct quo_program *program,
+                             const struct quo_etcd_options *options)
 {
     const struct quo_tls_client_files files = {
         .certificate = options->certificate, .key = options->key, .authority = options->authority};
@@ -156,16 +158,17 @@ struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t
     char why[WHY_MAX];
 
     if (options.endpoints[0] == '\0') {
-        refuse_useless(program, "etcd.user", options.user);
-        refuse_useless(program, "etcd.password_file", options.password_file);
-        refuse_useless(program, "etcd.authority", options.authority);
-        refuse_useless(program, "etcd.certificate", options.certificate);
-        refuse_useless(program, "etcd.key", options.key);
+        refuse_without_etcd(program, "etcd.user", options.user);
+        refuse_without_etcd(program, "etcd.password_file", options.password_file);
+        refuse_without_etcd(program, "etcd.authority", options.authority);
+        refuse_without_etcd(program, "etcd.certificate", options.certificate);
+        refuse_without_etcd(program, "etcd.key", options.key);
         return NULL;
     }
-    refuse_half(program, "etcd.user", options.user, "etcd.password_file", options.password_file);
-    refuse_half(program, "etcd.certificate", options.certificate, "etcd.key", options.key);
-    check_files(program, &options);
+    require_together(program, "etcd.user", options.user, "etcd.password_file",
+                     options.password_file);
+    require_together(program, "etcd.certificate", options.certificate, "etcd.key", options.key);
+    check_etcd_files(program, &options);
     if (quo_etcd_new(&options, &etcd, why, sizeof why) != QUO_OK)
         quo_program_refuse_setting(program, "etcd.endpoints", "%s", why);
     quo_warn_of_readable(options.password_file, "the password for etcd");
@@ -175,7 +178,7 @@ struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t
 
 #define NAMES_MAX 256u
 
-static bool has_node_in(const struct quo_map *map, const char *zone, uint32_t count)
+static bool has_node_in_zone(const struct quo_map *map, const char *zone, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (map->nodes[i].port != 0 && strcmp(map->nodes[i].zone, zone) == 0)
@@ -185,14 +188,14 @@ static bool has_node_in(const struct quo_map *map, const char *zone, uint32_t co
 }
 
 /* Lists each zone once, separated by commas, as far as they fit. */
-static void list_zones(const struct quo_map *map, char out[NAMES_MAX])
+static void format_zone_names(const struct quo_map *map, char out[NAMES_MAX])
 {
     size_t len = 0;
 
     out[0] = '\0';
     for (uint32_t i = 0; i < map->node_count; i++) {
         const struct quo_node_info *node = &map->nodes[i];
-        if (node->port == 0 || node->zone[0] == '\0' || has_node_in(map, node->zone, i) ||
+        if (node->port == 0 || node->zone[0] == '\0' || has_node_in_zone(map, node->zone, i) ||
             len + strlen(node->zone) + 3 > NAMES_MAX)
             continue;
         len +=
@@ -205,10 +208,10 @@ void quo_proxy_check_zone(const struct quo_map *map)
     static bool is_told;
     const char *zone = quo_proxy_settings.zone;
     char names[NAMES_MAX], quoted[QUO_CONFIG_TEXT_MAX];
-    const bool is_known = zone[0] == '\0' || has_node_in(map, zone, map->node_count);
+    const bool is_known = zone[0] == '\0' || has_node_in_zone(map, zone, map->node_count);
 
     if (!is_known && !is_told) {
-        list_zones(map, names);
+        format_zone_names(map, names);
         quo_log(QUO_LOG_WARN, "zone.unknown",
                 "zone=%s zones=\"%s\" why=\"no node of the cluster map is in this zone, so none is "
                 "read from first\" do=\"correct the setting zone, or tell the cluster its zones: "

@@ -2,7 +2,7 @@
 
 #define COMMON "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-static size_t encode_with(const char alphabet[64], struct quo_slice bytes, char *out)
+static size_t encode_with_alphabet(const char alphabet[64], struct quo_slice bytes, char *out)
 {
     uint32_t held = 0;
     unsigned bits = 0;
@@ -18,8 +18,8 @@ static size_t encode_with(const char alphabet[64], struct quo_slice bytes, char 
     return len;
 }
 
-static bool decode_with(const char alphabet[64], struct quo_slice text, uint8_t *out,
-                        size_t *ret_len)
+static bool decode_with_alphabet(const char alphabet[64], struct quo_slice text, uint8_t *out,
+                                 size_t *ret_len)
 {
     uint32_t held = 0;
     unsigned bits = 0;
@@ -46,7 +46,7 @@ static bool decode_with(const char alphabet[64], struct quo_slice text, uint8_t 
 
 size_t quo_base64_encode(struct quo_slice bytes, char *out)
 {
-    size_t len = encode_with(COMMON "+/", bytes, out);
+    size_t len = encode_with_alphabet(COMMON "+/", bytes, out);
 
     while (len % 4 != 0)
         out[len++] = '=';
@@ -59,15 +59,15 @@ bool quo_base64_decode(struct quo_slice text, uint8_t *out, size_t *ret_len)
         return false;
     for (int i = 0; i < 2 && text.len > 0 && text.data[text.len - 1] == '='; i++)
         text.len--;
-    return decode_with(COMMON "+/", text, out, ret_len);
+    return decode_with_alphabet(COMMON "+/", text, out, ret_len);
 }
 
 size_t quo_base64url_encode(struct quo_slice bytes, char *out)
 {
-    return encode_with(COMMON "-_", bytes, out);
+    return encode_with_alphabet(COMMON "-_", bytes, out);
 }
 
 bool quo_base64url_decode(struct quo_slice text, uint8_t *out, size_t *ret_len)
 {
-    return decode_with(COMMON "-_", text, out, ret_len);
+    return decode_with_alphabet(COMMON "-_", text, out, ret_len);
 }

@@ -11,7 +11,7 @@ static uint32_t days_of_month(uint32_t year, uint32_t month)
 }
 
 /* Returns the days from the beginning of 1970 to the beginning of a year. */
-static uint32_t days_before(uint32_t year)
+static uint32_t days_from_epoch_to_year(uint32_t year)
 {
     const uint32_t last = year - 1;
 
@@ -19,7 +19,7 @@ static uint32_t days_before(uint32_t year)
 }
 
 /* Writes a number with leading zeros. */
-static void put(char *out, uint32_t value, size_t digits)
+static void put_padded_digits(char *out, uint32_t value, size_t digits)
 {
     while (digits > 0) {
         out[--digits] = (char)('0' + value % 10);
@@ -33,22 +33,22 @@ void quo_moment_format(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
     const uint32_t in_day = (uint32_t)(ms % DAY_MS);
     uint32_t days = (uint32_t)(ms / DAY_MS), year = 1970 + days / 366, month = 1;
 
-    while (days_before(year + 1) <= days)
+    while (days_from_epoch_to_year(year + 1) <= days)
         year++;
-    days -= days_before(year);
+    days -= days_from_epoch_to_year(year);
     while (days >= days_of_month(year, month))
         days -= days_of_month(year, month++);
     memcpy(out, "0000-00-00T00:00:00.000Z", QUO_MOMENT_SIZE + 1);
-    put(out, year, 4);
-    put(out + 5, month, 2);
-    put(out + 8, days + 1, 2);
-    put(out + 11, in_day / 3600000, 2);
-    put(out + 14, in_day / 60000 % 60, 2);
-    put(out + 17, in_day / 1000 % 60, 2);
-    put(out + 20, in_day % 1000, 3);
+    put_padded_digits(out, year, 4);
+    put_padded_digits(out + 5, month, 2);
+    put_padded_digits(out + 8, days + 1, 2);
+    put_padded_digits(out + 11, in_day / 3600000, 2);
+    put_padded_digits(out + 14, in_day / 60000 % 60, 2);
+    put_padded_digits(out + 17, in_day / 1000 % 60, 2);
+    put_padded_digits(out + 20, in_day % 1000, 3);
 }
 
-static uint32_t take(const uint8_t *at, size_t digits)
+static uint32_t read_digits(const uint8_t *at, size_t digits)
 {
     uint32_t value = 0;
 
@@ -58,7 +58,7 @@ static uint32_t take(const uint8_t *at, size_t digits)
 }
 
 /* Returns whether the text begins with `form`, in which '0' stands for any digit. */
-static bool has_form(struct quo_slice text, const char *form)
+static bool starts_with_pattern(struct quo_slice text, const char *form)
 {
     const size_t len = strlen(form);
 
@@ -71,13 +71,13 @@ static bool has_form(struct quo_slice text, const char *form)
 }
 
 /* Parses a fraction of a second, cut to milliseconds. Returns its length, or 0 if there is none. */
-static size_t take_fraction(struct quo_slice text, uint32_t *ret_ms)
+static size_t parse_second_fraction(struct quo_slice text, uint32_t *ret_ms)
 {
     uint32_t scale = 100;
     size_t len = 1;
 
     *ret_ms = 0;
-    if (!has_form(text, ".0"))
+    if (!starts_with_pattern(text, ".0"))
         return 0;
     for (; len < text.len && text.data[len] >= '0' && text.data[len] <= '9'; len++) {
         *ret_ms += scale * (uint32_t)(text.data[len] - '0');
@@ -87,7 +87,7 @@ static size_t take_fraction(struct quo_slice text, uint32_t *ret_ms)
 }
 
 /* Parses a time zone's offset from UTC. Returns false if it is invalid. */
-static bool parse_zone(struct quo_slice text, int64_t *ret_ms)
+static bool parse_utc_offset(struct quo_slice text, int64_t *ret_ms)
 {
     static const char *const forms[] = {"+00:00", " 00:00", "-00:00"};
 
@@ -95,9 +95,10 @@ static bool parse_zone(struct quo_slice text, int64_t *ret_ms)
     if (text.len == 1)
         return text.data[0] == 'Z';
     for (size_t i = 0; i < QUO_COUNT(forms); i++) {
-        if (text.len != strlen(forms[i]) || !has_form(text, forms[i]))
+        if (text.len != strlen(forms[i]) || !starts_with_pattern(text, forms[i]))
             continue;
-        const uint32_t hours = take(text.data + 1, 2), minutes = take(text.data + 4, 2);
+        const uint32_t hours = read_digits(text.data + 1, 2),
+                       minutes = read_digits(text.data + 4, 2);
         *ret_ms = (hours * INT64_C(60) + minutes) * (forms[i][0] == '-' ? -60000 : 60000);
         return hours < 24 && minutes < 60;
     }
@@ -110,19 +111,19 @@ bool quo_moment_parse(struct quo_slice text, uint64_t *ret_ms)
     uint32_t fraction_ms;
     int64_t ahead_ms;
 
-    if (!has_form(text, form))
+    if (!starts_with_pattern(text, form))
         return false;
     struct quo_slice rest = quo_slice(text.data + sizeof form - 1, text.len - (sizeof form - 1));
-    const size_t fraction = take_fraction(rest, &fraction_ms);
-    if (!parse_zone(quo_slice(rest.data + fraction, rest.len - fraction), &ahead_ms))
+    const size_t fraction = parse_second_fraction(rest, &fraction_ms);
+    if (!parse_utc_offset(quo_slice(rest.data + fraction, rest.len - fraction), &ahead_ms))
         return false;
-    const uint32_t year = take(text.data, 4), month = take(text.data + 5, 2),
-                   day = take(text.data + 8, 2), hour = take(text.data + 11, 2),
-                   minute = take(text.data + 14, 2), second = take(text.data + 17, 2);
+    const uint32_t year = read_digits(text.data, 4), month = read_digits(text.data + 5, 2),
+                   day = read_digits(text.data + 8, 2), hour = read_digits(text.data + 11, 2),
+                   minute = read_digits(text.data + 14, 2), second = read_digits(text.data + 17, 2);
     if (year < 1970 || month < 1 || month > 12 || day < 1 || day > days_of_month(year, month) ||
         hour > 23 || minute > 59 || second > 59)
         return false;
-    uint32_t days = days_before(year) + day - 1;
+    uint32_t days = days_from_epoch_to_year(year) + day - 1;
     for (uint32_t i = 1; i < month; i++)
         days += days_of_month(year, i);
     const int64_t ms = (int64_t)(days * DAY_MS) + hour * INT64_C(3600000) +

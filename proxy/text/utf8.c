@@ -6,7 +6,7 @@ struct form {
     uint8_t more, low, high;
 };
 
-static bool form_of(uint8_t first, struct form *ret)
+static bool classify_lead_byte(uint8_t first, struct form *ret)
 {
     if (first < 0x80)
         *ret = (struct form){0, 0, 0};
@@ -25,7 +25,7 @@ size_t quo_utf8_first(struct quo_slice bytes)
 {
     struct form form;
 
-    if (bytes.len == 0 || !form_of(bytes.data[0], &form) || bytes.len - 1 < form.more)
+    if (bytes.len == 0 || !classify_lead_byte(bytes.data[0], &form) || bytes.len - 1 < form.more)
         return 0;
     for (uint8_t i = 0; i < form.more; i++) {
         const uint8_t byte = bytes.data[1 + i];

@@ -35,7 +35,7 @@ bool quo_json_is_utf16(struct quo_slice text)
     return (a == 0xff && b == 0xfe) || (a == 0xfe && b == 0xff) || (a == 0) != (b == 0);
 }
 
-static void note(struct scanner *s, const char *what)
+static void record_first_fault(struct scanner *s, const char *what)
 {
     if (s->what == NULL) {
         s->what = what;
@@ -44,7 +44,7 @@ static void note(struct scanner *s, const char *what)
 }
 
 /* Reads "\uXXXX" at an offset. Returns false if there is none. */
-static bool read_unit(struct quo_slice text, size_t at, unsigned *ret)
+static bool read_unicode_escape(struct quo_slice text, size_t at, unsigned *ret)
 {
     unsigned unit = 0;
 
@@ -64,11 +64,11 @@ static bool read_unit(struct quo_slice text, size_t at, unsigned *ret)
     return true;
 }
 
-static void pass_escape(struct scanner *s)
+static void scan_escape(struct scanner *s)
 {
     unsigned unit, low;
 
-    if (!read_unit(s->text, s->at, &unit)) {
+    if (!read_unicode_escape(s->text, s->at, &unit)) {
         s->at += 2; /* The library reports invalid escapes. */
         return;
     }
@@ -76,16 +76,17 @@ static void pass_escape(struct scanner *s)
         s->at += 6;
         return;
     }
-    if (unit < 0xdc00 && read_unit(s->text, s->at + 6, &low) && low >= 0xdc00 && low <= 0xdfff) {
+    if (unit < 0xdc00 && read_unicode_escape(s->text, s->at + 6, &low) && low >= 0xdc00 &&
+        low <= 0xdfff) {
         s->at += 12;
         return;
     }
-    note(s, half_pair);
+    record_first_fault(s, half_pair);
     s->at += 6;
 }
 
 /* Starts after the opening quote. Returns false if there is no closing one. */
-static bool pass_string(struct scanner *s)
+static bool scan_string(struct scanner *s)
 {
     while (s->at < s->text.len) {
         const uint8_t c = s->text.data[s->at];
@@ -95,14 +96,14 @@ static bool pass_string(struct scanner *s)
             return true;
         }
         if (c == '\\') {
-            pass_escape(s);
+            scan_escape(s);
         } else if (c < 0x80) {
             s->at++;
         } else {
             const size_t len = quo_utf8_first(quo_slice(s->text.data + s->at, s->text.len - s->at));
 
             if (len == 0)
-                note(s, no_utf8);
+                record_first_fault(s, no_utf8);
             s->at += len > 0 ? len : 1;
         }
     }
@@ -110,7 +111,7 @@ static bool pass_string(struct scanner *s)
 }
 
 /* Returns whether a ':' comes next, which makes the preceding string a member's name. */
-static bool is_name(const struct scanner *s)
+static bool is_colon_next(const struct scanner *s)
 {
     size_t at = s->at;
 
@@ -119,7 +120,7 @@ static bool is_name(const struct scanner *s)
     return at < s->text.len && s->text.data[at] == ':';
 }
 
-static void scan(struct scanner *s)
+static void check_all_strings(struct scanner *s)
 {
     while (s->what == NULL && s->at < s->text.len) {
         const uint8_t *quote = memchr(s->text.data + s->at, '"', s->text.len - s->at);
@@ -128,10 +129,10 @@ static void scan(struct scanner *s)
             return;
         const size_t start = (size_t)(quote - s->text.data) + 1;
         s->at = start;
-        if (!pass_string(s)) {
+        if (!scan_string(s)) {
             s->at = start - 1;
-            note(s, no_end);
-        } else if (is_name(s)) {
+            record_first_fault(s, no_end);
+        } else if (is_colon_next(s)) {
             /* If the fault is in the name itself, no member is named. */
             s->name = s->what != NULL ? quo_slice(NULL, 0)
                                       : quo_slice(s->text.data + start, s->at - 1 - start);
@@ -147,7 +148,7 @@ bool quo_json_text_check(struct quo_slice bytes, struct quo_json_fault *ret)
     if (quo_json_is_utf16(text))
         s.what = utf16;
     else
-        scan(&s);
+        check_all_strings(&s);
     if (s.what == NULL)
         return true;
     *ret = (struct quo_json_fault){s.what, s.fault_at + bytes.len - text.len, s.name};
