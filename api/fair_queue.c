@@ -12,13 +12,13 @@ static struct quo_fair_lane *lane_of(struct quo_fair_queue *queue, const struct 
     return &queue->flows[item->flow].lanes[item->is_large];
 }
 
-static bool has_guarantee(const struct quo_fair_lane *lane, uint64_t now_us)
+static bool has_guaranteed_rate_left(const struct quo_fair_lane *lane, uint64_t now_us)
 {
     return lane->guarantee_us <= now_us + BURST_US;
 }
 
-static void use_guarantee(struct quo_fair_queue *queue, const struct quo_fair_item *item,
-                          uint64_t now_us)
+static void charge_guaranteed_rate(struct quo_fair_queue *queue, const struct quo_fair_item *item,
+                                   uint64_t now_us)
 {
     struct quo_fair_lane *lane = lane_of(queue, item);
 
@@ -32,13 +32,13 @@ bool quo_fair_pass(struct quo_fair_queue *queue, const struct quo_fair_item *ite
     if (!is_congested && queue->count == 0)
         return true;
     const struct quo_fair_lane *lane = lane_of(queue, item);
-    if (lane->first != NULL || !has_guarantee(lane, now_us))
+    if (lane->first != NULL || !has_guaranteed_rate_left(lane, now_us))
         return false;
-    use_guarantee(queue, item, now_us);
+    charge_guaranteed_rate(queue, item, now_us);
     return true;
 }
 
-static bool is_empty(const struct quo_fair_flow *flow)
+static bool is_flow_empty(const struct quo_fair_flow *flow)
 {
     return flow->lanes[0].first == NULL && flow->lanes[1].first == NULL;
 }
@@ -53,7 +53,7 @@ bool quo_fair_add(struct quo_fair_queue *queue, struct quo_fair_item *item)
 
     if (item->bytes > 0 && (left == 0 || (flow->bytes > 0 && flow->bytes + item->bytes > left)))
         return false;
-    if (is_empty(flow))
+    if (is_flow_empty(flow))
         queue->active[queue->active_count++] = item->flow;
     if (item->continues)
         QUO_QUEUE_PUSH(lane->first, lane->last, item);
@@ -75,7 +75,7 @@ void quo_fair_remove(struct quo_fair_queue *queue, struct quo_fair_item *item)
     flow->bytes -= item->bytes;
     queue->bytes -= item->bytes;
     queue->count--;
-    if (!is_empty(flow))
+    if (!is_flow_empty(flow))
         return;
     while (queue->active[at] != item->flow)
         at++;
@@ -93,8 +93,8 @@ void quo_fair_charge(struct quo_fair_queue *queue, const struct quo_fair_item *i
     lane->start = QUO_MAX(lane->start, flow->lane_time) + item->cost;
 }
 
-static bool comes_before(struct quo_fair_queue *queue, const struct quo_fair_item *a,
-                         const struct quo_fair_item *b)
+static bool is_item_served_before(struct quo_fair_queue *queue, const struct quo_fair_item *a,
+                                  const struct quo_fair_item *b)
 {
     return a->flow == b->flow ? lane_of(queue, a)->start < lane_of(queue, b)->start
                               : queue->flows[a->flow].start < queue->flows[b->flow].start;
@@ -108,8 +108,8 @@ struct quo_fair_item *quo_fair_take(struct quo_fair_queue *queue, bool is_conges
     for (uint32_t i = 0; i < 2 * queue->active_count; i++) {
         const struct quo_fair_lane *lane = &queue->flows[queue->active[i / 2]].lanes[i % 2];
 
-        if (lane->first != NULL && (!is_congested || has_guarantee(lane, now_us)) &&
-            (best == NULL || comes_before(queue, lane->first, best)) &&
+        if (lane->first != NULL && (!is_congested || has_guaranteed_rate_left(lane, now_us)) &&
+            (best == NULL || is_item_served_before(queue, lane->first, best)) &&
             (has_room == NULL || has_room(context, lane->first)))
             best = lane->first;
     }
@@ -117,7 +117,7 @@ struct quo_fair_item *quo_fair_take(struct quo_fair_queue *queue, bool is_conges
         return NULL;
     quo_fair_remove(queue, best);
     if (is_congested) {
-        use_guarantee(queue, best, now_us);
+        charge_guaranteed_rate(queue, best, now_us);
         return best;
     }
     struct quo_fair_flow *flow = &queue->flows[best->flow];
@@ -150,7 +150,7 @@ struct quo_fair_item *quo_fair_take_all(struct quo_fair_queue *queue, quo_fair_t
     return taken;
 }
 
-static bool has_expired(void *now_us, const struct quo_fair_item *item)
+static bool has_item_expired(void *now_us, const struct quo_fair_item *item)
 {
     return item->expires_us <= *(const uint64_t *)now_us;
 }
@@ -183,5 +183,5 @@ struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64
     if (now_us - queue->searched_us < (uint64_t)queue->count * SEARCH_US_PER_ITEM)
         return take_expired_fronts(queue, now_us);
     queue->searched_us = now_us;
-    return quo_fair_take_all(queue, has_expired, &now_us);
+    return quo_fair_take_all(queue, has_item_expired, &now_us);
 }

@@ -53,7 +53,7 @@ bool quo_entry_is_growth_valid(const struct quo_entry *entry)
 }
 
 /* A replica named twice would be counted twice towards one quorum. */
-static bool decode_list(const uint8_t *in, uint8_t count, uint64_t *ret)
+static bool decode_replica_list(const uint8_t *in, uint8_t count, uint64_t *ret)
 {
     for (uint8_t i = 0; i < count; i++) {
         ret[i] = quo_get_u64(in + 8u * i);
@@ -92,8 +92,8 @@ enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret)
     }
     if (bytes.len != quo_entry_size(&entry))
         return QUO_MALFORMED;
-    if (!decode_list(bytes.data + AT_REPLICAS, entry.n, entry.replicas) ||
-        !decode_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next) ||
+    if (!decode_replica_list(bytes.data + AT_REPLICAS, entry.n, entry.replicas) ||
+        !decode_replica_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next) ||
         (has_growth(&entry) && !quo_entry_is_growth_valid(&entry)))
         return QUO_MALFORMED;
     *ret = entry;
@@ -115,7 +115,7 @@ bool quo_entry_same_replicas(const struct quo_entry *a, const struct quo_entry *
     return a->n == b->n && memcmp(a->replicas, b->replicas, a->n * sizeof a->replicas[0]) == 0;
 }
 
-static bool list_has(const uint64_t *list, uint8_t count, uint64_t replica)
+static bool list_has_replica(const uint64_t *list, uint8_t count, uint64_t replica)
 {
     for (uint8_t i = 0; i < count; i++) {
         if (list[i] == replica)
@@ -126,14 +126,14 @@ static bool list_has(const uint64_t *list, uint8_t count, uint64_t replica)
 
 bool quo_entry_has(const struct quo_entry *entry, uint64_t replica)
 {
-    return list_has(entry->replicas, entry->n, replica) ||
-           list_has(entry->next, entry->n_next, replica);
+    return list_has_replica(entry->replicas, entry->n, replica) ||
+           list_has_replica(entry->next, entry->n_next, replica);
 }
 
 bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n)
 {
-    return list_has(entry->replicas, QUO_MIN(entry->n, n), replica) ||
-           list_has(entry->next, QUO_MIN(entry->n_next, n), replica);
+    return list_has_replica(entry->replicas, QUO_MIN(entry->n, n), replica) ||
+           list_has_replica(entry->next, QUO_MIN(entry->n_next, n), replica);
 }
 
 bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica)
@@ -141,7 +141,7 @@ bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica)
     const struct quo_growth *growth = &entry->growth;
 
     return growth->from != 0 &&
-           list_has(entry->replicas + growth->from, growth->to - growth->from, replica);
+           list_has_replica(entry->replicas + growth->from, growth->to - growth->from, replica);
 }
 
 uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX])
@@ -150,7 +150,7 @@ uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_
 
     memcpy(ret, entry->replicas, entry->n * sizeof *ret);
     for (uint8_t i = 0; i < entry->n_next; i++) {
-        if (!list_has(entry->replicas, entry->n, entry->next[i]))
+        if (!list_has_replica(entry->replicas, entry->n, entry->next[i]))
             ret[count++] = entry->next[i];
     }
     return count;
@@ -158,7 +158,7 @@ uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_
 
 bool quo_entry_votes(const struct quo_entry *entry, uint64_t replica)
 {
-    return entry->state == QUO_ENTRY_GONE ? list_has(entry->next, entry->n_next, replica)
+    return entry->state == QUO_ENTRY_GONE ? list_has_replica(entry->next, entry->n_next, replica)
                                           : quo_entry_has(entry, replica);
 }
 

@@ -21,7 +21,7 @@ static bool read_number(struct quo_slice *text, uint64_t max, uint64_t *ret)
 }
 
 /* Consumes the character if it comes next, and returns whether it did. */
-static bool skip(struct quo_slice *text, char c)
+static bool skip_char(struct quo_slice *text, char c)
 {
     if (text->len == 0 || text->data[0] != (uint8_t)c)
         return false;
@@ -29,7 +29,7 @@ static bool skip(struct quo_slice *text, char c)
     return true;
 }
 
-static bool read_places(struct quo_slice *text, uint64_t *ret, uint8_t *ret_count)
+static bool read_node_list(struct quo_slice *text, uint64_t *ret, uint8_t *ret_count)
 {
     uint64_t place;
 
@@ -38,7 +38,7 @@ static bool read_places(struct quo_slice *text, uint64_t *ret, uint8_t *ret_coun
         if (*ret_count == QUO_REPLICAS_MAX || !read_number(text, QUO_NODES_MAX - 1, &place))
             return false;
         ret[(*ret_count)++] = place + 1;
-    } while (skip(text, ','));
+    } while (skip_char(text, ','));
     return true;
 }
 
@@ -46,9 +46,9 @@ static bool read_growth(struct quo_slice *text, struct quo_growth *ret)
 {
     uint64_t ns, from, to, needs_map;
 
-    if (!read_number(text, UINT32_MAX, &ns) || !skip(text, ',') ||
-        !read_number(text, QUO_REPLICAS_MAX, &from) || !skip(text, ',') ||
-        !read_number(text, QUO_REPLICAS_MAX, &to) || !skip(text, ',') ||
+    if (!read_number(text, UINT32_MAX, &ns) || !skip_char(text, ',') ||
+        !read_number(text, QUO_REPLICAS_MAX, &from) || !skip_char(text, ',') ||
+        !read_number(text, QUO_REPLICAS_MAX, &to) || !skip_char(text, ',') ||
         !read_number(text, UINT32_MAX, &needs_map))
         return false;
     *ret = (struct quo_growth){(uint32_t)ns, (uint32_t)needs_map, (uint8_t)from, (uint8_t)to};
@@ -60,17 +60,17 @@ bool quo_entry_read(struct quo_slice text, struct quo_entry *ret)
     struct quo_entry entry = {.state = QUO_ENTRY_NORMAL};
     uint64_t epoch;
 
-    if (!read_number(&text, UINT32_MAX, &epoch) || epoch == 0 || !skip(&text, ':') ||
-        !read_places(&text, entry.replicas, &entry.n))
+    if (!read_number(&text, UINT32_MAX, &epoch) || epoch == 0 || !skip_char(&text, ':') ||
+        !read_node_list(&text, entry.replicas, &entry.n))
         return false;
     entry.epoch = (uint32_t)epoch;
-    if (skip(&text, '>'))
+    if (skip_char(&text, '>'))
         entry.state = QUO_ENTRY_JOINT;
-    else if (skip(&text, '!'))
+    else if (skip_char(&text, '!'))
         entry.state = QUO_ENTRY_GONE;
-    if (entry.state != QUO_ENTRY_NORMAL && !read_places(&text, entry.next, &entry.n_next))
+    if (entry.state != QUO_ENTRY_NORMAL && !read_node_list(&text, entry.next, &entry.n_next))
         return false;
-    if (skip(&text, '+') && !read_growth(&text, &entry.growth))
+    if (skip_char(&text, '+') && !read_growth(&text, &entry.growth))
         return false;
     if (text.len != 0 || !quo_entry_is_growth_valid(&entry))
         return false;
@@ -78,7 +78,7 @@ bool quo_entry_read(struct quo_slice text, struct quo_entry *ret)
     return true;
 }
 
-static bool name_replicas(uint64_t *places, uint8_t count, const struct quo_map *map)
+static bool resolve_replica_ids(uint64_t *places, uint8_t count, const struct quo_map *map)
 {
     for (uint8_t i = 0; i < count; i++) {
         if (places[i] > map->node_count)
@@ -96,12 +96,12 @@ bool quo_entry_name_replicas(struct quo_entry *entry, const struct quo_map *map)
 {
     return entry->epoch <= map->epoch && entry->n >= map->replicas &&
            (entry->state == QUO_ENTRY_NORMAL || entry->n_next >= map->replicas) &&
-           name_replicas(entry->replicas, entry->n, map) &&
-           name_replicas(entry->next, entry->n_next, map);
+           resolve_replica_ids(entry->replicas, entry->n, map) &&
+           resolve_replica_ids(entry->next, entry->n_next, map);
 }
 
-static void write_places(struct quo_sentence *text, const uint64_t *replicas, uint8_t count,
-                         const struct quo_map *map)
+static void write_node_list(struct quo_sentence *text, const uint64_t *replicas, uint8_t count,
+                            const struct quo_map *map)
 {
     for (uint8_t i = 0; i < count; i++) {
         const int node = quo_map_node(map, replicas[i]);
@@ -120,10 +120,10 @@ void quo_entry_write(const struct quo_entry *entry, const struct quo_map *map,
 
     quo_sentence_number(&text, entry->epoch);
     quo_sentence_text(&text, ":");
-    write_places(&text, entry->replicas, entry->n, map);
+    write_node_list(&text, entry->replicas, entry->n, map);
     if (entry->state != QUO_ENTRY_NORMAL) {
         quo_sentence_text(&text, entry->state == QUO_ENTRY_JOINT ? ">" : "!");
-        write_places(&text, entry->next, entry->n_next, map);
+        write_node_list(&text, entry->next, entry->n_next, map);
     }
     for (size_t i = 0; i < QUO_COUNT(numbers) && (growth->ns | growth->needs_map) != 0; i++) {
         quo_sentence_text(&text, i == 0 ? "+" : ",");
@@ -142,7 +142,7 @@ bool quo_wanted_write(const struct quo_map *map, uint32_t partition, char out[QU
         return false;
     quo_sentence_number(&text, partition);
     quo_sentence_text(&text, ":");
-    write_places(&text, target.replicas, target.n, map);
+    write_node_list(&text, target.replicas, target.n, map);
     return true;
 }
 
@@ -151,8 +151,8 @@ bool quo_wanted_read(struct quo_slice text, struct quo_map *map)
     uint64_t partition, places[QUO_REPLICAS_MAX];
     uint8_t count;
 
-    if (!read_number(&text, QUO_PARTITIONS_MAX - 1, &partition) || !skip(&text, ':') ||
-        !read_places(&text, places, &count) || text.len != 0 || map->wanted[partition][0] != 0)
+    if (!read_number(&text, QUO_PARTITIONS_MAX - 1, &partition) || !skip_char(&text, ':') ||
+        !read_node_list(&text, places, &count) || text.len != 0 || map->wanted[partition][0] != 0)
         return false;
     for (uint8_t i = 0; i < count; i++)
         map->wanted[partition][i] = (uint16_t)places[i];

@@ -4,17 +4,17 @@
 #include "quorate/own_namespace.h"
 
 /* Concatenates the parts, up to a NULL, into `why`. */
-static enum quo_status refuse(char *why, size_t why_size, const char *const *parts)
+static enum quo_status write_refusal(char *why, size_t why_size, const char *const *parts)
 {
     struct quo_sentence sentence = quo_sentence(why, why_size);
     for (; *parts != NULL; parts++)
         quo_sentence_text(&sentence, *parts);
     return QUO_INVALID;
 }
-#define REFUSE(...) refuse(why, why_size, (const char *const[]){__VA_ARGS__, NULL})
+#define REFUSE(...) write_refusal(why, why_size, (const char *const[]){__VA_ARGS__, NULL})
 
-static enum quo_status refuse_number(char *why, size_t why_size, const char *before,
-                                     uint64_t number, const char *after)
+static enum quo_status refuse_with_number(char *why, size_t why_size, const char *before,
+                                          uint64_t number, const char *after)
 {
     struct quo_sentence sentence = quo_sentence(why, why_size);
     quo_sentence_text(&sentence, before);
@@ -23,27 +23,28 @@ static enum quo_status refuse_number(char *why, size_t why_size, const char *bef
     return QUO_INVALID;
 }
 
-static enum quo_status check_counts(const struct quo_map *map, const struct quo_map *newer,
-                                    char *why, size_t why_size)
+static enum quo_status check_map_header(const struct quo_map *map, const struct quo_map *newer,
+                                        char *why, size_t why_size)
 {
     if (newer->cluster != map->cluster)
         return REFUSE("cluster: the map is for a different cluster than the one in force; give "
                       "this process a map of its own cluster");
     if (newer->epoch < map->epoch)
-        return refuse_number(why, why_size, "epoch: the map is older than the one in force, ",
-                             map->epoch,
-                             ("; take the newest, GET /v1/cluster/map, change that one, and raise "
-                              "its epoch"));
+        return refuse_with_number(
+            why, why_size, "epoch: the map is older than the one in force, ", map->epoch,
+            ("; take the newest, GET /v1/cluster/map, change that one, and raise "
+             "its epoch"));
     if (newer->epoch == map->epoch)
-        return refuse_number(why, why_size, "epoch: must be above that of the map in force, ",
-                             map->epoch, "; raise it with each change");
+        return refuse_with_number(why, why_size, "epoch: must be above that of the map in force, ",
+                                  map->epoch, "; raise it with each change");
     if (newer->partition_count != map->partition_count)
-        return refuse_number(why, why_size, "partitions: must stay ", map->partition_count,
-                             ", their number is chosen once, with the cluster");
+        return refuse_with_number(why, why_size, "partitions: must stay ", map->partition_count,
+                                  ", their number is chosen once, with the cluster");
     if (newer->replicas != map->replicas && !quo_map_has_entries(newer))
-        return refuse_number(why, why_size, "replicas: must stay ", map->replicas,
-                             ("; put it back, and have the cluster change their number: quorate "
-                              "replicas"));
+        return refuse_with_number(
+            why, why_size, "replicas: must stay ", map->replicas,
+            ("; put it back, and have the cluster change their number: quorate "
+             "replicas"));
     return QUO_OK;
 }
 
@@ -58,8 +59,8 @@ static const struct quo_namespace *find_namespace(const struct quo_map *map, uin
 
 /* Returns whether plans have given the namespace these numbers. They leave a growth in every entry,
  * which a map that was edited by hand lacks. Only the last growth is named there. */
-static bool has_grown(const struct quo_map *map, const struct quo_map *newer,
-                      const struct quo_namespace *ns, const struct quo_namespace *next)
+static bool has_namespace_grown(const struct quo_map *map, const struct quo_map *newer,
+                                const struct quo_namespace *ns, const struct quo_namespace *next)
 {
     const struct quo_growth *growth = &newer->entries[0].growth;
     const bool is_named = growth->ns == ns->id && growth->from == 0 && growth->to == next->n;
@@ -70,8 +71,8 @@ static bool has_grown(const struct quo_map *map, const struct quo_map *newer,
 /* Returns the name of a setting that must not change but has, or NULL [C3]. Processes adopt a map
  * at different times, so quorums under both maps must intersect. The retention of idempotency keys
  * also determines how long nodes keep deletes. */
-static const char *find_lasting_change(const struct quo_namespace *ns,
-                                       const struct quo_namespace *next)
+static const char *find_forbidden_change(const struct quo_namespace *ns,
+                                         const struct quo_namespace *next)
 {
     return next->kind != ns->kind                 ? "kind"
            : next->n != ns->n                     ? "n"
@@ -101,8 +102,8 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
                           (" was removed, with its data; take the newest map, GET "
                            "/v1/cluster/map, and change that one"));
         const struct quo_namespace expected =
-            quo_namespace_resized(ns, has_grown(map, newer, ns, next) ? next->n : ns->n);
-        const char *member = find_lasting_change(&expected, next);
+            quo_namespace_resized(ns, has_namespace_grown(map, newer, ns, next) ? next->n : ns->n);
+        const char *member = find_forbidden_change(&expected, next);
         if (member != NULL)
             return REFUSE("namespaces: ", member, " of ", ns->name,
                           (" cannot change while the cluster runs; leave it as it was, or add a "
@@ -119,8 +120,8 @@ static bool same_replicas(const struct quo_entry *a, const struct quo_entry *b)
 
 /* Returns the name of the first node that `with` has and `without` lacks, or "none" if they differ
  * only in order. */
-static const char *name_difference(const struct quo_map *map, const struct quo_entry *with,
-                                   const struct quo_entry *without)
+static const char *name_missing_node(const struct quo_map *map, const struct quo_entry *with,
+                                     const struct quo_entry *without)
 {
     for (uint8_t i = 0; i < with->n; i++) {
         const int node = quo_map_node(map, with->replicas[i]);
@@ -151,8 +152,8 @@ enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_
 
 /* A node may disappear from the map only if it was marked as leaving. Only a process that has the
  * immediately preceding map can check that; others may have missed the mark. */
-static enum quo_status check_leavers(const struct quo_map *map, const struct quo_map *newer,
-                                     char *why, size_t why_size)
+static enum quo_status check_removed_nodes(const struct quo_map *map, const struct quo_map *newer,
+                                           char *why, size_t why_size)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0 && quo_map_node(newer, map->nodes[i].replica) < 0 &&
@@ -165,15 +166,15 @@ static enum quo_status check_leavers(const struct quo_map *map, const struct quo
     return QUO_OK;
 }
 
-static enum quo_status check_replicas(const struct quo_map *map, const struct quo_map *newer,
-                                      char *why, size_t why_size)
+static enum quo_status check_same_replicas(const struct quo_map *map, const struct quo_map *newer,
+                                           char *why, size_t why_size)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i], *next = &newer->entries[i];
         if (!same_replicas(entry, next))
             return REFUSE("nodes: the map gives partitions to other replicas (without: ",
-                          name_difference(map, entry, next),
-                          "; new: ", name_difference(newer, next, entry),
+                          name_missing_node(map, entry, next),
+                          "; new: ", name_missing_node(newer, next, entry),
                           ("), and a map moves no data; name the nodes as before, with the same "
                            "replica ids, weights and zones"));
     }
@@ -192,18 +193,18 @@ static enum quo_status check_replicas(const struct quo_map *map, const struct qu
 enum quo_status quo_map_may_follow(const struct quo_map *map, const struct quo_map *newer,
                                    bool in_force, char *why, size_t why_size)
 {
-    enum quo_status status = check_counts(map, newer, why, why_size);
+    enum quo_status status = check_map_header(map, newer, why, why_size);
     if (status == QUO_OK)
         status = quo_map_knows_moves(map, newer, why, why_size);
     if (status == QUO_OK && !in_force && !quo_map_has_entries(newer))
-        status = check_replicas(map, newer, why, why_size);
+        status = check_same_replicas(map, newer, why, why_size);
     else if (status == QUO_OK && !in_force && newer->epoch == map->epoch + 1)
-        status = check_leavers(map, newer, why, why_size);
+        status = check_removed_nodes(map, newer, why, why_size);
     return status == QUO_OK ? check_namespaces(map, newer, why, why_size) : status;
 }
 
 /* Requires that the map is full, and so has a node that has left. */
-static uint32_t find_first_leaver(const struct quo_map *map)
+static uint32_t find_oldest_departed_node(const struct quo_map *map)
 {
     uint32_t first = QUO_NODES_MAX;
 
@@ -216,7 +217,7 @@ static uint32_t find_first_leaver(const struct quo_map *map)
     return first;
 }
 
-static void follow_nodes(struct quo_map *map, const struct quo_map *newer)
+static void adopt_newer_nodes(struct quo_map *map, const struct quo_map *newer)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         const int next = quo_map_node(newer, map->nodes[i].replica);
@@ -232,13 +233,13 @@ static void follow_nodes(struct quo_map *map, const struct quo_map *newer)
         if (quo_map_node(map, newer->nodes[i].replica) >= 0)
             continue;
         const uint32_t at =
-            map->node_count < QUO_NODES_MAX ? map->node_count++ : find_first_leaver(map);
+            map->node_count < QUO_NODES_MAX ? map->node_count++ : find_oldest_departed_node(map);
         map->nodes[at] = newer->nodes[i];
         map->nodes[at].since = newer->epoch;
     }
 }
 
-static void follow_namespaces(struct quo_map *map, const struct quo_map *newer)
+static void adopt_newer_namespaces(struct quo_map *map, const struct quo_map *newer)
 {
     const uint32_t count = map->namespace_count;
     for (uint32_t i = 0; i < count; i++)
@@ -253,8 +254,8 @@ void quo_map_follow(struct quo_map *map, const struct quo_map *newer)
 {
     map->epoch = newer->epoch;
     map->replicas = newer->replicas;
-    follow_nodes(map, newer);
-    follow_namespaces(map, newer);
+    adopt_newer_nodes(map, newer);
+    adopt_newer_namespaces(map, newer);
     map->plan = newer->plan;
     map->cancelled = newer->cancelled;
     map->entries_digest = newer->entries_digest;
@@ -278,7 +279,7 @@ bool quo_map_is_step(const struct quo_map *map, const struct quo_map *newer)
                   map->namespace_count * sizeof *map->namespaces) == 0;
 }
 
-static bool has_known(const struct quo_map *map, const struct quo_entry *entry)
+static bool entry_has_known_node(const struct quo_map *map, const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++) {
         const int node = quo_map_node(map, entry->replicas[i]);
@@ -292,7 +293,8 @@ void quo_map_defer_moves(struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry *entry = &map->entries[i];
-        if (entry->state != QUO_ENTRY_JOINT || entry->growth.from != 0 || has_known(map, entry))
+        if (entry->state != QUO_ENTRY_JOINT || entry->growth.from != 0 ||
+            entry_has_known_node(map, entry))
             continue;
         entry->state = QUO_ENTRY_NORMAL;
         entry->n_next = 0;

@@ -8,7 +8,7 @@
 #define DIGITS 16u
 
 /* Returns 0 if the name is not a replica id. DNS names are case-insensitive. */
-static uint64_t replica_of(struct quo_slice name)
+static uint64_t parse_replica_id(struct quo_slice name)
 {
     uint64_t replica = 0;
 
@@ -25,7 +25,7 @@ static uint64_t replica_of(struct quo_slice name)
 
 void quo_member_add_name(struct quo_member_names *names, struct quo_slice dns_name)
 {
-    const uint64_t replica = replica_of(dns_name);
+    const uint64_t replica = parse_replica_id(dns_name);
 
     if (quo_slice_equal(dns_name, quo_slice_of("proxy")))
         names->proxy = true;

@@ -111,29 +111,30 @@ struct quo_map_members quo_map_members(enum quo_map_place place)
 }
 
 /* Appends `"name"` to a list: `"a", "b" or "c"`. */
-static void add_name(char *list, size_t size, const char *name, bool last)
+static void append_quoted_choice(char *list, size_t size, const char *name, bool last)
 {
     const size_t len = strlen(list);
     const char *between = len == 0 ? "" : last ? " or " : ", ";
     snprintf(list + len, size - len, "%s\"%s\"", between, name);
 }
 
-static const char *list_kinds(char *out, size_t size)
+static const char *format_kind_choices(char *out, size_t size)
 {
     out[0] = '\0';
     for (enum quo_kind kind = QUO_KIND_LWW; kind <= QUO_KIND_CRDT; kind++)
-        add_name(out, size, quo_kind_name(kind), kind == QUO_KIND_CRDT);
+        append_quoted_choice(out, size, quo_kind_name(kind), kind == QUO_KIND_CRDT);
     return out;
 }
 
 /* The level "bounded" exists only for reads. */
-static const char *list_levels(const struct quo_map_member *member, char *out, size_t size)
+static const char *format_level_choices(const struct quo_map_member *member, char *out, size_t size)
 {
     const bool writes = member->offset == offsetof(struct quo_namespace, write_level);
     out[0] = '\0';
     for (unsigned level = 1; level < QUO_LEVELS; level++) {
         if (level != QUO_LEVEL_BOUNDED || !writes)
-            add_name(out, size, quo_level_name((enum quo_level)level), level == QUO_LEVELS - 1);
+            append_quoted_choice(out, size, quo_level_name((enum quo_level)level),
+                                 level == QUO_LEVELS - 1);
     }
     return out;
 }
@@ -162,9 +163,9 @@ const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_
     case QUO_TAKES_SWITCH:
         return "true or false";
     case QUO_TAKES_KIND:
-        return list_kinds(out, size);
+        return format_kind_choices(out, size);
     case QUO_TAKES_LEVEL:
-        return list_levels(member, out, size);
+        return format_level_choices(member, out, size);
     case QUO_TAKES_LIST:
         return "a list";
     case QUO_TAKES_OBJECT:

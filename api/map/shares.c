@@ -4,7 +4,7 @@
 #define PARTS (UINT64_C(1) << 20) /* One partition, in the units of a share. */
 
 /* Returns whether the node stays and is in this zone. Zone 0 means any unsettled zone. */
-static bool takes_part(const struct quo_balance *b, uint32_t number, uint32_t zone)
+static bool is_node_staying_in_zone(const struct quo_balance *b, uint32_t number, uint32_t zone)
 {
     const struct quo_node_load *node = load_of(b, number);
 
@@ -14,14 +14,14 @@ static bool takes_part(const struct quo_balance *b, uint32_t number, uint32_t zo
 /* Divides the replicas by weight among the nodes of a zone, or of all unsettled zones if `zone` is
  * 0. A node whose share exceeds the number of partitions gets one replica of each, and the others
  * divide the rest. */
-static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t replicas)
+static void divide_replicas_by_weight(const struct quo_balance *b, uint32_t zone, uint64_t replicas)
 {
     const uint64_t all = b->partition_count;
     uint64_t weight = 0;
     bool has_changed = true;
 
     for (uint32_t number = 1; number <= b->node_count; number++) {
-        if (!takes_part(b, number, zone))
+        if (!is_node_staying_in_zone(b, number, zone))
             continue;
         weight += load_of(b, number)->weight;
         load_of(b, number)->share = 0;
@@ -30,7 +30,7 @@ static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t 
         has_changed = false;
         for (uint32_t number = 1; number <= b->node_count; number++) {
             struct quo_node_load *node = load_of(b, number);
-            if (!takes_part(b, number, zone) || node->share != 0 ||
+            if (!is_node_staying_in_zone(b, number, zone) || node->share != 0 ||
                 replicas * node->weight < all * weight)
                 continue;
             node->share = all * PARTS;
@@ -41,7 +41,7 @@ static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t 
     }
     for (uint32_t number = 1; number <= b->node_count; number++) {
         struct quo_node_load *node = load_of(b, number);
-        if (takes_part(b, number, zone) && node->share == 0)
+        if (is_node_staying_in_zone(b, number, zone) && node->share == 0)
             node->share = (PARTS * replicas * node->weight + weight / 2) / weight;
     }
 }
@@ -49,14 +49,14 @@ static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t 
 /* Fixes the shares of the zones that are above their maximum, or of those below their minimum,
  * whichever are further off in total. Returns how many replicas they take, or 0 if there are
  * none. */
-static uint64_t settle_zones(const struct quo_balance *b)
+static uint64_t clamp_zone_shares(const struct quo_balance *b)
 {
     uint64_t over = 0, under = 0, settled = 0;
 
     for (uint32_t i = 0; i < b->spread.zone_count; i++)
         b->spread.zones[i].share = 0;
     for (uint32_t number = 1; number <= b->node_count; number++) {
-        if (takes_part(b, number, 0))
+        if (is_node_staying_in_zone(b, number, 0))
             zone_of(b, number)->share += load_of(b, number)->share;
     }
     for (uint32_t i = 0; i < b->spread.zone_count; i++) {
@@ -77,7 +77,7 @@ static uint64_t settle_zones(const struct quo_balance *b)
         if (zone->nodes == 0 || zone->is_settled || (over >= under ? !is_over : !is_under))
             continue;
         const uint32_t share = is_over ? zone->held_most : zone->held_least;
-        share_replicas(b, i + 1, share);
+        divide_replicas_by_weight(b, i + 1, share);
         zone->is_settled = true;
         settled += share;
     }
@@ -96,8 +96,8 @@ void quo_balance_set_shares(const struct quo_balance *b)
     }
     do {
         left -= settled;
-        share_replicas(b, 0, left);
-        settled = settle_zones(b);
+        divide_replicas_by_weight(b, 0, left);
+        settled = clamp_zone_shares(b);
     } while (settled > 0);
     for (uint32_t i = 0; i < b->node_count; i++) {
         struct quo_node_load *node = &b->nodes[i];

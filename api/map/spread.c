@@ -30,7 +30,7 @@ struct quo_spread quo_spread_of(const struct quo_map *map, uint8_t replicas,
     return spread;
 }
 
-static void deal_replicas(struct quo_spread *spread, uint8_t n)
+static void set_zone_replica_bounds(struct quo_spread *spread, uint8_t n)
 {
     uint32_t left = n;
 
@@ -59,7 +59,7 @@ void quo_spread_deal(struct quo_spread *spread)
         memset(spread->zones[i].most, 0, sizeof spread->zones[i].most);
     }
     for (uint8_t n = 1; n <= spread->replicas; n++)
-        deal_replicas(spread, n);
+        set_zone_replica_bounds(spread, n);
 }
 
 uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zones)
@@ -83,8 +83,8 @@ uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zone
 }
 
 /* A node that is no longer in the map has no known zone, so its partitions count as not spread. */
-static bool is_spread(const struct quo_map *map, const struct quo_spread *spread,
-                      const uint16_t *numbers, const struct quo_entry *entry)
+static bool is_spread_over_zones(const struct quo_map *map, const struct quo_spread *spread,
+                                 const uint16_t *numbers, const struct quo_entry *entry)
 {
     uint16_t zones[QUO_REPLICAS_MAX] = {0};
 
@@ -108,6 +108,6 @@ uint32_t quo_map_count_not_spread(const struct quo_map *map)
     /* Replicas keep their list positions, so with few zones no plan can spread the first ones. */
     spread.sizes = (uint8_t)(1u << map->replicas);
     for (uint32_t i = 0; i < map->partition_count; i++)
-        count += !is_spread(map, &spread, numbers, &map->entries[i]);
+        count += !is_spread_over_zones(map, &spread, numbers, &map->entries[i]);
     return count;
 }

@@ -2,22 +2,22 @@
 #include "api/map/balance.h"
 #include "quorate/cluster.h"
 
-static uint64_t seat_of(const struct quo_node_info *node)
+static uint64_t placement_id_of(const struct quo_node_info *node)
 {
     return node->seat != 0 ? node->seat : node->replica;
 }
 
 /* Returns the number of the node that replaces a leaving one, or 0 if there is none. */
-static uint32_t find_heir(const struct quo_map *map, const struct quo_node_info *leaving)
+static uint32_t find_successor_node(const struct quo_map *map, const struct quo_node_info *leaving)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
-        if (!map->nodes[i].leaving && seat_of(&map->nodes[i]) == seat_of(leaving))
+        if (!map->nodes[i].leaving && placement_id_of(&map->nodes[i]) == placement_id_of(leaving))
             return i + 1;
     }
     return 0;
 }
 
-static uint32_t find_number(const uint64_t *replicas, uint32_t count, uint64_t replica)
+static uint32_t find_node_number(const uint64_t *replicas, uint32_t count, uint64_t replica)
 {
     uint32_t at = 0;
 
@@ -27,8 +27,8 @@ static uint32_t find_number(const uint64_t *replicas, uint32_t count, uint64_t r
     return at + 1;
 }
 
-/* New positions in the lists get numbers above those of the real nodes (add_vacancies). */
-static void write_holders(struct quo_map *map)
+/* New positions in the lists get numbers above those of the real nodes (add_placeholder_nodes). */
+static void init_targets_from_entries(struct quo_map *map)
 {
     const uint8_t replicas = quo_map_planned_replicas(map);
     uint64_t ids[QUO_NODES_MAX];
@@ -41,14 +41,14 @@ static void write_holders(struct quo_map *map)
         for (uint8_t place = 0; place < replicas; place++)
             map->wanted[i][place] =
                 (uint16_t)(place < entry->n
-                               ? find_number(ids, map->node_count, entry->replicas[place])
+                               ? find_node_number(ids, map->node_count, entry->replicas[place])
                                : map->node_count + 1u + place - map->replicas);
     }
 }
 
 /* Each new position is presented to quo_balance as a leaving node in a zone of its own, so that it
  * finds real nodes to fill it. */
-static void add_vacancies(struct quo_balance *balance, uint8_t count)
+static void add_placeholder_nodes(struct quo_balance *balance, uint8_t count)
 {
     for (; count > 0; count--) {
         balance->nodes[balance->node_count++] = (struct quo_node_load){
@@ -71,7 +71,7 @@ void quo_map_want(struct quo_map *map, bool evenly)
         .entries = map->entries,
     };
 
-    write_holders(map);
+    init_targets_from_entries(map);
     quo_map_number_zones(map, numbers);
     balance.spread = quo_spread_of(map, replicas, numbers, zones);
     for (uint32_t i = 0; i < map->node_count; i++) {
@@ -79,12 +79,12 @@ void quo_map_want(struct quo_map *map, bool evenly)
         nodes[i].replica = node->replica;
         nodes[i].zone = numbers[i];
         if (node->leaving)
-            nodes[i].heir = find_heir(map, node);
+            nodes[i].heir = find_successor_node(map, node);
         else
             nodes[i].weight = node->weight;
-        balance.seed += seat_of(node);
+        balance.seed += placement_id_of(node);
     }
-    add_vacancies(&balance, (uint8_t)(replicas - map->replicas));
+    add_placeholder_nodes(&balance, (uint8_t)(replicas - map->replicas));
     quo_balance(&balance, evenly);
 }
 

@@ -19,7 +19,7 @@ struct weighed {
     bool away[QUO_REPLICAS_MAX];
 };
 
-static void find_quorums(struct weighing *w)
+static void collect_quorum_sizes(struct weighing *w)
 {
     for (uint32_t i = 0; i < w->map->namespace_count; i++) {
         const struct quo_namespace *ns = &w->map->namespaces[i];
@@ -31,8 +31,8 @@ static void find_quorums(struct weighing *w)
 
 /* Returns whether strong requests fail without the zone, and in *ret_loses whether writes may be
  * lost with it. Zone 0 means that no zone is lost. */
-static bool lacks_quorum(const struct weighing *w, const struct weighed *replicas, uint16_t zone,
-                         bool *ret_loses)
+static bool lacks_quorum_without_zone(const struct weighing *w, const struct weighed *replicas,
+                                      uint16_t zone, bool *ret_loses)
 {
     bool lacks = false;
     uint8_t lost = 0;
@@ -46,7 +46,7 @@ static bool lacks_quorum(const struct weighing *w, const struct weighed *replica
     return lacks;
 }
 
-static void weigh_partition(struct weighing *w, const struct quo_entry *entry)
+static void tally_partition_losses(struct weighing *w, const struct quo_entry *entry)
 {
     struct weighed replicas = {.away = {false}};
     bool loses;
@@ -56,7 +56,7 @@ static void weigh_partition(struct weighing *w, const struct quo_entry *entry)
         replicas.zones[i] = node >= 0 ? w->zones[node] : 0;
         replicas.away[i] = node >= 0 && w->away != NULL && w->away[node];
     }
-    const bool is_lacking = lacks_quorum(w, &replicas, 0, &loses);
+    const bool is_lacking = lacks_quorum_without_zone(w, &replicas, 0, &loses);
     w->lacking += is_lacking;
     for (uint8_t i = 0; i < entry->n; i++) {
         uint8_t first = 0;
@@ -65,7 +65,7 @@ static void weigh_partition(struct weighing *w, const struct quo_entry *entry)
         if (first != i)
             continue;
         w->without_quorum[replicas.zones[i]] +=
-            lacks_quorum(w, &replicas, replicas.zones[i], &loses) && !is_lacking;
+            lacks_quorum_without_zone(w, &replicas, replicas.zones[i], &loses) && !is_lacking;
         w->losing_writes[replicas.zones[i]] += loses;
     }
 }
@@ -78,12 +78,12 @@ struct quo_zone_loss quo_map_weigh_zones(const struct quo_map *map, bool planned
     if (!quo_map_has_zones(map))
         return worst;
     quo_map_number_zones(map, w.zones);
-    find_quorums(&w);
+    collect_quorum_sizes(&w);
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry target;
         if (planned)
             quo_map_target(map, i, &target);
-        weigh_partition(&w, planned ? &target : &map->entries[i]);
+        tally_partition_losses(&w, planned ? &target : &map->entries[i]);
     }
     for (uint32_t i = 0; i < map->node_count; i++) {
         const uint32_t lacking = w.lacking + w.without_quorum[w.zones[i]],

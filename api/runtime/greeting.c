@@ -35,7 +35,7 @@ static struct guest *guest_of(struct quo_link *link)
     return QUO_CONTAINER_OF(link, struct guest, link);
 }
 
-static void try_next(struct guest *guest)
+static void connect_to_next_address(struct guest *guest)
 {
     while (guest->tried < guest->addresses.count) {
         if (quo_link_connect(&guest->link, &guest->addresses.at[guest->tried++]))
@@ -60,7 +60,7 @@ static enum quo_status on_hello(struct quo_link *link, const struct quo_msg_hell
     return guest->replica != 0 ? QUO_OK : QUO_WRONG_CLUSTER;
 }
 
-static void on_up(struct quo_link *link)
+static void on_link_up(struct quo_link *link)
 {
     const struct quo_msg_gauge message = {.count_max = QUO_GAUGE_COUNT};
     struct guest *guest = guest_of(link);
@@ -77,7 +77,7 @@ static void on_up(struct quo_link *link)
 
 /* A node that takes no writes is refused, because a plan would begin and then wait for it. Older
  * releases reply with another message, and are accepted. */
-static void on_frame(struct quo_link *link, const struct quo_frame *frame)
+static void on_gauges_reply(struct quo_link *link, const struct quo_frame *frame)
 {
     struct guest *guest = guest_of(link);
     struct quo_msg_gauges says;
@@ -94,7 +94,7 @@ static void on_frame(struct quo_link *link, const struct quo_frame *frame)
              "it takes no writes, because its disk is full or broken; its log says which");
 }
 
-static void on_end(struct quo_link *link, const struct quo_link_end *end, bool was_up)
+static void on_link_end(struct quo_link *link, const struct quo_link_end *end, bool was_up)
 {
     struct guest *guest = guest_of(link);
     const bool may_be_plain = link->secure && !was_up && quo_member_tls_takes_plain(link->tls);
@@ -109,11 +109,11 @@ static void on_end(struct quo_link *link, const struct quo_link_end *end, bool w
         link->plain = true;
         guest->tried--;
     }
-    try_next(guest);
+    connect_to_next_address(guest);
 }
 
 /* The link is closed here, because it must not be closed from its own callbacks. */
-static void finish(struct guest *guest)
+static void report_and_end_greeting(struct guest *guest)
 {
     struct quo_loop *loop = guest->link.loop;
     struct quo_greeted greeted;
@@ -131,7 +131,7 @@ static void finish(struct guest *guest)
     free(guest);
 }
 
-static void poll_lookup(struct guest *guest)
+static void poll_dns_lookup(struct guest *guest)
 {
     int error;
 
@@ -140,39 +140,41 @@ static void poll_lookup(struct guest *guest)
     quo_lookup_free(guest->lookup);
     guest->lookup = NULL;
     if (error == 0) {
-        try_next(guest);
+        connect_to_next_address(guest);
         return;
     }
     snprintf(guest->why, sizeof guest->why, "%s", gai_strerror(error));
     guest->is_over = true;
 }
 
-static uint64_t deadline(struct quo_timed *timed)
+static uint64_t next_tick_time(struct quo_timed *timed)
 {
     const struct guest *guest = QUO_CONTAINER_OF(timed, const struct guest, timed);
 
     return guest->is_over ? 0 : guest->tick_us;
 }
 
-static void expire(struct quo_timed *timed, uint64_t mono_us)
+static void on_greeting_tick(struct quo_timed *timed, uint64_t mono_us)
 {
     struct guest *guest = QUO_CONTAINER_OF(timed, struct guest, timed);
 
     guest->tick_us = mono_us + TICK_US;
     if (!guest->is_over && guest->lookup != NULL)
-        poll_lookup(guest);
+        poll_dns_lookup(guest);
     if (!guest->is_over && guest->link.state != QUO_LINK_CLOSED)
         quo_link_tick(&guest->link, mono_us);
     if (guest->asked_us != 0 && mono_us >= guest->asked_us + GAUGE_US)
         guest->is_over = true;
     if (guest->is_over || mono_us >= guest->end_us)
-        finish(guest);
+        report_and_end_greeting(guest);
 }
 
 bool quo_greet(const struct quo_greeting *greeting, quo_greeted_fn *done, void *context)
 {
-    static const struct quo_link_ops ops = {
-        .on_hello = on_hello, .on_up = on_up, .on_frame = on_frame, .on_end = on_end};
+    static const struct quo_link_ops ops = {.on_hello = on_hello,
+                                            .on_up = on_link_up,
+                                            .on_frame = on_gauges_reply,
+                                            .on_end = on_link_end};
     const uint64_t now_us = quo_mono_us(quo_loop_env(greeting->loop));
     struct guest *guest = calloc(1, sizeof *guest);
 
@@ -189,11 +191,11 @@ bool quo_greet(const struct quo_greeting *greeting, quo_greeted_fn *done, void *
     guest->context = context;
     guest->tick_us = now_us + TICK_US;
     guest->end_us = now_us + LIFE_US;
-    guest->timed.deadline = deadline;
-    guest->timed.expire = expire;
+    guest->timed.deadline = next_tick_time;
+    guest->timed.expire = on_greeting_tick;
     quo_loop_add_timed(greeting->loop, &guest->timed);
     if (quo_resolve(greeting->host, greeting->port, AI_NUMERICHOST, &guest->addresses) == 0)
-        try_next(guest);
+        connect_to_next_address(guest);
     else
         guest->lookup = quo_lookup_start(greeting->host, greeting->port);
     return true;

@@ -5,7 +5,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-static uint64_t hash_words(const char *event, const char *peer, struct quo_slice why)
+static uint64_t hash_log_line(const char *event, const char *peer, struct quo_slice why)
 {
     char text[512];
     const int len = snprintf(text, sizeof text, "%s %s %.*s", event, peer, (int)why.len,
@@ -20,7 +20,7 @@ static uint64_t hash_words(const char *event, const char *peer, struct quo_slice
 
 /* Packs a log line into a slot's value: a hash of the text, a hash of the loop, and the second. A
  * process has few loops, so their hashes hardly ever collide. */
-static uint64_t make_news(uint64_t words, const void *loop, uint64_t second)
+static uint64_t pack_log_slot(uint64_t words, const void *loop, uint64_t second)
 {
     const uint64_t teller = XXH3_64bits(&loop, sizeof loop) >> (64 - TELLER_BITS);
 
@@ -28,13 +28,13 @@ static uint64_t make_news(uint64_t words, const void *loop, uint64_t second)
            teller << SECOND_BITS | (second & SECOND_MASK);
 }
 
-static bool is_same_teller(uint64_t a, uint64_t b)
+static bool is_from_same_loop(uint64_t a, uint64_t b)
 {
     return ((a ^ b) >> SECOND_BITS & ((UINT64_C(1) << TELLER_BITS) - 1)) == 0;
 }
 
 /* The difference may be negative: a loop may have read the clock earlier but arrive here later. */
-static bool is_recent(uint64_t news, uint64_t last)
+static bool was_logged_recently(uint64_t news, uint64_t last)
 {
     const uint64_t passed = (news - last) & SECOND_MASK;
 
@@ -45,8 +45,8 @@ static bool is_recent(uint64_t news, uint64_t last)
 bool quo_log_once_is_repeated(struct quo_log_once *told, const void *loop, const char *event,
                               const char *peer, struct quo_slice why, uint64_t mono_us)
 {
-    const uint64_t hash = hash_words(event, peer, why);
-    const uint64_t news = make_news(hash, loop, mono_us / 1000000);
+    const uint64_t hash = hash_log_line(event, peer, why);
+    const uint64_t news = pack_log_slot(hash, loop, mono_us / 1000000);
 
     if (told == NULL)
         return false;
@@ -54,7 +54,8 @@ bool quo_log_once_is_repeated(struct quo_log_once *told, const void *loop, const
     uint64_t last = atomic_load(slot);
     do {
         const bool has_same_words = (news ^ last) >> (TELLER_BITS + SECOND_BITS) == 0;
-        if (last != 0 && has_same_words && !is_same_teller(news, last) && is_recent(news, last))
+        if (last != 0 && has_same_words && !is_from_same_loop(news, last) &&
+            was_logged_recently(news, last))
             return true;
     } while (!atomic_compare_exchange_weak(slot, &last, news));
     return false;

@@ -10,7 +10,7 @@
 
 /* Reads the one or two numbers that a file begins with. A missing file, "max" and -1 set no limit,
  * and so return false. */
-static bool read_numbers(const char *folder, const char *name, uint64_t ret[2])
+static bool read_limit_file(const char *folder, const char *name, uint64_t ret[2])
 {
     char path[PATH_MAX];
 
@@ -30,7 +30,7 @@ static uint64_t read_memory_limit(const char *folder)
     uint64_t least = NO_LIMIT, numbers[2];
 
     for (size_t i = 0; i < QUO_COUNT(names); i++)
-        if (read_numbers(folder, names[i], numbers))
+        if (read_limit_file(folder, names[i], numbers))
             least = QUO_MIN(least, numbers[0]);
     return least;
 }
@@ -40,17 +40,17 @@ static uint64_t read_core_limit(const char *folder)
 {
     uint64_t quota[2] = {0}, period[2] = {0};
 
-    if (read_numbers(folder, "/cpu.max", quota))
+    if (read_limit_file(folder, "/cpu.max", quota))
         period[0] = quota[1];
-    else if (read_numbers(folder, "/cpu.cfs_quota_us", quota))
-        (void)read_numbers(folder, "/cpu.cfs_period_us", period);
+    else if (read_limit_file(folder, "/cpu.cfs_quota_us", quota))
+        (void)read_limit_file(folder, "/cpu.cfs_period_us", period);
     return period[0] == 0 ? NO_LIMIT : (quota[0] + period[0] - 1) / period[0];
 }
 
 /* The limit of each enclosing group counts too. A container may see only its own group, at the top
  * of the mount, and the walk ends there. */
-static uint64_t least_limit(const char *root, const char *mount, const char *group,
-                            uint64_t (*read_limit)(const char *folder))
+static uint64_t least_ancestor_limit(const char *root, const char *mount, const char *group,
+                                     uint64_t (*read_limit)(const char *folder))
 {
     char folder[PATH_MAX];
     const int top = snprintf(NULL, 0, "%s/sys/fs/cgroup/%s", root, mount);
@@ -90,7 +90,7 @@ static uint64_t read_cgroup_limit(const char *root, uint64_t (*read_limit)(const
         (void)strsep(&rest, ":");
         const char *controllers = strsep(&rest, ":"), *group = strsep(&rest, "\n");
         const uint64_t limit =
-            group != NULL ? least_limit(root, controllers, group, read_limit) : NO_LIMIT;
+            group != NULL ? least_ancestor_limit(root, controllers, group, read_limit) : NO_LIMIT;
         least = QUO_MIN(least, limit);
     }
     fclose(file);

@@ -38,7 +38,7 @@ struct quo_member_tls {
 
 /* Names */
 
-static void read_names(const X509 *certificate, struct quo_member_names *names)
+static void read_certificate_names(const X509 *certificate, struct quo_member_names *names)
 {
     GENERAL_NAMES *all = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
 
@@ -52,7 +52,7 @@ static void read_names(const X509 *certificate, struct quo_member_names *names)
     GENERAL_NAMES_free(all);
 }
 
-static void on_info(const SSL *ssl, int where, int alert)
+static void on_tls_state_change(const SSL *ssl, int where, int alert)
 {
     struct quo_member_names names = {0};
 
@@ -61,26 +61,26 @@ static void on_info(const SSL *ssl, int where, int alert)
         quo_link_take_alert(BIO_get_data(SSL_get_wbio(ssl)), SSL_alert_desc_string_long(alert));
     if ((where & SSL_CB_HANDSHAKE_DONE) == 0)
         return;
-    read_names(SSL_get0_peer_certificate(ssl), &names);
+    read_certificate_names(SSL_get0_peer_certificate(ssl), &names);
     quo_link_certify(BIO_get_data(SSL_get_wbio(ssl)), &names);
 }
 
 /* Contexts */
 
-static bool set_rules(SSL_CTX *context)
+static bool configure_tls_context(SSL_CTX *context)
 {
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_max_cert_list(context, CERTIFICATES_MAX);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     /* Frames carry their length and peers say goodbye, so close_notify is not needed. */
     SSL_CTX_set_quiet_shutdown(context, 1);
-    SSL_CTX_set_info_callback(context, on_info);
+    SSL_CTX_set_info_callback(context, on_tls_state_change);
     return SSL_CTX_set_num_tickets(context, 0) == 1 &&
            SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 &&
            SSL_CTX_set_ciphersuites(context, SUITES) == 1;
 }
 
-static void find_first(X509_STORE_CTX *verification, struct first *ret)
+static void find_first_to_expire(X509_STORE_CTX *verification, struct first *ret)
 {
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(verification);
     int first = 0;
@@ -97,7 +97,7 @@ static void find_first(X509_STORE_CTX *verification, struct first *ret)
 
 /* Verifies the certificate as peers will, except for the dates, which are checked on each
  * connection. Returns the reason for a failure, or returns NULL and sets *ret_first. */
-static const char *judge(SSL_CTX *context, int purpose, struct first *ret_first)
+static const char *verify_own_certificate(SSL_CTX *context, int purpose, struct first *ret_first)
 {
     X509_STORE_CTX *verification = X509_STORE_CTX_new();
     STACK_OF(X509) *chain = NULL;
@@ -114,25 +114,25 @@ static const char *judge(SSL_CTX *context, int purpose, struct first *ret_first)
                   : X509_verify_cert_error_string(X509_STORE_CTX_get_error(verification));
     }
     if (why == NULL)
-        find_first(verification, ret_first);
+        find_first_to_expire(verification, ret_first);
     X509_STORE_CTX_free(verification);
     ERR_clear_error();
     return why;
 }
 
 /* Returns whether peers will accept this member's certificate and identity. */
-static bool is_good(SSL_CTX *context, const struct quo_member_tls_options *options,
-                    struct first *ret_first, const struct quo_tls_complaint *complaint)
+static bool check_own_identity(SSL_CTX *context, const struct quo_member_tls_options *options,
+                               struct first *ret_first, const struct quo_tls_complaint *complaint)
 {
     struct quo_member_names names = {0};
     char name[QUO_MEMBER_TEXT], why[128];
-    const char *reason = judge(context, X509_PURPOSE_SSL_SERVER, ret_first);
+    const char *reason = verify_own_certificate(context, X509_PURPOSE_SSL_SERVER, ret_first);
 
     if (reason == NULL)
-        reason = judge(context, X509_PURPOSE_SSL_CLIENT, ret_first);
+        reason = verify_own_certificate(context, X509_PURPOSE_SSL_CLIENT, ret_first);
     if (reason != NULL)
         return quo_tls_complain(complaint, "certificate", options->certificate, reason);
-    read_names(SSL_CTX_get0_certificate(context), &names);
+    read_certificate_names(SSL_CTX_get0_certificate(context), &names);
     if (quo_member_is_named(&names, options->replica))
         return true;
     snprintf(why, sizeof why, "it lacks the DNS name \"%s\", which this program has in the cluster",
@@ -140,15 +140,16 @@ static bool is_good(SSL_CTX *context, const struct quo_member_tls_options *optio
     return quo_tls_complain(complaint, "certificate", options->certificate, why);
 }
 
-static enum quo_status build(const struct quo_member_tls_options *options, const SSL_METHOD *method,
-                             SSL_CTX **ret, struct first *ret_first,
-                             const struct quo_tls_complaint *complaint)
+static enum quo_status build_context(const struct quo_member_tls_options *options,
+                                     const SSL_METHOD *method, SSL_CTX **ret,
+                                     struct first *ret_first,
+                                     const struct quo_tls_complaint *complaint)
 {
     SSL_CTX *context;
 
     ERR_clear_error();
     context = SSL_CTX_new(method);
-    if (context == NULL || !set_rules(context)) {
+    if (context == NULL || !configure_tls_context(context)) {
         SSL_CTX_free(context);
         snprintf(complaint->text, complaint->size, "no TLS: %s", quo_tls_failure());
         return QUO_NO_MEMORY;
@@ -160,7 +161,7 @@ static enum quo_status build(const struct quo_member_tls_options *options, const
                          quo_tls_failure_in_pem("there is no certificate in PEM form in it"));
         goto refuse;
     }
-    if (!is_good(context, options, ret_first, complaint))
+    if (!check_own_identity(context, options, ret_first, complaint))
         goto refuse;
     *ret = context;
     return QUO_OK;
@@ -177,15 +178,17 @@ static void free_contexts(const struct contexts *contexts)
     X509_free(contexts->first.certificate);
 }
 
-static enum quo_status build_both(const struct quo_member_tls_options *options,
-                                  struct contexts *ret, const struct quo_tls_complaint *complaint)
+static enum quo_status build_both_contexts(const struct quo_member_tls_options *options,
+                                           struct contexts *ret,
+                                           const struct quo_tls_complaint *complaint)
 {
     struct contexts contexts = {0};
     enum quo_status status =
-        build(options, TLS_server_method(), &contexts.server, &contexts.first, complaint);
+        build_context(options, TLS_server_method(), &contexts.server, &contexts.first, complaint);
 
     if (status == QUO_OK)
-        status = build(options, TLS_client_method(), &contexts.client, &contexts.first, complaint);
+        status = build_context(options, TLS_client_method(), &contexts.client, &contexts.first,
+                               complaint);
     if (status == QUO_OK)
         *ret = contexts;
     else
@@ -193,7 +196,7 @@ static enum quo_status build_both(const struct quo_member_tls_options *options,
     return status;
 }
 
-static void install(struct quo_member_tls *tls, const struct contexts *contexts)
+static void install_contexts(struct quo_member_tls *tls, const struct contexts *contexts)
 {
     struct contexts before;
 
@@ -224,14 +227,14 @@ enum quo_status quo_member_tls_new(const struct quo_member_tls_options *options,
         snprintf(why, why_size, "out of memory");
         return QUO_NO_MEMORY;
     }
-    status = build_both(options, &contexts, &complaint);
+    status = build_both_contexts(options, &contexts, &complaint);
     if (status != QUO_OK) {
         free(tls);
         return status;
     }
     tls->options = *options;
     pthread_mutex_init(&tls->mutex, NULL);
-    install(tls, &contexts);
+    install_contexts(tls, &contexts);
     *ret_tls = tls;
     return QUO_OK;
 }
@@ -240,7 +243,7 @@ enum quo_status quo_member_tls_reload(struct quo_member_tls *tls, char *why, siz
 {
     const struct quo_tls_complaint complaint = {.text = why, .size = why_size};
     struct contexts contexts;
-    const enum quo_status status = build_both(&tls->options, &contexts, &complaint);
+    const enum quo_status status = build_both_contexts(&tls->options, &contexts, &complaint);
     const char *state;
 
     if (status != QUO_OK)
@@ -251,7 +254,7 @@ enum quo_status quo_member_tls_reload(struct quo_member_tls *tls, char *why, siz
         quo_tls_complain(&complaint, "certificate", tls->options.certificate, state);
         return QUO_INVALID;
     }
-    install(tls, &contexts);
+    install_contexts(tls, &contexts);
     return QUO_OK;
 }
 

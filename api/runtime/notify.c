@@ -18,7 +18,7 @@ enum service_state { STARTING, SERVING, STOPPING };
 static _Atomic enum service_state state = STARTING;
 
 /* Returns the length of the service manager's socket address, or 0 if the name is unusable. */
-static socklen_t find_manager(const char *name, struct sockaddr_un *ret)
+static socklen_t parse_notify_address(const char *name, struct sockaddr_un *ret)
 {
     const size_t len = strlen(name);
 
@@ -33,7 +33,7 @@ static socklen_t find_manager(const char *name, struct sockaddr_un *ret)
 }
 
 /* A failure is logged, because the service manager would wait for the message in vain. */
-static void tell(const char *message)
+static void notify_service_manager(const char *message)
 {
     const char *name = getenv("NOTIFY_SOCKET");
     char quoted[2 * sizeof((struct sockaddr_un){0}).sun_path];
@@ -44,7 +44,7 @@ static void tell(const char *message)
     if (name == NULL || name[0] == '\0')
         return;
     errno = EADDRNOTAVAIL;
-    address_len = find_manager(name, &address);
+    address_len = parse_notify_address(name, &address);
     if (address_len > 0)
         fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || sendto(fd, message, strlen(message), MSG_NOSIGNAL, (struct sockaddr *)&address,
@@ -62,7 +62,7 @@ void quo_notify_ready(void)
     enum service_state before = STARTING;
 
     if (atomic_compare_exchange_strong(&state, &before, SERVING))
-        tell("READY=1");
+        notify_service_manager("READY=1");
 }
 
 void quo_notify_reloading(void)
@@ -75,17 +75,17 @@ void quo_notify_reloading(void)
     clock_gettime(CLOCK_MONOTONIC, &now);
     snprintf(message, sizeof message, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
              (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
-    tell(message);
+    notify_service_manager(message);
 }
 
 void quo_notify_reloaded(void)
 {
     if (atomic_load(&state) == SERVING)
-        tell("READY=1");
+        notify_service_manager("READY=1");
 }
 
 void quo_notify_stopping(void)
 {
     atomic_store(&state, STOPPING);
-    tell("STOPPING=1");
+    notify_service_manager("STOPPING=1");
 }

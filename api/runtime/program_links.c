@@ -8,8 +8,9 @@
 
 #define WHY_MAX 2048u
 
-static void demand(const struct quo_program *program, const struct quo_program_links *links,
-                   const char *name, const char *path)
+static void check_tls_file_setting(const struct quo_program *program,
+                                   const struct quo_program_links *links, const char *name,
+                                   const char *path)
 {
     const bool is_off = strcmp(links->tls, "off") == 0;
 
@@ -36,9 +37,9 @@ struct quo_member_tls *quo_program_read_links(const struct quo_program *program,
     struct quo_member_tls *tls;
     char why[WHY_MAX];
 
-    demand(program, links, "cluster.certificate", links->certificate);
-    demand(program, links, "cluster.key", links->key);
-    demand(program, links, "cluster.authority", links->authority);
+    check_tls_file_setting(program, links, "cluster.certificate", links->certificate);
+    check_tls_file_setting(program, links, "cluster.key", links->key);
+    check_tls_file_setting(program, links, "cluster.authority", links->authority);
     if (strcmp(links->tls, "off") == 0)
         return NULL;
     if (quo_member_tls_new(&options, &tls, why, sizeof why) != QUO_OK)

@@ -23,15 +23,15 @@ struct copy {
  */
 static struct copy last;
 
-static void free_copy(struct copy *copy)
+static void free_settings_copy(struct copy *copy)
 {
     free(copy->keys);
     free(copy->values);
 }
 
 /* Reads all settings into *ret, to be freed. Returns QUO_NO_MEMORY, or as quo_config_read does. */
-static enum quo_status read_copy(const struct quo_program *program, struct copy *ret, char *why,
-                                 size_t why_size)
+static enum quo_status read_settings_copy(const struct quo_program *program, struct copy *ret,
+                                          char *why, size_t why_size)
 {
     struct copy copy = {
         .keys = calloc(program->key_count, sizeof *copy.keys),
@@ -49,11 +49,11 @@ static enum quo_status read_copy(const struct quo_program *program, struct copy 
     if (status == QUO_OK)
         *ret = copy;
     else
-        free_copy(&copy);
+        free_settings_copy(&copy);
     return status;
 }
 
-static void warn_of_stranger(const char *variable, const char *nearest)
+static void warn_of_unknown_variable(const char *variable, const char *nearest)
 {
     char quoted[160];
     quo_log(QUO_LOG_WARN, "settings.unknown",
@@ -75,11 +75,11 @@ void quo_program_read_settings(const struct quo_program *program, char *map, con
     char why[WHY_MAX];
     if (quo_config_read(program->keys, program->key_count, program->config, why, sizeof why) !=
             QUO_OK ||
-        read_copy(program, &last, why, sizeof why) != QUO_OK)
+        read_settings_copy(program, &last, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     quo_program_override(map, program->map);
     set_log_level(log_level);
-    quo_config_strangers(program->keys, program->key_count, warn_of_stranger);
+    quo_config_strangers(program->keys, program->key_count, warn_of_unknown_variable);
 }
 
 void quo_program_refuse_setting(const struct quo_program *program, const char *name,
@@ -100,7 +100,7 @@ void quo_program_refuse_setting(const struct quo_program *program, const char *n
     QUO_UNREACHABLE();
 }
 
-static bool is_same(const struct quo_config_key *a, const struct quo_config_key *b)
+static bool have_same_value(const struct quo_config_key *a, const struct quo_config_key *b)
 {
     if (a->type == QUO_CONFIG_TEXT)
         return strcmp(a->value, b->value) == 0;
@@ -109,13 +109,13 @@ static bool is_same(const struct quo_config_key *a, const struct quo_config_key 
 }
 
 /* Writes the names of the settings that differ from `last`, except the one at `applied`. */
-static void name_changes(const struct copy *now, size_t count, size_t applied, char *out,
-                         size_t size)
+static void list_changed_settings(const struct copy *now, size_t count, size_t applied, char *out,
+                                  size_t size)
 {
     size_t len = 0;
     out[0] = '\0';
     for (size_t i = 0; i < count; i++) {
-        if (i == applied || is_same(&now->keys[i], &last.keys[i]))
+        if (i == applied || have_same_value(&now->keys[i], &last.keys[i]))
             continue;
         const int more =
             snprintf(out + len, size - len, "%s%s", len > 0 ? " " : "", now->keys[i].name);
@@ -129,7 +129,7 @@ void quo_program_read_settings_again(const struct quo_program *program, const ch
     size_t applied = 0;
     struct copy now;
 
-    if (read_copy(program, &now, why, sizeof why) != QUO_OK) {
+    if (read_settings_copy(program, &now, why, sizeof why) != QUO_OK) {
         quo_log(QUO_LOG_ERROR, "settings.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the file, and send SIGHUP again\"",
@@ -139,8 +139,8 @@ void quo_program_read_settings_again(const struct quo_program *program, const ch
     while (program->keys[applied].value != log_level)
         applied++;
     set_log_level(now.values[applied]);
-    name_changes(&now, program->key_count, applied, names, sizeof names);
+    list_changed_settings(&now, program->key_count, applied, names, sizeof names);
     quo_log(QUO_LOG_INFO, "settings.reloaded", "log_level=%s wants_restart=\"%s\"",
             now.values[applied], names);
-    free_copy(&now);
+    free_settings_copy(&now);
 }

@@ -6,7 +6,7 @@
 /* The algorithm is cached, because looking it up takes three times as long as using it. */
 static EVP_MD *algorithm;
 
-static void find_algorithm(void)
+static void cache_sha256_algorithm(void)
 {
     algorithm = EVP_MD_fetch(NULL, "SHA2-256", NULL);
 }
@@ -15,6 +15,6 @@ bool quo_sha256(struct quo_slice bytes, uint8_t out[QUO_SHA256_SIZE])
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-    pthread_once(&once, find_algorithm);
+    pthread_once(&once, cache_sha256_algorithm);
     return algorithm != NULL && EVP_Digest(bytes.data, bytes.len, out, NULL, algorithm, NULL) == 1;
 }

@@ -12,7 +12,7 @@
 #define NEW_NAME QUO_KEPT_MAP_NAME ".new"
 
 /* Writes and syncs the text. Returns false on failure, with errno set. */
-static bool write_all(int fd, struct quo_slice text)
+static bool write_and_sync(int fd, struct quo_slice text)
 {
     while (text.len > 0) {
         const ssize_t written = write(fd, text.data, text.len);
@@ -31,7 +31,7 @@ enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text,
     const int at = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const int fd =
         at < 0 ? -1 : openat(at, NEW_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    const bool done = fd >= 0 && write_all(fd, text) &&
+    const bool done = fd >= 0 && write_and_sync(fd, text) &&
                       renameat(at, NEW_NAME, at, QUO_KEPT_MAP_NAME) == 0 && fsync(at) == 0;
 
     if (!done)
@@ -44,7 +44,7 @@ enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text,
     return done ? QUO_OK : QUO_IO_ERROR;
 }
 
-static void log_useless(const char *why)
+static void log_kept_map_ignored(const char *why)
 {
     char quoted[WHY_MAX];
 
@@ -55,8 +55,8 @@ static void log_useless(const char *why)
 
 /* Returns whether `newer` can be a successor of `map`. The epoch alone does not tell, because
  * people raise it in old copies; but once a map has entries, all later ones do. */
-static bool may_succeed(const struct quo_map *map, const struct quo_map *newer, char *why,
-                        size_t why_size)
+static bool may_be_successor_map(const struct quo_map *map, const struct quo_map *newer, char *why,
+                                 size_t why_size)
 {
     if (quo_map_has_entries(newer) && !quo_map_has_entries(map))
         return true;
@@ -65,8 +65,8 @@ static bool may_succeed(const struct quo_map *map, const struct quo_map *newer, 
 
 /* Returns whether the program starts with the kept map instead of the map file. If the file is
  * rejected although its epoch is not lower, `why` gives the reason. */
-static bool goes_on(const struct quo_map *kept, const struct quo_map *file, const char *path,
-                    char *why, size_t why_size)
+static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *file,
+                             const char *path, char *why, size_t why_size)
 {
     char reason[QUO_CONFIG_TEXT_MAX + WHY_MAX];
 
@@ -75,12 +75,12 @@ static bool goes_on(const struct quo_map *kept, const struct quo_map *file, cons
     if (kept->partition_count != file->partition_count)
         return kept->epoch > file->epoch;
     if (kept->epoch <= file->epoch)
-        return !may_succeed(kept, file, why, why_size);
-    if (may_succeed(file, kept, reason, sizeof reason))
+        return !may_be_successor_map(kept, file, why, why_size);
+    if (may_be_successor_map(file, kept, reason, sizeof reason))
         return true;
     snprintf(reason, sizeof reason,
              "%s is a copy of an older map, whatever its epoch says: the map file counts", path);
-    log_useless(reason);
+    log_kept_map_ignored(reason);
     return false;
 }
 
@@ -96,10 +96,10 @@ struct quo_map_snapshot *quo_kept_map_read(const char *directory, const struct q
     if (status == QUO_NOT_FOUND)
         return NULL;
     if (status != QUO_OK) {
-        log_useless(reason);
+        log_kept_map_ignored(reason);
         return NULL;
     }
-    if (goes_on(&kept->map, file, path, why, why_size))
+    if (prefers_kept_map(&kept->map, file, path, why, why_size))
         return kept;
     quo_map_snapshot_release(kept);
     return NULL;

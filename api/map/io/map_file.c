@@ -13,8 +13,9 @@
 
 /* Checks that the members are consistent. If the message from quo_map_check names an element of a
  * list, as in "nodes[1]: ...", its line number is added. */
-static enum quo_status check_members(const struct quo_map *map, const struct quo_map_json *found,
-                                     struct quo_slice json, char *why, size_t why_size)
+static enum quo_status check_map_consistency(const struct quo_map *map,
+                                             const struct quo_map_json *found,
+                                             struct quo_slice json, char *why, size_t why_size)
 {
     char reason[512], list[16];
     unsigned at = 0;
@@ -34,8 +35,8 @@ static enum quo_status check_members(const struct quo_map *map, const struct quo
 }
 
 /* A list that was edited by hand would give partitions to nodes that do not have their data. */
-static enum quo_status settle_entries(struct quo_map *map, const struct quo_map_json *found,
-                                      char *why, size_t why_size)
+static enum quo_status resolve_entries(struct quo_map *map, const struct quo_map_json *found,
+                                       char *why, size_t why_size)
 {
     if (found->entries != map->partition_count) {
         snprintf(why, why_size, "entries: there must be one for each of the %" PRIu32 " partitions",
@@ -68,8 +69,8 @@ static enum quo_status settle_entries(struct quo_map *map, const struct quo_map_
 }
 
 /* If a plan overlooked a partition of a leaving node, the node would leave with that data. */
-static enum quo_status settle_wanted(struct quo_map *map, const struct quo_map_json *found,
-                                     char *why, size_t why_size)
+static enum quo_status resolve_plan_targets(struct quo_map *map, const struct quo_map_json *found,
+                                            char *why, size_t why_size)
 {
     uint32_t wanted = 0;
 
@@ -95,7 +96,7 @@ static enum quo_status place_partitions(struct quo_map *map, const struct quo_ma
                                         char *why, size_t why_size)
 {
     if (found->entries > 0 || quo_map_has_entries(map))
-        return settle_entries(map, found, why, why_size);
+        return resolve_entries(map, found, why, why_size);
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (!map->nodes[i].leaving)
             continue;
@@ -138,10 +139,10 @@ enum quo_status quo_map_parse(struct quo_slice json, struct quo_map *map, char *
     if (status != QUO_OK)
         return status;
     fill_defaults(map);
-    status = check_members(map, &found, json, why, why_size);
+    status = check_map_consistency(map, &found, json, why, why_size);
     if (status == QUO_OK)
         status = place_partitions(map, &found, why, why_size);
-    return status == QUO_OK ? settle_wanted(map, &found, why, why_size) : status;
+    return status == QUO_OK ? resolve_plan_targets(map, &found, why, why_size) : status;
 }
 
 enum quo_status quo_map_read(const char *path, char **ret_text, size_t *ret_len, char *why,

@@ -19,13 +19,13 @@ struct parser {
     struct quo_map_json *found;
 };
 
-static uint32_t *seen_of(struct parser *p)
+static uint32_t *seen_members_of(struct parser *p)
 {
     return p->place == QUO_PLACE_ROOT ? &p->root_seen : &p->seen;
 }
 
 /* Writes the path of what is being read ("nodes[1].port: ") and returns its length. */
-static size_t write_path(const struct parser *p, char *out, size_t size)
+static size_t write_json_path(const struct parser *p, char *out, size_t size)
 {
     const char *member = p->field != NULL ? p->field->name : "";
     const char *dot = p->field != NULL ? "." : "";
@@ -69,11 +69,12 @@ static size_t write_path(const struct parser *p, char *out, size_t size)
 }
 
 /* Records an error at the current path. Returns 0, which stops yajl when a callback returns it. */
-static int refuse(struct parser *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static int fail_parse(struct parser *p, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
-static int refuse(struct parser *p, const char *format, ...)
+static int fail_parse(struct parser *p, const char *format, ...)
 {
-    const size_t len = write_path(p, p->trouble, sizeof p->trouble);
+    const size_t len = write_json_path(p, p->trouble, sizeof p->trouble);
     va_list args;
 
     QUO_INVARIANT(len < sizeof p->trouble);
@@ -87,11 +88,11 @@ static int refuse(struct parser *p, const char *format, ...)
 static int refuse_value(struct parser *p)
 {
     char text[160];
-    return refuse(p, "must be %s", quo_map_member_takes(p->place, p->field, text, sizeof text));
+    return fail_parse(p, "must be %s", quo_map_member_takes(p->place, p->field, text, sizeof text));
 }
 
 /* Returns the field that receives the current member's value. */
-static void *target(struct parser *p)
+static void *member_field(struct parser *p)
 {
     uint8_t *base = (uint8_t *)p->map;
     if (p->place == QUO_PLACE_NODE)
@@ -113,16 +114,16 @@ static int store_number(struct parser *p, uint64_t number)
 
     switch (p->field->size) {
     case sizeof u8:
-        memcpy(target(p), &u8, sizeof u8);
+        memcpy(member_field(p), &u8, sizeof u8);
         break;
     case sizeof u16:
-        memcpy(target(p), &u16, sizeof u16);
+        memcpy(member_field(p), &u16, sizeof u16);
         break;
     case sizeof u32:
-        memcpy(target(p), &u32, sizeof u32);
+        memcpy(member_field(p), &u32, sizeof u32);
         break;
     case sizeof number:
-        memcpy(target(p), &number, sizeof number);
+        memcpy(member_field(p), &number, sizeof number);
         break;
     default:
         QUO_UNREACHABLE();
@@ -149,7 +150,7 @@ static int on_number(void *context, const char *text, size_t len)
 }
 
 /* Returns 0, which no id may be, for anything but 1 to 16 hexadecimal digits. */
-static uint64_t parse_id(struct quo_slice text)
+static uint64_t parse_hex_id(struct quo_slice text)
 {
     static const char digits[] = "0123456789abcdef";
     uint64_t id = 0;
@@ -171,21 +172,21 @@ static int store_text(struct parser *p, struct quo_slice text)
 {
     if (text.len == 0 || text.len >= p->field->size || memchr(text.data, 0, text.len) != NULL)
         return refuse_value(p);
-    memcpy(target(p), text.data, text.len); /* the map was zeroed, so a NUL follows */
+    memcpy(member_field(p), text.data, text.len); /* the map was zeroed, so a NUL follows */
     return 1;
 }
 
 static int add_entry(struct parser *p, struct quo_slice text)
 {
     if (p->found->entries == QUO_PARTITIONS_MAX)
-        return refuse(p, "there must be at most %u entries", QUO_PARTITIONS_MAX);
+        return fail_parse(p, "there must be at most %u entries", QUO_PARTITIONS_MAX);
     if (!quo_entry_read(text, &p->map->entries[p->found->entries]))
         return refuse_value(p);
     p->found->entries++;
     return 1;
 }
 
-static int add_wanted(struct parser *p, struct quo_slice text)
+static int add_plan_target(struct parser *p, struct quo_slice text)
 {
     if (!quo_wanted_read(text, p->map))
         return refuse_value(p);
@@ -204,24 +205,24 @@ static int on_string(void *context, const unsigned char *bytes, size_t len)
     if (p->place == QUO_PLACE_ENTRIES)
         return add_entry(p, text);
     if (p->place == QUO_PLACE_WANTED)
-        return add_wanted(p, text);
+        return add_plan_target(p, text);
     if (p->field == NULL)
         return refuse_value(p);
     switch (p->field->type) {
     case QUO_TAKES_ID:
-        id = parse_id(text);
+        id = parse_hex_id(text);
         return id != 0 ? store_number(p, id) : refuse_value(p);
     case QUO_TAKES_TEXT:
         return store_text(p, text);
     case QUO_TAKES_KIND:
         if (!quo_kind_parse(text, &kind))
             return refuse_value(p);
-        memcpy(target(p), &kind, sizeof kind);
+        memcpy(member_field(p), &kind, sizeof kind);
         return 1;
     case QUO_TAKES_LEVEL:
         if (!quo_level_parse(text, &level))
             return refuse_value(p);
-        memcpy(target(p), &level, sizeof level);
+        memcpy(member_field(p), &level, sizeof level);
         return 1;
     case QUO_TAKES_NUMBER:
     case QUO_TAKES_SWITCH:
@@ -244,11 +245,11 @@ static int on_boolean(void *context, int value)
 
     if (p->field == NULL || p->field->type != QUO_TAKES_SWITCH)
         return refuse_value(p);
-    memcpy(target(p), &on, sizeof on);
+    memcpy(member_field(p), &on, sizeof on);
     return 1;
 }
 
-static int on_start_map(void *context)
+static int on_object_start(void *context)
 {
     struct parser *p = context;
 
@@ -258,25 +259,25 @@ static int on_start_map(void *context)
         return 1;
     case QUO_PLACE_NODES:
         if (p->map->node_count == QUO_NODES_MAX)
-            return refuse(p, "there must be at most %u nodes", QUO_NODES_MAX);
+            return fail_parse(p, "there must be at most %u nodes", QUO_NODES_MAX);
         p->found->nodes[p->map->node_count] = yajl_get_bytes_consumed(p->yajl);
         p->place = QUO_PLACE_NODE;
         break;
     case QUO_PLACE_PROXIES:
         if (p->map->proxy_count == QUO_PROXIES_MAX)
-            return refuse(p, "there must be at most %u proxies", QUO_PROXIES_MAX);
+            return fail_parse(p, "there must be at most %u proxies", QUO_PROXIES_MAX);
         p->found->proxies[p->map->proxy_count] = yajl_get_bytes_consumed(p->yajl);
         p->place = QUO_PLACE_PROXY;
         break;
     case QUO_PLACE_NAMESPACES:
         if (p->map->namespace_count == QUO_NAMESPACES_MAX)
-            return refuse(p, "there must be at most %u namespaces", QUO_NAMESPACES_MAX);
+            return fail_parse(p, "there must be at most %u namespaces", QUO_NAMESPACES_MAX);
         p->found->namespaces[p->map->namespace_count] = yajl_get_bytes_consumed(p->yajl);
         p->place = QUO_PLACE_NAMESPACE;
         break;
     case QUO_PLACE_REMOVED:
         if (p->map->removed_count == QUO_REMOVED_MAX)
-            return refuse(p, "there must be at most %u removed nodes", QUO_REMOVED_MAX);
+            return fail_parse(p, "there must be at most %u removed nodes", QUO_REMOVED_MAX);
         p->place = QUO_PLACE_REMOVED_NODE;
         break;
     case QUO_PLACE_ROOT:
@@ -298,7 +299,7 @@ static int on_start_map(void *context)
     return 1;
 }
 
-static int on_map_key(void *context, const unsigned char *bytes, size_t len)
+static int on_object_key(void *context, const unsigned char *bytes, size_t len)
 {
     struct parser *p = context;
     const struct quo_map_members table = quo_map_members(p->place);
@@ -309,24 +310,24 @@ static int on_map_key(void *context, const unsigned char *bytes, size_t len)
         if (!quo_slice_equal(name, quo_slice_of(table.members[i].name)))
             continue;
         const uint32_t bit = UINT32_C(1) << i;
-        if ((*seen_of(p) & bit) != 0)
-            return refuse(p, "'%s' appears twice", table.members[i].name);
-        *seen_of(p) |= bit;
+        if ((*seen_members_of(p) & bit) != 0)
+            return fail_parse(p, "'%s' appears twice", table.members[i].name);
+        *seen_members_of(p) |= bit;
         p->field = &table.members[i];
         return 1;
     }
-    return refuse(p, "unknown member '%.*s'", (int)QUO_MIN(len, 64u), (const char *)bytes);
+    return fail_parse(p, "unknown member '%.*s'", (int)QUO_MIN(len, 64u), (const char *)bytes);
 }
 
-static int on_end_map(void *context)
+static int on_object_end(void *context)
 {
     struct parser *p = context;
     const struct quo_map_members table = quo_map_members(p->place);
 
     p->field = NULL;
     for (size_t i = 0; i < table.count; i++) {
-        if (!table.members[i].optional && (*seen_of(p) >> i & 1) == 0)
-            return refuse(p, "'%s' is missing", table.members[i].name);
+        if (!table.members[i].optional && (*seen_members_of(p) >> i & 1) == 0)
+            return fail_parse(p, "'%s' is missing", table.members[i].name);
     }
     if (p->place == QUO_PLACE_NODE) {
         p->map->node_count++;
@@ -371,9 +372,9 @@ static const yajl_callbacks callbacks = {
     .yajl_boolean = on_boolean,
     .yajl_number = on_number,
     .yajl_string = on_string,
-    .yajl_start_map = on_start_map,
-    .yajl_map_key = on_map_key,
-    .yajl_end_map = on_end_map,
+    .yajl_start_map = on_object_start,
+    .yajl_map_key = on_object_key,
+    .yajl_end_map = on_object_end,
     .yajl_start_array = on_start_array,
     .yajl_end_array = on_end_array,
 };

@@ -9,7 +9,8 @@
 #include "api/runtime/read_file.h"
 #include "quorate/map_file.h"
 
-static void judge(void *context, struct quo_map_snapshot *newer, const char *from, bool in_force)
+static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, const char *from,
+                               bool in_force)
 {
     const struct quo_map_keeper *keeper = context;
     const struct quo_map_keeper_options *options = &keeper->options;
@@ -26,7 +27,7 @@ static void judge(void *context, struct quo_map_snapshot *newer, const char *fro
     quo_program_log_map(&offer, epoch, plan);
 }
 
-static void on_shared(void *context)
+static void on_map_shared(void *context)
 {
     const struct quo_map_keeper *keeper = context;
 
@@ -55,7 +56,7 @@ static uint64_t hash_file(const char *path)
 
 /* SIGHUP is also sent for new certificates, and operators need not keep the map file up to date. So
  * an unchanged file that is older than the current map is not an attempt to change it. */
-static bool is_left_alone(struct quo_map_keeper *keeper, const struct quo_map_snapshot *file)
+static bool is_same_old_map_file(struct quo_map_keeper *keeper, const struct quo_map_snapshot *file)
 {
     const uint64_t before = keeper->file_hash;
 
@@ -63,13 +64,13 @@ static bool is_left_alone(struct quo_map_keeper *keeper, const struct quo_map_sn
     return keeper->file_hash == before && file->map.epoch < keeper->options.map->epoch;
 }
 
-static void judge_file(struct quo_task *task)
+static void adopt_or_refuse_map_file(struct quo_task *task)
 {
     struct quo_map_keeper *keeper = QUO_CONTAINER_OF(task, struct quo_map_keeper, file.task);
     struct quo_map_snapshot *newer = quo_map_inbox_take(&keeper->file);
     const struct quo_map *own = keeper->options.map;
 
-    if (is_left_alone(keeper, newer))
+    if (is_same_old_map_file(keeper, newer))
         quo_program_log_other_map(keeper->options.path, &newer->map, own, "");
     /* Each step of a plan makes a new map, and two maps must not share an epoch. */
     else if (own->plan.id != 0 && newer->map.epoch > own->epoch)
@@ -83,13 +84,13 @@ static void judge_file(struct quo_task *task)
                                "no node is known to have the map that this proxy goes by; if this "
                                "file is right, restart the proxy");
     else
-        judge(keeper, newer, keeper->options.path, false);
+        adopt_map_if_valid(keeper, newer, keeper->options.path, false);
     quo_map_snapshot_release(newer);
     if (keeper->options.on_file_judged != NULL)
         keeper->options.on_file_judged(keeper->options.context);
 }
 
-static void on_current(void *context, uint64_t asked_us)
+static void on_map_confirmed(void *context, uint64_t asked_us)
 {
     const struct quo_map_keeper *keeper = context;
 
@@ -105,15 +106,15 @@ void quo_map_keeper_open(struct quo_map_keeper *keeper,
         .asked = options->asked,
         .map = options->map,
         .newest = options->newest,
-        .on_map = judge,
-        .on_shared = on_shared,
-        .on_current = options->on_current != NULL ? on_current : NULL,
+        .on_map = adopt_map_if_valid,
+        .on_shared = on_map_shared,
+        .on_current = options->on_current != NULL ? on_map_confirmed : NULL,
         .context = keeper,
     };
 
     keeper->options = *options;
     keeper->file_hash = hash_file(options->path);
-    keeper->file.task.run = judge_file;
+    keeper->file.task.run = adopt_or_refuse_map_file;
     keeper->file.mailbox = quo_loop_mailbox(options->loop);
     quo_map_sharing_open(&keeper->sharing, &sharing);
     quo_loop_add_timed(options->loop, &keeper->sharing.timed);

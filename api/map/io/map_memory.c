@@ -12,7 +12,7 @@ static struct quo_map *_Atomic kept_map;               /* Kept for the next copy
 /* Returns fresh zeroed pages, or NULL when out of memory. A map has room for 65,536 partitions (9
  * MB), but most have 1,024. calloc would clear all of it, stalling the event loop for 25 ms; the
  * kernel clears a page only when it is used. */
-static void *take_pages(size_t size)
+static void *allocate_zeroed_pages(size_t size)
 {
     void *pages = mmap(NULL, size, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -26,7 +26,7 @@ struct quo_map_snapshot *quo_map_memory_take(void)
 {
     struct quo_map_snapshot *snapshot = atomic_exchange(&kept_snapshot, NULL);
 
-    return snapshot != NULL ? snapshot : take_pages(SNAPSHOT_SIZE);
+    return snapshot != NULL ? snapshot : allocate_zeroed_pages(SNAPSHOT_SIZE);
 }
 
 struct quo_slice quo_map_memory_copy_text(struct quo_map_snapshot *snapshot, struct quo_slice text)
@@ -37,7 +37,7 @@ struct quo_slice quo_map_memory_copy_text(struct quo_map_snapshot *snapshot, str
     return quo_slice(snapshot + 1, len);
 }
 
-static void clear(struct quo_map *map)
+static void clear_map(struct quo_map *map)
 {
     memset(map->nodes, 0, map->node_count * sizeof *map->nodes);
     memset(map->proxies, 0, map->proxy_count * sizeof *map->proxies);
@@ -51,7 +51,7 @@ static void clear(struct quo_map *map)
 
 void quo_map_memory_keep(struct quo_map_snapshot *snapshot)
 {
-    clear(&snapshot->map);
+    clear_map(&snapshot->map);
     quo_map_memory_drop(atomic_exchange(&kept_snapshot, snapshot));
 }
 
@@ -67,7 +67,7 @@ struct quo_map *quo_map_new(void)
 {
     struct quo_map *map = atomic_exchange(&kept_map, NULL);
 
-    return map != NULL ? map : take_pages(sizeof *map);
+    return map != NULL ? map : allocate_zeroed_pages(sizeof *map);
 }
 
 /* The next copy overwrites everything but `wanted`, which only maps with a plan have. */

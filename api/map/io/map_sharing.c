@@ -12,29 +12,30 @@
 /* A node leaves the process that sent it a map this long to send it to the other nodes too. */
 #define RELAY_AFTER_US 200000u
 
-static uint32_t epoch_of(const struct quo_map_sharing *sharing)
+static uint32_t own_epoch(const struct quo_map_sharing *sharing)
 {
     return (*sharing->options.newest)->map.epoch;
 }
 
 /* Returns the newest epoch whose text we no longer need. */
-static uint32_t known(const struct quo_map_sharing *sharing)
+static uint32_t known_epoch(const struct quo_map_sharing *sharing)
 {
-    const uint32_t epoch = QUO_MAX(epoch_of(sharing), sharing->refused);
+    const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->refused);
 
     return sharing->candidate != NULL ? QUO_MAX(epoch, sharing->candidate->map.epoch) : epoch;
 }
 
-static uint64_t question_id(const struct quo_map_sharing *sharing)
+static uint64_t new_request_id(const struct quo_map_sharing *sharing)
 {
     return QUO_MAP_SHARING_ID | quo_mono_us(sharing->options.env);
 }
 
 /* Asks a node for a newer map or, if `offers` is set, sends it ours. */
-static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers, uint64_t id)
+static void request_or_send_map(struct quo_map_sharing *sharing, uint32_t node, bool offers,
+                                uint64_t id)
 {
     const struct quo_msg_map message = {
-        .epoch = offers ? epoch_of(sharing) : known(sharing),
+        .epoch = offers ? own_epoch(sharing) : known_epoch(sharing),
         .text = offers ? (*sharing->options.newest)->text : quo_slice(NULL, 0),
     };
 
@@ -46,18 +47,18 @@ static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers, uin
 }
 
 /* Claims to have the previous epoch, so that the node sends its own text for our epoch. */
-static void ask_for_same(struct quo_map_sharing *sharing, uint32_t node)
+static void request_map_to_compare(struct quo_map_sharing *sharing, uint32_t node)
 {
-    const struct quo_msg_map message = {.epoch = epoch_of(sharing) - 1};
+    const struct quo_msg_map message = {.epoch = own_epoch(sharing) - 1};
 
-    (void)quo_send_map(sharing->options.nodes, node, question_id(sharing), &message);
+    (void)quo_send_map(sharing->options.nodes, node, new_request_id(sharing), &message);
 }
 
 /* Asks only for epochs, by claiming the highest one. Otherwise every node would send its map. */
-static void ask_all(struct quo_map_sharing *sharing)
+static void ask_nodes_for_epochs(struct quo_map_sharing *sharing)
 {
     const struct quo_msg_map message = {.epoch = UINT32_MAX};
-    const uint64_t id = question_id(sharing);
+    const uint64_t id = new_request_id(sharing);
 
     for (uint32_t i = 0; i < sharing->options.map->node_count; i++) {
         if (sharing->nodes[i].up && !sharing->nodes[i].deaf)
@@ -70,22 +71,22 @@ static void fetch_map(struct quo_map_sharing *sharing, uint32_t node)
 {
     const uint64_t now_us = quo_mono_us(sharing->options.env);
 
-    if (sharing->nodes[node].has <= known(sharing) ||
-        (sharing->fetched > known(sharing) && now_us < sharing->fetched_us + RELAY_AFTER_US))
+    if (sharing->nodes[node].has <= known_epoch(sharing) ||
+        (sharing->fetched > known_epoch(sharing) && now_us < sharing->fetched_us + RELAY_AFTER_US))
         return;
     sharing->fetched = sharing->nodes[node].has;
     sharing->fetched_us = now_us;
-    ask(sharing, node, false, question_id(sharing));
+    request_or_send_map(sharing, node, false, new_request_id(sharing));
 }
 
 /* Returns a reference to the parsed map, or NULL if it is already known or cannot be parsed. */
-static struct quo_map_snapshot *read_text(struct quo_map_sharing *sharing, uint32_t epoch,
-                                          struct quo_slice text, const char *from)
+static struct quo_map_snapshot *parse_map_if_newer(struct quo_map_sharing *sharing, uint32_t epoch,
+                                                   struct quo_slice text, const char *from)
 {
     struct quo_map_snapshot *snapshot;
     char why[512];
 
-    if (text.len == 0 || epoch <= known(sharing))
+    if (text.len == 0 || epoch <= known_epoch(sharing))
         return NULL;
     if (quo_map_snapshot_parse(text, &snapshot, why, sizeof why) == QUO_OK)
         return snapshot;
@@ -95,7 +96,7 @@ static struct quo_map_snapshot *read_text(struct quo_map_sharing *sharing, uint3
 }
 
 /* Compares the maps in canonical form, because differently written files may be equivalent. */
-static bool says_the_same(const struct quo_map *one, const struct quo_map *other)
+static bool are_maps_equivalent(const struct quo_map *one, const struct quo_map *other)
 {
     struct quo_text texts[2] = {{0}, {0}};
 
@@ -109,7 +110,7 @@ static bool says_the_same(const struct quo_map *one, const struct quo_map *other
     return same;
 }
 
-static void tell_shared(const struct quo_map_sharing *sharing)
+static void report_map_shared(const struct quo_map_sharing *sharing)
 {
     if (sharing->options.on_shared != NULL)
         sharing->options.on_shared(sharing->options.context);
@@ -117,7 +118,8 @@ static void tell_shared(const struct quo_map_sharing *sharing)
 
 /* Returns whether the peer has the same map, and logs a conflict. No process adopts a map with the
  * epoch that it already has, so two different ones would coexist for ever. */
-static bool has_same(const struct quo_map_snapshot *own, struct quo_slice text, const char *from)
+static bool check_peer_map_equal(const struct quo_map_snapshot *own, struct quo_slice text,
+                                 const char *from)
 {
     struct quo_map_snapshot *theirs;
     char why[512];
@@ -126,7 +128,8 @@ static bool has_same(const struct quo_map_snapshot *own, struct quo_slice text, 
         return true;
     if (quo_map_snapshot_parse(text, &theirs, why, sizeof why) != QUO_OK)
         return false;
-    const bool same = theirs->map.epoch == own->map.epoch && says_the_same(&theirs->map, &own->map);
+    const bool same =
+        theirs->map.epoch == own->map.epoch && are_maps_equivalent(&theirs->map, &own->map);
     if (theirs->map.epoch == own->map.epoch && !same)
         quo_log(QUO_LOG_ERROR, "map.differs",
                 "from=\"%s\" epoch=%u why=\"it has another map of the same epoch\" do=\"take the "
@@ -136,29 +139,29 @@ static bool has_same(const struct quo_map_snapshot *own, struct quo_slice text, 
     return same;
 }
 
-static void compare(const struct quo_map_sharing *sharing, const struct quo_msg_mapped *message,
-                    const char *from)
+static void compare_with_peer_map(const struct quo_map_sharing *sharing,
+                                  const struct quo_msg_mapped *message, const char *from)
 {
     const struct quo_map_snapshot *own = *sharing->options.newest;
 
     if (message->epoch == own->map.epoch && message->text.len > 0 &&
-        has_same(own, message->text, from))
-        tell_shared(sharing);
+        check_peer_map_equal(own, message->text, from))
+        report_map_shared(sharing);
 }
 
 /* Consumes a reference to the snapshot. A refused map is not considered again. */
-static void offer(struct quo_map_sharing *sharing, struct quo_map_snapshot *snapshot,
-                  const char *from, bool in_force)
+static void try_adopt_map(struct quo_map_sharing *sharing, struct quo_map_snapshot *snapshot,
+                          const char *from, bool in_force)
 {
     const uint32_t epoch = snapshot->map.epoch;
 
     sharing->options.on_map(sharing->options.context, snapshot, from, in_force);
     sharing->received = epoch;
     sharing->received_us = quo_mono_us(sharing->options.env);
-    if (epoch_of(sharing) < epoch)
+    if (own_epoch(sharing) < epoch)
         sharing->refused = epoch;
     else if (in_force)
-        tell_shared(sharing);
+        report_map_shared(sharing);
     quo_map_snapshot_release(snapshot);
 }
 
@@ -166,7 +169,7 @@ static void offer(struct quo_map_sharing *sharing, struct quo_map_snapshot *snap
 
 /* Returns whether the node counts towards a majority for the newer map. It does not if it has no
  * address, or if that map shows that it has left or is lost for good [G4]. */
-static bool has_a_say(const struct quo_node_info *node, const struct quo_map *newer)
+static bool counts_toward_majority(const struct quo_node_info *node, const struct quo_map *newer)
 {
     const int at = quo_map_node(newer, node->replica);
 
@@ -174,13 +177,13 @@ static bool has_a_say(const struct quo_node_info *node, const struct quo_map *ne
                                        : !quo_map_has_entries(newer));
 }
 
-static bool is_in_force(const struct quo_map_sharing *sharing, const struct quo_map *newer)
+static bool most_nodes_have_map(const struct quo_map_sharing *sharing, const struct quo_map *newer)
 {
     const struct quo_map *map = sharing->options.map;
     uint32_t count = 0, known = 0;
 
     for (uint32_t i = 0; i < map->node_count; i++) {
-        known += has_a_say(&map->nodes[i], newer);
+        known += counts_toward_majority(&map->nodes[i], newer);
         count += sharing->nodes[i].has >= newer->epoch &&
                  quo_map_node(newer, map->nodes[i].replica) >= 0;
     }
@@ -188,14 +191,14 @@ static bool is_in_force(const struct quo_map_sharing *sharing, const struct quo_
     return count > QUO_MIN(known, newer->node_count) / 2;
 }
 
-static bool has_map(const struct quo_map_sharing *sharing, uint64_t replica, uint32_t epoch)
+static bool node_has_epoch(const struct quo_map_sharing *sharing, uint64_t replica, uint32_t epoch)
 {
     const int node = quo_map_node(sharing->options.map, replica);
 
     return node >= 0 && sharing->nodes[node].has >= epoch;
 }
 
-static bool is_strange(const struct quo_map *map, const struct quo_entry *entry)
+static bool are_all_replicas_unknown(const struct quo_map *map, const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++) {
         if (quo_map_node(map, entry->replicas[i]) >= 0)
@@ -207,16 +210,17 @@ static bool is_strange(const struct quo_map *map, const struct quo_entry *entry)
 /* Returns whether, for each partition that begins to move, an old replica has the newer map.
  * Otherwise new replicas would be asked before any old one knows of the move. Replicas that are
  * missing from our map cannot be asked, so their moves are deferred (quo_map_defer_moves). */
-static bool holders_know(const struct quo_map_sharing *sharing, const struct quo_map *newer)
+static bool do_old_replicas_have_map(const struct quo_map_sharing *sharing,
+                                     const struct quo_map *newer)
 {
     const struct quo_map *map = sharing->options.map;
 
     for (uint32_t i = 0; i < QUO_MIN(map->partition_count, newer->partition_count); i++) {
         const struct quo_entry *entry = &newer->entries[i];
         bool known = entry->state == QUO_ENTRY_NORMAL || entry->epoch <= map->entries[i].epoch ||
-                     is_strange(map, entry);
+                     are_all_replicas_unknown(map, entry);
         for (uint8_t at = 0; at < entry->n && !known; at++)
-            known = has_map(sharing, entry->replicas[at], newer->epoch);
+            known = node_has_epoch(sharing, entry->replicas[at], newer->epoch);
         if (!known)
             return false;
     }
@@ -225,31 +229,33 @@ static bool holders_know(const struct quo_map_sharing *sharing, const struct quo
 
 /* A proxy waits until most nodes have a map [C5], because a single node may have been started with
  * the wrong file. Requests that need the newer map then also succeed on most nodes. */
-static void consider(struct quo_map_sharing *sharing, struct quo_map_snapshot *newer,
-                     const char *from)
+static void adopt_once_most_have_map(struct quo_map_sharing *sharing,
+                                     struct quo_map_snapshot *newer, const char *from)
 {
     if (newer != NULL) {
         quo_map_snapshot_release(sharing->candidate);
         sharing->candidate = newer;
-        ask_all(sharing);
+        ask_nodes_for_epochs(sharing);
     }
     newer = sharing->candidate;
-    if (newer == NULL || !is_in_force(sharing, &newer->map) || !holders_know(sharing, &newer->map))
+    if (newer == NULL || !most_nodes_have_map(sharing, &newer->map) ||
+        !do_old_replicas_have_map(sharing, &newer->map))
         return;
     sharing->candidate = NULL;
-    offer(sharing, newer, from, true);
+    try_adopt_map(sharing, newer, from, true);
 }
 
 /* If each node passed a new map on at once, the last ones would get it from all others. */
-static bool may_offer(const struct quo_map_sharing *sharing, uint32_t node, uint64_t asked_us)
+static bool may_send_map_to_node(const struct quo_map_sharing *sharing, uint32_t node,
+                                 uint64_t asked_us)
 {
-    return sharing->nodes[node].offered < epoch_of(sharing) &&
-           (sharing->options.asked == NULL || sharing->received != epoch_of(sharing) ||
+    return sharing->nodes[node].offered < own_epoch(sharing) &&
+           (sharing->options.asked == NULL || sharing->received != own_epoch(sharing) ||
             asked_us >= sharing->received_us + RELAY_AFTER_US);
 }
 
-static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t asked_us,
-                      struct quo_slice body)
+static void on_map_reply(struct quo_map_sharing *sharing, uint32_t node, uint64_t asked_us,
+                         struct quo_slice body)
 {
     const char *from = sharing->options.map->nodes[node].name;
     struct quo_msg_mapped message;
@@ -258,14 +264,14 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t a
         return;
     sharing->nodes[node].has = message.epoch;
     sharing->nodes[node].asked_us = asked_us;
-    compare(sharing, &message, from);
-    struct quo_map_snapshot *newer = read_text(sharing, message.epoch, message.text, from);
+    compare_with_peer_map(sharing, &message, from);
+    struct quo_map_snapshot *newer = parse_map_if_newer(sharing, message.epoch, message.text, from);
     if (sharing->options.asked == NULL)
-        consider(sharing, newer, from);
+        adopt_once_most_have_map(sharing, newer, from);
     else if (newer != NULL)
-        offer(sharing, newer, from, false);
-    if (message.epoch < epoch_of(sharing) && may_offer(sharing, node, asked_us))
-        ask(sharing, node, true, question_id(sharing));
+        try_adopt_map(sharing, newer, from, false);
+    if (message.epoch < own_epoch(sharing) && may_send_map_to_node(sharing, node, asked_us))
+        request_or_send_map(sharing, node, true, new_request_id(sharing));
     if (message.text.len == 0)
         fetch_map(sharing, node);
 }
@@ -279,10 +285,10 @@ static int compare_latest_first(const void *a, const void *b)
 
 /* Reports the latest time since which half of the nodes have been asked, and have confirmed our map
  * [C10]. A node that does not support MAP cannot have a newer map. */
-static void tell_current(const struct quo_map_sharing *sharing)
+static void report_map_confirmed(const struct quo_map_sharing *sharing)
 {
     const struct quo_map *map = sharing->options.map;
-    const uint32_t epoch = QUO_MAX(epoch_of(sharing), sharing->refused);
+    const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->refused);
     uint64_t asked_us[QUO_NODES_MAX];
     uint32_t count = 0, agreeing = 0;
 
@@ -303,7 +309,7 @@ static void tell_current(const struct quo_map_sharing *sharing)
     sharing->options.on_current(sharing->options.context, asked_us[(count - 1) / 2]);
 }
 
-static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
+static void on_node_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
     struct quo_map_sharing *sharing = receiver;
 
@@ -313,13 +319,13 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     }
     const uint64_t asked_us = frame->id - QUO_MAP_SHARING_ID;
     if (frame->type == QUO_MESSAGE_MAPPED)
-        on_mapped(sharing, (uint32_t)peer, asked_us, frame->body);
+        on_map_reply(sharing, (uint32_t)peer, asked_us, frame->body);
     else
         sharing->nodes[peer].deaf = true;
-    tell_current(sharing);
+    report_map_confirmed(sharing);
 }
 
-static void on_up(void *receiver, uint64_t peer)
+static void on_node_up(void *receiver, uint64_t peer)
 {
     struct quo_map_sharing *sharing = receiver;
 
@@ -327,10 +333,10 @@ static void on_up(void *receiver, uint64_t peer)
     sharing->nodes[peer].up = true;
     sharing->nodes[peer].deaf = false;
     sharing->nodes[peer].offered = sharing->nodes[peer].has = 0;
-    ask(sharing, (uint32_t)peer, false, question_id(sharing));
+    request_or_send_map(sharing, (uint32_t)peer, false, new_request_id(sharing));
 }
 
-static void on_down(void *receiver, uint64_t peer)
+static void on_node_down(void *receiver, uint64_t peer)
 {
     struct quo_map_sharing *sharing = receiver;
 
@@ -339,14 +345,14 @@ static void on_down(void *receiver, uint64_t peer)
 }
 
 static const struct quo_transport_events events_of_nodes = {
-    .on_frame = on_frame,
-    .on_up = on_up,
-    .on_down = on_down,
+    .on_frame = on_node_frame,
+    .on_up = on_node_up,
+    .on_down = on_node_down,
 };
 
 /* From processes that ask this node */
 
-static void on_asked(void *receiver, uint64_t peer, const struct quo_frame *frame)
+static void on_asker_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
     static const char stranger[] = "a process that is connected";
     struct quo_map_sharing *sharing = receiver;
@@ -356,13 +362,14 @@ static void on_asked(void *receiver, uint64_t peer, const struct quo_frame *fram
         sharing->of_asked.events->on_frame(sharing->of_asked.receiver, peer, frame);
         return;
     }
-    struct quo_map_snapshot *newer = read_text(sharing, message.epoch, message.text, stranger);
+    struct quo_map_snapshot *newer =
+        parse_map_if_newer(sharing, message.epoch, message.text, stranger);
     if (newer != NULL)
-        offer(sharing, newer, stranger, false);
+        try_adopt_map(sharing, newer, stranger, false);
     const struct quo_msg_mapped answer = {
-        .epoch = epoch_of(sharing),
-        .text = epoch_of(sharing) > message.epoch ? (*sharing->options.newest)->text
-                                                  : quo_slice(NULL, 0),
+        .epoch = own_epoch(sharing),
+        .text = own_epoch(sharing) > message.epoch ? (*sharing->options.newest)->text
+                                                   : quo_slice(NULL, 0),
     };
     (void)quo_send_mapped(sharing->options.asked, peer, frame->id, &answer);
 }
@@ -382,23 +389,23 @@ static void on_asker_down(void *receiver, uint64_t peer)
 }
 
 static const struct quo_transport_events events_of_asked = {
-    .on_frame = on_asked,
+    .on_frame = on_asker_frame,
     .on_up = on_asker_up,
     .on_down = on_asker_down,
 };
 
 /* Time */
 
-static uint64_t deadline(struct quo_timed *timed)
+static uint64_t next_poll_time(struct quo_timed *timed)
 {
     const struct quo_map_sharing *sharing =
         QUO_CONTAINER_OF(timed, const struct quo_map_sharing, timed);
 
-    return sharing->told != epoch_of(sharing) ? 0 : sharing->next_us;
+    return sharing->told != own_epoch(sharing) ? 0 : sharing->next_us;
 }
 
 /* A new map is announced to all nodes by its epoch only; those that lack it then get the text. */
-static void expire(struct quo_timed *timed, uint64_t mono_us)
+static void poll_nodes_for_maps(struct quo_timed *timed, uint64_t mono_us)
 {
     struct quo_map_sharing *sharing = QUO_CONTAINER_OF(timed, struct quo_map_sharing, timed);
     const uint32_t count = sharing->options.map->node_count;
@@ -409,13 +416,13 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
     const bool confirms = sharing->options.on_current != NULL && mono_us >= sharing->confirm_us;
     if (confirms) {
         sharing->confirm_us = mono_us + QUO_MAP_SHARING_US;
-        ask_all(sharing);
-        tell_current(sharing);
+        ask_nodes_for_epochs(sharing);
+        report_map_confirmed(sharing);
     }
-    if (sharing->told != epoch_of(sharing)) {
-        sharing->told = epoch_of(sharing);
+    if (sharing->told != own_epoch(sharing)) {
+        sharing->told = own_epoch(sharing);
         sharing->compare_us = mono_us + SETTLED_US;
-        ask_all(sharing);
+        ask_nodes_for_epochs(sharing);
         return;
     }
     for (uint32_t i = 0; i < count; i++, node = (node + 1) % count) {
@@ -423,11 +430,11 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
             continue;
         if (mono_us < sharing->compare_us || sharing->options.map->plan.id != 0) {
             if (!confirms)
-                ask(sharing, node, false, question_id(sharing));
+                request_or_send_map(sharing, node, false, new_request_id(sharing));
             return;
         }
         sharing->compare_us = mono_us + COMPARE_US;
-        ask_for_same(sharing, node);
+        request_map_to_compare(sharing, node);
         return;
     }
 }
@@ -438,12 +445,12 @@ bool quo_map_sharing_is_alone(const struct quo_map_sharing *sharing)
 
     for (uint32_t i = 0; i < sharing->options.map->node_count; i++)
         newest = QUO_MAX(newest, sharing->nodes[i].has);
-    return newest < epoch_of(sharing);
+    return newest < own_epoch(sharing);
 }
 
-static struct quo_map_receiver stand_before(struct quo_transport *transport,
-                                            const struct quo_transport_events *events,
-                                            struct quo_map_sharing *sharing)
+static struct quo_map_receiver intercept_events(struct quo_transport *transport,
+                                                const struct quo_transport_events *events,
+                                                struct quo_map_sharing *sharing)
 {
     const struct quo_map_receiver before = {transport->events, transport->receiver};
 
@@ -457,11 +464,11 @@ void quo_map_sharing_open(struct quo_map_sharing *sharing,
                           const struct quo_map_sharing_options *options)
 {
     sharing->options = *options;
-    sharing->told = epoch_of(sharing);
+    sharing->told = own_epoch(sharing);
     sharing->compare_us = quo_mono_us(options->env) + SETTLED_US;
-    sharing->timed.deadline = deadline;
-    sharing->timed.expire = expire;
-    sharing->of_nodes = stand_before(options->nodes, &events_of_nodes, sharing);
+    sharing->timed.deadline = next_poll_time;
+    sharing->timed.expire = poll_nodes_for_maps;
+    sharing->of_nodes = intercept_events(options->nodes, &events_of_nodes, sharing);
     if (options->asked != NULL)
-        sharing->of_asked = stand_before(options->asked, &events_of_asked, sharing);
+        sharing->of_asked = intercept_events(options->asked, &events_of_asked, sharing);
 }

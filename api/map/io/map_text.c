@@ -6,7 +6,7 @@
 #include "quorate/map_file.h"
 
 /* Returns the separator after a list element: a comma for all but the last. */
-static const char *comma(uint32_t at, uint32_t count)
+static const char *comma_unless_last(uint32_t at, uint32_t count)
 {
     return at + 1 < count ? "," : "";
 }
@@ -31,7 +31,7 @@ static void write_nodes(const struct quo_map *map, struct quo_text *text)
             quo_text_add(text, ", \"seat\": \"%016" PRIx64 "\"", node->seat);
         write_zone(node->zone, text);
         quo_text_add(text, "%s}%s\n", node->leaving ? ", \"leaving\": true" : "",
-                     comma(i, map->node_count));
+                     comma_unless_last(i, map->node_count));
     }
     quo_text_add(text, "  ],\n");
 }
@@ -42,7 +42,8 @@ static void write_proxies(const struct quo_map *map, struct quo_text *text)
     for (uint32_t i = 0; i < map->proxy_count; i++) {
         const struct quo_proxy_info *proxy = &map->proxies[i];
         quo_text_add(text, "    {\"name\": \"%s\", \"host\": \"%s\", \"port\": %u}%s\n",
-                     proxy->name, proxy->host, (unsigned)proxy->port, comma(i, map->proxy_count));
+                     proxy->name, proxy->host, (unsigned)proxy->port,
+                     comma_unless_last(i, map->proxy_count));
     }
     quo_text_add(text, "  ],\n");
 }
@@ -73,14 +74,14 @@ static void write_plan(const struct quo_map_plan *plan, struct quo_text *text)
     quo_text_add(text, "}");
 }
 
-static void write_removed(const struct quo_map *map, struct quo_text *text)
+static void write_removed_nodes(const struct quo_map *map, struct quo_text *text)
 {
     quo_text_add(text, ",\n  \"removed\": [\n");
     for (uint32_t i = 0; i < map->removed_count; i++) {
         quo_text_add(text, "    {\"name\": \"%s\", \"time\": %" PRIu64, map->removed[i].name,
                      map->removed[i].time_s);
         write_zone(map->removed[i].zone, text);
-        quo_text_add(text, "}%s\n", comma(i, map->removed_count));
+        quo_text_add(text, "}%s\n", comma_unless_last(i, map->removed_count));
     }
     quo_text_add(text, "  ]");
 }
@@ -89,7 +90,7 @@ static void write_removed(const struct quo_map *map, struct quo_text *text)
  * Writes one of up to 65,536 items, eight per line. quo_text_add is avoided because it would double
  * the time to write a map.
  */
-static void write_item(struct quo_text *text, uint32_t at, const char *item)
+static void write_list_item(struct quo_text *text, uint32_t at, const char *item)
 {
     const char *before = at == 0 ? "\n    \"" : at % 8 == 0 ? ",\n    \"" : ", \"";
 
@@ -106,13 +107,13 @@ static void write_entries(const struct quo_map *map, struct quo_text *text)
                  quo_map_digest_entries(map));
     for (uint32_t i = 0; i < map->partition_count; i++) {
         quo_entry_write(&map->entries[i], map, entry);
-        write_item(text, i, entry);
+        write_list_item(text, i, entry);
     }
     quo_text_add(text, "\n  ]");
 }
 
 /* Lists only the partitions that have not reached their target. */
-static void write_wanted(const struct quo_map *map, struct quo_text *text)
+static void write_plan_targets(const struct quo_map *map, struct quo_text *text)
 {
     char wanted[QUO_ENTRY_TEXT_MAX];
     uint32_t count = 0;
@@ -120,7 +121,7 @@ static void write_wanted(const struct quo_map *map, struct quo_text *text)
     quo_text_add(text, ",\n  \"wanted\": [");
     for (uint32_t i = 0; i < map->partition_count; i++) {
         if (quo_wanted_write(map, i, wanted))
-            write_item(text, count++, wanted);
+            write_list_item(text, count++, wanted);
     }
     quo_text_add(text, "\n  ]");
 }
@@ -137,7 +138,7 @@ void quo_map_write(const struct quo_map *map, struct quo_text *text)
     quo_text_add(text, "  \"namespaces\": [\n");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         write_namespace(&map->namespaces[i], text);
-        quo_text_add(text, "%s\n", comma(i, map->namespace_count));
+        quo_text_add(text, "%s\n", comma_unless_last(i, map->namespace_count));
     }
     quo_text_add(text, "  ]");
     if (map->plan.id != 0)
@@ -145,10 +146,10 @@ void quo_map_write(const struct quo_map *map, struct quo_text *text)
     if (map->cancelled != 0)
         quo_text_add(text, ",\n  \"cancelled_plan\": %" PRIu32, map->cancelled);
     if (map->removed_count != 0)
-        write_removed(map, text);
+        write_removed_nodes(map, text);
     if (quo_map_has_entries(map))
         write_entries(map, text);
     if (map->plan.id != 0)
-        write_wanted(map, text);
+        write_plan_targets(map, text);
     quo_text_add(text, "\n}\n");
 }

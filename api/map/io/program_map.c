@@ -9,7 +9,7 @@
 #define WHY_MAX 2048u
 
 /* Returns the first line, from 1, that has the host in quotes; 0 if it is spelled differently. */
-static unsigned find_line(struct quo_slice text, const char *host)
+static unsigned find_line_of_host(struct quo_slice text, const char *host)
 {
     char quoted[QUO_HOST_MAX + 3];
     const size_t len = (size_t)snprintf(quoted, sizeof quoted, "\"%s\"", host);
@@ -36,8 +36,9 @@ enum quo_status quo_program_check_map_hosts(const struct quo_map_snapshot *snaps
 
         if (fault == NULL)
             continue;
-        snprintf(why, why_size, "%s: line %u: %s[%u]: %s", path, find_line(snapshot->text, host),
-                 is_node ? "nodes" : "proxies", (unsigned)at, fault);
+        snprintf(why, why_size, "%s: line %u: %s[%u]: %s", path,
+                 find_line_of_host(snapshot->text, host), is_node ? "nodes" : "proxies",
+                 (unsigned)at, fault);
         return QUO_INVALID;
     }
     return QUO_OK;
@@ -74,7 +75,7 @@ void quo_program_log_other_map(const char *path, const struct quo_map *file,
 }
 
 /* Both were parsed into zeroed memory, so that equal maps have equal bytes. */
-static bool says_the_same(const struct quo_map *a, const struct quo_map *b)
+static bool are_maps_equal(const struct quo_map *a, const struct quo_map *b)
 {
     return memcmp(a, b, offsetof(struct quo_map, entries)) == 0;
 }
@@ -84,7 +85,7 @@ bool quo_program_takes_map(const struct quo_map *own, const struct quo_map_snaps
 {
     const struct quo_map *newer = &offer->map->map;
     char why[WHY_MAX / 2], advice[WHY_MAX];
-    if (says_the_same(&current->map, newer))
+    if (are_maps_equal(&current->map, newer))
         return false;
     if (quo_map_may_follow(own, newer, offer->in_force, why, sizeof why) != QUO_OK) {
         if (offer->in_force)

@@ -12,15 +12,15 @@
 /* For a Service "quorate-proxy" Kubernetes gives every container
  * QUORATE_PROXY_PORT=tcp://10.0.0.1:80, QUORATE_PROXY_SERVICE_HOST, QUORATE_PROXY_PORT_80_TCP_ADDR
  * and more. */
-static bool is_address_of_service(const char *value)
+static bool is_kubernetes_address(const char *value)
 {
     return strncmp(value, "tcp://", 6) == 0 || strncmp(value, "udp://", 6) == 0 ||
            strncmp(value, "sctp://", 7) == 0;
 }
 
-static bool is_of_service(const char *name, const char *value)
+static bool is_kubernetes_variable(const char *name, const char *value)
 {
-    return is_address_of_service(value) || strstr(name, "_SERVICE_HOST") != NULL ||
+    return is_kubernetes_address(value) || strstr(name, "_SERVICE_HOST") != NULL ||
            strstr(name, "_SERVICE_PORT") != NULL || strstr(name, "_TCP_") != NULL ||
            strstr(name, "_UDP_") != NULL || strstr(name, "_SCTP_") != NULL;
 }
@@ -30,7 +30,7 @@ const char *quo_config_variable(const struct quo_config_key *key)
     const char *text = key->environment != NULL ? getenv(key->environment) : NULL;
     if (text == NULL || text[strspn(text, " \t\r\n")] == '\0')
         return NULL;
-    return key->type == QUO_CONFIG_NUMBER && is_address_of_service(text) ? NULL : text;
+    return key->type == QUO_CONFIG_NUMBER && is_kubernetes_address(text) ? NULL : text;
 }
 
 void quo_config_source(const struct quo_config_key *key, const char *path, char *out, size_t size)
@@ -63,7 +63,7 @@ static struct quo_slice common_prefix(const struct quo_config_key *keys, size_t 
 }
 
 /* Returns the Levenshtein distance of two names, using at most NAME_MAX_BYTES of `b`. */
-static unsigned distance(const char *a, const char *b)
+static unsigned edit_distance(const char *a, const char *b)
 {
     unsigned row[NAME_MAX_BYTES + 1];
     const size_t a_len = strlen(a), b_len = QUO_MIN(strlen(b), (size_t)NAME_MAX_BYTES);
@@ -81,18 +81,18 @@ static unsigned distance(const char *a, const char *b)
 }
 
 /* PORT is nearer to LISTEN_PORT than to NAME: a group that was left out counts as one mistake. */
-static unsigned mistakes(const char *meant, const char *known)
+static unsigned count_typos(const char *meant, const char *known)
 {
     const size_t meant_len = strlen(meant), known_len = strlen(known);
     if (known_len > meant_len + 1 && known[known_len - meant_len - 1] == '_' &&
         strcmp(known + known_len - meant_len, meant) == 0)
         return 1;
-    return distance(meant, known);
+    return edit_distance(meant, known);
 }
 
 /* Returns the known variable that is most like `name`, or NULL if `name` itself is known. */
-static const char *nearest(const struct quo_config_key *keys, size_t count, size_t prefix,
-                           const char *name)
+static const char *find_closest_variable(const struct quo_config_key *keys, size_t count,
+                                         size_t prefix, const char *name)
 {
     const char *best = NULL;
     unsigned least = 0;
@@ -101,7 +101,7 @@ static const char *nearest(const struct quo_config_key *keys, size_t count, size
             continue;
         if (strcmp(keys[i].environment, name) == 0)
             return NULL;
-        const unsigned found = mistakes(name + prefix, keys[i].environment + prefix);
+        const unsigned found = count_typos(name + prefix, keys[i].environment + prefix);
         if (best == NULL || found < least) {
             best = keys[i].environment;
             least = found;
@@ -121,8 +121,8 @@ void quo_config_strangers(const struct quo_config_key *keys, size_t count,
             continue;
         snprintf(name, sizeof name, "%.*s",
                  (int)QUO_MIN(equals - *at, (ptrdiff_t)NAME_MAX_BYTES - 1), *at);
-        const char *known = nearest(keys, count, prefix.len, name);
-        if (known != NULL && !is_of_service(name, equals + 1))
+        const char *known = find_closest_variable(keys, count, prefix.len, name);
+        if (known != NULL && !is_kubernetes_variable(name, equals + 1))
             found(name, known);
     }
 }

@@ -47,7 +47,7 @@ static void print_value(const struct quo_config_key *key)
     QUO_UNREACHABLE();
 }
 
-static void print_key(const struct quo_config_key *key, unsigned indent, const char *name)
+static void print_setting(const struct quo_config_key *key, unsigned indent, const char *name)
 {
     char accepted[128], line[256];
     quo_config_describe(key, accepted, sizeof accepted);
@@ -62,7 +62,7 @@ static void print_key(const struct quo_config_key *key, unsigned indent, const c
 }
 
 /* Returns the length of the prefix of `name` whose groups are already open, as part of `group`. */
-static size_t shared_groups(const char *group, size_t group_len, const char *name)
+static size_t shared_group_prefix_len(const char *group, size_t group_len, const char *name)
 {
     size_t shared = 0;
     for (size_t i = 0; i < group_len && group[i] == name[i]; i++) {
@@ -72,7 +72,7 @@ static size_t shared_groups(const char *group, size_t group_len, const char *nam
     return shared;
 }
 
-static unsigned depth_of(const char *group, size_t len)
+static unsigned group_depth(const char *group, size_t len)
 {
     unsigned depth = 0;
     for (size_t i = 0; i < len; i++)
@@ -80,7 +80,7 @@ static unsigned depth_of(const char *group, size_t len)
     return depth;
 }
 
-static void close_groups(unsigned from, unsigned to)
+static void print_group_ends(unsigned from, unsigned to)
 {
     while (from > to)
         printf("%*s};\n", (int)(--from * INDENT), "");
@@ -95,9 +95,9 @@ void quo_config_print_example(const struct quo_config_key *keys, size_t count)
             continue;
         const char *name = keys[i].name, *dot = strrchr(name, '.');
         const size_t len = dot != NULL ? (size_t)(dot - name) + 1 : 0;
-        size_t at = shared_groups(group, group_len, name);
-        unsigned depth = depth_of(name, at);
-        close_groups(depth_of(group, group_len), depth);
+        size_t at = shared_group_prefix_len(group, group_len, name);
+        unsigned depth = group_depth(name, at);
+        print_group_ends(group_depth(group, group_len), depth);
         if (i > 0)
             printf("\n");
         while (at < len) {
@@ -105,9 +105,9 @@ void quo_config_print_example(const struct quo_config_key *keys, size_t count)
             printf("%*s%.*s : {\n", (int)(depth++ * INDENT), "", (int)one, name + at);
             at += one + 1;
         }
-        print_key(&keys[i], depth * INDENT, name + len);
+        print_setting(&keys[i], depth * INDENT, name + len);
         group = name;
         group_len = len;
     }
-    close_groups(depth_of(group, group_len), 0);
+    print_group_ends(group_depth(group, group_len), 0);
 }

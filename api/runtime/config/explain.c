@@ -34,12 +34,12 @@ static bool is_letter(char c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '*' || c == '_';
 }
 
-static bool is_odd(char c)
+static bool is_control_or_non_ascii(char c)
 {
     return (uint8_t)c >= 0x80 || (c > 0 && c < ' ');
 }
 
-static char innermost(const struct explainer *e)
+static char innermost_bracket(const struct explainer *e)
 {
     return (char)(e->depth > 0 ? e->open[e->depth - 1] : '{');
 }
@@ -53,7 +53,7 @@ static size_t word_length(const char *at)
     return len;
 }
 
-static bool is_word(const char *at, const char *word)
+static bool matches_word(const char *at, const char *word)
 {
     return word_length(at) == strlen(word) && strncasecmp(at, word, strlen(word)) == 0;
 }
@@ -61,9 +61,9 @@ static bool is_word(const char *at, const char *word)
 /* Each of these functions examines the token at e->s.at. It returns an error message, or returns
  * NULL and sets e->next to what may follow. */
 
-static const char *take_opening(struct explainer *e, char c)
+static const char *parse_opening_bracket(struct explainer *e, char c)
 {
-    if (innermost(e) == '[')
+    if (innermost_bracket(e) == '[')
         return "groups and lists stand in ( ... ), and [ ... ] has texts or numbers only";
     if (e->depth == DEPTH_MAX)
         return "there are too many brackets";
@@ -73,23 +73,23 @@ static const char *take_opening(struct explainer *e, char c)
     return NULL;
 }
 
-static const char *take_closing(struct explainer *e, char c)
+static const char *parse_closing_bracket(struct explainer *e, char c)
 {
     static const char pairs[] = "{}[]()";
 
     if (e->depth == 0)
         return "a bracket is closed that was not opened";
-    if (*(strchr(pairs, innermost(e)) + 1) != c)
+    if (*(strchr(pairs, innermost_bracket(e)) + 1) != c)
         return "a bracket is closed by one of another kind";
     e->depth--;
     e->next = SEPARATOR;
     return NULL;
 }
 
-static const char *take_name(struct explainer *e, char c)
+static const char *parse_setting_name(struct explainer *e, char c)
 {
     if (c == '}')
-        return take_closing(e, c);
+        return parse_closing_bracket(e, c);
     if (c == '"')
         return "a name stands without quotation marks: name = value;";
     if (!is_letter(c))
@@ -100,30 +100,31 @@ static const char *take_name(struct explainer *e, char c)
     return NULL;
 }
 
-static const char *take_word(struct explainer *e)
+static const char *parse_boolean_word(struct explainer *e)
 {
     const char *at = e->s.at;
 
-    if (is_word(at, "yes") || is_word(at, "no") || is_word(at, "on") || is_word(at, "off"))
+    if (matches_word(at, "yes") || matches_word(at, "no") || matches_word(at, "on") ||
+        matches_word(at, "off"))
         return "write true or false";
-    if (!is_word(at, "true") && !is_word(at, "false"))
+    if (!matches_word(at, "true") && !matches_word(at, "false"))
         return "text needs plain quotation marks: \"...\"";
     e->next = SEPARATOR;
     return NULL;
 }
 
-static const char *take_value(struct explainer *e, char c)
+static const char *parse_value(struct explainer *e, char c)
 {
     const char *end = e->s.at + word_length(e->s.at);
 
     if (is_one_of(c, "{[("))
-        return take_opening(e, c);
-    if (is_one_of(c, "])") && e->before == innermost(e))
-        return take_closing(e, c); /* The list is empty. */
+        return parse_opening_bracket(e, c);
+    if (is_one_of(c, "])") && e->before == innermost_bracket(e))
+        return parse_closing_bracket(e, c); /* The list is empty. */
     if (is_one_of(c, "])") && e->before == ',')
         return "nothing follows the last comma";
     if (is_letter(c))
-        return take_word(e);
+        return parse_boolean_word(e);
     if (c >= '0' && c <= '9' && is_letter(end[-1]) && end[-1] != 'L' && e->s.at[1] != 'x')
         return "a number stands without a unit";
     if (is_one_of(c, "+-."))
@@ -134,12 +135,12 @@ static const char *take_value(struct explainer *e, char c)
     return NULL;
 }
 
-static const char *take_separator(struct explainer *e, char c)
+static const char *parse_separator(struct explainer *e, char c)
 {
-    const bool in_group = innermost(e) == '{';
+    const bool in_group = innermost_bracket(e) == '{';
 
     if (is_one_of(c, "}])"))
-        return take_closing(e, c);
+        return parse_closing_bracket(e, c);
     if (c == ',' || (c == ';' && in_group)) {
         e->next = in_group ? NAME : VALUE;
         return NULL;
@@ -148,29 +149,29 @@ static const char *take_separator(struct explainer *e, char c)
         return NULL; /* Adjacent strings are joined. */
     if (!in_group)
         return "a comma is missing before this";
-    return take_name(e, c); /* a semicolon is not needed */
+    return parse_setting_name(e, c); /* a semicolon is not needed */
 }
 
-static const char *take_any(struct explainer *e)
+static const char *parse_next_token(struct explainer *e)
 {
     const char c = *e->s.at;
 
-    if (is_odd(c))
+    if (is_control_or_non_ascii(c))
         return "quotes and spaces have to be the plain ones of ASCII";
     if (c == '\'')
         return "text needs plain quotation marks: \"...\"";
     switch (e->next) {
     case NAME:
-        return take_name(e, c);
+        return parse_setting_name(e, c);
     case SIGN:
         if (c != '=' && c != ':')
             return "a = is missing after the name";
         e->next = VALUE;
         return NULL;
     case VALUE:
-        return take_value(e, c);
+        return parse_value(e, c);
     case SEPARATOR:
-        return take_separator(e, c);
+        return parse_separator(e, c);
     }
     QUO_UNREACHABLE();
 }
@@ -184,7 +185,7 @@ void quo_config_explain(const char *text, unsigned *line, char *out, size_t size
         const unsigned began = e.s.line;
         const char c = *e.s.at;
 
-        cause = take_any(&e);
+        cause = parse_next_token(&e);
         if (cause != NULL)
             break;
         quo_config_scan_one(&e.s);
@@ -202,6 +203,6 @@ void quo_config_explain(const char *text, unsigned *line, char *out, size_t size
         snprintf(out, size, "%s", cause);
     } else if (e.depth > 0) {
         *line = e.lines[e.depth - 1];
-        snprintf(out, size, "the %c that is opened here is not closed", innermost(&e));
+        snprintf(out, size, "the %c that is opened here is not closed", innermost_bracket(&e));
     }
 }
