@@ -7,15 +7,15 @@
 #define TIMEOUT_MS 1000u
 #define ROUNDS_MAX 64u
 
-static void ask_moves(struct quo_inquiry *inquiry);
+static void ask_nodes_for_moves(struct quo_inquiry *inquiry);
 
-static void end(struct quo_inquiry *inquiry)
+static void finish_inquiry(struct quo_inquiry *inquiry)
 {
     inquiry->ticket = 0;
     inquiry->done(inquiry->context);
 }
 
-static void keep_items(struct quo_inquiry_node *node, struct quo_slice items)
+static void append_move_reports(struct quo_inquiry_node *node, struct quo_slice items)
 {
     uint8_t *all = realloc(node->items, node->len + items.len + 1);
 
@@ -28,7 +28,7 @@ static void keep_items(struct quo_inquiry_node *node, struct quo_slice items)
 
 /* Hints */
 
-static void on_debts(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_debt_replies(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_inquiry *inquiry = context;
 
@@ -39,10 +39,10 @@ static void on_debts(void *context, const struct quo_survey_answer *answers, uin
                      quo_msg_debts_decode(answers[i].body, &debts) != QUO_OK ||
                      debts.status != QUO_OK || debts.hints.len > 0;
     }
-    end(inquiry);
+    finish_inquiry(inquiry);
 }
 
-static void ask_debts(struct quo_inquiry *inquiry)
+static void ask_leaving_nodes_for_debt(struct quo_inquiry *inquiry)
 {
     const struct quo_map *map = inquiry->map;
     const struct quo_msg_debt message = {0};
@@ -54,14 +54,15 @@ static void ask_debts(struct quo_inquiry *inquiry)
         if (map->nodes[i].port != 0 && map->nodes[i].leaving && inquiry->nodes[i].answers)
             nodes[question.node_count++] = i;
     }
-    if (question.node_count == 0 || quo_survey_debt(inquiry->service, question, &message, on_debts,
-                                                    inquiry, &inquiry->ticket) != QUO_OK)
-        end(inquiry);
+    if (question.node_count == 0 ||
+        quo_survey_debt(inquiry->service, question, &message, on_debt_replies, inquiry,
+                        &inquiry->ticket) != QUO_OK)
+        finish_inquiry(inquiry);
 }
 
 /* Moves */
 
-static void on_moving(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_move_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_inquiry *inquiry = context;
     uint32_t next = 0;
@@ -79,27 +80,27 @@ static void on_moving(void *context, const struct quo_survey_answer *answers, ui
         node->catches_up = !node->answers;
         node->epoch = moving.epoch;
         node->digest = moving.digest;
-        keep_items(node, moving.items);
+        append_move_reports(node, moving.items);
         if (moving.next > inquiry->from && (next == 0 || moving.next < next))
             next = moving.next;
     }
     inquiry->from = next;
     if (next != 0 && ++inquiry->rounds < ROUNDS_MAX)
-        ask_moves(inquiry);
+        ask_nodes_for_moves(inquiry);
     else
-        ask_debts(inquiry);
+        ask_leaving_nodes_for_debt(inquiry);
 }
 
 /* Some nodes may repeat items from the previous page, which does no harm. */
-static void ask_moves(struct quo_inquiry *inquiry)
+static void ask_nodes_for_moves(struct quo_inquiry *inquiry)
 {
     const struct quo_msg_moves message = {.from = inquiry->from};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MOVING,
                                                  .timeout_ms = TIMEOUT_MS};
 
-    if (quo_survey_moves(inquiry->service, question, &message, on_moving, inquiry,
+    if (quo_survey_moves(inquiry->service, question, &message, on_move_reports, inquiry,
                          &inquiry->ticket) != QUO_OK)
-        end(inquiry);
+        finish_inquiry(inquiry);
 }
 
 void quo_inquiry_begin(struct quo_inquiry *inquiry, struct quo_service *service,
@@ -111,7 +112,7 @@ void quo_inquiry_begin(struct quo_inquiry *inquiry, struct quo_service *service,
     inquiry->done = done;
     inquiry->context = context;
     inquiry->from = inquiry->rounds = 0;
-    ask_moves(inquiry);
+    ask_nodes_for_moves(inquiry);
 }
 
 void quo_inquiry_free(struct quo_inquiry *inquiry)
@@ -129,7 +130,8 @@ void quo_inquiry_free(struct quo_inquiry *inquiry)
  * Returns the epoch of the newest map whose entries the node has, or 0 if it has a different map
  * with the newest epoch.
  */
-static uint32_t epoch_of(const struct quo_inquiry_node *node, const struct quo_map *newest)
+static uint32_t trusted_epoch_of_node(const struct quo_inquiry_node *node,
+                                      const struct quo_map *newest)
 {
     return node->epoch == newest->epoch && node->digest != newest->entries_digest ? 0 : node->epoch;
 }
@@ -147,7 +149,7 @@ void quo_inquiry_report(const struct quo_inquiry *inquiry, const struct quo_map 
         reports->nodes[i].answers = node->answers;
         reports->nodes[i].owes = node->owes;
         /* If a reply is malformed, the part before the fault is still used. */
-        (void)quo_move_hear(reports, newest, replica, epoch_of(node, newest),
+        (void)quo_move_hear(reports, newest, replica, trusted_epoch_of_node(node, newest),
                             quo_slice(node->items, node->len));
     }
 }

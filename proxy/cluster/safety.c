@@ -8,7 +8,7 @@
 #define TIMEOUT_MS 1000u
 
 /* Namespaces with the same quorums are equally safe, so only the first is asked about. */
-static bool is_first_alike(const struct quo_map *map, uint32_t at)
+static bool is_first_with_its_quorums(const struct quo_map *map, uint32_t at)
 {
     for (uint32_t i = 0; i < at; i++) {
         if (map->namespaces[i].n == map->namespaces[at].n &&
@@ -18,10 +18,10 @@ static bool is_first_alike(const struct quo_map *map, uint32_t at)
     return true;
 }
 
-static void on_freshness(void *context, const struct quo_survey_answer *answers, uint32_t count);
+static void on_replica_ages(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
 /* Returns whether a reply is awaited. No request is needed if enough replicas are up, or none. */
-static bool ask(struct quo_safety *safety)
+static bool ask_replica_ages(struct quo_safety *safety)
 {
     const struct quo_map *map = safety->map;
     const struct quo_namespace *ns = &map->namespaces[safety->ns];
@@ -48,7 +48,7 @@ static bool ask(struct quo_safety *safety)
         return false;
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].counts = true;
-    if (quo_survey_fresh(safety->service, question, &message, on_freshness, safety, &ticket) ==
+    if (quo_survey_fresh(safety->service, question, &message, on_replica_ages, safety, &ticket) ==
         QUO_OK)
         return ticket != 0;
     for (uint32_t i = 0; i < question.node_count; i++)
@@ -56,7 +56,7 @@ static bool ask(struct quo_safety *safety)
     return false;
 }
 
-static bool is_lost(const struct quo_safety *safety, uint32_t partition)
+static bool are_all_replicas_down(const struct quo_safety *safety, uint32_t partition)
 {
     const struct quo_entry *held = quo_service_replicas(safety->service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
@@ -69,13 +69,13 @@ static bool is_lost(const struct quo_safety *safety, uint32_t partition)
     return true;
 }
 
-static void go_on(struct quo_safety *safety)
+static void check_next_partitions(struct quo_safety *safety)
 {
     const struct quo_map *map = safety->map;
 
     while (safety->partition < map->partition_count) {
         safety->is_asking = true;
-        const bool waits = is_first_alike(map, safety->ns) && ask(safety);
+        const bool waits = is_first_with_its_quorums(map, safety->ns) && ask_replica_ages(safety);
         safety->is_asking = false;
         if (++safety->ns == map->namespace_count) {
             safety->ns = 0;
@@ -87,7 +87,7 @@ static void go_on(struct quo_safety *safety)
     safety->done(safety->context);
 }
 
-static void on_freshness(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_replica_ages(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_safety *safety = context;
 
@@ -100,7 +100,7 @@ static void on_freshness(void *context, const struct quo_survey_answer *answers,
         node->age_ms = QUO_MAX(node->age_ms, knows ? says.age_ms : QUO_SAFETY_UNKNOWN);
     }
     if (!safety->is_asking)
-        go_on(safety);
+        check_next_partitions(safety);
 }
 
 void quo_safety_begin(struct quo_safety *safety, struct quo_service *service,
@@ -108,8 +108,8 @@ void quo_safety_begin(struct quo_safety *safety, struct quo_service *service,
 {
     *safety = (struct quo_safety){.service = service, .map = map, .done = done, .context = context};
     for (uint32_t i = 0; i < map->partition_count; i++)
-        safety->lost += is_lost(safety, i);
-    go_on(safety);
+        safety->lost += are_all_replicas_down(safety, i);
+    check_next_partitions(safety);
 }
 
 void quo_safety_describe(const struct quo_safety *safety, uint64_t now_ms, char *out, size_t size)

@@ -5,13 +5,13 @@
 #define TIMEOUT_MS 3000u
 #define LEAST_S 2u /* The time for all processes to learn of the plan, and of its end. */
 
-static void finish_one(struct quo_sample *sample)
+static void finish_one_request(struct quo_sample *sample)
 {
     if (--sample->waiting == 0)
         sample->done(sample->context);
 }
 
-static void on_digested(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_size_reply(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_sample *sample = context;
     struct quo_msg_digested digested;
@@ -22,12 +22,12 @@ static void on_digested(void *context, const struct quo_survey_answer *answers, 
         sample->count++;
         sample->bytes += digested.bytes;
     }
-    finish_one(sample);
+    finish_one_request(sample);
 }
 
 /* Asks the first replica that is reachable. */
-static void measure(struct quo_sample *sample, struct quo_service *service,
-                    const struct quo_map *map, uint32_t partition)
+static void ask_partition_size(struct quo_sample *sample, struct quo_service *service,
+                               const struct quo_map *map, uint32_t partition)
 {
     const struct quo_entry *held = quo_service_replicas(service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(service);
@@ -49,15 +49,15 @@ static void measure(struct quo_sample *sample, struct quo_service *service,
             continue;
         node = (uint32_t)at;
         sample->waiting++;
-        if (quo_survey_digest(service, question, &message, on_digested, sample, NULL) != QUO_OK)
-            finish_one(sample);
+        if (quo_survey_digest(service, question, &message, on_size_reply, sample, NULL) != QUO_OK)
+            finish_one_request(sample);
         return;
     }
 }
 
 /* Returns whether the plan copies keys of the partition. Only its first `used` replicas hold
  * any. */
-static bool is_copied(const struct quo_map *next, uint32_t partition, uint8_t used)
+static bool plan_copies_partition(const struct quo_map *next, uint32_t partition, uint8_t used)
 {
     const struct quo_entry *entry = &next->entries[partition];
     struct quo_entry target;
@@ -77,12 +77,12 @@ void quo_sample_begin(struct quo_sample *sample, struct quo_service *service,
     *sample = (struct quo_sample){.done = done, .context = context, .waiting = 1};
     for (uint32_t from = 0; from < next->partition_count; from += stride) {
         uint32_t partition = from;
-        while (partition < from + stride && !is_copied(next, partition, used))
+        while (partition < from + stride && !plan_copies_partition(next, partition, used))
             partition++;
         if (partition < from + stride)
-            measure(sample, service, map, partition);
+            ask_partition_size(sample, service, map, partition);
     }
-    finish_one(sample);
+    finish_one_request(sample);
 }
 
 void quo_sample_estimate(const struct quo_sample *sample, uint32_t nodes,

@@ -16,7 +16,7 @@ struct survivors_call {
     size_t len;
 };
 
-static void answer(struct survivors_call *call, const struct quo_state_answer *answer)
+static void finish_call(struct survivors_call *call, const struct quo_state_answer *answer)
 {
     const struct survivors_call last = *call;
 
@@ -25,14 +25,15 @@ static void answer(struct survivors_call *call, const struct quo_state_answer *a
     free(last.text);
 }
 
-static void fail(struct survivors_call *call, enum quo_state_result result)
+static void fail_call(struct survivors_call *call, enum quo_state_result result)
 {
-    answer(call, &(struct quo_state_answer){.result = result});
+    finish_call(call, &(struct quo_state_answer){.result = result});
 }
 
 /* Asks nodes for a map newer than `epoch`, or sends them `text`, the map of that epoch. */
-static enum quo_status ask(struct survivors_call *call, const uint32_t *nodes, uint32_t count,
-                           uint32_t epoch, struct quo_slice text, quo_survey_fn *done)
+static enum quo_status request_or_send_map(struct survivors_call *call, const uint32_t *nodes,
+                                           uint32_t count, uint32_t epoch, struct quo_slice text,
+                                           quo_survey_fn *done)
 {
     const struct quo_msg_map message = {.epoch = epoch, .text = text};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MAPPED,
@@ -45,7 +46,7 @@ static enum quo_status ask(struct survivors_call *call, const uint32_t *nodes, u
 
 /* Reading */
 
-static void on_maps(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void pick_newest_map(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct survivors_call *call = context;
     const struct quo_map_snapshot *own = *call->survivors->newest;
@@ -63,11 +64,11 @@ static void on_maps(void *context, const struct quo_survey_answer *answers, uint
         }
     }
     newest.version.hlc = epoch;
-    answer(call, &newest);
+    finish_call(call, &newest);
 }
 
-static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
-                void *context)
+static void get_newest_map_from_nodes(struct quo_cluster_state *state, enum quo_state_key key,
+                                      quo_state_fn *done, void *context)
 {
     struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
     const uint32_t epoch = (*survivors->newest)->map.epoch;
@@ -79,41 +80,41 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
         return;
     }
     *call = (struct survivors_call){.survivors = survivors, .done = done, .context = context};
-    if (ask(call, NULL, 0, epoch, quo_slice(NULL, 0), on_maps) != QUO_OK)
-        fail(call, QUO_STATE_AWAY);
+    if (request_or_send_map(call, NULL, 0, epoch, quo_slice(NULL, 0), pick_newest_map) != QUO_OK)
+        fail_call(call, QUO_STATE_AWAY);
 }
 
 /* Changing */
 
 /* Checks that the node stored our map. Another proxy may have been first with the same epoch. */
-static void on_read_back(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_map_read_back(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct survivors_call *call = context;
     struct quo_msg_mapped mapped;
 
     if (count != 1 || !answers[0].is_there ||
         quo_msg_mapped_decode(answers[0].body, &mapped) != QUO_OK)
-        fail(call, QUO_STATE_UNKNOWN);
+        fail_call(call, QUO_STATE_UNKNOWN);
     else if (!quo_slice_equal(mapped.text, quo_slice(call->text, call->len)))
-        fail(call, QUO_STATE_CHANGED);
+        fail_call(call, QUO_STATE_CHANGED);
     else
-        answer(call, &(struct quo_state_answer){.result = QUO_STATE_DONE,
-                                                .version = {.hlc = call->epoch}});
+        finish_call(call, &(struct quo_state_answer){.result = QUO_STATE_DONE,
+                                                     .version = {.hlc = call->epoch}});
 }
 
-static void on_brought(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_map_delivered(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct survivors_call *call = context;
 
     if (count != 1 || !answers[0].is_there)
-        fail(call, QUO_STATE_UNKNOWN);
-    else if (ask(call, &call->judge, 1, call->epoch - 1, quo_slice(NULL, 0), on_read_back) !=
-             QUO_OK)
-        fail(call, QUO_STATE_UNKNOWN);
+        fail_call(call, QUO_STATE_UNKNOWN);
+    else if (request_or_send_map(call, &call->judge, 1, call->epoch - 1, quo_slice(NULL, 0),
+                                 on_map_read_back) != QUO_OK)
+        fail_call(call, QUO_STATE_UNKNOWN);
 }
 
 /* Cancelling a plan clears `leaving`, even for lost nodes, so the newest map is checked too. */
-static bool is_given_up(const struct quo_map *newest, const struct quo_node_info *node)
+static bool is_node_leaving_or_lost(const struct quo_map *newest, const struct quo_node_info *node)
 {
     const int at = quo_map_node(newest, node->replica);
 
@@ -121,7 +122,7 @@ static bool is_given_up(const struct quo_map *newest, const struct quo_node_info
 }
 
 /* Finds the node that decides [G2]. All proxies find the same one, in this map and later ones. */
-static bool find_judge(struct survivors_call *call)
+static bool find_deciding_node(struct survivors_call *call)
 {
     const struct quo_map *own = call->survivors->map;
     struct quo_map_snapshot *next;
@@ -131,7 +132,7 @@ static bool find_judge(struct survivors_call *call)
     if (quo_map_snapshot_parse(quo_slice(call->text, call->len), &next, why, sizeof why) != QUO_OK)
         return false;
     for (uint32_t i = 0; i < next->map.node_count; i++) {
-        if (!is_given_up(&(*call->survivors->newest)->map, &next->map.nodes[i])) {
+        if (!is_node_leaving_or_lost(&(*call->survivors->newest)->map, &next->map.nodes[i])) {
             judge = quo_map_node(own, next->map.nodes[i].replica);
             break;
         }
@@ -142,8 +143,9 @@ static bool find_judge(struct survivors_call *call)
     return judge >= 0 && own->nodes[judge].port != 0;
 }
 
-static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
-                struct quo_slice bytes, quo_state_fn *done, void *context)
+static void store_map_on_deciding_node(struct quo_cluster_state *state, enum quo_state_key key,
+                                       struct quo_version version, struct quo_slice bytes,
+                                       quo_state_fn *done, void *context)
 {
     struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
     struct survivors_call *call = calloc(1, sizeof *call);
@@ -160,15 +162,17 @@ static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct 
     memcpy(text, bytes.data, bytes.len);
     *call = (struct survivors_call){
         .survivors = survivors, .done = done, .context = context, .text = text, .len = bytes.len};
-    if (!find_judge(call) ||
-        ask(call, &call->judge, 1, call->epoch, quo_slice(text, bytes.len), on_brought) != QUO_OK)
-        fail(call, QUO_STATE_AWAY);
+    if (!find_deciding_node(call) ||
+        request_or_send_map(call, &call->judge, 1, call->epoch, quo_slice(text, bytes.len),
+                            on_map_delivered) != QUO_OK)
+        fail_call(call, QUO_STATE_AWAY);
 }
 
 void quo_survivors_init(struct quo_survivors *survivors, struct quo_service *service,
                         const struct quo_map *map, struct quo_map_snapshot *const *newest)
 {
-    static const struct quo_cluster_state_ops ops = {.get = get, .cas = cas};
+    static const struct quo_cluster_state_ops ops = {.get = get_newest_map_from_nodes,
+                                                     .cas = store_map_on_deciding_node};
 
     survivors->state.ops = &ops;
     survivors->service = service;

@@ -38,7 +38,7 @@ struct quo_update {
     uint64_t look_us;
 };
 
-static void read_state(struct quo_update *update);
+static void read_stored_map(struct quo_update *update);
 
 static void free_update(struct quo_updates *updates, struct quo_update *update)
 {
@@ -54,7 +54,7 @@ void quo_updates_free(struct quo_updates *updates)
     updates->waiting = NULL;
 }
 
-static void end(struct quo_update *update, enum quo_update_result result)
+static void finish_update(struct quo_update *update, enum quo_update_result result)
 {
     const struct quo_update last = *update;
 
@@ -62,14 +62,14 @@ static void end(struct quo_update *update, enum quo_update_result result)
     last.done(last.context, result, last.epoch);
 }
 
-static void give_up(struct quo_update *update)
+static void fail_update(struct quo_update *update)
 {
-    end(update, update->is_unsure ? QUO_UPDATE_UNKNOWN : QUO_UPDATE_AWAY);
+    finish_update(update, update->is_unsure ? QUO_UPDATE_UNKNOWN : QUO_UPDATE_AWAY);
 }
 
 /* Telling nodes */
 
-static void on_told(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_map_published(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_update *update = context;
 
@@ -80,11 +80,12 @@ static void on_told(void *context, const struct quo_survey_answer *answers, uint
         if (answers[i].is_there && quo_msg_mapped_decode(answers[i].body, &mapped) == QUO_OK)
             *epoch = QUO_MAX(*epoch, mapped.epoch);
     }
-    end(update, update->result);
+    finish_update(update, update->result);
 }
 
 /* A node that is not reached asks the others for the newest map when it returns. */
-static enum quo_status tell(struct quo_update *update, struct quo_slice text, quo_survey_fn *done)
+static enum quo_status send_map_to_nodes(struct quo_update *update, struct quo_slice text,
+                                         quo_survey_fn *done)
 {
     const struct quo_msg_map message = {.epoch = update->epoch, .text = text};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MAPPED,
@@ -93,17 +94,18 @@ static enum quo_status tell(struct quo_update *update, struct quo_slice text, qu
     return quo_survey_map(update->updates->service, question, &message, done, update, NULL);
 }
 
-static void publish(struct quo_update *update, enum quo_update_result result, struct quo_slice text)
+static void publish_and_end(struct quo_update *update, enum quo_update_result result,
+                            struct quo_slice text)
 {
     update->result = result;
-    if (tell(update, text, on_told) != QUO_OK)
-        end(update, result);
+    if (send_map_to_nodes(update, text, on_map_published) != QUO_OK)
+        finish_update(update, result);
 }
 
 /* The first change of a cluster */
 
 /* Every proxy derives the same map from the same predecessor, so this needs no consensus. */
-static void add_namespace(struct quo_map *map)
+static void add_cluster_namespace(struct quo_map *map)
 {
     const uint8_t quorum = (uint8_t)(map->replicas / 2 + 1);
     struct quo_namespace ns = {
@@ -126,7 +128,7 @@ static void add_namespace(struct quo_map *map)
     map->namespaces[map->namespace_count++] = ns;
 }
 
-static void look_again(struct quo_update *update, uint64_t mono_us)
+static void schedule_retry(struct quo_update *update, uint64_t mono_us)
 {
     struct quo_updates *updates = update->updates;
 
@@ -135,33 +137,34 @@ static void look_again(struct quo_update *update, uint64_t mono_us)
     updates->waiting = update;
 }
 
-static void on_prepared(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_first_map_published(void *context, const struct quo_survey_answer *answers,
+                                   uint32_t count)
 {
     struct quo_update *update = context;
 
     (void)answers, (void)count;
     update->was_prepared = true;
-    look_again(update, quo_mono_us(update->updates->env));
+    schedule_retry(update, quo_mono_us(update->updates->env));
 }
 
-static void prepare(struct quo_update *update)
+static void publish_cluster_namespace(struct quo_update *update)
 {
     const struct quo_map *newest = &(*update->updates->newest)->map;
     struct quo_map *next = quo_map_new();
 
     if (next == NULL || newest->namespace_count == QUO_NAMESPACES_MAX) {
         quo_map_free(next);
-        end(update, QUO_UPDATE_AWAY);
+        finish_update(update, QUO_UPDATE_AWAY);
         return;
     }
     quo_map_copy(next, newest);
-    add_namespace(next);
+    add_cluster_namespace(next);
     update->epoch = ++next->epoch;
     quo_map_write(next, &update->text);
     quo_map_free(next);
     const struct quo_slice text = quo_slice(update->text.data, update->text.size);
-    if (update->text.failed || tell(update, text, on_prepared) != QUO_OK)
-        end(update, QUO_UPDATE_AWAY);
+    if (update->text.failed || send_map_to_nodes(update, text, on_first_map_published) != QUO_OK)
+        finish_update(update, QUO_UPDATE_AWAY);
 }
 
 uint64_t quo_updates_deadline(const struct quo_updates *updates)
@@ -182,92 +185,94 @@ void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us)
     while (update != NULL) {
         struct quo_update *next = update->next_waiting;
         if (quo_updates_keep_map(updates))
-            read_state(update);
+            read_stored_map(update);
         else if (++update->looks == LOOK_MAX)
-            give_up(update);
+            fail_update(update);
         else
-            look_again(update, mono_us);
+            schedule_retry(update, mono_us);
         update = next;
     }
 }
 
 /* Changing */
 
-static void on_changed(void *context, const struct quo_state_answer *answer)
+static void on_map_write_result(void *context, const struct quo_state_answer *answer)
 {
     struct quo_update *update = context;
 
     /* The refusal of a later attempt says nothing about an earlier one still in flight. */
     update->is_unsure = update->is_unsure || answer->result == QUO_STATE_UNKNOWN;
     if (answer->result == QUO_STATE_DONE)
-        publish(update, QUO_UPDATE_DONE, quo_slice(update->text.data, update->text.size));
+        publish_and_end(update, QUO_UPDATE_DONE, quo_slice(update->text.data, update->text.size));
     else if (answer->result == QUO_STATE_AWAY || ++update->attempts == ATTEMPTS_MAX)
-        give_up(update);
+        fail_update(update);
     else
-        read_state(update);
+        read_stored_map(update);
 }
 
-static struct quo_cluster_state *choose_state(const struct quo_updates *updates, bool accepts_loss)
+static struct quo_cluster_state *choose_state_store(const struct quo_updates *updates,
+                                                    bool accepts_loss)
 {
     return accepts_loss && updates->survivors != NULL ? updates->survivors : updates->state;
 }
 
 /* Returns false if another store decides this map's successor, and then restarts with that one. */
-static bool has_last_word(struct quo_update *update, const struct quo_map *map)
+static bool keep_or_switch_store(struct quo_update *update, const struct quo_map *map)
 {
     struct quo_cluster_state *state =
-        choose_state(update->updates, map->plan.accept_loss || update->is_alone);
+        choose_state_store(update->updates, map->plan.accept_loss || update->is_alone);
 
     if (update->state == state)
         return true;
     update->state = state;
     if (++update->attempts < ATTEMPTS_MAX)
-        read_state(update);
+        read_stored_map(update);
     else
-        give_up(update);
+        fail_update(update);
     return false;
 }
 
 /* Skips EPOCH_GAP epochs in the first map made without the cluster's state. No partition has moved
  * under this map yet, so only the plan's id needs the new epoch too. */
-static void leave_gap(struct quo_map *next)
+static void skip_epochs_after_loss(struct quo_map *next)
 {
     if (quo_map_cluster_namespace(next) == NULL && next->namespace_count < QUO_NAMESPACES_MAX)
-        add_namespace(next);
+        add_cluster_namespace(next);
     next->epoch += QUO_MIN(EPOCH_GAP, UINT32_MAX - next->epoch);
     next->plan.id = next->epoch;
 }
 
 /* The stored map is the newest, unless an operator has since loaded a newer file. `kept` is NULL if
  * no map is stored. */
-static void decide(struct quo_update *update, const struct quo_map *kept, struct quo_slice text)
+static void make_and_store_next_map(struct quo_update *update, const struct quo_map *kept,
+                                    struct quo_slice text)
 {
     struct quo_updates *updates = update->updates;
     const struct quo_map *own = &(*updates->newest)->map;
     const struct quo_map *map = kept != NULL && kept->epoch >= own->epoch ? kept : own;
 
-    if (!has_last_word(update, map))
+    if (!keep_or_switch_store(update, map))
         return;
     update->epoch = map->epoch;
     if (update->decide == NULL) {
-        publish(update, QUO_UPDATE_NOTHING, map == own ? (*updates->newest)->text : text);
+        publish_and_end(update, QUO_UPDATE_NOTHING, map == own ? (*updates->newest)->text : text);
         return;
     }
     struct quo_map *next = quo_map_new();
     if (next == NULL) {
-        give_up(update);
+        fail_update(update);
         return;
     }
     if (!update->decide(update->context, map, next)) {
         quo_map_free(next);
         if (map->epoch > own->epoch) /* The proxy that changed it may not have told the nodes. */
-            publish(update, QUO_UPDATE_NOTHING, text);
+            publish_and_end(update, QUO_UPDATE_NOTHING, text);
         else
-            end(update, QUO_UPDATE_NOTHING);
+            finish_update(update, QUO_UPDATE_NOTHING);
         return;
     }
     if (update->is_alone)
-        leave_gap(next);
+        skip_epochs_after_loss(next);
     quo_plan_note_removed(map, next, quo_wall_ms(updates->env));
     quo_text_free(&update->text);
     update->text = (struct quo_text){0};
@@ -275,15 +280,15 @@ static void decide(struct quo_update *update, const struct quo_map *kept, struct
     update->epoch = next->epoch;
     quo_map_free(next);
     if (update->text.failed)
-        give_up(update);
+        fail_update(update);
     else
         update->state->ops->cas(update->state, QUO_STATE_MAP, update->version,
-                                quo_slice(update->text.data, update->text.size), on_changed,
-                                update);
+                                quo_slice(update->text.data, update->text.size),
+                                on_map_write_result, update);
 }
 
 /* Recognises that an earlier attempt with an unknown outcome did take effect. */
-static bool is_ours(const struct quo_update *update, struct quo_slice bytes)
+static bool is_stored_map_ours(const struct quo_update *update, struct quo_slice bytes)
 {
     return update->attempts > 0 && bytes.len > 0 &&
            quo_slice_equal(bytes, quo_slice(update->text.data, update->text.size));
@@ -291,7 +296,8 @@ static bool is_ours(const struct quo_update *update, struct quo_slice bytes)
 
 /* Returns a reference to the stored map, or NULL if it cannot be parsed. It usually equals this
  * proxy's own, which saves parsing; the mover reads it several times a second. */
-static struct quo_map_snapshot *read_kept(const struct quo_update *update, struct quo_slice text)
+static struct quo_map_snapshot *parse_stored_map(const struct quo_update *update,
+                                                 struct quo_slice text)
 {
     struct quo_map_snapshot *newest = *update->updates->newest, *kept;
     char why[256];
@@ -301,7 +307,7 @@ static struct quo_map_snapshot *read_kept(const struct quo_update *update, struc
     return quo_map_snapshot_parse(text, &kept, why, sizeof why) == QUO_OK ? kept : NULL;
 }
 
-static void on_read(void *context, const struct quo_state_answer *answer)
+static void on_stored_map_read(void *context, const struct quo_state_answer *answer)
 {
     struct quo_update *update = context;
     struct quo_map_snapshot *kept = NULL;
@@ -309,27 +315,27 @@ static void on_read(void *context, const struct quo_state_answer *answer)
     if (answer->result != QUO_STATE_DONE) {
         /* Loops and proxies learn of the new namespace one after the other. */
         if (update->was_prepared && ++update->attempts < ATTEMPTS_MAX)
-            look_again(update, quo_mono_us(update->updates->env));
+            schedule_retry(update, quo_mono_us(update->updates->env));
         else
-            give_up(update);
+            fail_update(update);
         return;
     }
-    if (is_ours(update, answer->bytes)) {
-        publish(update, QUO_UPDATE_DONE, answer->bytes);
+    if (is_stored_map_ours(update, answer->bytes)) {
+        publish_and_end(update, QUO_UPDATE_DONE, answer->bytes);
         return;
     }
     update->version = answer->version;
-    if (answer->bytes.len > 0 && (kept = read_kept(update, answer->bytes)) == NULL) {
-        give_up(update);
+    if (answer->bytes.len > 0 && (kept = parse_stored_map(update, answer->bytes)) == NULL) {
+        fail_update(update);
         return;
     }
-    decide(update, kept != NULL ? &kept->map : NULL, answer->bytes);
+    make_and_store_next_map(update, kept != NULL ? &kept->map : NULL, answer->bytes);
     quo_map_snapshot_release(kept);
 }
 
-static void read_state(struct quo_update *update)
+static void read_stored_map(struct quo_update *update)
 {
-    update->state->ops->get(update->state, QUO_STATE_MAP, on_read, update);
+    update->state->ops->get(update->state, QUO_STATE_MAP, on_stored_map_read, update);
 }
 
 bool quo_updates_keep_map(const struct quo_updates *updates)
@@ -337,8 +343,8 @@ bool quo_updates_keep_map(const struct quo_updates *updates)
     return updates->state->service != NULL || quo_map_cluster_namespace(updates->map) != NULL;
 }
 
-static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_fn *decide_fn,
-                  quo_updated_fn *done, void *context)
+static void begin_map_update(struct quo_updates *updates, bool is_alone,
+                             quo_update_decide_fn *decide_fn, quo_updated_fn *done, void *context)
 {
     const bool accepts_loss = (*updates->newest)->map.plan.accept_loss;
     struct quo_update *update = calloc(1, sizeof *update);
@@ -350,7 +356,7 @@ static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_
     *update = (struct quo_update){
         .next = updates->running,
         .updates = updates,
-        .state = choose_state(updates, is_alone || accepts_loss),
+        .state = choose_state_store(updates, is_alone || accepts_loss),
         .is_alone = is_alone,
         .decide = decide_fn,
         .done = done,
@@ -358,9 +364,9 @@ static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_
     };
     updates->running = update;
     if (is_alone || quo_updates_keep_map(updates))
-        read_state(update);
+        read_stored_map(update);
     else
-        prepare(update);
+        publish_cluster_namespace(update);
 }
 
 bool quo_update_nothing(void *context, const struct quo_map *map, struct quo_map *next)
@@ -372,16 +378,16 @@ bool quo_update_nothing(void *context, const struct quo_map *map, struct quo_map
 void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide_fn,
                       quo_updated_fn *done, void *context)
 {
-    begin(updates, false, decide_fn, done, context);
+    begin_map_update(updates, false, decide_fn, done, context);
 }
 
 void quo_update_announce(struct quo_updates *updates, quo_updated_fn *done, void *context)
 {
-    begin(updates, false, NULL, done, context);
+    begin_map_update(updates, false, NULL, done, context);
 }
 
 void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide_fn,
                             quo_updated_fn *done, void *context)
 {
-    begin(updates, true, decide_fn, done, context);
+    begin_map_update(updates, true, decide_fn, done, context);
 }

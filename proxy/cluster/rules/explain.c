@@ -5,15 +5,15 @@ struct wait_list {
     uint32_t count, max;
 };
 
-static void add(struct wait_list *list, const struct quo_move_wait *wait)
+static void add_wait_reason(struct wait_list *list, const struct quo_move_wait *wait)
 {
     if (list->count < list->max)
         list->waits[list->count] = *wait;
     list->count++;
 }
 
-static uint64_t records_of(const struct quo_move_reports *reports, const struct quo_entry *entry,
-                           uint32_t partition)
+static uint64_t count_copied_records(const struct quo_move_reports *reports,
+                                     const struct quo_entry *entry, uint32_t partition)
 {
     const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
     uint64_t records = 0;
@@ -28,9 +28,9 @@ static uint64_t records_of(const struct quo_move_reports *reports, const struct 
     return records;
 }
 
-static void explain_partitions(const struct quo_map *map, struct quo_move_reports *reports,
-                               bool moving, struct quo_move_progress *progress,
-                               struct wait_list *list)
+static void list_partition_waits(const struct quo_map *map, struct quo_move_reports *reports,
+                                 bool moving, struct quo_move_progress *progress,
+                                 struct wait_list *list)
 {
     const struct quo_move_quorums quorums = quo_move_quorums_of(map);
     struct quo_entry next;
@@ -42,25 +42,25 @@ static void explain_partitions(const struct quo_map *map, struct quo_move_report
             continue;
         progress->left++;
         progress->moving += moving;
-        progress->records += records_of(reports, entry, i);
+        progress->records += count_copied_records(reports, entry, i);
         /* The first partitions of a new plan are about to move, so they do not count as waiting. */
         if (quo_move_decide(map, reports, &quorums, i, &next, &wait))
             wait.cause =
                 moving || progress->moving == 0 ? QUO_MOVE_FOR_NOTHING : QUO_MOVE_FOR_ITS_TURN;
         if (wait.cause != QUO_MOVE_FOR_NOTHING)
-            add(list, &wait);
+            add_wait_reason(list, &wait);
     }
 }
 
-static void explain_nodes(const struct quo_map *map, const struct quo_move_reports *reports,
-                          struct wait_list *list)
+static void list_leaving_node_waits(const struct quo_map *map,
+                                    const struct quo_move_reports *reports, struct wait_list *list)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         struct quo_move_wait wait = {.replica = map->nodes[i].replica};
         if (!map->nodes[i].leaving || quo_move_may_leave(map, reports, i))
             continue;
         wait.cause = reports->nodes[i].answers ? QUO_MOVE_FOR_HINTS : QUO_MOVE_FOR_LEAVING;
-        add(list, &wait);
+        add_wait_reason(list, &wait);
     }
 }
 
@@ -72,9 +72,9 @@ uint32_t quo_move_explain(const struct quo_map *map, struct quo_move_reports *re
 
     *ret_progress = (struct quo_move_progress){0};
     quo_move_follow_target(map, reports);
-    explain_partitions(map, reports, true, ret_progress, &list);
-    explain_partitions(map, reports, false, ret_progress, &list);
+    list_partition_waits(map, reports, true, ret_progress, &list);
+    list_partition_waits(map, reports, false, ret_progress, &list);
     if (ret_progress->left == 0 && map->plan.id != 0)
-        explain_nodes(map, reports, &list);
+        list_leaving_node_waits(map, reports, &list);
     return list.count;
 }

@@ -8,7 +8,7 @@
 #define REFUSE(...) (snprintf(why, why_size, __VA_ARGS__), QUO_INVALID)
 
 /* Returns the bit of `said` for the setting at this offset of struct quo_namespace. */
-static uint32_t find_bit(size_t offset)
+static uint32_t find_setting_bit(size_t offset)
 {
     const struct quo_map_members all = quo_namespace_settings();
     uint32_t at = 0;
@@ -17,7 +17,7 @@ static uint32_t find_bit(size_t offset)
         at++;
     return UINT32_C(1) << at;
 }
-#define BIT_OF(setting) find_bit(offsetof(struct quo_namespace, setting))
+#define BIT_OF(setting) find_setting_bit(offsetof(struct quo_namespace, setting))
 
 bool quo_growth_is_asked(const struct quo_map *map, const struct quo_namespace_spec *spec)
 {

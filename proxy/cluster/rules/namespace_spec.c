@@ -10,7 +10,7 @@
 #define FIRST_ID 0x10000u
 
 /* Returns the rest of the message "... cannot change", or NULL if the setting can change. */
-static const char *explain_lasting(const struct quo_map_member *member)
+static const char *why_setting_is_fixed(const struct quo_map_member *member)
 {
     switch (member->offset) {
     case offsetof(struct quo_namespace, kind):
@@ -34,9 +34,9 @@ static const char *explain_lasting(const struct quo_map_member *member)
 #define REFUSE(...) (snprintf(why, why_size, __VA_ARGS__), QUO_INVALID)
 
 /* Returns the next requested setting whose value differs in `ns`, or NULL if there is none. */
-static const struct quo_map_member *find_difference(const struct quo_namespace_spec *spec,
-                                                    const struct quo_namespace *ns,
-                                                    const struct quo_map_member *after)
+static const struct quo_map_member *find_changed_setting(const struct quo_namespace_spec *spec,
+                                                         const struct quo_namespace *ns,
+                                                         const struct quo_map_member *after)
 {
     const struct quo_map_members all = quo_namespace_settings();
 
@@ -51,7 +51,7 @@ static const struct quo_map_member *find_difference(const struct quo_namespace_s
 }
 
 /* A fallback equal to the level itself means none. That is how users remove a fallback. */
-static void drop_fallbacks(struct quo_namespace *ns)
+static void clear_redundant_fallbacks(struct quo_namespace *ns)
 {
     if (ns->read_else == ns->read_level)
         ns->read_else = ns->read_within_ms = 0;
@@ -76,7 +76,7 @@ static enum quo_status check_namespace(const struct quo_map *map, const struct q
 
 /* An id is never reused, or the new namespace would show leftovers of a removed one. So the id is
  * derived from the epoch, which no two maps share. */
-static uint32_t choose_id(const struct quo_map *map, uint32_t epoch)
+static uint32_t choose_namespace_id(const struct quo_map *map, uint32_t epoch)
 {
     uint32_t id = FIRST_ID + epoch % (QUO_NAMESPACE_ID_MAX / 2);
 
@@ -96,7 +96,7 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
             "The name of a namespace must be a lower-case letter, then at most 62 of a-z, "
             "0-9, _ and -.");
     if (known != NULL) {
-        const struct quo_map_member *other = find_difference(spec, known, NULL);
+        const struct quo_map_member *other = find_changed_setting(spec, known, NULL);
         *ret_changed = false;
         return other == NULL ? QUO_OK
                              : REFUSE("There is a namespace %s already, with another %s.", ns.name,
@@ -105,9 +105,9 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
     if (map->namespace_count == QUO_NAMESPACES_MAX)
         return REFUSE("There are %u namespaces, removed ones included, which is the most.",
                       QUO_NAMESPACES_MAX);
-    ns.id = choose_id(map, epoch);
+    ns.id = choose_namespace_id(map, epoch);
     quo_namespace_complete(&ns, map->replicas);
-    drop_fallbacks(&ns);
+    clear_redundant_fallbacks(&ns);
     const enum quo_status status = check_namespace(map, &ns, why, why_size);
     if (status == QUO_OK)
         map->namespaces[map->namespace_count++] = ns;
@@ -115,8 +115,8 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
     return status;
 }
 
-static enum quo_status change_members(struct quo_map *map, const struct quo_namespace_spec *spec,
-                                      bool *ret_changed, char *why, size_t why_size)
+static enum quo_status update_namespace(struct quo_map *map, const struct quo_namespace_spec *spec,
+                                        bool *ret_changed, char *why, size_t why_size)
 {
     const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
 
@@ -126,17 +126,18 @@ static enum quo_status change_members(struct quo_map *map, const struct quo_name
     }
     struct quo_namespace next = *known;
     for (const struct quo_map_member *member = NULL;
-         (member = find_difference(spec, known, member)) != NULL;) {
-        if (explain_lasting(member) != NULL)
+         (member = find_changed_setting(spec, known, member)) != NULL;) {
+        if (why_setting_is_fixed(member) != NULL)
             return REFUSE("The %s of namespace %s cannot change%s.", member->name, known->name,
-                          explain_lasting(member));
+                          why_setting_is_fixed(member));
         memcpy((char *)&next + member->offset, (const char *)&spec->ns + member->offset,
                member->size);
     }
-    drop_fallbacks(&next);
+    clear_redundant_fallbacks(&next);
     if (spec->verb == QUO_NAMESPACE_REMOVE)
         quo_namespace_remove(&next);
-    *ret_changed = spec->verb == QUO_NAMESPACE_REMOVE || find_difference(spec, known, NULL) != NULL;
+    *ret_changed =
+        spec->verb == QUO_NAMESPACE_REMOVE || find_changed_setting(spec, known, NULL) != NULL;
     const enum quo_status status = check_namespace(map, &next, why, why_size);
     if (status == QUO_OK)
         map->namespaces[known - map->namespaces] = next;
@@ -148,5 +149,5 @@ enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_names
 {
     return spec->verb == QUO_NAMESPACE_ADD
                ? add_namespace(map, spec, epoch, ret_changed, why, why_size)
-               : change_members(map, spec, ret_changed, why, why_size);
+               : update_namespace(map, spec, ret_changed, why, why_size);
 }

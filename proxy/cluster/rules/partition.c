@@ -55,8 +55,8 @@ bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *rep
 
 /* ---- nodes ---- */
 
-static struct quo_move_node node_of(const struct quo_map *map,
-                                    const struct quo_move_reports *reports, uint64_t replica)
+static struct quo_move_node report_of_node(const struct quo_map *map,
+                                           const struct quo_move_reports *reports, uint64_t replica)
 {
     const int node = quo_map_node(map, replica);
 
@@ -64,16 +64,16 @@ static struct quo_move_node node_of(const struct quo_map *map,
 }
 
 /* Returns whether the replica has been unreachable for so long that moves go on without it. */
-static bool is_silent(const struct quo_map *map, const struct quo_move_reports *reports,
-                      uint64_t replica)
+static bool is_replica_silent(const struct quo_map *map, const struct quo_move_reports *reports,
+                              uint64_t replica)
 {
-    const struct quo_move_node node = node_of(map, reports, replica);
+    const struct quo_move_node node = report_of_node(map, reports, replica);
 
     return !node.answers && node.silent;
 }
 
-static bool wait_for(struct quo_move_wait *ret, enum quo_move_cause cause, uint64_t replica,
-                     uint64_t other)
+static bool set_wait_reason(struct quo_move_wait *ret, enum quo_move_cause cause, uint64_t replica,
+                            uint64_t other)
 {
     ret->cause = cause;
     ret->replica = replica;
@@ -83,7 +83,8 @@ static bool wait_for(struct quo_move_wait *ret, enum quo_move_cause cause, uint6
 
 /* ---- leaving replicas that are silent ---- */
 
-static const struct quo_move_item *item_of(const struct quo_move_heard *heard, uint64_t replica)
+static const struct quo_move_item *report_of_replica(const struct quo_move_heard *heard,
+                                                     uint64_t replica)
 {
     for (uint8_t i = 0; heard != NULL && i < heard->count; i++) {
         if (heard->items[i].replica == replica)
@@ -93,10 +94,10 @@ static const struct quo_move_item *item_of(const struct quo_move_heard *heard, u
 }
 
 /* Returns whether the replica has reported that this entry, or a later one, is on its disk. */
-static bool has_adopted(const struct quo_move_heard *heard, const struct quo_entry *entry,
-                        uint64_t replica)
+static bool has_adopted_entry(const struct quo_move_heard *heard, const struct quo_entry *entry,
+                              uint64_t replica)
 {
-    const struct quo_move_item *item = item_of(heard, replica);
+    const struct quo_move_item *item = report_of_replica(heard, replica);
 
     return item != NULL && item->epoch >= entry->epoch;
 }
@@ -104,9 +105,9 @@ static bool has_adopted(const struct quo_move_heard *heard, const struct quo_ent
 /* Returns whether the move can do without the old replicas that `gone` drops [K3]. Enough must
  * remain for each strong quorum, or a completed write could be lost. And the dropped replicas that
  * do not know the entry must be too few to form a quorum. */
-static bool can_spare(const struct quo_map *map, const struct quo_move_heard *heard,
-                      const struct quo_move_quorums *quorums, const struct quo_entry *gone,
-                      struct quo_move_wait *wait)
+static bool can_drop_old_replicas(const struct quo_map *map, const struct quo_move_heard *heard,
+                                  const struct quo_move_quorums *quorums,
+                                  const struct quo_entry *gone, struct quo_move_wait *wait)
 {
     uint8_t left = 0, unaware = 0;
     uint64_t last = 0;
@@ -117,11 +118,11 @@ static bool can_spare(const struct quo_map *map, const struct quo_move_heard *he
             left++;
         else
             last = replica;
-        unaware += gone->next[n - 1] != replica && !has_adopted(heard, gone, replica);
+        unaware += gone->next[n - 1] != replica && !has_adopted_entry(heard, gone, replica);
         if (left < quorums->most[n] && !map->plan.accept_loss)
-            return wait_for(wait, QUO_MOVE_FOR_QUORUM, last, 0);
+            return set_wait_reason(wait, QUO_MOVE_FOR_QUORUM, last, 0);
         if (unaware > 0 && unaware >= quorums->least[n] && !map->plan.destroyed)
-            return wait_for(wait, QUO_MOVE_FOR_DESTRUCTION, last, 0);
+            return set_wait_reason(wait, QUO_MOVE_FOR_DESTRUCTION, last, 0);
     }
     return true;
 }
@@ -130,25 +131,26 @@ static bool can_spare(const struct quo_map *map, const struct quo_move_heard *he
 
 /* All replicas in the next list must answer. A new replica must also have the partition's current
  * NORMAL entry, or it could mistake this move for an earlier one and keep that one's data. */
-static bool can_begin(const struct quo_map *map, const struct quo_move_reports *reports,
-                      uint32_t partition, const struct quo_entry *next, struct quo_move_wait *wait)
+static bool can_begin_move(const struct quo_map *map, const struct quo_move_reports *reports,
+                           uint32_t partition, const struct quo_entry *next,
+                           struct quo_move_wait *wait)
 {
     for (uint8_t i = 0; i < next->n_next; i++) {
-        const struct quo_move_node node = node_of(map, reports, next->next[i]);
+        const struct quo_move_node node = report_of_node(map, reports, next->next[i]);
         const bool comes = quo_move_comes(next, i);
         /* No member may miss the end of one growth, or its withdrawal, before the next begins. */
         const bool must_know = comes || next->growth.from != 0;
         if (!node.answers)
-            return wait_for(wait, comes ? QUO_MOVE_FOR_COMING : QUO_MOVE_FOR_STAYING, next->next[i],
-                            0);
+            return set_wait_reason(wait, comes ? QUO_MOVE_FOR_COMING : QUO_MOVE_FOR_STAYING,
+                                   next->next[i], 0);
         if (must_know && node.epoch < map->entries[partition].epoch)
-            return wait_for(wait, QUO_MOVE_FOR_ADOPTION, next->next[i], 0);
+            return set_wait_reason(wait, QUO_MOVE_FOR_ADOPTION, next->next[i], 0);
     }
     return true;
 }
 
 /* Counts the pairs of replicas that share a zone. Fewer pairs mean a better spread. */
-static uint32_t count_pairs(const struct quo_map *map, const uint64_t *replicas, uint8_t n)
+static uint32_t same_zone_pairs(const struct quo_map *map, const uint64_t *replicas, uint8_t n)
 {
     const struct quo_node_info *nodes[QUO_REPLICAS_MAX];
     uint32_t pairs = 0;
@@ -165,10 +167,10 @@ static uint32_t count_pairs(const struct quo_map *map, const uint64_t *replicas,
 
 /* Returns the position of the replica to replace first. If possible, it is one whose replacement
  * does not worsen the spread, so that losing a zone during the plan does not cost a quorum. */
-static uint8_t choose_leaver(const struct quo_map *map, const struct quo_entry *entry,
-                             const struct quo_entry *target)
+static uint8_t choose_replica_to_replace(const struct quo_map *map, const struct quo_entry *entry,
+                                         const struct quo_entry *target)
 {
-    const uint32_t pairs = count_pairs(map, entry->replicas, entry->n);
+    const uint32_t pairs = same_zone_pairs(map, entry->replicas, entry->n);
     uint8_t first = entry->n;
 
     for (uint8_t i = 0; i < entry->n; i++) {
@@ -177,7 +179,7 @@ static uint8_t choose_leaver(const struct quo_map *map, const struct quo_entry *
             continue;
         memcpy(replicas, entry->replicas, sizeof replicas);
         replicas[i] = target->replicas[i];
-        if (QUO_MUTANT(ANYBODY_LEAVES_FIRST) || count_pairs(map, replicas, entry->n) <= pairs)
+        if (QUO_MUTANT(ANYBODY_LEAVES_FIRST) || same_zone_pairs(map, replicas, entry->n) <= pairs)
             return i;
         first = QUO_MIN(first, i);
     }
@@ -187,7 +189,7 @@ static uint8_t choose_leaver(const struct quo_map *map, const struct quo_entry *
 /* Appends new replicas or drops the last ones, so namespaces with fewer replicas keep theirs and
  * nothing is copied for them. No replica moves up the list in this step, because one near the end
  * may lack the records of the smaller namespaces. */
-static void resize(const struct quo_entry *target, struct quo_entry *ret)
+static void resize_next_replicas(const struct quo_entry *target, struct quo_entry *ret)
 {
     ret->n_next = target->n;
     for (uint8_t i = 0; i < QUO_REPLICAS_MAX; i++) {
@@ -197,11 +199,12 @@ static void resize(const struct quo_entry *target, struct quo_entry *ret)
 }
 
 /* Replaces all silent leaving replicas at once. Returns whether there were any. */
-static bool leave_silent(const struct quo_map *map, const struct quo_move_reports *reports,
-                         const struct quo_entry *target, struct quo_entry *ret)
+static bool replace_silent_nodes(const struct quo_map *map, const struct quo_move_reports *reports,
+                                 const struct quo_entry *target, struct quo_entry *ret)
 {
     for (uint8_t i = 0; i < ret->n; i++) {
-        if (target->replicas[i] == ret->replicas[i] || !is_silent(map, reports, ret->replicas[i]))
+        if (target->replicas[i] == ret->replicas[i] ||
+            !is_replica_silent(map, reports, ret->replicas[i]))
             continue;
         ret->state = QUO_ENTRY_GONE;
         ret->next[i] = target->replicas[i];
@@ -211,9 +214,9 @@ static bool leave_silent(const struct quo_map *map, const struct quo_move_report
 
 /* Surplus replicas are dropped first, which needs no waiting. Then silent leaving replicas are
  * replaced together. Then replicas are added, and finally the others are replaced one by one. */
-static bool begin(const struct quo_map *map, const struct quo_move_reports *reports,
-                  const struct quo_move_quorums *quorums, uint32_t partition, struct quo_entry *ret,
-                  struct quo_move_wait *wait)
+static bool begin_move(const struct quo_map *map, const struct quo_move_reports *reports,
+                       const struct quo_move_quorums *quorums, uint32_t partition,
+                       struct quo_entry *ret, struct quo_move_wait *wait)
 {
     struct quo_entry target;
 
@@ -225,31 +228,31 @@ static bool begin(const struct quo_map *map, const struct quo_move_reports *repo
     memcpy(ret->next, ret->replicas, sizeof ret->next);
     if (quo_entry_same_replicas(ret, &target)) {
         ret->growth = quo_growth_begin(map, &map->entries[partition]);
-        return can_begin(map, reports, partition, ret, wait);
+        return can_begin_move(map, reports, partition, ret, wait);
     }
     if (target.n < ret->n) {
-        resize(&target, ret);
+        resize_next_replicas(&target, ret);
         return true;
     }
-    if (leave_silent(map, reports, &target, ret))
-        return can_spare(map, NULL, quorums, ret, wait) &&
-               can_begin(map, reports, partition, ret, wait);
+    if (replace_silent_nodes(map, reports, &target, ret))
+        return can_drop_old_replicas(map, NULL, quorums, ret, wait) &&
+               can_begin_move(map, reports, partition, ret, wait);
     if (target.n > ret->n) {
-        resize(&target, ret);
-        return can_begin(map, reports, partition, ret, wait);
+        resize_next_replicas(&target, ret);
+        return can_begin_move(map, reports, partition, ret, wait);
     }
-    const uint8_t leaver = choose_leaver(map, ret, &target);
+    const uint8_t leaver = choose_replica_to_replace(map, ret, &target);
     QUO_INVARIANT(leaver < ret->n);
-    if (!node_of(map, reports, ret->replicas[leaver]).answers)
-        return wait_for(wait, QUO_MOVE_FOR_LEAVING, ret->replicas[leaver], 0);
+    if (!report_of_node(map, reports, ret->replicas[leaver]).answers)
+        return set_wait_reason(wait, QUO_MOVE_FOR_LEAVING, ret->replicas[leaver], 0);
     ret->next[leaver] = target.replicas[leaver];
-    return can_begin(map, reports, partition, ret, wait);
+    return can_begin_move(map, reports, partition, ret, wait);
 }
 
 /* ---- continuing a move ---- */
 
 /* Returns whether the running plan still wants every change that the partition's move makes. */
-static bool is_wanted(const struct quo_map *map, uint32_t partition)
+static bool is_move_still_wanted(const struct quo_map *map, uint32_t partition)
 {
     const struct quo_entry *entry = &map->entries[partition];
     struct quo_entry target;
@@ -270,7 +273,7 @@ static bool is_wanted(const struct quo_map *map, uint32_t partition)
     return true;
 }
 
-static uint64_t first_of(const struct quo_entry *entry, uint16_t members)
+static uint64_t first_replica_in_mask(const struct quo_entry *entry, uint16_t members)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
     const uint8_t count = quo_entry_members(entry, replicas);
@@ -282,7 +285,7 @@ static uint64_t first_of(const struct quo_entry *entry, uint16_t members)
     return 0;
 }
 
-static enum quo_move_cause role_of(const struct quo_entry *entry, uint64_t replica)
+static enum quo_move_cause wait_cause_for(const struct quo_entry *entry, uint64_t replica)
 {
     for (uint8_t i = 0; i < entry->n_next; i++) {
         if (entry->next[i] == replica)
@@ -292,26 +295,26 @@ static enum quo_move_cause role_of(const struct quo_entry *entry, uint64_t repli
 }
 
 /* Returns whether the move can complete without this old replica. */
-static bool is_excused(const struct quo_map *map, const struct quo_move_reports *reports,
-                       const struct quo_entry *entry, uint64_t replica)
+static bool can_finish_without(const struct quo_map *map, const struct quo_move_reports *reports,
+                               const struct quo_entry *entry, uint64_t replica)
 {
-    if (QUO_MUTANT(STAYER_NOT_TOLD) && role_of(entry, replica) == QUO_MOVE_FOR_STAYING)
-        return !node_of(map, reports, replica).answers;
+    if (QUO_MUTANT(STAYER_NOT_TOLD) && wait_cause_for(entry, replica) == QUO_MOVE_FOR_STAYING)
+        return !report_of_node(map, reports, replica).answers;
     if (QUO_MUTANT(OLD_EPOCH_SERVES))
-        return !has_adopted(quo_move_heard_of(reports, (uint32_t)(entry - map->entries)), entry,
-                            replica);
+        return !has_adopted_entry(quo_move_heard_of(reports, (uint32_t)(entry - map->entries)),
+                                  entry, replica);
     return !quo_entry_votes(entry, replica);
 }
 
 /* For mutants only: returns whether all replicas still awaited are excused by the mutant. */
-static bool is_lax(const struct quo_map *map, const struct quo_move_reports *reports,
-                   const struct quo_entry *entry, const struct quo_move_item *item)
+static bool mutant_skips_waits(const struct quo_map *map, const struct quo_move_reports *reports,
+                               const struct quo_entry *entry, const struct quo_move_item *item)
 {
     if (!QUO_MUTANT(STAYER_NOT_TOLD) && !QUO_MUTANT(OLD_EPOCH_SERVES))
         return false;
     uint16_t waits = item->waits;
     for (uint8_t i = 0; i < entry->n; i++) {
-        if (is_excused(map, reports, entry, entry->replicas[i]))
+        if (can_finish_without(map, reports, entry, entry->replicas[i]))
             waits &= (uint16_t) ~(1u << i);
     }
     return waits == 0;
@@ -321,20 +324,20 @@ static bool is_lax(const struct quo_map *map, const struct quo_move_reports *rep
  * Returns whether the new replica was found equal with each voting old one, under this very entry
  * [K1].
  */
-static bool is_ready(const struct quo_map *map, const struct quo_move_reports *reports,
-                     const struct quo_entry *entry, const struct quo_move_item *item)
+static bool is_new_replica_ready(const struct quo_map *map, const struct quo_move_reports *reports,
+                                 const struct quo_entry *entry, const struct quo_move_item *item)
 {
     if (item->epoch != entry->epoch || item->stage < QUO_MOVING_FILLING)
         return false;
     return item->stage == QUO_MOVING_READY ||
            (entry->growth.from != 0 && QUO_MUTANT(GROWTH_UNFILLED)) ||
-           is_lax(map, reports, entry, item);
+           mutant_skips_waits(map, reports, entry, item);
 }
 
 /* Returns whether all voting replicas have this entry on disk [K2], and the new ones are ready
  * under it. Dropping replicas that no namespace uses affects no key, so it waits for no node. */
-static bool is_complete(const struct quo_map *map, const struct quo_move_reports *reports,
-                        uint32_t partition, struct quo_move_wait *wait)
+static bool is_move_complete(const struct quo_map *map, const struct quo_move_reports *reports,
+                             uint32_t partition, struct quo_move_wait *wait)
 {
     const struct quo_entry *entry = &map->entries[partition];
     const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
@@ -344,25 +347,26 @@ static bool is_complete(const struct quo_map *map, const struct quo_move_reports
     if (entry->n_next < entry->n)
         return true;
     for (uint8_t i = 0; i < count; i++) {
-        if (has_adopted(heard, entry, members[i]) ||
-            (i < entry->n && is_excused(map, reports, entry, members[i])))
+        if (has_adopted_entry(heard, entry, members[i]) ||
+            (i < entry->n && can_finish_without(map, reports, entry, members[i])))
             continue;
-        const bool answers = node_of(map, reports, members[i]).answers;
-        return wait_for(wait, answers ? QUO_MOVE_FOR_ADOPTION : role_of(entry, members[i]),
-                        members[i], 0);
+        const bool answers = report_of_node(map, reports, members[i]).answers;
+        return set_wait_reason(wait,
+                               answers ? QUO_MOVE_FOR_ADOPTION : wait_cause_for(entry, members[i]),
+                               members[i], 0);
     }
     for (uint8_t i = 0; i < entry->n_next; i++) {
-        const struct quo_move_item *item = item_of(heard, entry->next[i]);
-        if (!quo_move_comes(entry, i) || is_ready(map, reports, entry, item))
+        const struct quo_move_item *item = report_of_replica(heard, entry->next[i]);
+        if (!quo_move_comes(entry, i) || is_new_replica_ready(map, reports, entry, item))
             continue;
-        return wait_for(
+        return set_wait_reason(
             wait, item->stage == QUO_MOVING_EMPTYING ? QUO_MOVE_FOR_EMPTYING : QUO_MOVE_FOR_FILLING,
-            entry->next[i], first_of(entry, item->waits));
+            entry->next[i], first_replica_in_mask(entry, item->waits));
     }
     return true;
 }
 
-static void rest(struct quo_entry *entry, bool moved)
+static void commit_or_undo_move(struct quo_entry *entry, bool moved)
 {
     if (moved) {
         entry->n = entry->n_next;
@@ -377,45 +381,45 @@ static void rest(struct quo_entry *entry, bool moved)
 
 /* A move that would have to wait for a silent replica is taken back, because it would keep other
  * partitions from moving. It starts again when that replica answers. */
-static bool go_on(const struct quo_map *map, const struct quo_move_reports *reports,
-                  const struct quo_move_quorums *quorums, uint32_t partition, struct quo_entry *ret,
-                  struct quo_move_wait *wait)
+static bool advance_move(const struct quo_map *map, const struct quo_move_reports *reports,
+                         const struct quo_move_quorums *quorums, uint32_t partition,
+                         struct quo_entry *ret, struct quo_move_wait *wait)
 {
     const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
     bool leaver_is_silent = false;
 
     *ret = map->entries[partition];
-    if (!is_wanted(map, partition)) {
+    if (!is_move_still_wanted(map, partition)) {
         QUO_PROBE(MOVE_CANCELLED);
-        rest(ret, false);
+        commit_or_undo_move(ret, false);
         return true;
     }
-    if (is_complete(map, reports, partition, wait) &&
-        (ret->state == QUO_ENTRY_JOINT || can_spare(map, heard, quorums, ret, wait))) {
+    if (is_move_complete(map, reports, partition, wait) &&
+        (ret->state == QUO_ENTRY_JOINT || can_drop_old_replicas(map, heard, quorums, ret, wait))) {
         if (ret->state == QUO_ENTRY_GONE)
             QUO_PROBE(MOVE_WITHOUT_GONE);
         if (ret->n_next > ret->n)
             QUO_PROBE(MORE_REPLICAS);
         if (ret->n_next < ret->n)
             QUO_PROBE(FEWER_REPLICAS);
-        rest(ret, true);
+        commit_or_undo_move(ret, true);
         return true;
     }
     for (uint8_t i = 0; i < ret->n_next; i++) {
-        if (is_silent(map, reports, ret->next[i])) {
+        if (is_replica_silent(map, reports, ret->next[i])) {
             QUO_PROBE(MOVE_TAKEN_BACK);
-            rest(ret, false);
+            commit_or_undo_move(ret, false);
             return true;
         }
-        leaver_is_silent |=
-            i < ret->n && quo_move_comes(ret, i) && is_silent(map, reports, ret->replicas[i]);
+        leaver_is_silent |= i < ret->n && quo_move_comes(ret, i) &&
+                            is_replica_silent(map, reports, ret->replicas[i]);
     }
     if (ret->state == QUO_ENTRY_GONE || !leaver_is_silent)
         return false;
     QUO_PROBE(MOVE_LEAVER_SILENT);
     ret->state = QUO_ENTRY_GONE;
-    if (!can_spare(map, NULL, quorums, ret, wait))
-        rest(ret, false);
+    if (!can_drop_old_replicas(map, NULL, quorums, ret, wait))
+        commit_or_undo_move(ret, false);
     return true;
 }
 
@@ -425,6 +429,6 @@ bool quo_move_decide(const struct quo_map *map, const struct quo_move_reports *r
 {
     *ret_wait = (struct quo_move_wait){.partition = partition};
     return map->entries[partition].state == QUO_ENTRY_NORMAL
-               ? begin(map, reports, quorums, partition, ret, ret_wait)
-               : go_on(map, reports, quorums, partition, ret, ret_wait);
+               ? begin_move(map, reports, quorums, partition, ret, ret_wait)
+               : advance_move(map, reports, quorums, partition, ret, ret_wait);
 }

@@ -28,7 +28,7 @@ static struct quo_node_info *find_node(struct quo_map *map, const char *name)
     return NULL;
 }
 
-static bool holds_something(const struct quo_map *map, uint64_t replica)
+static bool holds_any_partition(const struct quo_map *map, uint64_t replica)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
@@ -42,10 +42,10 @@ static bool holds_something(const struct quo_map *map, uint64_t replica)
 
 /* Returns whether the change names a node that a cancelled plan has left behind. Such a node stays
  * while it has hints for a dead one, so it may be needed to replace that one. */
-static bool is_left_behind(const struct quo_map *map, const struct quo_node_info *known,
-                           const struct quo_plan_change *change)
+static bool is_node_of_cancelled_plan(const struct quo_map *map, const struct quo_node_info *known,
+                                      const struct quo_plan_change *change)
 {
-    return known->leaving && !holds_something(map, known->replica) &&
+    return known->leaving && !holds_any_partition(map, known->replica) &&
            strcmp(known->name, change->node.name) == 0 && strcmp(known->name, change->name) != 0 &&
            strcmp(known->host, change->node.host) == 0 && known->port == change->node.port;
 }
@@ -60,7 +60,7 @@ static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_c
     node.seat = seat;
     node.leaving = false;
     node.weight = node.weight != 0 ? node.weight : weight;
-    if (known >= 0 && is_left_behind(map, &map->nodes[known], change)) {
+    if (known >= 0 && is_node_of_cancelled_plan(map, &map->nodes[known], change)) {
         map->nodes[known] = node;
         return QUO_PLAN_FINE;
     }
@@ -83,7 +83,7 @@ static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_c
     return QUO_PLAN_FINE;
 }
 
-static bool is_taken(const struct quo_map *map, uint64_t seat)
+static bool is_placement_id_taken(const struct quo_map *map, uint64_t seat)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         const struct quo_node_info *node = &map->nodes[i];
@@ -97,11 +97,11 @@ static bool is_taken(const struct quo_map *map, uint64_t seat)
  * Returns 0 if the node's own id can be its seat. A node that returns after it was replaced finds
  * that seat taken, and gets the next free one.
  */
-static uint64_t find_seat(const struct quo_map *map, uint64_t replica)
+static uint64_t find_free_placement_id(const struct quo_map *map, uint64_t replica)
 {
     uint64_t seat = replica;
 
-    while (seat == 0 || is_taken(map, seat))
+    while (seat == 0 || is_placement_id_taken(map, seat))
         seat++;
     return seat != replica ? seat : 0;
 }
@@ -120,7 +120,7 @@ static enum quo_plan_fault replace_node(struct draft *draft, const struct quo_pl
 }
 
 /* Returns whether a partition has yet to move to the node. */
-static bool gets_something(const struct quo_map *map, uint64_t replica)
+static bool will_receive_partition(const struct quo_map *map, uint64_t replica)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
@@ -135,7 +135,7 @@ static bool gets_something(const struct quo_map *map, uint64_t replica)
     return false;
 }
 
-static bool is_under_way(struct quo_map *map, const struct quo_plan_change *change)
+static bool is_change_in_plan(struct quo_map *map, const struct quo_plan_change *change)
 {
     const struct quo_node_info *old = find_node(map, change->name);
     const struct quo_node_info *new = find_node(map, change->node.name);
@@ -147,7 +147,7 @@ static bool is_under_way(struct quo_map *map, const struct quo_plan_change *chan
         return comes && old != NULL && old->leaving &&
                new->seat == (old->seat != 0 ? old->seat : old->replica);
     case QUO_PLAN_ADD:
-        return comes && gets_something(map, new->replica);
+        return comes && will_receive_partition(map, new->replica);
     case QUO_PLAN_REMOVE:
         return old != NULL && old->leaving;
     case QUO_PLAN_WEIGH:
@@ -158,7 +158,7 @@ static bool is_under_way(struct quo_map *map, const struct quo_plan_change *chan
     QUO_UNREACHABLE();
 }
 
-static enum quo_plan_fault refuse_name(struct draft *draft, const char *name)
+static enum quo_plan_fault refuse_unknown_node(struct draft *draft, const char *name)
 {
     char time[QUO_PLAN_TIME_SIZE];
 
@@ -174,15 +174,15 @@ static enum quo_plan_fault refuse_name(struct draft *draft, const char *name)
 
 /* A request that is repeated, after Ctrl-C or a lost response, joins the plan that it started. It
  * may add that the leaving nodes are now known to be destroyed. */
-static enum quo_plan_fault join_plan(struct draft *draft, const struct quo_plan_spec *spec)
+static enum quo_plan_fault join_running_plan(struct draft *draft, const struct quo_plan_spec *spec)
 {
     struct quo_map *map = draft->map;
 
     for (uint32_t i = 0; i < spec->count; i++) {
         const struct quo_plan_change *change = &spec->changes[i];
         if (change->type != QUO_PLAN_ADD && find_node(map, change->name) == NULL)
-            return refuse_name(draft, change->name);
-        if (!is_under_way(map, change))
+            return refuse_unknown_node(draft, change->name);
+        if (!is_change_in_plan(map, change))
             return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
     }
     if (spec->replicas != 0 && spec->replicas != quo_map_planned_replicas(map))
@@ -197,20 +197,22 @@ static enum quo_plan_fault join_plan(struct draft *draft, const struct quo_plan_
     return QUO_PLAN_FINE;
 }
 
-static enum quo_plan_fault make_change(struct draft *draft, const struct quo_plan_change *change)
+static enum quo_plan_fault apply_node_change(struct draft *draft,
+                                             const struct quo_plan_change *change)
 {
     struct quo_node_info *node = NULL;
 
     if (change->type != QUO_PLAN_ADD) {
         node = find_node(draft->map, change->name);
         if (node == NULL)
-            return refuse_name(draft, change->name);
+            return refuse_unknown_node(draft, change->name);
     }
     switch (change->type) {
     case QUO_PLAN_REPLACE:
         return replace_node(draft, change, node);
     case QUO_PLAN_ADD:
-        return add_node(draft, change, find_seat(draft->map, change->node.replica), WEIGHT_DEFAULT);
+        return add_node(draft, change, find_free_placement_id(draft->map, change->node.replica),
+                        WEIGHT_DEFAULT);
     case QUO_PLAN_REMOVE:
         node->leaving = true;
         return QUO_PLAN_FINE;
@@ -225,7 +227,7 @@ static enum quo_plan_fault make_change(struct draft *draft, const struct quo_pla
 }
 
 /* Returns the number of replicas of the cluster's own state, which never shrinks. */
-static uint8_t count_first_replicas(const struct quo_map *map)
+static uint8_t count_state_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
 
@@ -233,10 +235,10 @@ static uint8_t count_first_replicas(const struct quo_map *map)
 }
 
 /* Until the plan ends, the map gives the smaller number, which every partition is sure to have. */
-static enum quo_plan_fault change_replicas(struct draft *draft, uint8_t replicas)
+static enum quo_plan_fault change_replica_count(struct draft *draft, uint8_t replicas)
 {
     struct quo_map *map = draft->map;
-    const uint8_t first = count_first_replicas(map);
+    const uint8_t first = count_state_replicas(map);
 
     if (replicas < first)
         return REFUSE(draft, QUO_PLAN_INVALID,
@@ -258,7 +260,7 @@ static enum quo_plan_fault change_replicas(struct draft *draft, uint8_t replicas
     return QUO_PLAN_FINE;
 }
 
-static enum quo_plan_fault check_count(struct draft *draft)
+static enum quo_plan_fault check_enough_nodes(struct draft *draft)
 {
     const unsigned staying = draft->map->node_count - quo_map_count_leaving(draft->map);
     const unsigned replicas = quo_map_planned_replicas(draft->map);
@@ -268,7 +270,7 @@ static enum quo_plan_fault check_count(struct draft *draft)
     if (draft->map->plan.replicas != 0)
         return REFUSE(draft, QUO_PLAN_TOO_FEW, "%u replicas need %u nodes, and there are %u.",
                       replicas, replicas, staying);
-    if (staying >= QUO_MAX(count_first_replicas(draft->map), quo_plan_used_replicas(draft->map)))
+    if (staying >= QUO_MAX(count_state_replicas(draft->map), quo_plan_used_replicas(draft->map)))
         return REFUSE(
             draft, QUO_PLAN_TOO_FEW,
             "Of the nodes %u would be left, and there are %u replicas. No namespace needs "
@@ -280,7 +282,7 @@ static enum quo_plan_fault check_count(struct draft *draft)
 }
 
 /* A leaving node needs a zone too, because it may stay if the plan is cancelled. */
-static enum quo_plan_fault check_zones(struct draft *draft, uint32_t known)
+static enum quo_plan_fault check_nodes_have_zones(struct draft *draft, uint32_t known)
 {
     const struct quo_map *map = draft->map;
     const char *zone = "";
@@ -307,7 +309,7 @@ static enum quo_plan_fault check_zones(struct draft *draft, uint32_t known)
 }
 
 /* Replacing a node by one with the same weight and zone changes no node's share. */
-static bool changes_shares(struct quo_map *map, const struct quo_plan_spec *spec)
+static bool changes_node_shares(struct quo_map *map, const struct quo_plan_spec *spec)
 {
     for (uint32_t i = 0; i < spec->count; i++) {
         const struct quo_plan_change *change = &spec->changes[i];
@@ -388,7 +390,7 @@ static bool amends_plan(struct quo_map *map, const struct quo_plan_spec *spec)
 
 /* Returns whether the running plan moves more than the leaving nodes' partitions. `copy` begins as
  * a copy of the map, and ends with another target. */
-static bool is_balancing(const struct quo_map *map, struct quo_map *copy)
+static bool is_plan_rebalancing(const struct quo_map *map, struct quo_map *copy)
 {
     struct quo_entry wanted, least;
 
@@ -419,16 +421,16 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     }
     const bool amends = amends_plan(next, spec);
     if (map->plan.id != 0 && !amends)
-        return join_plan(&draft, spec);
-    const bool was_balancing = amends && is_balancing(map, next);
+        return join_running_plan(&draft, spec);
+    const bool was_balancing = amends && is_plan_rebalancing(map, next);
     for (uint32_t i = 0; i < spec->count && fault == QUO_PLAN_FINE; i++)
-        fault = make_change(&draft, &spec->changes[i]);
+        fault = apply_node_change(&draft, &spec->changes[i]);
     if (fault == QUO_PLAN_FINE)
-        fault = check_zones(&draft, map->node_count);
+        fault = check_nodes_have_zones(&draft, map->node_count);
     if (fault == QUO_PLAN_FINE && spec->replicas != 0)
-        fault = change_replicas(&draft, spec->replicas);
+        fault = change_replica_count(&draft, spec->replicas);
     if (fault == QUO_PLAN_FINE)
-        fault = check_count(&draft);
+        fault = check_enough_nodes(&draft);
     if (fault != QUO_PLAN_FINE)
         return fault;
     next->epoch = map->epoch + 1;
@@ -438,7 +440,7 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     next->entries_digest = quo_map_digest_entries(next);
     if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
         return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
-    quo_map_want(next, was_balancing || changes_shares(next, spec));
+    quo_map_want(next, was_balancing || changes_node_shares(next, spec));
     if (!fits_map_file(next))
         return REFUSE(&draft, QUO_PLAN_INVALID,
                       "So much would move that the cluster map would be too large; change fewer "
@@ -458,7 +460,7 @@ void quo_plan_write_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE])
 }
 
 /* Drops a node from the list of removed ones, so that one that left twice is listed once. */
-static void drop_removed(struct quo_map *map, uint32_t at)
+static void forget_removed_node(struct quo_map *map, uint32_t at)
 {
     map->removed_count--;
     memmove(&map->removed[at], &map->removed[at + 1],
@@ -472,10 +474,10 @@ void quo_plan_note_removed(const struct quo_map *map, struct quo_map *next, uint
             continue;
         for (uint32_t at = next->removed_count; at-- > 0;) {
             if (strcmp(next->removed[at].name, map->nodes[i].name) == 0)
-                drop_removed(next, at);
+                forget_removed_node(next, at);
         }
         if (next->removed_count == QUO_REMOVED_MAX)
-            drop_removed(next, 0);
+            forget_removed_node(next, 0);
         struct quo_removed_node *removed = &next->removed[next->removed_count++];
         *removed = (struct quo_removed_node){.time_s = wall_ms / 1000};
         memcpy(removed->name, map->nodes[i].name, sizeof removed->name);
@@ -511,7 +513,7 @@ bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next)
     next->replicas = count_fewest_replicas(map);
     for (uint32_t i = 0; i < next->node_count; i++) {
         struct quo_node_info *node = &next->nodes[i];
-        node->leaving = !holds_something(map, node->replica);
+        node->leaving = !holds_any_partition(map, node->replica);
         staying += !node->leaving;
     }
     for (uint32_t i = 0; i < next->node_count && staying < next->replicas; i++) {

@@ -13,7 +13,7 @@ uint64_t quo_release_known(uint64_t oldest_peer, uint64_t takes_writes)
                : oldest_peer;
 }
 
-static bool has_fallbacks(const struct quo_map *map)
+static bool map_has_fallbacks(const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (map->namespaces[i].read_else != 0 || map->namespaces[i].write_else != 0)
@@ -22,7 +22,7 @@ static bool has_fallbacks(const struct quo_map *map)
     return false;
 }
 
-static bool has_quotas(const struct quo_map *map)
+static bool map_has_quotas(const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
@@ -32,13 +32,13 @@ static bool has_quotas(const struct quo_map *map)
     return false;
 }
 
-static bool has_removed(const struct quo_map *map)
+static bool has_removed_namespace(const struct quo_map *map)
 {
     return quo_removal_count(map) > 0;
 }
 
 /* Whether partitions have different numbers of replicas, or are to get more. */
-static bool changes_replicas(const struct quo_map *map)
+static bool is_replica_count_changing(const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         if (map->entries[i].n != map->replicas)
@@ -47,18 +47,18 @@ static bool changes_replicas(const struct quo_map *map)
     return map->plan.replicas != 0;
 }
 
-static bool has_growth(const struct quo_map *map)
+static bool has_namespace_growth(const struct quo_map *map)
 {
     return map->plan.ns != 0 || (map->entries[0].growth.ns | map->entries[0].growth.needs_map) != 0;
 }
 
 /* Returns whether a plan has ever changed the number of replicas. Until a growth, the namespace for
  * the cluster's own state keeps the original number. */
-static bool has_changed_replicas(const struct quo_map *map)
+static bool has_replica_count_changed(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
 
-    return changes_replicas(map) || (own != NULL && own->n < map->replicas);
+    return is_replica_count_changing(map) || (own != NULL && own->n < map->replicas);
 }
 
 /* The features for which older releases refuse a map. The newest comes first, so that a refusal
@@ -69,13 +69,15 @@ static const struct news {
     bool (*is_in)(const struct quo_map *map);
     bool (*is_known)(const struct quo_map *map); /* Every process with this map knows it. */
 } news[] = {
-    {"plans that give a namespace more replicas", QUO_PROTOCOL_GROWTH, has_growth, has_growth},
-    {"weight, bytes_max and ttl of namespaces", QUO_PROTOCOL_QUOTAS, has_quotas, has_quotas},
-    {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
+    {"plans that give a namespace more replicas", QUO_PROTOCOL_GROWTH, has_namespace_growth,
+     has_namespace_growth},
+    {"weight, bytes_max and ttl of namespaces", QUO_PROTOCOL_QUOTAS, map_has_quotas,
+     map_has_quotas},
+    {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed_namespace, has_removed_namespace},
     {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},
-    {"read_else and write_else", QUO_PROTOCOL_ZONES, has_fallbacks, has_fallbacks},
-    {"plans for more or fewer replicas", QUO_PROTOCOL_ZONES, changes_replicas,
-     has_changed_replicas},
+    {"read_else and write_else", QUO_PROTOCOL_ZONES, map_has_fallbacks, map_has_fallbacks},
+    {"plans for more or fewer replicas", QUO_PROTOCOL_ZONES, is_replica_count_changing,
+     has_replica_count_changed},
 };
 
 /* Returns whether all nodes have confirmed earlier that they support the feature, so that an
@@ -83,18 +85,19 @@ static const struct news {
  * which covers all older features too. Zones and fallbacks may come from a map file that no node
  * was asked about, so they prove it only once a plan has begun, or in the first map, without which
  * no node has run. */
-static bool was_confirmed(const struct news *one, const struct quo_map *map)
+static bool was_feature_confirmed(const struct news *one, const struct quo_map *map)
 {
-    if (has_growth(map) || (has_removed(map) && one->protocol <= QUO_PROTOCOL_DELETIONS))
+    if (has_namespace_growth(map) ||
+        (has_removed_namespace(map) && one->protocol <= QUO_PROTOCOL_DELETIONS))
         return true;
     return one->is_known(map) && (quo_map_has_entries(map) || map->epoch == 1);
 }
 
-static enum quo_plan_fault check_news(const struct news *one, const struct quo_map *map,
-                                      const struct quo_map *next, const uint64_t *known, char *why,
-                                      size_t why_size)
+static enum quo_plan_fault check_feature_support(const struct news *one, const struct quo_map *map,
+                                                 const struct quo_map *next, const uint64_t *known,
+                                                 char *why, size_t why_size)
 {
-    const bool is_first = !was_confirmed(one, map);
+    const bool is_first = !was_feature_confirmed(one, map);
     const char *what = one->name;
 
     for (uint32_t i = 0; i < next->node_count; i++) {
@@ -122,8 +125,8 @@ static enum quo_plan_fault check_news(const struct news *one, const struct quo_m
 
 /* A feature that the map has already is no reason to refuse a change of a namespace, which must be
  * possible while a node is down. A removal always needs every process to know it. */
-static bool is_checked(const struct news *one, const struct quo_map *map,
-                       const struct quo_map *next)
+static bool must_check_feature(const struct news *one, const struct quo_map *map,
+                               const struct quo_map *next)
 {
     const bool is_plan =
         next->plan.id != map->plan.id || quo_removal_count(next) > quo_removal_count(map);
@@ -137,8 +140,8 @@ enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct q
     enum quo_plan_fault fault = QUO_PLAN_FINE;
 
     for (size_t i = 0; i < QUO_COUNT(news) && fault == QUO_PLAN_FINE; i++) {
-        if (is_checked(&news[i], map, next))
-            fault = check_news(&news[i], map, next, known, why, why_size);
+        if (must_check_feature(&news[i], map, next))
+            fault = check_feature_support(&news[i], map, next, known, why, why_size);
     }
     return fault;
 }
@@ -148,7 +151,7 @@ bool quo_releases_find_too_old(const struct quo_map *map, const uint64_t *known,
 {
     for (size_t i = 0; i < QUO_COUNT(news); i++) {
         if (news[i].is_in(map) &&
-            check_news(&news[i], map, map, known, why, why_size) == QUO_PLAN_OLD_RELEASE)
+            check_feature_support(&news[i], map, map, known, why, why_size) == QUO_PLAN_OLD_RELEASE)
             return true;
     }
     return false;

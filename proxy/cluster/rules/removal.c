@@ -15,8 +15,8 @@ uint32_t quo_removal_count(const struct quo_map *map)
     return count;
 }
 
-static bool is_uninformed_quorum(const struct quo_map *map, const struct quo_namespace *ns,
-                                 const uint64_t *replicas, uint8_t count, const bool *informed)
+static bool quorum_missed_removal(const struct quo_map *map, const struct quo_namespace *ns,
+                                  const uint64_t *replicas, uint8_t count, const bool *informed)
 {
     uint32_t uninformed = 0;
 
@@ -35,15 +35,15 @@ bool quo_removal_is_open(const struct quo_map *map, const struct quo_namespace *
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
 
-        if (is_uninformed_quorum(map, ns, entry->replicas, entry->n, informed) ||
-            is_uninformed_quorum(map, ns, entry->next, entry->n_next, informed))
+        if (quorum_missed_removal(map, ns, entry->replicas, entry->n, informed) ||
+            quorum_missed_removal(map, ns, entry->next, entry->n_next, informed))
             return true;
     }
     return false;
 }
 
-static void explain_refusal(const struct quo_map *map, const bool *informed, char *why,
-                            size_t why_size)
+static void explain_why_add_is_refused(const struct quo_map *map, const bool *informed, char *why,
+                                       size_t why_size)
 {
     struct quo_sentence sentence = quo_sentence(why, why_size);
     uint32_t count = 0;
@@ -67,7 +67,7 @@ enum quo_plan_fault quo_removal_check_add(const struct quo_map *map, const bool 
         const struct quo_namespace *ns = &map->namespaces[i];
 
         if (quo_namespace_is_removed(ns) && quo_removal_is_open(map, ns, informed)) {
-            explain_refusal(map, informed, why, why_size);
+            explain_why_add_is_refused(map, informed, why, why_size);
             return QUO_PLAN_SILENT_NODE;
         }
     }

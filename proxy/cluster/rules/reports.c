@@ -15,8 +15,8 @@ const struct quo_move_heard *quo_move_heard_of(const struct quo_move_reports *re
  * Returns the slot for a partition's reports: its own, or one whose partition no longer moves.
  * Returns NULL if all are in use.
  */
-static struct quo_move_heard *place_for(struct quo_move_reports *reports, const struct quo_map *map,
-                                        uint32_t partition)
+static struct quo_move_heard *find_partition_slot(struct quo_move_reports *reports,
+                                                  const struct quo_map *map, uint32_t partition)
 {
     struct quo_move_heard *free = NULL;
 
@@ -33,8 +33,8 @@ static struct quo_move_heard *place_for(struct quo_move_reports *reports, const 
     return free;
 }
 
-static void keep(struct quo_move_heard *heard, const struct quo_entry *entry, uint64_t replica,
-                 const struct quo_moving *moving)
+static void store_replica_report(struct quo_move_heard *heard, const struct quo_entry *entry,
+                                 uint64_t replica, const struct quo_moving *moving)
 {
     uint8_t at = 0;
 
@@ -74,9 +74,9 @@ enum quo_status quo_move_hear(struct quo_move_reports *reports, const struct quo
         const struct quo_entry *entry = &map->entries[moving.partition];
         if (entry->state == QUO_ENTRY_NORMAL || !quo_entry_has(entry, replica))
             continue;
-        struct quo_move_heard *heard = place_for(reports, map, moving.partition);
+        struct quo_move_heard *heard = find_partition_slot(reports, map, moving.partition);
         if (heard != NULL)
-            keep(heard, entry, replica, &moving);
+            store_replica_report(heard, entry, replica, &moving);
     }
     return at == items.len ? QUO_OK : QUO_MALFORMED;
 }

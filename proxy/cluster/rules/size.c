@@ -38,7 +38,7 @@ struct measure {
     uint32_t lacking;
 };
 
-static void measure_quorums(struct measure *m, const struct quo_entry *entry)
+static void note_missing_quorum(struct measure *m, const struct quo_entry *entry)
 {
     uint8_t answer = 0;
 
@@ -58,12 +58,12 @@ static void measure_quorums(struct measure *m, const struct quo_entry *entry)
 }
 
 /* Returns the index of the node at this position of the list, or -1 if there is none. */
-static int node_at(const struct quo_map *map, const struct quo_entry *entry, uint8_t place)
+static int replica_node_at(const struct quo_map *map, const struct quo_entry *entry, uint8_t place)
 {
     return place < entry->n ? quo_map_node(map, entry->replicas[place]) : -1;
 }
 
-static void measure_partition(struct measure *m, uint32_t partition, struct quo_plan_size *ret)
+static void tally_partition_moves(struct measure *m, uint32_t partition, struct quo_plan_size *ret)
 {
     const struct quo_entry *entry = &m->map->entries[partition];
     const struct quo_namespace *growing = quo_map_find_growing(m->map);
@@ -73,7 +73,8 @@ static void measure_partition(struct measure *m, uint32_t partition, struct quo_
 
     quo_map_target(m->map, partition, &target);
     for (uint8_t i = 0; i < entry->n || i < target.n; i++) {
-        const int from = node_at(m->map, entry, i), to = node_at(m->map, &target, i);
+        const int from = replica_node_at(m->map, entry, i),
+                  to = replica_node_at(m->map, &target, i);
         answer += from >= 0 && m->up[from] && i < m->map->replicas;
         if (to >= 0)
             ret->holds[to]++;
@@ -94,7 +95,7 @@ static void measure_partition(struct measure *m, uint32_t partition, struct quo_
     ret->fewest = QUO_MIN(ret->fewest, answer);
     /* A growth gives up no replica, so it can lose nothing. */
     if (!quo_entry_same_replicas(entry, &target))
-        measure_quorums(m, entry);
+        note_missing_quorum(m, entry);
 }
 
 enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
@@ -107,7 +108,7 @@ enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++)
         m.quorums[n] = largest_quorum(next, n);
     for (uint32_t i = 0; i < next->partition_count; i++)
-        measure_partition(&m, i, ret);
+        tally_partition_moves(&m, i, ret);
     ret->lacking = m.lacking;
     if (m.lacking == 0 || next->plan.accept_loss)
         return QUO_PLAN_FINE;
@@ -126,7 +127,7 @@ enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
 
 /* Room */
 
-static void write_bytes(uint64_t bytes, char out[32])
+static void format_byte_size(uint64_t bytes, char out[32])
 {
     static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
     double value = (double)bytes;
@@ -138,7 +139,7 @@ static void write_bytes(uint64_t bytes, char out[32])
 }
 
 /* Counts for each node the partitions in which it holds keys. */
-static void count_partitions(const struct quo_map *map, uint32_t ret_held[QUO_NODES_MAX])
+static void count_partitions_per_node(const struct quo_map *map, uint32_t ret_held[QUO_NODES_MAX])
 {
     const uint8_t used = quo_plan_used_replicas(map);
 
@@ -158,7 +159,7 @@ enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_p
     uint32_t held[QUO_NODES_MAX] = {0};
     uint64_t bytes = 0, partitions = 0;
 
-    count_partitions(next, held);
+    count_partitions_per_node(next, held);
     for (uint32_t i = 0; i < next->node_count; i++) {
         if (held[i] == 0 || disks[i].held == UINT64_MAX)
             continue;
@@ -174,8 +175,8 @@ enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_p
         char has[32], needs[32];
         if (disks[i].room == UINT64_MAX || disks[i].room + old >= needed)
             continue;
-        write_bytes(disks[i].room + old, has);
-        write_bytes(needed, needs);
+        format_byte_size(disks[i].room + old, has);
+        format_byte_size(needed, needs);
         snprintf(why, why_size,
                  "%s has room for %s on its disk, and needs %s for the %u partitions that it would "
                  "get.",

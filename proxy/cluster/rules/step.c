@@ -17,7 +17,8 @@ struct move_round {
     uint16_t coming[QUO_NODES_MAX]; /* partitions that move to a node, by its index */
 };
 
-static void change(struct move_round *round, uint32_t partition, const struct quo_entry *entry)
+static void set_next_entry(struct move_round *round, uint32_t partition,
+                           const struct quo_entry *entry)
 {
     if (!round->has_changed) {
         quo_map_copy(round->next, round->map);
@@ -29,7 +30,7 @@ static void change(struct move_round *round, uint32_t partition, const struct qu
 }
 
 /* Returns whether the limits on concurrent moves, in total and per new replica, allow one more. */
-static bool has_room(struct move_round *round, const struct quo_entry *entry)
+static bool limits_allow_move(struct move_round *round, const struct quo_entry *entry)
 {
     if (round->moving >= QUO_MOVES_MAX)
         return false;
@@ -41,7 +42,7 @@ static bool has_room(struct move_round *round, const struct quo_entry *entry)
     return true;
 }
 
-static void count_moving(struct move_round *round, const struct quo_entry *entry)
+static void count_running_move(struct move_round *round, const struct quo_entry *entry)
 {
     round->moving += entry->state != QUO_ENTRY_NORMAL;
     for (uint8_t i = 0; i < entry->n_next; i++) {
@@ -51,7 +52,7 @@ static void count_moving(struct move_round *round, const struct quo_entry *entry
     }
 }
 
-static void go_on(struct move_round *round)
+static void advance_running_moves(struct move_round *round)
 {
     struct quo_entry next;
     struct quo_move_wait wait;
@@ -62,14 +63,14 @@ static void go_on(struct move_round *round)
             continue;
         round->unsettled++;
         if (quo_move_decide(round->map, round->reports, &round->quorums, i, &next, &wait)) {
-            change(round, i, &next);
+            set_next_entry(round, i, &next);
             entry = &next;
         }
-        count_moving(round, entry);
+        count_running_move(round, entry);
     }
 }
 
-static bool has_silent(const struct move_round *round, const struct quo_entry *entry)
+static bool has_silent_replica(const struct move_round *round, const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++) {
         const int node = quo_map_node(round->map, entry->replicas[i]);
@@ -80,7 +81,7 @@ static bool has_silent(const struct move_round *round, const struct quo_entry *e
 }
 
 /* Starts moving the partition if it needs other replicas and the limits allow it. */
-static void consider(struct move_round *round, uint32_t partition)
+static void try_begin_move(struct move_round *round, uint32_t partition)
 {
     struct quo_entry next;
     struct quo_move_wait wait;
@@ -90,25 +91,25 @@ static void consider(struct move_round *round, uint32_t partition)
         return;
     round->unsettled++;
     if (!quo_move_decide(round->map, round->reports, &round->quorums, partition, &next, &wait) ||
-        !has_room(round, &next))
+        !limits_allow_move(round, &next))
         return;
-    change(round, partition, &next);
-    count_moving(round, &next);
+    set_next_entry(round, partition, &next);
+    count_running_move(round, &next);
 }
 
 /* Partitions with a silent replica go first, because they are closer to losing data. */
-static void begin(struct move_round *round, bool silent)
+static void begin_new_moves(struct move_round *round, bool silent)
 {
     for (uint32_t i = 0; i < round->map->partition_count; i++) {
         const struct quo_entry *entry = &round->map->entries[i];
         if (entry->state != QUO_ENTRY_NORMAL || quo_move_was_settled(round->reports, i) ||
-            has_silent(round, entry) != silent)
+            has_silent_replica(round, entry) != silent)
             continue;
         if (round->moving >= QUO_MOVES_MAX || round->looks >= LOOKS_MAX) {
             round->unsettled++;
             return;
         }
-        consider(round, i);
+        try_begin_move(round, i);
     }
 }
 
@@ -159,10 +160,10 @@ enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_repo
         .map = map, .reports = reports, .next = next, .quorums = quo_move_quorums_of(map)};
 
     quo_move_follow_target(map, reports);
-    go_on(&round);
+    advance_running_moves(&round);
     if (map->plan.id != 0) {
-        begin(&round, true);
-        begin(&round, false);
+        begin_new_moves(&round, true);
+        begin_new_moves(&round, false);
     }
     enum quo_move_step step = QUO_MOVE_PUBLISH;
     if (!round.has_changed && round.unsettled > 0)

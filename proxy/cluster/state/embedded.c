@@ -13,7 +13,7 @@ struct embedded_call {
     void *context;
 };
 
-static void answer(struct embedded_call *call, const struct quo_state_answer *answer)
+static void finish_call(struct embedded_call *call, const struct quo_state_answer *answer)
 {
     const struct embedded_call last = *call;
 
@@ -21,7 +21,7 @@ static void answer(struct embedded_call *call, const struct quo_state_answer *an
     last.done(last.context, answer);
 }
 
-static enum quo_state_result result_of(const struct quo_response *response)
+static enum quo_state_result state_result_of(const struct quo_response *response)
 {
     switch (response->verdict) {
     case QUO_VERDICT_FOUND:
@@ -39,14 +39,14 @@ static enum quo_state_result result_of(const struct quo_response *response)
     return response->outcome == QUO_UNKNOWN ? QUO_STATE_UNKNOWN : QUO_STATE_AWAY;
 }
 
-static bool is_elsewhere(struct quo_cluster_state *state)
+static bool is_state_kept_elsewhere(struct quo_cluster_state *state)
 {
     struct quo_embedded_state *embedded = QUO_CONTAINER_OF(state, struct quo_embedded_state, state);
 
     return quo_wall_ms(embedded->env) < atomic_load(embedded->elsewhere_until_ms);
 }
 
-static bool is_mark(struct quo_slice bytes)
+static bool is_elsewhere_marker(struct quo_slice bytes)
 {
     const struct quo_slice begin = quo_slice_of(QUO_STATE_ELSEWHERE);
 
@@ -57,19 +57,20 @@ static bool is_mark(struct quo_slice bytes)
  * While the mark is fresh, the state is kept elsewhere and the read returns AWAY. An expired mark
  * reads as an empty state.
  */
-static void heed_mark(struct quo_embedded_state *embedded, struct quo_state_answer *said)
+static void handle_elsewhere_marker(struct quo_embedded_state *embedded,
+                                    struct quo_state_answer *said)
 {
     const bool is_own = quo_slice_equal(said->bytes, quo_slice_of(embedded->mark));
     const uint64_t until_ms =
         quo_version_ms(said->version) + (is_own ? QUO_STATE_RENEW_MS : QUO_STATE_FRESH_MS);
 
-    if (!is_mark(said->bytes))
+    if (!is_elsewhere_marker(said->bytes))
         return;
     if (quo_wall_ms(embedded->env) >= until_ms) {
         said->bytes = quo_slice(NULL, 0);
         return;
     }
-    if (!is_own && !is_elsewhere(&embedded->state))
+    if (!is_own && !is_state_kept_elsewhere(&embedded->state))
         quo_log(QUO_LOG_WARN, "state.elsewhere",
                 "why=\"other proxies keep the cluster's state in %s\" "
                 "do=\"give all proxies the same settings etcd.*, and restart those that had "
@@ -81,21 +82,21 @@ static void heed_mark(struct quo_embedded_state *embedded, struct quo_state_answ
     *said = (struct quo_state_answer){.result = QUO_STATE_AWAY};
 }
 
-static void on_response(void *context, const struct quo_response *response)
+static void on_state_response(void *context, const struct quo_response *response)
 {
     struct embedded_call *call = context;
-    struct quo_state_answer said = {.result = result_of(response)};
+    struct quo_state_answer said = {.result = state_result_of(response)};
 
     if (said.result == QUO_STATE_DONE && response->verdict != QUO_VERDICT_ABSENT)
         said.version = response->receipt.version;
     if (response->verdict == QUO_VERDICT_FOUND)
         said.bytes = response->record.value;
-    heed_mark(call->embedded, &said);
-    answer(call, &said);
+    handle_elsewhere_marker(call->embedded, &said);
+    finish_call(call, &said);
 }
 
-static void submit(struct quo_cluster_state *state, enum quo_state_key key,
-                   struct quo_request *request, quo_state_fn *done, void *context)
+static void submit_state_request(struct quo_cluster_state *state, enum quo_state_key key,
+                                 struct quo_request *request, quo_state_fn *done, void *context)
 {
     static const char *const names[] = {[QUO_STATE_MAP] = "map", [QUO_STATE_MOVER] = "mover"};
     struct quo_embedded_state *embedded = QUO_CONTAINER_OF(state, struct quo_embedded_state, state);
@@ -116,20 +117,21 @@ static void submit(struct quo_cluster_state *state, enum quo_state_key key,
     if (request->ns == NULL ||
         quo_consistency_resolve(request->ns, &ask, is_write, &request->consistency, why,
                                 sizeof why) != QUO_OK ||
-        quo_service_submit(embedded->service, request, on_response, call, &ticket) != QUO_OK)
-        answer(call, &away);
+        quo_service_submit(embedded->service, request, on_state_response, call, &ticket) != QUO_OK)
+        finish_call(call, &away);
 }
 
-static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
-                void *context)
+static void get_state(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
+                      void *context)
 {
     struct quo_request request = {.type = QUO_REQUEST_GET};
 
-    submit(state, key, &request, done, context);
+    submit_state_request(state, key, &request, done, context);
 }
 
-static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
-                struct quo_slice bytes, quo_state_fn *done, void *context)
+static void compare_and_set_state(struct quo_cluster_state *state, enum quo_state_key key,
+                                  struct quo_version version, struct quo_slice bytes,
+                                  quo_state_fn *done, void *context)
 {
     struct quo_request request = {
         .type = QUO_REQUEST_PUT,
@@ -141,7 +143,7 @@ static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct 
         request.write.tag_count = 1;
         request.write.tags[0] = version;
     }
-    submit(state, key, &request, done, context);
+    submit_state_request(state, key, &request, done, context);
 }
 
 void quo_embedded_state_init(struct quo_embedded_state *embedded, struct quo_env *env,
@@ -149,7 +151,7 @@ void quo_embedded_state_init(struct quo_embedded_state *embedded, struct quo_env
                              _Atomic uint64_t *elsewhere_until_ms)
 {
     static const struct quo_cluster_state_ops ops = {
-        .get = get, .cas = cas, .is_elsewhere = is_elsewhere};
+        .get = get_state, .cas = compare_and_set_state, .is_elsewhere = is_state_kept_elsewhere};
 
     embedded->state.ops = &ops;
     embedded->env = env;

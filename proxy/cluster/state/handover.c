@@ -20,11 +20,11 @@ struct handover_read {
     uint32_t rounds;
 };
 
-static void look(struct handover_read *call);
-static void learn_id(struct handover_read *call);
+static void read_embedded_map(struct handover_read *call);
+static void read_external_store_id(struct handover_read *call);
 
 /* From here on, the external service holds the authoritative state. */
-static void read_service(struct handover_read *call)
+static void finish_with_external_read(struct handover_read *call)
 {
     const struct handover_read last = *call;
     struct quo_cluster_state *service = last.handover->service;
@@ -35,7 +35,7 @@ static void read_service(struct handover_read *call)
     service->ops->get(service, QUO_STATE_MAP, last.done, last.context);
 }
 
-static void give_up(struct handover_read *call)
+static void fail_as_unavailable(struct handover_read *call)
 {
     const struct handover_read last = *call;
 
@@ -44,42 +44,42 @@ static void give_up(struct handover_read *call)
     last.done(last.context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
 }
 
-static void look_again(struct handover_read *call)
+static void retry_handover(struct handover_read *call)
 {
     free(call->text);
     call->text = NULL;
     if (++call->rounds < ROUNDS_MAX)
-        look(call);
+        read_embedded_map(call);
     else
-        give_up(call);
+        fail_as_unavailable(call);
 }
 
-static void on_marked(void *context, const struct quo_state_answer *answer)
+static void on_marker_written(void *context, const struct quo_state_answer *answer)
 {
     if (answer->result == QUO_STATE_DONE)
-        read_service(context);
+        finish_with_external_read(context);
     else
-        look_again(context);
+        retry_handover(context);
 }
 
-static void mark(struct handover_read *call)
+static void mark_state_as_external(struct handover_read *call)
 {
     struct quo_cluster_state *nodes = &call->handover->nodes->state;
 
     nodes->ops->cas(nodes, QUO_STATE_MAP, call->version, quo_slice_of(call->handover->nodes->mark),
-                    on_marked, call);
+                    on_marker_written, call);
 }
 
-static void on_copied(void *context, const struct quo_state_answer *answer)
+static void on_map_copied(void *context, const struct quo_state_answer *answer)
 {
     if (answer->result == QUO_STATE_DONE)
-        mark(context);
+        mark_state_as_external(context);
     else
-        look_again(context);
+        retry_handover(context);
 }
 
 /* Returns 0 if the text is not a valid map. */
-static uint32_t epoch_of(struct quo_slice text)
+static uint32_t parse_map_epoch(struct quo_slice text)
 {
     struct quo_map_snapshot *snapshot;
     char why[256];
@@ -91,71 +91,71 @@ static uint32_t epoch_of(struct quo_slice text)
     return epoch;
 }
 
-static void on_service_read(void *context, const struct quo_state_answer *answer)
+static void on_external_map_read(void *context, const struct quo_state_answer *answer)
 {
     struct handover_read *call = context;
     struct quo_cluster_state *service = call->handover->service;
 
     if (answer->result != QUO_STATE_DONE)
-        give_up(call);
-    else if (epoch_of(answer->bytes) >= call->epoch)
-        mark(call);
+        fail_as_unavailable(call);
+    else if (parse_map_epoch(answer->bytes) >= call->epoch)
+        mark_state_as_external(call);
     else
         service->ops->cas(service, QUO_STATE_MAP, answer->version, quo_slice(call->text, call->len),
-                          on_copied, call);
+                          on_map_copied, call);
 }
 
-static void take_over(struct handover_read *call, struct quo_slice text)
+static void copy_map_to_external(struct handover_read *call, struct quo_slice text)
 {
     struct quo_cluster_state *service = call->handover->service;
 
-    call->epoch = epoch_of(text);
+    call->epoch = parse_map_epoch(text);
     call->text = malloc(text.len);
     call->len = text.len;
     if (call->text == NULL || call->epoch == 0) {
-        give_up(call);
+        fail_as_unavailable(call);
         return;
     }
     memcpy(call->text, text.data, text.len);
-    service->ops->get(service, QUO_STATE_MAP, on_service_read, call);
+    service->ops->get(service, QUO_STATE_MAP, on_external_map_read, call);
 }
 
-static void on_nodes_read(void *context, const struct quo_state_answer *answer)
+static void on_embedded_map_read(void *context, const struct quo_state_answer *answer)
 {
     struct handover_read *call = context;
 
     call->version = answer->version;
     if (quo_state_is_elsewhere(&call->handover->nodes->state))
-        give_up(call);
+        fail_as_unavailable(call);
     /* Our mark is fresh, or the nodes' state is unavailable to other proxies too. */
     else if (answer->result != QUO_STATE_DONE)
-        read_service(call);
+        finish_with_external_read(call);
     else if (answer->bytes.len == 0)
-        mark(call);
+        mark_state_as_external(call);
     else
-        take_over(call, answer->bytes);
+        copy_map_to_external(call, answer->bytes);
 }
 
-static void look(struct handover_read *call)
+static void read_embedded_map(struct handover_read *call)
 {
     struct quo_cluster_state *nodes = &call->handover->nodes->state;
 
-    nodes->ops->get(nodes, QUO_STATE_MAP, on_nodes_read, call);
+    nodes->ops->get(nodes, QUO_STATE_MAP, on_embedded_map_read, call);
 }
 
 /* The service's id */
 
-static void on_id_drawn(void *context, const struct quo_state_answer *answer)
+static void on_store_id_written(void *context, const struct quo_state_answer *answer)
 {
     struct handover_read *call = context;
 
     if (answer->result == QUO_STATE_AWAY || ++call->rounds == ROUNDS_MAX)
-        give_up(call);
+        fail_as_unavailable(call);
     else
-        learn_id(call);
+        read_external_store_id(call);
 }
 
-static void on_id_read(void *context, const struct quo_state_answer *answer)
+static void on_store_id_read(void *context, const struct quo_state_answer *answer)
 {
     struct handover_read *call = context;
     struct quo_handover *handover = call->handover;
@@ -163,39 +163,39 @@ static void on_id_read(void *context, const struct quo_state_answer *answer)
     char id[17];
 
     if (answer->result != QUO_STATE_DONE) {
-        give_up(call);
+        fail_as_unavailable(call);
     } else if (answer->bytes.len == 0) {
         snprintf(id, sizeof id, "%016" PRIx64, quo_random(handover->nodes->env));
-        service->ops->cas(service, QUO_STATE_ID, answer->version, quo_slice_of(id), on_id_drawn,
-                          call);
+        service->ops->cas(service, QUO_STATE_ID, answer->version, quo_slice_of(id),
+                          on_store_id_written, call);
     } else {
         snprintf(handover->nodes->mark, sizeof handover->nodes->mark, QUO_STATE_ELSEWHERE "%.*s",
                  (int)QUO_MIN(answer->bytes.len, sizeof id - 1), (const char *)answer->bytes.data);
-        look(call);
+        read_embedded_map(call);
     }
 }
 
-static void learn_id(struct handover_read *call)
+static void read_external_store_id(struct handover_read *call)
 {
     struct quo_cluster_state *service = call->handover->service;
 
-    service->ops->get(service, QUO_STATE_ID, on_id_read, call);
+    service->ops->get(service, QUO_STATE_ID, on_store_id_read, call);
 }
 
-static bool is_elsewhere(struct quo_cluster_state *state)
+static bool is_state_kept_elsewhere(struct quo_cluster_state *state)
 {
     return quo_state_is_elsewhere(
         &QUO_CONTAINER_OF(state, struct quo_handover, state)->nodes->state);
 }
 
-static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
-                void *context)
+static void get_state_after_handover(struct quo_cluster_state *state, enum quo_state_key key,
+                                     quo_state_fn *done, void *context)
 {
     struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
     const uint64_t now_us = quo_mono_us(handover->nodes->env);
     struct handover_read *call;
 
-    if (key != QUO_STATE_MAP && is_elsewhere(state)) {
+    if (key != QUO_STATE_MAP && is_state_kept_elsewhere(state)) {
         done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
         return;
     }
@@ -212,20 +212,22 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
     }
     *call = (struct handover_read){.handover = handover, .done = done, .context = context};
     if (strcmp(handover->nodes->mark, QUO_STATE_ELSEWHERE) == 0)
-        learn_id(call);
+        read_external_store_id(call);
     else
-        look(call);
+        read_embedded_map(call);
 }
 
-static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
-                struct quo_slice bytes, quo_state_fn *done, void *context)
+static void compare_and_set_external(struct quo_cluster_state *state, enum quo_state_key key,
+                                     struct quo_version version, struct quo_slice bytes,
+                                     quo_state_fn *done, void *context)
 {
     struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
 
     handover->service->ops->cas(handover->service, key, version, bytes, done, context);
 }
 
-static void describe_trouble(struct quo_cluster_state *state, struct quo_state_trouble *ret)
+static void describe_external_trouble(struct quo_cluster_state *state,
+                                      struct quo_state_trouble *ret)
 {
     struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
 
@@ -235,8 +237,10 @@ static void describe_trouble(struct quo_cluster_state *state, struct quo_state_t
 void quo_handover_init(struct quo_handover *handover, struct quo_cluster_state *service,
                        struct quo_embedded_state *nodes)
 {
-    static const struct quo_cluster_state_ops ops = {
-        .get = get, .cas = cas, .describe_trouble = describe_trouble, .is_elsewhere = is_elsewhere};
+    static const struct quo_cluster_state_ops ops = {.get = get_state_after_handover,
+                                                     .cas = compare_and_set_external,
+                                                     .describe_trouble = describe_external_trouble,
+                                                     .is_elsewhere = is_state_kept_elsewhere};
 
     snprintf(nodes->mark, sizeof nodes->mark, QUO_STATE_ELSEWHERE); /* The id has yet to be read. */
     *handover = (struct quo_handover){

@@ -47,7 +47,7 @@ static struct {
 
 static char why_not_loaded[QUO_ETCD_ERROR_MAX];
 
-static void *find_function(void *library, const char *name)
+static void *find_libcurl_symbol(void *library, const char *name)
 {
     void *function = library != NULL ? dlsym(library, name) : NULL;
 
@@ -56,18 +56,18 @@ static void *find_function(void *library, const char *name)
     return function;
 }
 
-static void load_library(void)
+static void load_libcurl(void)
 {
     void *library = dlopen(LIBRARY, RTLD_NOW);
 
-#define X(name) *(void **)&libcurl.name = find_function(library, "curl_" #name);
+#define X(name) *(void **)&libcurl.name = find_libcurl_symbol(library, "curl_" #name);
     FUNCTIONS(X)
 #undef X
 }
 
 /* One request */
 
-static size_t take_bytes(char *bytes, size_t size, size_t count, void *context)
+static size_t append_response_bytes(char *bytes, size_t size, size_t count, void *context)
 {
     struct quo_text *answer = context;
 
@@ -79,9 +79,9 @@ static size_t take_bytes(char *bytes, size_t size, size_t count, void *context)
 
 /* Every request gets its own connection. libcurl silently resends a request if a reused connection
  * turns out to be closed, so a change could take effect and still be reported as refused. */
-static void set_options(struct quo_etcd_client *client, const char *url,
-                        const struct quo_text *question, struct curl_slist *headers,
-                        struct quo_text *answer)
+static void set_request_options(struct quo_etcd_client *client, const char *url,
+                                const struct quo_text *question, struct curl_slist *headers,
+                                struct quo_text *answer)
 {
     CURL *curl = client->curl;
 
@@ -91,7 +91,7 @@ static void set_options(struct quo_etcd_client *client, const char *url,
     libcurl.easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)question->size);
     libcurl.easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     libcurl.easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    libcurl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_bytes);
+    libcurl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, append_response_bytes);
     libcurl.easy_setopt(curl, CURLOPT_WRITEDATA, answer);
     libcurl.easy_setopt(curl, CURLOPT_ERRORBUFFER, client->why);
     libcurl.easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
@@ -128,7 +128,8 @@ no_memory:
     return NULL;
 }
 
-static void explain(struct quo_etcd_client *client, long status, const struct quo_text *answer)
+static void explain_http_error(struct quo_etcd_client *client, long status,
+                               const struct quo_text *answer)
 {
     if (answer->size > 0)
         quo_etcd_read_error(answer->data, client->why, sizeof client->why);
@@ -146,8 +147,8 @@ static void explain(struct quo_etcd_client *client, long status, const struct qu
         snprintf(client->why, sizeof client->why, "it answers with status %ld", status);
 }
 
-static enum quo_etcd_reply judge(struct quo_etcd_client *client, CURLcode code,
-                                 const struct quo_text *answer)
+static enum quo_etcd_reply classify_response(struct quo_etcd_client *client, CURLcode code,
+                                             const struct quo_text *answer)
 {
     long sent = 0, status = 0;
 
@@ -161,7 +162,7 @@ static enum quo_etcd_reply judge(struct quo_etcd_client *client, CURLcode code,
     client->was_answered = true;
     if (status == 200 && answer->size > 0)
         return QUO_ETCD_GOOD;
-    explain(client, status, answer);
+    explain_http_error(client, status, answer);
     switch (status) {
     case 400:
     case 401:
@@ -176,8 +177,8 @@ static enum quo_etcd_reply judge(struct quo_etcd_client *client, CURLcode code,
 }
 
 /* `answer` must be empty, and the caller frees it. */
-static enum quo_etcd_reply post(struct quo_etcd_client *client, const char *path,
-                                const struct quo_text *question, struct quo_text *answer)
+static enum quo_etcd_reply post_request(struct quo_etcd_client *client, const char *path,
+                                        const struct quo_text *question, struct quo_text *answer)
 {
     struct curl_slist *headers = make_headers(client);
     char url[ENDPOINT_MAX + 64];
@@ -189,8 +190,8 @@ static enum quo_etcd_reply post(struct quo_etcd_client *client, const char *path
         snprintf(client->why, sizeof client->why, "out of memory");
     } else {
         snprintf(url, sizeof url, "%s/v3/%s", client->endpoints[client->endpoint], path);
-        set_options(client, url, question, headers, answer);
-        reply = judge(client, libcurl.easy_perform(client->curl), answer);
+        set_request_options(client, url, question, headers, answer);
+        reply = classify_response(client, libcurl.easy_perform(client->curl), answer);
     }
     libcurl.slist_free_all(headers);
     return reply;
@@ -198,7 +199,7 @@ static enum quo_etcd_reply post(struct quo_etcd_client *client, const char *path
 
 /* Logging in */
 
-static bool write_login(struct quo_etcd_client *client, struct quo_text *question)
+static bool write_login_request(struct quo_etcd_client *client, struct quo_text *question)
 {
     char *password = NULL;
     size_t len = 0;
@@ -220,8 +221,8 @@ static enum quo_etcd_reply log_in(struct quo_etcd_client *client)
     struct quo_text question = {0}, answer = {0};
     enum quo_etcd_reply reply = QUO_ETCD_NONE;
 
-    if (write_login(client, &question))
-        reply = post(client, "auth/authenticate", &question, &answer);
+    if (write_login_request(client, &question))
+        reply = post_request(client, "auth/authenticate", &question, &answer);
     if (reply == QUO_ETCD_GOOD && !quo_etcd_read_login(answer.data, client->token)) {
         snprintf(client->why, sizeof client->why, "its answer to a login cannot be understood");
         reply = QUO_ETCD_NONE;
@@ -244,7 +245,7 @@ enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const ch
         enum quo_etcd_reply reply = is_fresh ? log_in(client) : QUO_ETCD_GOOD;
         if (reply != QUO_ETCD_GOOD)
             return reply;
-        reply = post(client, path, question, answer);
+        reply = post_request(client, path, question, answer);
         if (reply == QUO_ETCD_LOST && !client->was_answered)
             client->token[0] = '\0';
         if (reply != QUO_ETCD_REFUSED || is_fresh || is_again || client->token[0] == '\0')
@@ -257,7 +258,7 @@ enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const ch
 
 /* Setup and teardown */
 
-static bool has(CURLU *url, CURLUPart part)
+static bool url_has_part(CURLU *url, CURLUPart part)
 {
     char *text = NULL;
     const bool is_there = libcurl.url_get(url, part, &text, 0) == CURLUE_OK;
@@ -266,7 +267,7 @@ static bool has(CURLU *url, CURLUPart part)
     return is_there;
 }
 
-static bool is(CURLU *url, CURLUPart part, const char *wanted)
+static bool url_part_is(CURLU *url, CURLUPart part, const char *wanted)
 {
     char *text = NULL;
     const bool is_same =
@@ -277,16 +278,18 @@ static bool is(CURLU *url, CURLUPart part, const char *wanted)
 }
 
 /* Returns what is wrong, or NULL. */
-static const char *judge_endpoint(CURLU *url, const char *text)
+static const char *find_endpoint_fault(CURLU *url, const char *text)
 {
     if (libcurl.url_set(url, CURLUPART_URL, text, 0) != CURLUE_OK ||
-        !(is(url, CURLUPART_SCHEME, "http") || is(url, CURLUPART_SCHEME, "https")))
+        !(url_part_is(url, CURLUPART_SCHEME, "http") ||
+          url_part_is(url, CURLUPART_SCHEME, "https")))
         return "is not of the form http://HOST:PORT or https://HOST:PORT";
-    if (has(url, CURLUPART_USER) || has(url, CURLUPART_PASSWORD))
+    if (url_has_part(url, CURLUPART_USER) || url_has_part(url, CURLUPART_PASSWORD))
         return "has a user: put him into etcd.user, and his password into etcd.password_file";
-    if (!has(url, CURLUPART_PORT))
+    if (!url_has_part(url, CURLUPART_PORT))
         return "has no port; that of etcd is 2379 as a rule";
-    if (!is(url, CURLUPART_PATH, "/") || has(url, CURLUPART_QUERY) || has(url, CURLUPART_FRAGMENT))
+    if (!url_part_is(url, CURLUPART_PATH, "/") || url_has_part(url, CURLUPART_QUERY) ||
+        url_has_part(url, CURLUPART_FRAGMENT))
         return "has more than host and port";
     return NULL;
 }
@@ -305,7 +308,7 @@ static bool add_endpoint(struct quo_etcd_client *client, CURLU *url, struct quo_
     if (text.len < ENDPOINT_MAX) {
         memcpy(endpoint, text.data, text.len);
         endpoint[text.len] = '\0';
-        fault = judge_endpoint(url, endpoint);
+        fault = find_endpoint_fault(url, endpoint);
     }
     if (fault != NULL) {
         snprintf(why, why_size, "number %u %s", (unsigned)(client->endpoint_count + 1), fault);
@@ -317,7 +320,7 @@ static bool add_endpoint(struct quo_etcd_client *client, CURLU *url, struct quo_
     return true;
 }
 
-static enum quo_status read_endpoints(struct quo_etcd_client *client, char *why, size_t why_size)
+static enum quo_status parse_endpoints(struct quo_etcd_client *client, char *why, size_t why_size)
 {
     const char *at = client->options.endpoints;
     CURLU *url = libcurl.url();
@@ -347,7 +350,7 @@ enum quo_status quo_etcd_client_new(const struct quo_etcd_options *options,
     struct quo_etcd_client *client;
     enum quo_status status;
 
-    pthread_once(&once, load_library);
+    pthread_once(&once, load_libcurl);
     if (why_not_loaded[0] != '\0') {
         snprintf(why, why_size, "needs curl's library; install libcurl4 or libcurl (%.150s)",
                  why_not_loaded);
@@ -360,7 +363,7 @@ enum quo_status quo_etcd_client_new(const struct quo_etcd_options *options,
         return QUO_NO_MEMORY;
     }
     client->options = *options;
-    status = read_endpoints(client, why, why_size);
+    status = parse_endpoints(client, why, why_size);
     if (status == QUO_OK && (client->curl = libcurl.easy_init()) == NULL) {
         snprintf(why, why_size, "cannot be used: out of memory");
         status = QUO_NO_MEMORY;

@@ -3,7 +3,7 @@
 #define TRY_US 5000000u
 
 /* Digits are skipped, because the same reason may name a different port or duration each time. */
-static uint64_t hash_reason(const char *why)
+static uint64_t hash_failure_reason(const char *why)
 {
     uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a */
 
@@ -14,9 +14,9 @@ static uint64_t hash_reason(const char *why)
     return hash;
 }
 
-static bool is_new(struct quo_etcd_condition *condition, const char *why)
+static bool remember_reason_if_new(struct quo_etcd_condition *condition, const char *why)
 {
-    const uint64_t hash = hash_reason(why);
+    const uint64_t hash = hash_failure_reason(why);
 
     for (uint32_t i = 0; i < condition->reason_count; i++) {
         if (condition->reasons[i] == hash)
@@ -29,7 +29,7 @@ static bool is_new(struct quo_etcd_condition *condition, const char *why)
 }
 
 /* The text comes from outside and appears in our responses, so only printable ASCII is kept. */
-static void keep_reason(struct quo_etcd_condition *condition, const char *why)
+static void store_printable_reason(struct quo_etcd_condition *condition, const char *why)
 {
     size_t len = 0;
 
@@ -38,8 +38,8 @@ static void keep_reason(struct quo_etcd_condition *condition, const char *why)
     condition->why[len] = '\0';
 }
 
-static enum quo_etcd_news hear_good(struct quo_etcd_condition *condition,
-                                    const struct quo_etcd_end *end)
+static enum quo_etcd_news note_successful_call(struct quo_etcd_condition *condition,
+                                               const struct quo_etcd_end *end)
 {
     /* A small change may fit in etcd's quota where a large one does not. */
     const bool is_well = end->change_size >= condition->change_size;
@@ -60,7 +60,7 @@ enum quo_etcd_news quo_etcd_condition_hear(struct quo_etcd_condition *condition,
                                            const struct quo_etcd_end *end, uint64_t now_us)
 {
     if (end->is_good)
-        return hear_good(condition, end);
+        return note_successful_call(condition, end);
     if (condition->since_us == 0) {
         condition->since_us = now_us;
         condition->answers = end->was_answered;
@@ -71,8 +71,8 @@ enum quo_etcd_news quo_etcd_condition_hear(struct quo_etcd_condition *condition,
         condition->change_size = QUO_MAX(condition->change_size, end->change_size);
         condition->tried_us = now_us;
     }
-    keep_reason(condition, end->why);
-    if (!is_new(condition, end->why))
+    store_printable_reason(condition, end->why);
+    if (!remember_reason_if_new(condition, end->why))
         return QUO_ETCD_NO_NEWS;
     return condition->answers ? QUO_ETCD_TAKES_NO_CHANGES : QUO_ETCD_IS_AWAY;
 }

@@ -55,14 +55,14 @@ static uint64_t now_us(void)
 
 /* One call */
 
-static bool is_ours(const struct etcd_call *call)
+static bool is_stored_value_ours(const struct etcd_call *call)
 {
     return call->value.revision != 0 && call->value.len == call->len &&
            memcmp(call->value.bytes, call->bytes, call->len) == 0;
 }
 
 /* `is_unsure` means that the change may have taken effect through an earlier endpoint. */
-static bool take_answer(struct etcd_call *call, const char *text, bool is_unsure)
+static bool parse_call_result(struct etcd_call *call, const char *text, bool is_unsure)
 {
     if (!call->is_cas) {
         call->result = QUO_STATE_DONE;
@@ -70,14 +70,14 @@ static bool take_answer(struct etcd_call *call, const char *text, bool is_unsure
     }
     if (!quo_etcd_read_cas(text, &call->value))
         return false;
-    if (call->value.is_put || (is_unsure && is_ours(call)))
+    if (call->value.is_put || (is_unsure && is_stored_value_ours(call)))
         call->result = QUO_STATE_DONE;
     else
         call->result = is_unsure ? QUO_STATE_UNKNOWN : QUO_STATE_CHANGED;
     return true;
 }
 
-static void write_key(const struct quo_etcd *etcd, enum quo_state_key key, char out[64])
+static void format_etcd_key(const struct quo_etcd *etcd, enum quo_state_key key, char out[64])
 {
     static const char *const names[] = {
         [QUO_STATE_MAP] = "map", [QUO_STATE_MOVER] = "mover", [QUO_STATE_ID] = "id"};
@@ -85,14 +85,14 @@ static void write_key(const struct quo_etcd *etcd, enum quo_state_key key, char 
     snprintf(out, 64, "/quorate/%016" PRIx64 "/%s", etcd->cluster, names[key]);
 }
 
-static enum quo_etcd_reply ask(struct quo_etcd *etcd, const struct etcd_call *call,
-                               struct quo_text *answer)
+static enum quo_etcd_reply
+send_call_to_endpoint(struct quo_etcd *etcd, const struct etcd_call *call, struct quo_text *answer)
 {
     struct quo_text question = {0};
     enum quo_etcd_reply reply;
     char key[64];
 
-    write_key(etcd, call->key, key);
+    format_etcd_key(etcd, call->key, key);
     if (call->is_cas)
         quo_etcd_write_cas(quo_slice_of(key), call->revision, quo_slice(call->bytes, call->len),
                            &question);
@@ -105,8 +105,8 @@ static enum quo_etcd_reply ask(struct quo_etcd *etcd, const struct etcd_call *ca
 }
 
 /* An error reported by one endpoint is more useful than another endpoint's silence. */
-static void note_failure(const struct quo_etcd *etcd, bool is_garbled, struct quo_etcd_end *end,
-                         char why[QUO_ETCD_ERROR_MAX])
+static void note_endpoint_failure(const struct quo_etcd *etcd, bool is_garbled,
+                                  struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
 {
     const bool was_answered = quo_etcd_client_was_answered(etcd->client);
 
@@ -118,8 +118,8 @@ static void note_failure(const struct quo_etcd *etcd, bool is_garbled, struct qu
 }
 
 /* Tries the endpoints in turn until one serves the call. Returns the worst of the failures. */
-static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct etcd_call *call,
-                                   struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
+static enum quo_etcd_reply try_each_endpoint(struct quo_etcd *etcd, struct etcd_call *call,
+                                             struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
 {
     enum quo_etcd_reply worst = QUO_ETCD_NONE;
 
@@ -130,13 +130,13 @@ static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct etcd_call *call
 
         if (i > 0 && now_us() >= call->until_us)
             break;
-        reply = ask(etcd, call, &answer);
-        end->is_good =
-            reply == QUO_ETCD_GOOD && take_answer(call, answer.data, worst >= QUO_ETCD_DECIDED);
+        reply = send_call_to_endpoint(etcd, call, &answer);
+        end->is_good = reply == QUO_ETCD_GOOD &&
+                       parse_call_result(call, answer.data, worst >= QUO_ETCD_DECIDED);
         quo_text_free(&answer);
         if (end->is_good)
             break;
-        note_failure(etcd, reply == QUO_ETCD_GOOD, end, why);
+        note_endpoint_failure(etcd, reply == QUO_ETCD_GOOD, end, why);
         worst = QUO_MAX(worst, reply == QUO_ETCD_GOOD ? QUO_ETCD_LOST : reply);
         quo_etcd_client_choose_next(etcd->client);
     }
@@ -144,15 +144,15 @@ static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct etcd_call *call
 }
 
 /* Reads the value, to find out whether a change with an unknown outcome took effect. */
-static enum quo_state_result look(struct quo_etcd *etcd, struct etcd_call *call)
+static enum quo_state_result read_back_unsure_write(struct quo_etcd *etcd, struct etcd_call *call)
 {
     struct etcd_call read = {.key = call->key, .until_us = now_us() + CALL_US};
     char why[QUO_ETCD_ERROR_MAX];
     struct quo_etcd_end end;
 
-    ask_all(etcd, &read, &end, why);
+    try_each_endpoint(etcd, &read, &end, why);
     call->value = read.value;
-    if (end.is_good && is_ours(call))
+    if (end.is_good && is_stored_value_ours(call))
         return QUO_STATE_DONE;
     /* Another revision means that another proxy changed the value, perhaps after our change. */
     return end.is_good && call->value.revision == call->revision ? QUO_STATE_AWAY
@@ -160,24 +160,25 @@ static enum quo_state_result look(struct quo_etcd *etcd, struct etcd_call *call)
 }
 
 /* On failure, `why` holds the reason, and the result points to it. */
-static struct quo_etcd_end serve(struct quo_etcd *etcd, struct etcd_call *call,
-                                 char why[QUO_ETCD_ERROR_MAX])
+static struct quo_etcd_end execute_call(struct quo_etcd *etcd, struct etcd_call *call,
+                                        char why[QUO_ETCD_ERROR_MAX])
 {
     struct quo_etcd_end end;
-    const enum quo_etcd_reply worst = ask_all(etcd, call, &end, why);
+    const enum quo_etcd_reply worst = try_each_endpoint(etcd, call, &end, why);
 
     if (end.is_good)
         return end;
     if (!call->is_cas || worst < QUO_ETCD_DECIDED)
         call->result = QUO_STATE_AWAY;
     else
-        call->result = worst == QUO_ETCD_DECIDED ? look(etcd, call) : QUO_STATE_UNKNOWN;
+        call->result =
+            worst == QUO_ETCD_DECIDED ? read_back_unsure_write(etcd, call) : QUO_STATE_UNKNOWN;
     return end;
 }
 
 /* The thread */
 
-static void note(struct quo_etcd *etcd, const struct quo_etcd_end *end)
+static void update_and_log_health(struct quo_etcd *etcd, const struct quo_etcd_end *end)
 {
     char quoted[2 * QUO_ETCD_ERROR_MAX];
     enum quo_etcd_news news;
@@ -195,7 +196,7 @@ static void note(struct quo_etcd *etcd, const struct quo_etcd_end *end)
 }
 
 /* Sends a change that can never match, to test whether etcd has room for it and permits it. */
-static void try_change(struct quo_etcd *etcd)
+static void probe_etcd_with_write(struct quo_etcd *etcd)
 {
     struct etcd_call call = {.key = QUO_STATE_MAP, .is_cas = true, .revision = REVISION_OF_NONE};
     char why[QUO_ETCD_ERROR_MAX];
@@ -207,14 +208,14 @@ static void try_change(struct quo_etcd *etcd)
     if (call.len == 0 || (call.bytes = calloc(1, call.len)) == NULL)
         return;
     call.until_us = now_us() + CALL_US;
-    end = serve(etcd, &call, why);
-    note(etcd, &end);
+    end = execute_call(etcd, &call, why);
+    update_and_log_health(etcd, &end);
     free(call.bytes);
     free(call.value.bytes);
 }
 
 /* Waits for the next call. Returns NULL when the thread must end. */
-static struct etcd_call *take_call(struct quo_etcd *etcd)
+static struct etcd_call *wait_for_next_call(struct quo_etcd *etcd)
 {
     pthread_mutex_lock(&etcd->mutex);
     while (etcd->first == NULL && !etcd->ends)
@@ -230,19 +231,19 @@ static struct etcd_call *take_call(struct quo_etcd *etcd)
     return call;
 }
 
-static void *run(void *context)
+static void *run_worker_thread(void *context)
 {
     struct quo_etcd *etcd = context;
     char why[QUO_ETCD_ERROR_MAX];
     struct etcd_call *call;
 
-    while ((call = take_call(etcd)) != NULL) {
+    while ((call = wait_for_next_call(etcd)) != NULL) {
         if (now_us() < call->until_us) {
-            const struct quo_etcd_end end = serve(etcd, call, why);
-            note(etcd, &end);
+            const struct quo_etcd_end end = execute_call(etcd, call, why);
+            update_and_log_health(etcd, &end);
         }
         call->mailbox->ops->post(call->mailbox, &call->task);
-        try_change(etcd);
+        probe_etcd_with_write(etcd);
     }
     return NULL;
 }
@@ -256,7 +257,7 @@ static void free_call(struct etcd_call *call)
     free(call);
 }
 
-static void answer_call(struct quo_task *task)
+static void deliver_call_result(struct quo_task *task)
 {
     struct etcd_call *call = QUO_CONTAINER_OF(task, struct etcd_call, task);
     struct quo_state_answer said = {.result = call->result};
@@ -270,7 +271,7 @@ static void answer_call(struct quo_task *task)
     free_call(call);
 }
 
-static bool enqueue(struct quo_etcd *etcd, struct etcd_call *call)
+static bool enqueue_call(struct quo_etcd *etcd, struct etcd_call *call)
 {
     pthread_mutex_lock(&etcd->mutex);
     const bool has_room = etcd->waiting < QUO_ETCD_CALLS_MAX;
@@ -284,8 +285,8 @@ static bool enqueue(struct quo_etcd *etcd, struct etcd_call *call)
     return has_room;
 }
 
-static void submit(struct quo_cluster_state *state, const struct etcd_call *wanted,
-                   struct quo_slice bytes)
+static void submit_call(struct quo_cluster_state *state, const struct etcd_call *wanted,
+                        struct quo_slice bytes)
 {
     struct quo_etcd_state *own = QUO_CONTAINER_OF(state, struct quo_etcd_state, state);
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};
@@ -293,7 +294,7 @@ static void submit(struct quo_cluster_state *state, const struct etcd_call *want
 
     if (call != NULL) {
         *call = *wanted;
-        call->task.run = answer_call;
+        call->task.run = deliver_call_result;
         call->mailbox = own->mailbox;
         call->until_us = now_us() + CALL_US;
         call->result = QUO_STATE_AWAY;
@@ -301,31 +302,32 @@ static void submit(struct quo_cluster_state *state, const struct etcd_call *want
         call->bytes = malloc(bytes.len + 1);
         if (call->bytes != NULL && bytes.len > 0)
             memcpy(call->bytes, bytes.data, bytes.len);
-        if (call->bytes != NULL && enqueue(own->etcd, call))
+        if (call->bytes != NULL && enqueue_call(own->etcd, call))
             return;
         free_call(call);
     }
     wanted->done(wanted->context, &away);
 }
 
-static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
-                void *context)
+static void get_state(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
+                      void *context)
 {
     const struct etcd_call call = {.key = key, .done = done, .context = context};
 
-    submit(state, &call, quo_slice(NULL, 0));
+    submit_call(state, &call, quo_slice(NULL, 0));
 }
 
-static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
-                struct quo_slice bytes, quo_state_fn *done, void *context)
+static void compare_and_set_state(struct quo_cluster_state *state, enum quo_state_key key,
+                                  struct quo_version version, struct quo_slice bytes,
+                                  quo_state_fn *done, void *context)
 {
     const struct etcd_call call = {
         .key = key, .is_cas = true, .revision = version.hlc, .done = done, .context = context};
 
-    submit(state, &call, bytes);
+    submit_call(state, &call, bytes);
 }
 
-static void describe_trouble(struct quo_cluster_state *state, struct quo_state_trouble *ret)
+static void describe_etcd_trouble(struct quo_cluster_state *state, struct quo_state_trouble *ret)
 {
     struct quo_etcd *etcd = QUO_CONTAINER_OF(state, struct quo_etcd_state, state)->etcd;
 
@@ -338,7 +340,7 @@ void quo_etcd_state_init(struct quo_etcd_state *state, struct quo_etcd *etcd,
                          struct quo_mailbox *mailbox)
 {
     static const struct quo_cluster_state_ops ops = {
-        .get = get, .cas = cas, .describe_trouble = describe_trouble};
+        .get = get_state, .cas = compare_and_set_state, .describe_trouble = describe_etcd_trouble};
 
     *state = (struct quo_etcd_state){
         .state = {.ops = &ops, .service = "etcd"}, .etcd = etcd, .mailbox = mailbox};
@@ -368,7 +370,7 @@ enum quo_status quo_etcd_new(const struct quo_etcd_options *options, struct quo_
     pthread_mutex_init(&etcd->mutex, NULL);
     pthread_cond_init(&etcd->changed, NULL);
     status = quo_etcd_client_new(options, &etcd->client, why, why_size);
-    if (status == QUO_OK && pthread_create(&etcd->thread, NULL, run, etcd) == 0) {
+    if (status == QUO_OK && pthread_create(&etcd->thread, NULL, run_worker_thread, etcd) == 0) {
         *ret = etcd;
         return QUO_OK;
     }

@@ -11,7 +11,7 @@
 
 /* Requests */
 
-static void add_base64(struct quo_slice bytes, struct quo_text *text)
+static void append_base64(struct quo_slice bytes, struct quo_text *text)
 {
     char *encoded = malloc(QUO_BASE64_SIZE(bytes.len) + 1);
 
@@ -25,7 +25,7 @@ static void add_base64(struct quo_slice bytes, struct quo_text *text)
 void quo_etcd_write_get(struct quo_slice key, struct quo_text *text)
 {
     quo_text_add(text, "{\"key\":\"");
-    add_base64(key, text);
+    append_base64(key, text);
     quo_text_add(text, "\"}");
 }
 
@@ -33,24 +33,24 @@ void quo_etcd_write_cas(struct quo_slice key, uint64_t revision, struct quo_slic
                         struct quo_text *text)
 {
     quo_text_add(text, "{\"compare\":[{\"target\":\"MOD\",\"result\":\"EQUAL\",\"key\":\"");
-    add_base64(key, text);
+    append_base64(key, text);
     quo_text_add(text,
                  "\",\"mod_revision\":\"%" PRIu64 "\"}],\"success\":[{\"request_put\":", revision);
     quo_text_add(text, "{\"key\":\"");
-    add_base64(key, text);
+    append_base64(key, text);
     quo_text_add(text, "\",\"value\":\"");
-    add_base64(bytes, text);
+    append_base64(bytes, text);
     quo_text_add(text, "\"}}],\"failure\":[{\"request_range\":");
     quo_etcd_write_get(key, text);
     quo_text_add(text, "}]}");
 }
 
-static void print(void *context, const char *bytes, size_t len)
+static void append_json_output(void *context, const char *bytes, size_t len)
 {
     quo_text_append(context, bytes, len);
 }
 
-static void put_text(yajl_gen gen, struct quo_slice text)
+static void write_json_string(yajl_gen gen, struct quo_slice text)
 {
     yajl_gen_string(gen, text.data, text.len);
 }
@@ -63,33 +63,33 @@ void quo_etcd_write_login(struct quo_slice user, struct quo_slice password, stru
         text->failed = true;
         return;
     }
-    yajl_gen_config(gen, yajl_gen_print_callback, print, text);
+    yajl_gen_config(gen, yajl_gen_print_callback, append_json_output, text);
     yajl_gen_map_open(gen);
-    put_text(gen, quo_slice_of("name"));
-    put_text(gen, user);
-    put_text(gen, quo_slice_of("password"));
-    put_text(gen, password);
+    write_json_string(gen, quo_slice_of("name"));
+    write_json_string(gen, user);
+    write_json_string(gen, quo_slice_of("password"));
+    write_json_string(gen, password);
     yajl_gen_map_close(gen);
     yajl_gen_free(gen);
 }
 
 /* Responses */
 
-static yajl_val find(yajl_val in, const char *name, yajl_type type)
+static yajl_val find_json_member(yajl_val in, const char *name, yajl_type type)
 {
     const char *path[] = {name, NULL};
 
     return in != NULL ? yajl_tree_get(in, path, type) : NULL;
 }
 
-static const char *find_text(yajl_val in, const char *name)
+static const char *find_json_string(yajl_val in, const char *name)
 {
-    return YAJL_GET_STRING(find(in, name, yajl_t_string));
+    return YAJL_GET_STRING(find_json_member(in, name, yajl_t_string));
 }
 
-static yajl_val first_of(yajl_val in, const char *name)
+static yajl_val first_array_item(yajl_val in, const char *name)
 {
-    yajl_val list = find(in, name, yajl_t_array);
+    yajl_val list = find_json_member(in, name, yajl_t_array);
 
     return list != NULL && list->u.array.len > 0 ? list->u.array.values[0] : NULL;
 }
@@ -97,7 +97,7 @@ static yajl_val first_of(yajl_val in, const char *name)
 /* A valid revision is never 0. */
 static bool read_revision(yajl_val in, const char *name, uint64_t *ret)
 {
-    const char *text = find_text(in, name);
+    const char *text = find_json_string(in, name);
     char *end;
 
     if (text == NULL || text[0] < '0' || text[0] > '9')
@@ -108,10 +108,10 @@ static bool read_revision(yajl_val in, const char *name, uint64_t *ret)
 }
 
 /* Reads the response to a range request that matches at most one key. */
-static bool read_range(yajl_val range, struct quo_etcd_value *ret)
+static bool parse_range_response(yajl_val range, struct quo_etcd_value *ret)
 {
-    yajl_val found = first_of(range, "kvs");
-    const char *value = find_text(found, "value");
+    yajl_val found = first_array_item(range, "kvs");
+    const char *value = find_json_string(found, "value");
     struct quo_etcd_value read = {0};
 
     if (found != NULL) {
@@ -128,7 +128,7 @@ static bool read_range(yajl_val range, struct quo_etcd_value *ret)
     return true;
 }
 
-static yajl_val parse(const char *text)
+static yajl_val parse_json_object(const char *text)
 {
     yajl_val document = yajl_tree_parse(text, NULL, 0);
 
@@ -140,10 +140,10 @@ static yajl_val parse(const char *text)
 
 bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret)
 {
-    yajl_val document = parse(text);
+    yajl_val document = parse_json_object(text);
     /* etcd's responses always have a header; without one, some other server has answered. */
-    const bool is_good =
-        find(document, "header", yajl_t_object) != NULL && read_range(document, ret);
+    const bool is_good = find_json_member(document, "header", yajl_t_object) != NULL &&
+                         parse_range_response(document, ret);
 
     yajl_tree_free(document);
     return is_good;
@@ -151,18 +151,19 @@ bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret)
 
 bool quo_etcd_read_cas(const char *text, struct quo_etcd_value *ret)
 {
-    yajl_val document = parse(text);
-    yajl_val header = find(document, "header", yajl_t_object);
+    yajl_val document = parse_json_object(text);
+    yajl_val header = find_json_member(document, "header", yajl_t_object);
     struct quo_etcd_value put = {.is_put = true};
     bool is_good;
 
-    if (YAJL_IS_TRUE(find(document, "succeeded", yajl_t_any))) {
+    if (YAJL_IS_TRUE(find_json_member(document, "succeeded", yajl_t_any))) {
         is_good = read_revision(header, "revision", &put.revision);
         if (is_good)
             *ret = put;
     } else {
-        yajl_val range = find(first_of(document, "responses"), "response_range", yajl_t_object);
-        is_good = header != NULL && range != NULL && read_range(range, ret);
+        yajl_val range = find_json_member(first_array_item(document, "responses"), "response_range",
+                                          yajl_t_object);
+        is_good = header != NULL && range != NULL && parse_range_response(range, ret);
     }
     yajl_tree_free(document);
     return is_good;
@@ -170,8 +171,8 @@ bool quo_etcd_read_cas(const char *text, struct quo_etcd_value *ret)
 
 bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
 {
-    yajl_val document = parse(text);
-    const char *token = find_text(document, "token");
+    yajl_val document = parse_json_object(text);
+    const char *token = find_json_string(document, "token");
     /* The token goes into an HTTP header, so it must not contain line breaks. */
     const bool is_good = token != NULL && token[0] != '\0' && strlen(token) < QUO_ETCD_TOKEN_MAX &&
                          strpbrk(token, "\r\n") == NULL;
@@ -184,11 +185,11 @@ bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
 
 void quo_etcd_read_error(const char *text, char *ret, size_t size)
 {
-    yajl_val document = parse(text);
-    const char *error = find_text(document, "error");
+    yajl_val document = parse_json_object(text);
+    const char *error = find_json_string(document, "error");
 
     if (error == NULL) /* etcd 3.6 and later use "message". */
-        error = find_text(document, "message");
+        error = find_json_string(document, "message");
     snprintf(ret, size, "%s", error != NULL ? error : "");
     yajl_tree_free(document);
 }
