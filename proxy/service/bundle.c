@@ -11,12 +11,12 @@
  */
 #define RECORD_BYTES_MAX (1024u * 1024)
 
-static uint64_t end_us(const struct quo_op *op)
+static uint64_t deadline_us_of(const struct quo_op *op)
 {
     return op->started_us + op->want.timeout_ms * UINT64_C(1000);
 }
 
-static bool is_keyed(const struct quo_op *op)
+static bool has_idempotency_key(const struct quo_op *op)
 {
     return quo_opid_is_keyed(&op->write.opid);
 }
@@ -25,36 +25,37 @@ static bool is_keyed(const struct quo_op *op)
  * Another proxy may be running this write too, if it has an Idempotency-Key. Returns the earliest
  * ballot that proxy can have used, or none.
  */
-static struct quo_version first_elsewhere(const struct quo_op *write)
+static struct quo_version lowest_foreign_ballot(const struct quo_op *write)
 {
-    return is_keyed(write) ? write->origin.first : QUO_VERSION_NONE;
+    return has_idempotency_key(write) ? write->origin.first : QUO_VERSION_NONE;
 }
 
 struct quo_version quo_bundle_first_of(const struct quo_op *write)
 {
-    return write->bundled.sent && quo_version_is_none(first_elsewhere(write)) ? write->bundled.first
-                                                                              : write->origin.first;
+    return write->bundled.sent && quo_version_is_none(lowest_foreign_ballot(write))
+               ? write->bundled.first
+               : write->origin.first;
 }
 
 /* Gathering */
 
-static bool may_join(const struct quo_op *write, const struct quo_op *first, uint64_t now_us)
+static bool may_join_bundle(const struct quo_op *write, const struct quo_op *first, uint64_t now_us)
 {
     return !write->is_started &&
            (write->is_part ? write->decides : write->type != QUO_REQUEST_RESOLVE) &&
            !write->bundled.is_left_alone && !quo_op_was_sent(write) && write->want.fallback == 0 &&
            !quo_op_has_period(write) && write->want.r == first->want.r &&
-           write->want.w == first->want.w && now_us < end_us(write);
+           write->want.w == first->want.w && now_us < deadline_us_of(write);
 }
 
-static uint8_t count_writes(const struct quo_op *first, uint64_t now_us)
+static uint8_t count_joinable_writes(const struct quo_op *first, uint64_t now_us)
 {
     const struct quo_op *next = first->turn.first;
     uint8_t count = 1;
 
-    if (!may_join(first, first, now_us))
+    if (!may_join_bundle(first, first, now_us))
         return 0;
-    for (; next != NULL && count < QUO_BUNDLE_MAX && may_join(next, first, now_us); count++)
+    for (; next != NULL && count < QUO_BUNDLE_MAX && may_join_bundle(next, first, now_us); count++)
         next = next->turn.next;
     return count;
 }
@@ -92,19 +93,20 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
 
 /* Raises the bundle's ballot above whatever the write's own must be above, and shortens its
  * deadline to the write's [Z2]. */
-static void admit_write(struct quo_service *service, struct quo_op *bundle, struct quo_op *write)
+static void add_write_to_bundle(struct quo_service *service, struct quo_op *bundle,
+                                struct quo_op *write)
 {
     if (!(write->decides ? QUO_MUTANT(DECISION_BELOW_INTENTS) : QUO_MUTANT(BUNDLE_BELOW_SESSION)))
         bundle->above = QUO_MAX(bundle->above, write->above);
     if (write->origin.is_set)
         bundle->above =
             QUO_MAX(bundle->above, QUO_MAX(write->origin.first.hlc, write->write.since));
-    if (end_us(write) < end_us(bundle) && !QUO_MUTANT(BUNDLE_OUTLIVES_WRITE)) {
+    if (deadline_us_of(write) < deadline_us_of(bundle) && !QUO_MUTANT(BUNDLE_OUTLIVES_WRITE)) {
         bundle->started_us = write->started_us;
         bundle->want.timeout_ms = write->want.timeout_ms;
     }
     bundle->bundle.count++;
-    bundle->bundle.keyed += is_keyed(write);
+    bundle->bundle.keyed += has_idempotency_key(write);
     quo_deadlines_set(&service->deadlines, write, UINT64_MAX);
 }
 
@@ -118,13 +120,13 @@ struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *fir
     if (quo_liveness_has_zone(&service->liveness))
         quo_drive_plan_of(service, first, &plan);
     const uint8_t count =
-        count_writes(first, quo_mono_us(service->env) + 2 * (uint64_t)plan.far_us);
+        count_joinable_writes(first, quo_mono_us(service->env) + 2 * (uint64_t)plan.far_us);
     struct quo_op *bundle = count > 1 ? make_bundle(service, first) : NULL;
     if (bundle == NULL)
         return first;
     quo_queue_lead(&service->queue, bundle, first);
     for (struct quo_op *write = first; bundle->bundle.count < count; write = write->turn.next)
-        admit_write(service, bundle, write);
+        add_write_to_bundle(service, bundle, write);
     return bundle;
 }
 
@@ -144,7 +146,7 @@ struct deciding {
 
 /* Returns whether the write can be answered with this result. With any other, it leaves the bundle
  * and runs by itself. */
-static bool is_final(enum quo_decision decision, const struct quo_change_result *result)
+static bool is_result_final(enum quo_decision decision, const struct quo_change_result *result)
 {
     return (decision == QUO_DECISION_WRITE || decision == QUO_DECISION_KEEP ||
             decision == QUO_DECISION_FOUND) &&
@@ -154,14 +156,15 @@ static bool is_final(enum quo_decision decision, const struct quo_change_result 
 /* Returns the context in which one write of the bundle is applied. No earlier ballot of the bundle
  * has taken effect, so the write counts as never sent. No operation leaves the key's ring yet,
  * because a later write of the bundle may be a retry of it [Z5]. */
-static struct quo_change_context context_of(const struct deciding *d, const struct quo_op *write)
+static struct quo_change_context make_write_context(const struct deciding *d,
+                                                    const struct quo_op *write)
 {
     const struct quo_op *bundle = d->bundle;
     struct quo_change_context context = d->context;
 
     context.ballot = quo_version_in_bundle(d->context.ballot,
                                            (uint32_t)bundle->bundle.count - bundle->bundle.decided);
-    context.first = first_elsewhere(write);
+    context.first = lowest_foreign_ballot(write);
     if (quo_version_is_none(context.first))
         context.first = context.ballot;
     context.sent = false;
@@ -176,7 +179,7 @@ static struct quo_change_context context_of(const struct deciding *d, const stru
 /* Returns WRITE once decided, RECALL if it needs notes first, UNPROVABLE if it must run alone. */
 static enum quo_decision decide_write(struct deciding *d, struct quo_op *write)
 {
-    const struct quo_change_context context = context_of(d, write);
+    const struct quo_change_context context = make_write_context(d, write);
     struct quo_record made;
 
     write->write.since = QUO_MIN(write->write.since, context.ballot.hlc);
@@ -185,7 +188,7 @@ static enum quo_decision decide_write(struct deciding *d, struct quo_op *write)
         &context, &made, &write->result);
     if (decision == QUO_DECISION_RECALL)
         return decision;
-    if (!is_final(decision, &write->result) || !quo_apply_keep(d->service, write, &made))
+    if (!is_result_final(decision, &write->result) || !quo_apply_keep(d->service, write, &made))
         return QUO_DECISION_UNPROVABLE;
     d->bytes += write->part[QUO_OP_RECORD].len;
     d->bundle->bundle.decided++;
@@ -211,7 +214,7 @@ static bool decide_writes(struct deciding *d)
 
     for (; bundle->bundle.decided < bundle->bundle.count && d->bytes < RECORD_BYTES_MAX;
          write = write->turn.next) {
-        const bool is_noted = is_keyed(write) && (noted >> keyed++ & 1) != 0;
+        const bool is_noted = has_idempotency_key(write) && (noted >> keyed++ & 1) != 0;
         const enum quo_decision decision =
             is_noted ? QUO_DECISION_UNPROVABLE : decide_write(d, write);
         if (decision == QUO_DECISION_RECALL)
@@ -227,7 +230,7 @@ static bool decide_writes(struct deciding *d)
 
 /* Makes the final record, by adding the bundle's own operation to the key's ring after its writes
  * [Z4]. Only now are old operations dropped from the ring, if they were stored as notes. */
-static bool finish_record(struct deciding *d, struct quo_record *ret)
+static bool make_final_record(struct deciding *d, struct quo_record *ret)
 {
     struct quo_change_context context = d->context;
     struct quo_op *bundle = d->bundle;
@@ -243,7 +246,7 @@ static bool finish_record(struct deciding *d, struct quo_record *ret)
 /* Finds out what became of the bundle's earlier ballots. Returns FOUND if the results that we still
  * have took effect, and WRITE if no ballot did. Returns UNPROVABLE if that cannot be told, or if
  * the results of the successful ballot are gone. */
-static enum quo_decision find_earlier_ballot(struct deciding *d)
+static enum quo_decision check_earlier_ballots(struct deciding *d)
 {
     struct quo_op *bundle = d->bundle;
     struct quo_record unused;
@@ -265,7 +268,7 @@ static enum quo_decision find_earlier_ballot(struct deciding *d)
  * The writes need versions just below the ballot and above the record found. A version's `node` is
  * random, so there is almost always room.
  */
-static bool has_versions(const struct deciding *d)
+static bool has_room_for_versions(const struct deciding *d)
 {
     const struct quo_version ballot = d->context.ballot;
 
@@ -278,7 +281,7 @@ static bool has_versions(const struct deciding *d)
 static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *ret)
 {
     struct quo_op *bundle = d->bundle;
-    enum quo_decision decision = find_earlier_ballot(d);
+    enum quo_decision decision = check_earlier_ballots(d);
 
     if (decision == QUO_DECISION_WRITE && bundle->bundle.keyed > 0 && d->found != NULL)
         decision = quo_change_make_room(d->found->ring, &d->context.notes, d->context.keyed_max);
@@ -286,13 +289,13 @@ static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *re
         return decision;
     bundle->bundle.decided = 0;
     bundle->bundle.tried = QUO_VERSION_NONE;
-    if (!has_versions(d))
+    if (!has_room_for_versions(d))
         return QUO_DECISION_UNPROVABLE;
     if (!decide_writes(d))
         return QUO_DECISION_RECALL;
     if (!d->has_changed)
         return bundle->bundle.decided > 0 ? QUO_DECISION_KEEP : QUO_DECISION_UNPROVABLE;
-    if (!finish_record(d, ret))
+    if (!make_final_record(d, ret))
         return QUO_DECISION_UNPROVABLE;
     bundle->bundle.tried = d->context.ballot;
     return QUO_DECISION_WRITE;
@@ -327,8 +330,8 @@ enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *b
  * Returns an undecided write to the queue. If it may have taken effect, it continues like a write
  * that was taken over from another proxy.
  */
-static void release_write(struct quo_service *service, const struct quo_op *bundle,
-                          struct quo_op *write)
+static void requeue_undecided_write(struct quo_service *service, const struct quo_op *bundle,
+                                    struct quo_op *write)
 {
     const struct quo_rmw *rmw = &bundle->coordinator.rmw;
 
@@ -341,10 +344,10 @@ static void release_write(struct quo_service *service, const struct quo_op *bund
     write->bundled.is_left_alone |= rmw->outcome.verdict != QUO_VERDICT_WRITTEN;
     write->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};
     quo_op_drop(&service->ops, write, QUO_OP_RECORD);
-    quo_deadlines_set(&service->deadlines, write, end_us(write));
+    quo_deadlines_set(&service->deadlines, write, deadline_us_of(write));
 }
 
-static void answer_first(struct quo_service *service, struct quo_op *bundle)
+static void answer_first_write(struct quo_service *service, struct quo_op *bundle)
 {
     struct quo_outcome outcome = bundle->coordinator.rmw.outcome;
     struct quo_op *write = bundle->turn.first;
@@ -392,11 +395,11 @@ void quo_bundle_end(struct quo_service *service, struct quo_op *bundle)
     quo_audit_answer(service, bundle, outcome, &unseen);
     for (uint8_t i = 0; i < bundle->bundle.count; i++, write = write->turn.next) {
         if (i >= decided)
-            release_write(service, bundle, write);
+            requeue_undecided_write(service, bundle, write);
     }
     if (decided > 0)
         QUO_PROBE(BUNDLE_DECIDED);
     quo_count(&service->stats.bundled, decided);
     for (uint8_t i = 0; i < decided; i++)
-        answer_first(service, bundle);
+        answer_first_write(service, bundle);
 }

@@ -12,8 +12,8 @@ struct note_address {
     uint8_t key[QUO_NOTE_KEY_SIZE];
 };
 
-static void find_place(const struct quo_op *op, const struct quo_effect *effect,
-                       struct note_address *ret)
+static void fill_note_address(const struct quo_op *op, const struct quo_effect *effect,
+                              struct note_address *ret)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
 
@@ -23,8 +23,8 @@ static void find_place(const struct quo_op *op, const struct quo_effect *effect,
     quo_entry_encode(&plan->entry, ret->entry);
 }
 
-static bool ask(struct quo_service *service, const struct quo_op *op, uint16_t round,
-                struct note_address *place, const struct quo_opid *opid)
+static bool send_note_query(struct quo_service *service, const struct quo_op *op, uint16_t round,
+                            struct note_address *place, const struct quo_opid *opid)
 {
     quo_note_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
     const struct quo_msg_query query = {
@@ -45,12 +45,12 @@ bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
     uint16_t round = effect->round;
     struct note_address place;
 
-    find_place(op, effect, &place);
+    fill_note_address(op, effect, &place);
     if (op->bundle.count == 0)
-        return ask(service, op, round, &place, &op->write.opid);
+        return send_note_query(service, op, round, &place, &op->write.opid);
     for (uint8_t i = 0; i < op->bundle.count; i++, write = write->turn.next) {
         if (quo_opid_is_keyed(&write->write.opid) &&
-            !ask(service, op, round--, &place, &write->write.opid))
+            !send_note_query(service, op, round--, &place, &write->write.opid))
             return false;
     }
     return true;
@@ -85,7 +85,8 @@ struct leaving {
     size_t at;
 };
 
-static struct leaving leaving_of(const struct quo_service *service, const struct quo_op *op)
+static struct leaving iterate_entries_to_note(const struct quo_service *service,
+                                              const struct quo_op *op)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, op->ns);
     struct quo_record record;
@@ -99,7 +100,7 @@ static struct leaving leaving_of(const struct quo_service *service, const struct
     };
 }
 
-static bool next_leaving(struct leaving *leaving, struct quo_ring_entry *ret)
+static bool next_entry_to_note(struct leaving *leaving, struct quo_ring_entry *ret)
 {
     return quo_ring_next_note(leaving->ring, leaving->upto, leaving->ballot, leaving->retention_s,
                               &leaving->at, ret);
@@ -107,11 +108,11 @@ static bool next_leaving(struct leaving *leaving, struct quo_ring_entry *ret)
 
 uint16_t quo_notes_count(const struct quo_service *service, const struct quo_op *op)
 {
-    struct leaving leaving = leaving_of(service, op);
+    struct leaving leaving = iterate_entries_to_note(service, op);
     struct quo_ring_entry entry;
     uint16_t count = 0;
 
-    while (next_leaving(&leaving, &entry))
+    while (next_entry_to_note(&leaving, &entry))
         count++;
     return count;
 }
@@ -119,10 +120,10 @@ uint16_t quo_notes_count(const struct quo_service *service, const struct quo_op 
 uint16_t quo_notes_find(const struct quo_service *service, const struct quo_op *op,
                         struct quo_version at)
 {
-    struct leaving leaving = leaving_of(service, op);
+    struct leaving leaving = iterate_entries_to_note(service, op);
     struct quo_ring_entry entry;
 
-    while (next_leaving(&leaving, &entry))
+    while (next_entry_to_note(&leaving, &entry))
         if (quo_version_equal(entry.at, at))
             return (uint16_t)(leaving.at - 1);
     return QUO_RING_MAX;
@@ -131,12 +132,12 @@ uint16_t quo_notes_find(const struct quo_service *service, const struct quo_op *
 bool quo_notes_send(struct quo_service *service, const struct quo_op *op,
                     const struct quo_effect *effect)
 {
-    struct leaving leaving = leaving_of(service, op);
+    struct leaving leaving = iterate_entries_to_note(service, op);
     struct quo_ring_entry entry;
     struct note_address place;
 
-    find_place(op, effect, &place);
-    while (next_leaving(&leaving, &entry))
+    fill_note_address(op, effect, &place);
+    while (next_entry_to_note(&leaving, &entry))
         if (!send_note(service, op, effect, &place, &entry))
             return false;
     return true;

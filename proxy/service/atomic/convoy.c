@@ -66,8 +66,8 @@ void quo_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *resp
     }
 }
 
-static void submit_step(struct quo_convoy_slot *slot, const struct quo_part *part,
-                        quo_answer_fn *answer)
+static void submit_key_step(struct quo_convoy_slot *slot, const struct quo_part *part,
+                            quo_answer_fn *answer)
 {
     const struct quo_convoy *c = slot->convoy;
     struct quo_request request = quo_convoy_request(slot->ns, slot->key->name.key, &c->id, part);
@@ -80,33 +80,33 @@ static void submit_step(struct quo_convoy_slot *slot, const struct quo_part *par
     quo_slot_submit(slot, &request, answer, slot);
 }
 
-static void on_tick(struct quo_sleeper *sleeper);
+static void on_convoy_timer(struct quo_sleeper *sleeper);
 
-static void set_timer(struct quo_convoy *c)
+static void restart_convoy_timer(struct quo_convoy *c)
 {
     const uint64_t tick_us = QUO_MAX(TICK_PHASES * quo_job_phase_us(&c->job), TICK_MIN_US);
 
     quo_job_cancel_sleep(&c->job);
     quo_job_sleep(&c->job,
                   quo_mono_us(c->job.env) + (tick_us << QUO_MIN(c->tries, TICK_DOUBLINGS_MAX)),
-                  on_tick);
+                  on_convoy_timer);
 }
 
-static void on_tick(struct quo_sleeper *sleeper)
+static void on_convoy_timer(struct quo_sleeper *sleeper)
 {
     struct quo_convoy *c = QUO_CONTAINER_OF(sleeper, struct quo_convoy, job.sleeper);
 
     c->is_late = c->job.service->convoys.may_gather = true;
     c->ticks = (uint8_t)QUO_MIN(c->ticks + (c->unsettled < c->slot_count), 2);
     if (c->phase == QUO_CONVOY_HOLDING)
-        set_timer(c);
+        restart_convoy_timer(c);
     quo_convoy_make_due(c);
     quo_convoys_advance(c->job.service);
 }
 
 /* ---- ending ---- */
 
-static void on_carried(void *context, const struct quo_response *response)
+static void on_intent_applied(void *context, const struct quo_response *response)
 {
     struct quo_convoy_slot *slot = context;
 
@@ -116,7 +116,7 @@ static void on_carried(void *context, const struct quo_response *response)
 }
 
 /* Keeps the slot TAKEN while the key has the same intent, and has that settled in the end. */
-static void on_watched(void *context, const struct quo_response *response)
+static void on_rival_intent_read(void *context, const struct quo_response *response)
 {
     struct quo_convoy_slot *slot = context;
     struct quo_service *service = slot->convoy->job.service;
@@ -130,23 +130,23 @@ static void on_watched(void *context, const struct quo_response *response)
     quo_slot_end_operation(slot);
 }
 
-static bool is_watching(const struct quo_convoy_slot *slot)
+static bool must_poll_rival(const struct quo_convoy_slot *slot)
 {
     return slot->state == QUO_SLOT_TAKEN && slot->key->users > 1;
 }
 
-static void watch_rivals(struct quo_sleeper *sleeper)
+static void poll_rival_intents(struct quo_sleeper *sleeper)
 {
     struct quo_convoy *c = QUO_CONTAINER_OF(sleeper, struct quo_convoy, job.sleeper);
     struct quo_convoys *convoys = &c->job.service->convoys;
 
     convoys->is_advancing = true;
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
-        if (!is_watching(slot) || slot->pending > 0)
+        if (!must_poll_rival(slot) || slot->pending > 0)
             continue;
         struct quo_request request = quo_slot_read(slot, slot->key->name.key);
         request.shows_intent = true;
-        quo_slot_submit(slot, &request, on_watched, slot);
+        quo_slot_submit(slot, &request, on_rival_intent_read, slot);
     }
     convoys->is_advancing = false;
     quo_convoy_make_due(c);
@@ -154,31 +154,31 @@ static void watch_rivals(struct quo_sleeper *sleeper)
 }
 
 /* The pause is random, so that rivals do not meet again, and grows with the intent's age. */
-static void plan_watch(struct quo_convoy *c, const struct quo_convoy_slot *slot)
+static void schedule_rival_poll(struct quo_convoy *c, const struct quo_convoy_slot *slot)
 {
     const uint64_t now_us = quo_mono_us(c->job.env);
     const uint64_t unit_us = QUO_MAX(quo_job_phase_us(&c->job), QUO_HELD_UNIT_US);
     const uint64_t window_us = unit_us << QUO_MIN(c->tries + 1u, TICK_DOUBLINGS_MAX - 1);
     const uint64_t grown_us = QUO_MIN((now_us - slot->rival_us) / 8, TICK_MIN_US);
 
-    if (c->job.sleeper.sleeps && c->job.sleeper.wake == watch_rivals)
+    if (c->job.sleeper.sleeps && c->job.sleeper.wake == poll_rival_intents)
         return;
     quo_job_cancel_sleep(&c->job);
     c->is_late = true;
     quo_job_sleep(&c->job, now_us + 1 + quo_random(c->job.env) % window_us + grown_us,
-                  watch_rivals);
+                  poll_rival_intents);
 }
 
 /* Takes the next step on a key that has no operation under way. */
-static void finish_slot(struct quo_convoy *c, struct quo_convoy_slot *slot)
+static void apply_or_release_key(struct quo_convoy *c, struct quo_convoy_slot *slot)
 {
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_CARRY, .verdicts = c->verdicts, .noted = slot->noted};
 
     if (slot->held_us != 0 && !c->is_in_doubt) {
-        submit_step(slot, &part, on_carried);
-    } else if (is_watching(slot)) {
-        plan_watch(c, slot);
+        submit_key_step(slot, &part, on_intent_applied);
+    } else if (must_poll_rival(slot)) {
+        schedule_rival_poll(c, slot);
     } else {
         slot->state = QUO_SLOT_FREE;
         c->slot_count--;
@@ -186,11 +186,11 @@ static void finish_slot(struct quo_convoy *c, struct quo_convoy_slot *slot)
     }
 }
 
-static void finish_slots(struct quo_convoy *c)
+static void finish_keys_and_convoy(struct quo_convoy *c)
 {
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
         if (slot->state != QUO_SLOT_FREE && slot->pending == 0)
-            finish_slot(c, slot);
+            apply_or_release_key(c, slot);
     /* Only a batch at level all is still there, and it is alone. */
     struct quo_convoy_member *m = c->members[0];
     if (c->slot_count > 0 || c->is_due)
@@ -200,16 +200,16 @@ static void finish_slots(struct quo_convoy *c)
     quo_job_end(&c->job);
 }
 
-static void enter_ending(struct quo_convoy *c)
+static void enter_ending_phase(struct quo_convoy *c)
 {
     c->phase = QUO_CONVOY_ENDING;
     c->is_late = false;
-    set_timer(c);
+    restart_convoy_timer(c);
 }
 
 /* ---- deciding ---- */
 
-static void leave_out_member(struct quo_convoy_member *m)
+static void requeue_batch(struct quo_convoy_member *m)
 {
     m->convoy->members[m->number] = NULL;
     m->convoy = NULL;
@@ -217,7 +217,7 @@ static void leave_out_member(struct quo_convoy_member *m)
     quo_member_queue(m);
 }
 
-static void on_decided(void *context, const struct quo_response *response)
+static void on_decision_written(void *context, const struct quo_response *response)
 {
     struct quo_convoy_slot *slot = context;
     struct quo_convoy *c = slot->convoy;
@@ -241,7 +241,7 @@ static uint8_t find_deciding_line(const struct quo_convoy_member *m)
     return 0;
 }
 
-static void answer_judged(struct quo_convoy_member *m)
+static void answer_decided_batch(struct quo_convoy_member *m)
 {
     const struct quo_receipt *decision = &m->convoy->decision.receipt;
 
@@ -253,7 +253,7 @@ static void answer_judged(struct quo_convoy_member *m)
 
 /* Members are answered only now, for only the decision proves that all their keys were held at one
  * moment [X6]. If it may yet be made, the intents must stay for whichever proxy meets them [X5]. */
-static void follow_decision(struct quo_convoy *c)
+static void answer_batches_by_decision(struct quo_convoy *c)
 {
     const struct quo_response *response = &c->decision;
     const bool is_decided = quo_convoy_is_decided(response);
@@ -266,15 +266,15 @@ static void follow_decision(struct quo_convoy *c)
 
     c->verdicts = is_decided ? response->change.verdicts : (struct quo_verdicts){0, 0};
     c->is_in_doubt = !is_decided && !is_unsent && !QUO_MUTANT(RELEASED_IN_DOUBT);
-    enter_ending(c);
+    enter_ending_phase(c);
     for (uint8_t i = 0; i < c->count; i++) {
         struct quo_convoy_member *m = c->members[i];
 
         if (m != NULL && is_ours) {
-            answer_judged(m);
+            answer_decided_batch(m);
         } else if (m != NULL && is_decided && response->change.code == QUO_CHANGE_FENCED) {
             QUO_PROBE(CONVOY_FENCED);
-            leave_out_member(m);
+            requeue_batch(m);
         } else if (m != NULL) {
             quo_member_fail(m, is_unsent ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_UNKNOWN,
                             find_deciding_line(m), response);
@@ -282,14 +282,14 @@ static void follow_decision(struct quo_convoy *c)
     }
 }
 
-static bool is_held(const struct quo_convoy_slot *slot)
+static bool is_key_held(const struct quo_convoy_slot *slot)
 {
     return slot->state == QUO_SLOT_HELD && slot->has_settled;
 }
 
 /* Deals with a member whose key has failed. If it shared that key, the cause may be another
  * member's line, so it tries once more by itself. */
-static void blame_line(struct quo_convoy_member *m, uint8_t line)
+static void retry_or_fail_batch(struct quo_convoy_member *m, uint8_t line)
 {
     const struct quo_convoy_slot *slot = m->keys[line]->owner;
     const struct quo_response *response = &slot->response;
@@ -299,7 +299,7 @@ static void blame_line(struct quo_convoy_member *m, uint8_t line)
         quo_member_run_older(m);
     } else if (slot->users > 1 && quo_mono_us(m->job.env) < m->job.deadline_us) {
         m->is_alone = true;
-        leave_out_member(m);
+        requeue_batch(m);
     } else if (response->change.code == QUO_CHANGE_TOO_LARGE) {
         /* The older steps have a smaller intent, and none at the last key. */
         quo_member_run_older(m);
@@ -309,26 +309,27 @@ static void blame_line(struct quo_convoy_member *m, uint8_t line)
 }
 
 /* Returns whether the member can be judged. Otherwise it has left the convoy. */
-static bool sort_member(const struct quo_convoy *c, struct quo_convoy_member *m)
+static bool keep_batch_if_keys_held(const struct quo_convoy *c, struct quo_convoy_member *m)
 {
-    bool is_whole = is_held(c->decider);
+    bool is_whole = is_key_held(c->decider);
 
     for (uint8_t i = 0; i < m->lines.count; i++) {
         const struct quo_convoy_slot *slot = m->keys[m->lines.order[i]]->owner;
 
         if (slot->state == QUO_SLOT_FAILED) {
-            blame_line(m, m->lines.order[i]);
+            retry_or_fail_batch(m, m->lines.order[i]);
             return false;
         }
         m->has_met_rival |= slot->state == QUO_SLOT_TAKEN;
-        is_whole &= is_held(slot) || (slot->state == QUO_SLOT_TAKEN && QUO_MUTANT(UNHELD_JUDGED));
+        is_whole &=
+            is_key_held(slot) || (slot->state == QUO_SLOT_TAKEN && QUO_MUTANT(UNHELD_JUDGED));
     }
     if (!is_whole)
-        leave_out_member(m);
+        requeue_batch(m);
     return is_whole;
 }
 
-static bool is_answered_early(const struct quo_convoy_member *m)
+static bool mutant_answers_early(const struct quo_convoy_member *m)
 {
     if (m->is_read)
         return QUO_MUTANT(READ_BEFORE_DECISION);
@@ -338,7 +339,7 @@ static bool is_answered_early(const struct quo_convoy_member *m)
                                            : QUO_MUTANT(REFUSAL_BEFORE_DECISION);
 }
 
-static void judge_members(struct quo_convoy *c)
+static void evaluate_batches_and_decide(struct quo_convoy *c)
 {
     uint8_t count = 0;
     bool has_memory = true;
@@ -346,16 +347,16 @@ static void judge_members(struct quo_convoy *c)
     for (uint8_t i = 0; i < c->count; i++) {
         struct quo_convoy_member *m = c->members[i];
 
-        if (m == NULL || !sort_member(c, m))
+        if (m == NULL || !keep_batch_if_keys_held(c, m))
             continue;
         has_memory = has_memory && quo_convoy_judge(m);
         count++;
-        if (has_memory && is_answered_early(m))
+        if (has_memory && mutant_answers_early(m))
             quo_member_answer(m, m->ending, m->fault);
     }
     if (count == 0 || !has_memory) {
         c->verdicts = (struct quo_verdicts){0, 0};
-        enter_ending(c);
+        enter_ending_phase(c);
         for (uint8_t i = 0; i < c->count; i++)
             if (c->members[i] != NULL)
                 quo_member_refuse(c->members[i], QUO_NO_MEMORY);
@@ -366,40 +367,41 @@ static void judge_members(struct quo_convoy *c)
     quo_count(&c->job.stats->convoys, 1);
     c->phase = QUO_CONVOY_DECIDING;
     c->is_late = false;
-    set_timer(c);
+    restart_convoy_timer(c);
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
-        if (is_held(slot))
+        if (is_key_held(slot))
             quo_slot_note(slot);
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_DECIDE, .from = c->from, .verdicts = c->verdicts};
-    submit_step(c->decider, &part, on_decided);
+    submit_key_step(c->decider, &part, on_decision_written);
 }
 
 /* A single batch waits for its late keys, unless others wait for those that it has. */
-static bool must_go_on(const struct quo_convoy *c)
+static bool must_skip_late_keys(const struct quo_convoy *c)
 {
     for (const struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
-        if (slot->has_settled && (c->count > 1 || slot->key->users > 2 || !is_held(slot)))
+        if (slot->has_settled && (c->count > 1 || slot->key->users > 2 || !is_key_held(slot)))
             return true;
     return false;
 }
 
 void quo_convoy_advance(struct quo_convoy *c)
 {
-    if (c->phase == QUO_CONVOY_HOLDING && (c->unsettled == 0 || (c->ticks > 1 && must_go_on(c)))) {
+    if (c->phase == QUO_CONVOY_HOLDING &&
+        (c->unsettled == 0 || (c->ticks > 1 && must_skip_late_keys(c)))) {
         if (c->unsettled > 0)
             QUO_PROBE(CONVOY_WENT_ON);
-        judge_members(c);
+        evaluate_batches_and_decide(c);
     }
     if (c->phase == QUO_CONVOY_DECIDING && c->has_decision)
-        follow_decision(c);
+        answer_batches_by_decision(c);
     if (c->phase == QUO_CONVOY_ENDING)
-        finish_slots(c);
+        finish_keys_and_convoy(c);
 }
 
 /* ---- holding ---- */
 
-static bool keep_record(struct quo_convoy_slot *slot, const struct quo_response *response)
+static bool copy_held_record(struct quo_convoy_slot *slot, const struct quo_response *response)
 {
     struct quo_record *record = &slot->response.record;
 
@@ -417,7 +419,8 @@ static bool keep_record(struct quo_convoy_slot *slot, const struct quo_response 
 }
 
 /* Returns whether a hold that has failed gave way to a rival's ballot. */
-static bool has_given_way(const struct quo_convoy_slot *slot, const struct quo_response *response)
+static bool lost_to_rival_ballot(const struct quo_convoy_slot *slot,
+                                 const struct quo_response *response)
 {
     const struct quo_service *service = slot->convoy->job.service;
 
@@ -427,7 +430,7 @@ static bool has_given_way(const struct quo_convoy_slot *slot, const struct quo_r
 }
 
 /* The batches that are waiting would meet the same rival. */
-static void hand_on_waiting(struct quo_convoys *convoys)
+static void forward_waiting_batches(struct quo_convoys *convoys)
 {
     for (struct quo_convoy_member *m = convoys->first, *next; m != NULL; m = next) {
         next = m->next;
@@ -436,7 +439,7 @@ static void hand_on_waiting(struct quo_convoys *convoys)
     }
 }
 
-static void meet_rival(struct quo_convoy_slot *slot, const struct quo_response *response)
+static void note_rival_holds_key(struct quo_convoy_slot *slot, const struct quo_response *response)
 {
     struct quo_service *service = slot->convoy->job.service;
     struct quo_intent intent;
@@ -445,13 +448,13 @@ static void meet_rival(struct quo_convoy_slot *slot, const struct quo_response *
     slot->rival_us = quo_mono_us(service->env);
     if (quo_intent_of(&response->record, &intent))
         slot->rival = intent.next.version;
-    if (QUO_MUTANT(UNHELD_JUDGED) && keep_record(slot, response))
+    if (QUO_MUTANT(UNHELD_JUDGED) && copy_held_record(slot, response))
         slot->intent.next.version = response->record.version;
     quo_convoys_meet(service, slot->key->name.hash, &response->record);
-    hand_on_waiting(&service->convoys);
+    forward_waiting_batches(&service->convoys);
 }
 
-static void on_held(void *context, const struct quo_response *response)
+static void on_intent_write_result(void *context, const struct quo_response *response)
 {
     struct quo_convoy_slot *slot = context;
     struct quo_intent intent;
@@ -459,14 +462,14 @@ static void on_held(void *context, const struct quo_response *response)
     if (response->outcome != QUO_NOT_APPLIED)
         slot->held_us = QUO_MAX(quo_mono_us(slot->convoy->job.env), 1);
     if ((response->verdict == QUO_VERDICT_DECLINED && response->change.code == QUO_CHANGE_HELD) ||
-        has_given_way(slot, response)) {
-        meet_rival(slot, response);
+        lost_to_rival_ballot(slot, response)) {
+        note_rival_holds_key(slot, response);
     } else if (response->verdict != QUO_VERDICT_WRITTEN) {
         quo_slot_fail(slot, response);
     } else if (slot->state == QUO_SLOT_HOLDING) {
         slot->state = QUO_SLOT_HELD;
         if (quo_intent_find(&response->record, &slot->convoy->id, &intent) &&
-            keep_record(slot, response)) {
+            copy_held_record(slot, response)) {
             slot->intent.next.version = intent.next.version;
             quo_slot_recall(slot, &response->record);
         } else {
@@ -487,8 +490,8 @@ void quo_convoys_on_proposal(struct quo_op *op, const struct quo_record *made,
 }
 
 /* Returns false when out of memory. */
-static bool add_slot(struct quo_convoy *c, struct quo_convoy_key *key,
-                     const struct quo_request *line)
+static bool add_key_slot(struct quo_convoy *c, struct quo_convoy_key *key,
+                         const struct quo_request *line)
 {
     const size_t size = sizeof(struct quo_convoy_slot) + key->lines * sizeof(struct quo_slot_line);
     struct quo_convoy_slot *slot = quo_job_alloc(&c->job, size + key->bytes);
@@ -517,7 +520,7 @@ static bool add_slot(struct quo_convoy *c, struct quo_convoy_key *key,
     return true;
 }
 
-static void add_line(struct quo_convoy_member *m, uint8_t number)
+static void add_line_to_intent(struct quo_convoy_member *m, uint8_t number)
 {
     const struct quo_request *request = &m->lines.list[number].request;
     struct quo_convoy_slot *slot = m->keys[number]->owner;
@@ -541,7 +544,7 @@ static void add_line(struct quo_convoy_member *m, uint8_t number)
 }
 
 /* Returns false when out of memory. */
-static bool add_member(struct quo_convoy *c, struct quo_convoy_member *m)
+static bool add_batch_to_convoy(struct quo_convoy *c, struct quo_convoy_member *m)
 {
     m->convoy = c;
     m->number = c->count;
@@ -549,17 +552,17 @@ static bool add_member(struct quo_convoy *c, struct quo_convoy_member *m)
     c->tries = QUO_MAX(c->tries, m->tries);
     c->job.deadline_us = QUO_MAX(c->job.deadline_us, m->job.deadline_us);
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        if (m->keys[i]->owner == NULL && !add_slot(c, m->keys[i], &m->lines.list[i].request))
+        if (m->keys[i]->owner == NULL && !add_key_slot(c, m->keys[i], &m->lines.list[i].request))
             return false;
-        add_line(m, i);
+        add_line_to_intent(m, i);
     }
     return true;
 }
 
-static void hold_keys(struct quo_convoy *c)
+static void write_intents_to_keys(struct quo_convoy *c)
 {
     c->unsettled = c->slot_count;
-    set_timer(c);
+    restart_convoy_timer(c);
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
         const struct quo_part part = {.type = QUO_PART_CONVOY_HOLD,
                                       .intent = &slot->intent,
@@ -567,7 +570,7 @@ static void hold_keys(struct quo_convoy *c)
 
         slot->intent.ns = c->decider->ns->id;
         slot->intent.key = quo_slice(c->deciding_key, c->decider->key->name.key.len);
-        submit_step(slot, &part, on_held);
+        submit_key_step(slot, &part, on_intent_write_result);
     }
 }
 
@@ -585,13 +588,13 @@ void quo_convoy_begin(struct quo_service *service, struct quo_convoy_member *con
         c->from = quo_job_tick(job).hlc;
         c->begun_ms = quo_now_ms(service);
         for (uint8_t i = 0; i < count && status == QUO_OK; i++)
-            status = add_member(c, members[i]) ? QUO_OK : QUO_BUSY;
+            status = add_batch_to_convoy(c, members[i]) ? QUO_OK : QUO_BUSY;
         if (status == QUO_OK) {
             quo_slice_copy(c->deciding_key, c->decider->key->name.key);
-            hold_keys(c);
+            write_intents_to_keys(c);
             return;
         }
-        enter_ending(c);
+        enter_ending_phase(c);
         quo_convoy_make_due(c);
     }
     for (uint8_t i = 0; i < count; i++)

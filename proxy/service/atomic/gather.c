@@ -6,7 +6,8 @@
 
 /* ---- keys ---- */
 
-static struct quo_convoy_key **find_link(struct quo_convoys *convoys, const struct quo_name *name)
+static struct quo_convoy_key **find_key_link(struct quo_convoys *convoys,
+                                             const struct quo_name *name)
 {
     struct quo_convoy_key **link = &convoys->keys[name->hash % QUO_CONVOY_BUCKETS];
 
@@ -16,10 +17,11 @@ static struct quo_convoy_key **find_link(struct quo_convoys *convoys, const stru
 }
 
 /* Returns NULL when out of memory. */
-static struct quo_convoy_key *use_key(struct quo_service *service, const struct quo_request *line)
+static struct quo_convoy_key *acquire_key_ref(struct quo_service *service,
+                                              const struct quo_request *line)
 {
     const struct quo_name name = quo_name_of(service->name_seed, line->ns->id, line->key);
-    struct quo_convoy_key **link = find_link(&service->convoys, &name), *key = *link;
+    struct quo_convoy_key **link = find_key_link(&service->convoys, &name), *key = *link;
 
     if (key == NULL) {
         key = *link = calloc(1, sizeof *key + name.key.len);
@@ -32,25 +34,25 @@ static struct quo_convoy_key *use_key(struct quo_service *service, const struct 
     return key;
 }
 
-static void drop_key(struct quo_convoys *convoys, struct quo_convoy_key *key)
+static void release_key_ref(struct quo_convoys *convoys, struct quo_convoy_key *key)
 {
     if (--key->users > 0) {
         convoys->may_gather |= key->owner == NULL;
         return;
     }
-    *find_link(convoys, &key->name) = key->next;
+    *find_key_link(convoys, &key->name) = key->next;
     free(key);
 }
 
 void quo_gather_release(struct quo_service *service, struct quo_convoy_key *key)
 {
     key->owner = NULL;
-    drop_key(&service->convoys, key);
+    release_key_ref(&service->convoys, key);
 }
 
 uint64_t quo_convoys_held_us(struct quo_service *service, const struct quo_name *name)
 {
-    const struct quo_convoy_key *key = *find_link(&service->convoys, name);
+    const struct quo_convoy_key *key = *find_key_link(&service->convoys, name);
 
     return key != NULL && key->owner != NULL ? key->owner->held_us : 0;
 }
@@ -64,7 +66,7 @@ void quo_convoys_free(struct quo_convoys *convoys)
 /* ---- waiting ---- */
 
 /* Returns whether the key's owner will hardly release it soon. */
-static bool is_stuck(const struct quo_convoy_key *key)
+static bool is_key_owner_stalled(const struct quo_convoy_key *key)
 {
     return key->owner != NULL &&
            (key->owner->state == QUO_SLOT_TAKEN || key->owner->convoy->is_late);
@@ -77,10 +79,10 @@ bool quo_gather_join(struct quo_convoy_member *m)
     bool is_owned = false;
 
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        m->keys[i] = use_key(service, &m->lines.list[i].request);
+        m->keys[i] = acquire_key_ref(service, &m->lines.list[i].request);
         if (m->keys[i] == NULL) {
             while (i > 0)
-                drop_key(convoys, m->keys[--i]);
+                release_key_ref(convoys, m->keys[--i]);
             return false;
         }
         is_owned |= m->keys[i]->owner != NULL;
@@ -103,14 +105,14 @@ void quo_gather_leave(struct quo_convoy_member *m)
         m->convoy->members[m->number] = NULL;
     m->convoy = NULL;
     for (uint8_t i = 0; i < m->lines.count; i++)
-        drop_key(convoys, m->keys[i]);
+        release_key_ref(convoys, m->keys[i]);
     QUO_QUEUE_REMOVE(convoys->first, convoys->last, m);
     m->place = QUO_MEMBER_NOWHERE;
 }
 
 /* ---- gathering ---- */
 
-static bool needs_reserved(const struct quo_convoy_member *m, uint64_t pass)
+static bool needs_reserved_key(const struct quo_convoy_member *m, uint64_t pass)
 {
     for (uint8_t i = 0; i < m->lines.count; i++)
         if (m->keys[i]->reserved == pass)
@@ -127,18 +129,18 @@ static void reserve_keys(struct quo_convoy_member *m, uint64_t pass)
 
 /* Finds the batches whose keys are free. The others reserve theirs against later ones, unless they
  * wait for a key that is stuck. Returns how many have reserved. */
-static uint32_t find_free(struct quo_convoys *convoys)
+static uint32_t mark_unblocked_batches(struct quo_convoys *convoys)
 {
     uint32_t blocked = 0;
 
     for (struct quo_convoy_member *m = convoys->first; m != NULL; m = m->next) {
         bool may_reserve = m->convoy == NULL;
 
-        m->is_free =
-            m->convoy == NULL && (!needs_reserved(m, convoys->pass) || QUO_MUTANT(NO_RESERVATION));
+        m->is_free = m->convoy == NULL &&
+                     (!needs_reserved_key(m, convoys->pass) || QUO_MUTANT(NO_RESERVATION));
         for (uint8_t i = 0; may_reserve && i < m->lines.count; i++) {
             m->is_free &= m->keys[i]->owner == NULL;
-            may_reserve = !is_stuck(m->keys[i]);
+            may_reserve = !is_key_owner_stalled(m->keys[i]);
         }
         if (!m->is_free && may_reserve) {
             reserve_keys(m, convoys->pass);
@@ -150,17 +152,17 @@ static uint32_t find_free(struct quo_convoys *convoys)
 
 /* Returns whether the batches that could leave with keys that others wait for are the fewer ones.
  * If they left now, the two groups would take turns for good. */
-static bool is_worth_waiting(const struct quo_convoys *convoys, uint32_t blocked)
+static bool should_wait_for_blocked(const struct quo_convoys *convoys, uint32_t blocked)
 {
     uint32_t ahead = 0;
 
     for (const struct quo_convoy_member *m = convoys->first; m != NULL; m = m->next)
-        ahead += m->is_free && needs_reserved(m, convoys->pass);
+        ahead += m->is_free && needs_reserved_key(m, convoys->pass);
     return ahead < QUO_MIN(blocked, QUO_CONVOY_MAX) && !QUO_MUTANT(NO_GATHERING);
 }
 
-static bool has_twin(struct quo_convoy_member *const *members, uint8_t count,
-                     const struct quo_convoy_member *m)
+static bool has_batch_with_same_id(struct quo_convoy_member *const *members, uint8_t count,
+                                   const struct quo_convoy_member *m)
 {
     for (uint8_t i = 0; i < count && !m->is_read; i++)
         if (quo_opid_equal(&members[i]->opid, &m->opid))
@@ -169,7 +171,7 @@ static bool has_twin(struct quo_convoy_member *const *members, uint8_t count,
 }
 
 /* Adds its lines to the load of its keys, unless an intent would get too large. */
-static bool load_lines(const struct quo_convoy_member *m, uint64_t pass)
+static bool add_lines_if_they_fit(const struct quo_convoy_member *m, uint64_t pass)
 {
     size_t sizes[QUO_ATOMIC_MAX];
 
@@ -195,21 +197,21 @@ static void gather_convoy(struct quo_service *service)
     struct quo_convoys *convoys = &service->convoys;
     struct quo_convoy_member *members[QUO_CONVOY_MAX];
     const uint64_t pass = ++convoys->pass;
-    const bool waits = is_worth_waiting(convoys, find_free(convoys));
+    const bool waits = should_wait_for_blocked(convoys, mark_unblocked_batches(convoys));
     uint8_t count = 0;
 
     convoys->may_gather = false;
     for (struct quo_convoy_member *m = convoys->first; m != NULL; m = m->next) {
-        if (m->is_free && waits && needs_reserved(m, pass))
+        if (m->is_free && waits && needs_reserved_key(m, pass))
             reserve_keys(m, pass);
         if (!m->is_free)
             continue;
-        if (has_twin(members, count, m)) {
+        if (has_batch_with_same_id(members, count, m)) {
             convoys->may_gather = true;
             continue;
         }
         if (count == QUO_CONVOY_MAX || (count > 0 && (m->is_alone || members[0]->is_alone)) ||
-            !load_lines(m, pass)) {
+            !add_lines_if_they_fit(m, pass)) {
             convoys->may_gather = true;
             break;
         }

@@ -15,14 +15,14 @@
 /* ---- marks ---- */
 
 /* A rival in another proxy has a mark of its own. */
-static uint64_t hash_of_mark(uint64_t hash, enum quo_rival rival)
+static uint64_t rival_mark_hash(uint64_t hash, enum quo_rival rival)
 {
     return rival == QUO_RIVAL_PROXY ? ~hash : hash;
 }
 
 void quo_convoys_mark(struct quo_service *service, uint64_t hash, enum quo_rival rival)
 {
-    quo_contended_mark(&service->convoys.rivals, hash_of_mark(hash, rival),
+    quo_contended_mark(&service->convoys.rivals, rival_mark_hash(hash, rival),
                        quo_mono_us(service->env));
 }
 
@@ -42,12 +42,12 @@ enum quo_rival quo_convoys_rival(const struct quo_service *service, uint64_t has
     const struct quo_contended *rivals = &service->convoys.rivals;
     const uint64_t now_us = quo_mono_us(service->env);
 
-    if (quo_contended_has(rivals, hash_of_mark(hash, QUO_RIVAL_PROXY), now_us))
+    if (quo_contended_has(rivals, rival_mark_hash(hash, QUO_RIVAL_PROXY), now_us))
         return QUO_RIVAL_PROXY;
     return quo_contended_has(rivals, hash, now_us) ? QUO_RIVAL_LOOP : QUO_RIVAL_NONE;
 }
 
-static uint64_t hash_line(const struct quo_convoy_member *m, uint8_t line)
+static uint64_t hash_key_of_line(const struct quo_convoy_member *m, uint8_t line)
 {
     const struct quo_request *request = &m->lines.list[line].request;
 
@@ -55,7 +55,7 @@ static uint64_t hash_line(const struct quo_convoy_member *m, uint8_t line)
 }
 
 /* Returns the seat for a batch, or UINT32_MAX if it stays. */
-static uint32_t choose_seat(const struct quo_convoy_member *m)
+static uint32_t choose_proposer_for_batch(const struct quo_convoy_member *m)
 {
     const struct quo_service *service = m->job.service;
     const struct quo_convoys *convoys = &service->convoys;
@@ -66,14 +66,14 @@ static uint32_t choose_seat(const struct quo_convoy_member *m)
     if (m->origin.is_set && m->origin.peer >= service->seats.loops)
         return quo_proposer_first(service, QUO_RIVAL_LOOP);
     for (uint8_t i = 0; i < m->lines.count; i++)
-        rival = QUO_MAX(rival, quo_convoys_rival(service, hash_line(m, i)));
+        rival = QUO_MAX(rival, quo_convoys_rival(service, hash_key_of_line(m, i)));
     return quo_proposer_first(service, rival);
 }
 
 /* ---- lists of messages ---- */
 
 /* Takes the next message from a list. Returns false at its end, or if it is malformed. */
-static bool take_message(struct quo_slice *list, struct quo_slice *ret)
+static bool pop_next_message(struct quo_slice *list, struct quo_slice *ret)
 {
     if (list->len < LENGTH_SIZE || quo_get_u32(list->data) > list->len - LENGTH_SIZE)
         return false;
@@ -83,7 +83,7 @@ static bool take_message(struct quo_slice *list, struct quo_slice *ret)
 }
 
 /* Appends the FORWARD of a line at `out`, unless that is NULL. Returns its size in the list. */
-static size_t put_request(const struct quo_convoy_member *m, uint8_t line, uint8_t *out)
+static size_t encode_request(const struct quo_convoy_member *m, uint8_t line, uint8_t *out)
 {
     const struct quo_request *request = &m->lines.list[line].request;
     const uint32_t left_ms = quo_job_left_ms(&m->job);
@@ -114,7 +114,7 @@ static size_t put_request(const struct quo_convoy_member *m, uint8_t line, uint8
 }
 
 /* The same for its FORWARDED. `scratch` has room for the line's record. */
-static size_t put_response(const struct quo_response *response, uint8_t *scratch, uint8_t *out)
+static size_t encode_response(const struct quo_response *response, uint8_t *scratch, uint8_t *out)
 {
     const bool has_record = !quo_version_is_none(response->record.version);
     const size_t record_size = has_record ? quo_record_size(&response->record) : 0;
@@ -134,7 +134,7 @@ static size_t put_response(const struct quo_response *response, uint8_t *scratch
 
 /* ---- our batches ---- */
 
-static void plan_check(struct quo_convoy_member *m)
+static void schedule_stall_check(struct quo_convoy_member *m)
 {
     quo_member_sleep(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
 }
@@ -142,16 +142,16 @@ static void plan_check(struct quo_convoy_member *m)
 bool quo_handing_try(struct quo_convoy_member *m)
 {
     struct quo_service *service = m->job.service;
-    const uint32_t seat = choose_seat(m);
+    const uint32_t seat = choose_proposer_for_batch(m);
     size_t size = 0, at = 0;
 
     for (uint8_t i = 0; seat != UINT32_MAX && i < m->lines.count; i++)
-        size += put_request(m, i, NULL);
+        size += encode_request(m, i, NULL);
     uint8_t *bytes = size > 0 && size <= HANDED_BYTES_MAX ? malloc(size) : NULL;
     if (bytes == NULL)
         return false;
     for (uint8_t i = 0; i < m->lines.count; i++)
-        at += put_request(m, i, bytes + at);
+        at += encode_request(m, i, bytes + at);
     const struct quo_msg_forward_batch message = {quo_slice(bytes, size)};
     m->id = ++service->convoys.handed;
     const enum quo_status status =
@@ -166,12 +166,12 @@ bool quo_handing_try(struct quo_convoy_member *m)
     m->seat = seat;
     quo_proposer_note_sent(service, seat);
     quo_count(&service->stats.forwards, 1);
-    plan_check(m);
+    schedule_stall_check(m);
     return true;
 }
 
 /* The batch goes on here. `was_taken` says that the other proposer may carry it out. */
-static void take_back_batch(struct quo_convoy_member *m, bool was_taken)
+static void requeue_batch_locally(struct quo_convoy_member *m, bool was_taken)
 {
     m->must_stay = true;
     m->may_be_applied |= was_taken && !m->is_read && !QUO_MUTANT(BATCH_FORGETS_FORWARD);
@@ -181,9 +181,9 @@ static void take_back_batch(struct quo_convoy_member *m, bool was_taken)
 void quo_handing_check(struct quo_convoy_member *m)
 {
     if (m->seat >= m->job.service->seats.loops && quo_proposer_is_stalled(m->job.service, m->seat))
-        take_back_batch(m, true);
+        requeue_batch_locally(m, true);
     else
-        plan_check(m);
+        schedule_stall_check(m);
 }
 
 void quo_convoys_on_down(struct quo_service *service, uint64_t seat)
@@ -195,13 +195,13 @@ void quo_convoys_on_down(struct quo_service *service, uint64_t seat)
         const bool is_lost = m->seat == seat;
 
         if (is_lost)
-            take_back_batch(m, true);
+            requeue_batch_locally(m, true);
         m = is_lost ? service->convoys.away : m->next;
     }
     quo_convoys_advance(service);
 }
 
-static bool read_responses(struct quo_convoy_member *m, const struct quo_msg_forwarded_batch *batch)
+static bool decode_answers(struct quo_convoy_member *m, const struct quo_msg_forwarded_batch *batch)
 {
     const bool has_all = batch->ending == QUO_ATOMIC_WRITTEN;
     struct quo_slice list = batch->lines, body;
@@ -212,7 +212,7 @@ static bool read_responses(struct quo_convoy_member *m, const struct quo_msg_for
     for (uint8_t i = 0; i < m->lines.count; i++) {
         if (!has_all && i != batch->line)
             continue;
-        if (!take_message(&list, &body) ||
+        if (!pop_next_message(&list, &body) ||
             !quo_forward_read_response(m->job.service, body, &response))
             return false;
         response.change.replayed &= !m->may_be_applied;
@@ -221,33 +221,33 @@ static bool read_responses(struct quo_convoy_member *m, const struct quo_msg_for
     return true;
 }
 
-static void renew_marks(struct quo_convoy_member *m, uint16_t shared)
+static void renew_contention_marks(struct quo_convoy_member *m, uint16_t shared)
 {
     struct quo_service *service = m->job.service;
     const enum quo_rival rival = m->seat < service->seats.loops ? QUO_RIVAL_LOOP : QUO_RIVAL_PROXY;
 
     for (uint8_t i = 0; i < m->lines.count; i++)
         if ((shared >> i & 1) != 0)
-            quo_convoys_mark(service, hash_line(m, i), rival);
+            quo_convoys_mark(service, hash_key_of_line(m, i), rival);
     m->shared |= shared;
     m->has_met_rival |= shared != 0;
 }
 
 /* Another proposer's failure says nothing about the nodes that this one reaches. */
-static void take_answer(struct quo_convoy_member *m, struct quo_slice body)
+static void on_forwarded_batch_answer(struct quo_convoy_member *m, struct quo_slice body)
 {
     struct quo_msg_forwarded_batch batch;
 
     if (quo_msg_forwarded_batch_decode(body, &batch) != QUO_OK ||
-        (batch.ending != 0 && !read_responses(m, &batch)) || batch.ending == QUO_ATOMIC_UNKNOWN) {
-        take_back_batch(m, true);
+        (batch.ending != 0 && !decode_answers(m, &batch)) || batch.ending == QUO_ATOMIC_UNKNOWN) {
+        requeue_batch_locally(m, true);
     } else if (batch.ending == 0 ||
                (batch.ending == QUO_ATOMIC_UNDONE &&
                 m->lines.list[batch.line].response.verdict != QUO_VERDICT_DECLINED)) {
-        take_back_batch(m, false);
+        requeue_batch_locally(m, false);
     } else {
         QUO_PROBE(BATCH_FORWARDED);
-        renew_marks(m, batch.shared);
+        renew_contention_marks(m, batch.shared);
         quo_member_answer(m, (enum quo_atomic_ending)batch.ending, batch.line);
     }
 }
@@ -264,17 +264,17 @@ void quo_handing_answer(const struct quo_convoy_member *m, enum quo_atomic_endin
     size_t size = 0, at = 0;
 
     for (uint8_t i = first; i < end; i++)
-        size += put_response(m->lines.responses[i], NULL, NULL);
+        size += encode_response(m->lines.responses[i], NULL, NULL);
     uint8_t *bytes = size > 0 && size <= QUO_RECORD_MAX ? malloc(2 * size) : NULL;
     for (uint8_t i = first; i < end && bytes != NULL; i++)
-        at += put_response(m->lines.responses[i], bytes + size, bytes + at);
+        at += encode_response(m->lines.responses[i], bytes + size, bytes + at);
     message.lines = quo_slice(bytes, at);
     (void)quo_send_forwarded_batch(m->job.service->seats.transport, m->origin.peer, m->origin.id,
                                    &message);
     free(bytes);
 }
 
-static bool fits_batch(const struct quo_request *lines, uint8_t count)
+static bool is_line_valid_in_batch(const struct quo_request *lines, uint8_t count)
 {
     const struct quo_request *line = &lines[count];
 
@@ -287,7 +287,8 @@ static bool fits_batch(const struct quo_request *lines, uint8_t count)
 }
 
 /* Returns false if the batch is not taken. */
-static bool take_batch(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
+static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
+                                   const struct quo_frame *frame)
 {
     struct quo_request lines[QUO_ATOMIC_MAX];
     struct quo_atomic_request request = {.lines = lines};
@@ -298,9 +299,9 @@ static bool take_batch(struct quo_service *service, uint64_t peer, const struct 
 
     if (quo_msg_forward_batch_decode(frame->body, &batch) != QUO_OK)
         return false;
-    for (; request.count < QUO_ATOMIC_MAX && take_message(&batch.lines, &body); request.count++)
+    for (; request.count < QUO_ATOMIC_MAX && pop_next_message(&batch.lines, &body); request.count++)
         if (!quo_handed_read_line(service, peer, body, &lines[request.count], &hops) ||
-            !fits_batch(lines, request.count))
+            !is_line_valid_in_batch(lines, request.count))
             return false;
     if (request.count < 2 || batch.lines.len > 0)
         return false;
@@ -324,7 +325,7 @@ void quo_convoys_on_frame(struct quo_service *service, uint64_t peer, const stru
     struct quo_convoy_member *m = service->convoys.away;
 
     if (frame->type == QUO_MESSAGE_FORWARD_BATCH) {
-        if (!take_batch(service, peer, frame))
+        if (!accept_forwarded_batch(service, peer, frame))
             (void)quo_send_forwarded_batch(service->seats.transport, peer, frame->id,
                                            &(struct quo_msg_forwarded_batch){.ending = 0});
         return;
@@ -336,7 +337,7 @@ void quo_convoys_on_frame(struct quo_service *service, uint64_t peer, const stru
     while (m != NULL && (m->id != frame->id || m->seat != peer))
         m = m->next;
     if (m != NULL)
-        take_answer(m, frame->body);
+        on_forwarded_batch_answer(m, frame->body);
     else
         quo_count(&service->stats.late_replies, 1);
     quo_convoys_advance(service);

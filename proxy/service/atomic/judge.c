@@ -2,16 +2,16 @@
 #include "proxy/change/lineage.h"
 #include "proxy/service/atomic/internal.h"
 
-static struct quo_convoy_slot *slot_of(const struct quo_convoy_member *m, uint8_t line)
+static struct quo_convoy_slot *key_slot_of_line(const struct quo_convoy_member *m, uint8_t line)
 {
     return m->keys[line]->owner;
 }
 
 /* Gives a line its response, which shows the key as the members so far have left it. */
-static void show_line(struct quo_convoy_member *m, uint8_t line,
-                      const struct quo_change_result *result)
+static void set_line_response(struct quo_convoy_member *m, uint8_t line,
+                              const struct quo_change_result *result)
 {
-    const struct quo_convoy_slot *slot = slot_of(m, line);
+    const struct quo_convoy_slot *slot = key_slot_of_line(m, line);
     const bool is_done = result->code == QUO_CHANGE_DONE;
     struct quo_response response = {
         .verdict = is_done ? QUO_VERDICT_WRITTEN : QUO_VERDICT_DECLINED,
@@ -36,19 +36,20 @@ static void show_line(struct quo_convoy_member *m, uint8_t line,
     quo_atomic_keep(&m->job, &m->lines.list[line], &response);
 }
 
-static void blame_line(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line,
-                       const struct quo_change_result *result)
+static void fail_batch_at_line(struct quo_convoy_member *m, enum quo_atomic_ending ending,
+                               uint8_t line, const struct quo_change_result *result)
 {
     m->ending = ending;
     m->fault = line;
-    show_line(m, line, result);
+    set_line_response(m, line, result);
 }
 
 /* ---- repeated requests ---- */
 
-static bool find_entry(const struct quo_convoy_member *m, uint8_t line, struct quo_ring_entry *ret)
+static bool find_past_result(const struct quo_convoy_member *m, uint8_t line,
+                             struct quo_ring_entry *ret)
 {
-    const struct quo_convoy_slot *slot = slot_of(m, line);
+    const struct quo_convoy_slot *slot = key_slot_of_line(m, line);
     const struct quo_slot_line *ours = &slot->lines[m->places[line]];
 
     if (quo_ring_find(slot->response.record.ring, &m->opid, ret))
@@ -58,8 +59,7 @@ static bool find_entry(const struct quo_convoy_member *m, uint8_t line, struct q
 }
 
 /* A fence and an operator's statement were written without knowing the request. */
-static bool is_another_request(const struct quo_convoy_member *m,
-                               const struct quo_ring_entry *entry)
+static bool is_id_reused(const struct quo_convoy_member *m, const struct quo_ring_entry *entry)
 {
     const uint64_t digest = entry->digest & ~(uint64_t)QUO_PART_LINES;
 
@@ -67,9 +67,9 @@ static bool is_another_request(const struct quo_convoy_member *m,
 }
 
 /* If the keys remember different things, the entry with the highest rank counts. */
-static int rank_entry(const struct quo_convoy_member *m, const struct quo_ring_entry *entry)
+static int rank_past_result(const struct quo_convoy_member *m, const struct quo_ring_entry *entry)
 {
-    if (is_another_request(m, entry))
+    if (is_id_reused(m, entry))
         return 4;
     return entry->code == QUO_CHANGE_DONE ? 3 : entry->code != QUO_CHANGE_FENCED ? 2 : 1;
 }
@@ -82,12 +82,13 @@ static void replay_success(struct quo_convoy_member *m)
     m->ending = QUO_ATOMIC_WRITTEN;
     for (uint8_t i = 0; i < m->lines.count; i++) {
         const bool is_known =
-            find_entry(m, i, &entry) && entry.code == QUO_CHANGE_DONE && entry.digest != 0;
-        show_line(m, i,
-                  &(struct quo_change_result){.replayed = !m->may_be_applied,
-                                              .has_counter = is_known,
-                                              .counter = is_known ? entry.result : 0,
-                                              .changed = is_known ? entry.at : QUO_VERSION_NONE});
+            find_past_result(m, i, &entry) && entry.code == QUO_CHANGE_DONE && entry.digest != 0;
+        set_line_response(
+            m, i,
+            &(struct quo_change_result){.replayed = !m->may_be_applied,
+                                        .has_counter = is_known,
+                                        .counter = is_known ? entry.result : 0,
+                                        .changed = is_known ? entry.at : QUO_VERSION_NONE});
     }
 }
 
@@ -99,19 +100,19 @@ static void replay_refusal(struct quo_convoy_member *m, uint8_t line,
 
     if (named > 0 && named <= m->lines.count)
         line = named - 1;
-    const struct quo_version changed = slot_of(m, line)->passage.record.changed;
-    blame_line(m, QUO_ATOMIC_REFUSED, line,
-               &(struct quo_change_result){.code = entry->code,
-                                           .replayed = !m->may_be_applied,
-                                           .has_counter = entry->code == QUO_CHANGE_BOUND,
-                                           .counter = entry->result,
-                                           .changed = quo_version_compare(changed, entry->at) > 0
-                                                          ? QUO_VERSION_NONE
-                                                          : changed});
+    const struct quo_version changed = key_slot_of_line(m, line)->passage.record.changed;
+    fail_batch_at_line(
+        m, QUO_ATOMIC_REFUSED, line,
+        &(struct quo_change_result){
+            .code = entry->code,
+            .replayed = !m->may_be_applied,
+            .has_counter = entry->code == QUO_CHANGE_BOUND,
+            .counter = entry->result,
+            .changed = quo_version_compare(changed, entry->at) > 0 ? QUO_VERSION_NONE : changed});
 }
 
 /* Returns whether any of its keys remembers the batch, which then has that answer. */
-static bool replay_member(struct quo_convoy_member *m)
+static bool replay_if_already_run(struct quo_convoy_member *m)
 {
     struct quo_ring_entry entry, best = {.code = QUO_CHANGE_DONE};
     const uint8_t count = QUO_MUTANT(ONE_RING_ASKED) ? 1 : m->lines.count;
@@ -119,17 +120,17 @@ static bool replay_member(struct quo_convoy_member *m)
     int rank = 0;
 
     for (uint8_t i = 0; i < count; i++) {
-        if (!find_entry(m, m->lines.order[i], &entry) || rank_entry(m, &entry) <= rank)
+        if (!find_past_result(m, m->lines.order[i], &entry) || rank_past_result(m, &entry) <= rank)
             continue;
-        rank = rank_entry(m, &entry);
+        rank = rank_past_result(m, &entry);
         best = entry;
         line = m->lines.order[i];
     }
     if (rank == 0)
         return false;
-    if (is_another_request(m, &best))
-        blame_line(m, QUO_ATOMIC_UNDONE, line,
-                   &(struct quo_change_result){.code = QUO_CHANGE_KEY_REUSED});
+    if (is_id_reused(m, &best))
+        fail_batch_at_line(m, QUO_ATOMIC_UNDONE, line,
+                           &(struct quo_change_result){.code = QUO_CHANGE_KEY_REUSED});
     else if (best.code == QUO_CHANGE_DONE)
         replay_success(m);
     else
@@ -138,19 +139,19 @@ static bool replay_member(struct quo_convoy_member *m)
 }
 
 /* Returns whether a key may have forgotten an earlier request with the same id, and refuses it. */
-static bool refuse_for_history(struct quo_convoy_member *m)
+static bool refuse_if_history_lost(struct quo_convoy_member *m)
 {
     const uint64_t submitted = m->since + ((uint64_t)QUO_WARM_IDLE_MS << 16);
 
     for (uint8_t i = 0; i < m->lines.count && !QUO_MUTANT(HIST_IGNORED); i++) {
-        const struct quo_convoy_slot *slot = slot_of(m, m->lines.order[i]);
+        const struct quo_convoy_slot *slot = key_slot_of_line(m, m->lines.order[i]);
 
         if (quo_lineage_shows(&slot->response.record, QUO_LINEAGE_RING_AND_NOTES, &m->opid,
                               slot->floor, QUO_MIN(submitted, slot->intent.next.version.hlc),
                               slot->ns->retention_s))
             continue;
-        blame_line(m, QUO_ATOMIC_UNDONE, m->lines.order[i],
-                   &(struct quo_change_result){.code = QUO_CHANGE_HISTORY_LOST});
+        fail_batch_at_line(m, QUO_ATOMIC_UNDONE, m->lines.order[i],
+                           &(struct quo_change_result){.code = QUO_CHANGE_HISTORY_LOST});
         return true;
     }
     return false;
@@ -160,21 +161,22 @@ static bool refuse_for_history(struct quo_convoy_member *m)
 
 /* Returns whether a line's namespace is at its quota, and refuses the batch without recording it.
  */
-static bool refuse_for_quota(struct quo_convoy_member *m)
+static bool refuse_if_over_quota(struct quo_convoy_member *m)
 {
     for (uint8_t i = 0; i < m->lines.count; i++) {
         if (!m->lines.list[i].request.write.only_replays)
             continue;
-        blame_line(m, QUO_ATOMIC_UNDONE, i, &(struct quo_change_result){.code = QUO_CHANGE_IS_NEW});
+        fail_batch_at_line(m, QUO_ATOMIC_UNDONE, i,
+                           &(struct quo_change_result){.code = QUO_CHANGE_IS_NEW});
         return true;
     }
     return false;
 }
 
-static struct quo_change_result run_line(const struct quo_convoy_member *m, uint8_t number,
-                                         bool applies)
+static struct quo_change_result check_or_apply_line(const struct quo_convoy_member *m,
+                                                    uint8_t number, bool applies)
 {
-    struct quo_convoy_slot *slot = slot_of(m, number);
+    struct quo_convoy_slot *slot = key_slot_of_line(m, number);
     const uint8_t place = m->places[number];
     struct quo_intent_line line;
 
@@ -186,26 +188,26 @@ static struct quo_change_result run_line(const struct quo_convoy_member *m, uint
 }
 
 /* If several lines fail, the one with the first key counts, as in older releases. */
-static bool judge_lines(struct quo_convoy_member *m)
+static bool check_then_apply_lines(struct quo_convoy_member *m)
 {
     struct quo_verdicts *verdicts = &m->convoy->verdicts;
     struct quo_change_result result;
 
     verdicts->judged |= UINT64_C(1) << m->number;
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        result = run_line(m, m->lines.order[i], false);
+        result = check_or_apply_line(m, m->lines.order[i], false);
         if (result.code == QUO_CHANGE_DONE)
             continue;
-        blame_line(m, QUO_ATOMIC_REFUSED, m->lines.order[i], &result);
+        fail_batch_at_line(m, QUO_ATOMIC_REFUSED, m->lines.order[i], &result);
         return result.code != QUO_CHANGE_NO_MEMORY;
     }
     verdicts->applied |= UINT64_C(1) << m->number;
     m->ending = QUO_ATOMIC_WRITTEN;
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        result = run_line(m, i, true);
+        result = check_or_apply_line(m, i, true);
         if (result.code != QUO_CHANGE_DONE)
             return false;
-        show_line(m, i, &result);
+        set_line_response(m, i, &result);
     }
     return true;
 }
@@ -214,11 +216,12 @@ bool quo_convoy_judge(struct quo_convoy_member *m)
 {
     m->fault = 0;
     if (!m->is_read)
-        return replay_member(m) || refuse_for_history(m) || refuse_for_quota(m) || judge_lines(m);
+        return replay_if_already_run(m) || refuse_if_history_lost(m) || refuse_if_over_quota(m) ||
+               check_then_apply_lines(m);
     QUO_PROBE(CONVOY_READ);
     m->ending = QUO_ATOMIC_WRITTEN;
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        show_line(m, i, &(struct quo_change_result){.code = QUO_CHANGE_DONE});
+        set_line_response(m, i, &(struct quo_change_result){.code = QUO_CHANGE_DONE});
         if (m->lines.list[i].response.verdict == QUO_VERDICT_REFUSED) {
             m->ending = QUO_ATOMIC_UNDONE;
             m->fault = i;

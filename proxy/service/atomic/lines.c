@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-static size_t size_of(const struct quo_request *request)
+static size_t line_payload_size(const struct quo_request *request)
 {
     return request->key.len + request->write.content_type.len + request->write.value.len;
 }
@@ -12,7 +12,7 @@ size_t quo_atomic_lines_size(const struct quo_atomic_request *request)
     size_t size = request->count * sizeof(struct quo_atomic_line);
 
     for (uint8_t i = 0; i < request->count; i++)
-        size += size_of(&request->lines[i]);
+        size += line_payload_size(&request->lines[i]);
     return size;
 }
 
@@ -28,7 +28,7 @@ static int compare_keys(const struct quo_request *a, const struct quo_request *b
     return a->key.len < b->key.len ? -1 : a->key.len > b->key.len;
 }
 
-static void put_in_order(struct quo_atomic_lines *lines)
+static void sort_lines_by_key(struct quo_atomic_lines *lines)
 {
     for (uint8_t i = 0; i < lines->count; i++) {
         uint8_t at = i;
@@ -63,7 +63,7 @@ enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
         line->write.value = quo_slice_put(&at, line->write.value);
         ret->responses[i] = &list[i].response;
     }
-    put_in_order(ret);
+    sort_lines_by_key(ret);
     return QUO_OK;
 }
 
@@ -77,7 +77,7 @@ void quo_atomic_lines_free(struct quo_atomic_lines *lines)
 }
 
 /* The buffer of the previous response is reused if it is large enough. */
-static bool make_room(struct quo_job *job, struct quo_atomic_line *line, size_t size)
+static bool grow_response_buffer(struct quo_job *job, struct quo_atomic_line *line, size_t size)
 {
     if (size <= line->kept_size)
         return true;
@@ -102,7 +102,7 @@ void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
     quo_record_release(ours);
     if (record->content_type.len + record->value.len == 0)
         return;
-    if (!make_room(job, line, record->content_type.len + record->value.len)) {
+    if (!grow_response_buffer(job, line, record->content_type.len + record->value.len)) {
         line->response.verdict = QUO_VERDICT_REFUSED;
         line->response.refusal = QUO_NO_MEMORY;
         return;

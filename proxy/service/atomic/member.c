@@ -8,12 +8,12 @@
 /* The newest batch is one of so many in the moving average. */
 #define SHARING_WEIGHT 16u
 
-static void release_member(struct quo_job *job)
+static void free_batch_lines(struct quo_job *job)
 {
     quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct quo_convoy_member, job)->lines);
 }
 
-static void leave_place(struct quo_convoy_member *m)
+static void unlink_from_queues(struct quo_convoy_member *m)
 {
     if (m->place == QUO_MEMBER_HERE)
         quo_gather_leave(m);
@@ -26,8 +26,8 @@ static void leave_place(struct quo_convoy_member *m)
 
 /* Gives a line the id by which the batch can be looked up at its key. A check has none, and no
  * ETag, because it writes no value. */
-static void name_line(const struct quo_convoy_member *m, enum quo_atomic_ending ending,
-                      struct quo_atomic_line *line)
+static void set_line_operation_id(const struct quo_convoy_member *m, enum quo_atomic_ending ending,
+                                  struct quo_atomic_line *line)
 {
     struct quo_response *response = &line->response;
     const bool is_idle_check =
@@ -44,7 +44,7 @@ static void name_line(const struct quo_convoy_member *m, enum quo_atomic_ending 
         response->receipt.version = response->change.changed = QUO_VERSION_NONE;
 }
 
-static void count_ending(const struct quo_convoy_member *m, enum quo_atomic_ending ending)
+static void count_batch_outcome(const struct quo_convoy_member *m, enum quo_atomic_ending ending)
 {
     struct quo_service_stats *stats = m->job.stats;
     uint32_t *sharing = &m->job.service->convoys.sharing;
@@ -69,14 +69,14 @@ void quo_member_answer(struct quo_convoy_member *m, enum quo_atomic_ending endin
         blamed->verdict = QUO_VERDICT_TIMEOUT;
         blamed->outcome = ending == QUO_ATOMIC_LATE ? QUO_APPLIED : QUO_UNKNOWN;
     }
-    leave_place(m);
+    unlink_from_queues(m);
     for (uint8_t i = 0; i < m->lines.count; i++)
-        name_line(m, ending, &m->lines.list[i]);
+        set_line_operation_id(m, ending, &m->lines.list[i]);
     const struct quo_atomic_answer answer = {ending, line, m->lines.count, m->lines.responses};
     if (m->origin.is_set) {
         quo_handing_answer(m, ending, line);
     } else {
-        count_ending(m, ending);
+        count_batch_outcome(m, ending);
         if (quo_job_answers(&m->job))
             m->answer(m->context, &answer);
     }
@@ -103,7 +103,7 @@ void quo_member_refuse(struct quo_convoy_member *m, enum quo_status why)
 /* ---- the deadline ---- */
 
 /* Returns the first line whose key has kept it waiting. */
-static uint8_t find_busy_line(const struct quo_convoy_member *m)
+static uint8_t find_line_with_busy_key(const struct quo_convoy_member *m)
 {
     for (uint8_t i = 0; m->place == QUO_MEMBER_HERE && i < m->lines.count; i++) {
         const struct quo_convoy_slot *owner = m->keys[i]->owner;
@@ -114,9 +114,9 @@ static uint8_t find_busy_line(const struct quo_convoy_member *m)
     return 0;
 }
 
-static void time_out_member(struct quo_convoy_member *m)
+static void time_out_batch(struct quo_convoy_member *m)
 {
-    const uint8_t line = find_busy_line(m);
+    const uint8_t line = find_line_with_busy_key(m);
     enum quo_atomic_ending ending = QUO_ATOMIC_UNDONE;
 
     if (m->convoy != NULL && m->convoy->phase == QUO_CONVOY_ENDING) {
@@ -129,7 +129,7 @@ static void time_out_member(struct quo_convoy_member *m)
     quo_member_answer(m, ending, line);
 }
 
-static void wake_member(struct quo_sleeper *sleeper)
+static void on_batch_timer(struct quo_sleeper *sleeper)
 {
     struct quo_convoy_member *m = QUO_CONTAINER_OF(sleeper, struct quo_convoy_member, job.sleeper);
     struct quo_service *service = m->job.service;
@@ -137,14 +137,14 @@ static void wake_member(struct quo_sleeper *sleeper)
     if (m->place == QUO_MEMBER_AWAY && quo_mono_us(m->job.env) < m->job.deadline_us)
         quo_handing_check(m);
     else
-        time_out_member(m);
+        time_out_batch(m);
     quo_convoys_advance(service);
 }
 
 void quo_member_sleep(struct quo_convoy_member *m, uint64_t until_us)
 {
     quo_job_cancel_sleep(&m->job);
-    quo_job_sleep(&m->job, QUO_MIN(until_us, m->job.deadline_us + STEP_LEAD_US), wake_member);
+    quo_job_sleep(&m->job, QUO_MIN(until_us, m->job.deadline_us + STEP_LEAD_US), on_batch_timer);
 }
 
 /* ---- older releases ---- */
@@ -156,7 +156,7 @@ bool quo_convoys_are_known(const struct quo_service *service)
             service->oldest_node(service->transport) >= QUO_PROTOCOL_CONVOYS);
 }
 
-static void on_older(void *context, const struct quo_atomic_answer *answer)
+static void on_older_protocol_answer(void *context, const struct quo_atomic_answer *answer)
 {
     struct quo_convoy_member *m = context;
 
@@ -174,12 +174,13 @@ void quo_member_run_older(struct quo_convoy_member *m)
                                                m->opid, m->digest};
     struct quo_job *job;
 
-    leave_place(m);
+    unlink_from_queues(m);
     quo_job_cancel_sleep(&m->job);
     for (uint8_t i = 0; i < m->lines.count; i++)
         lines[i] = m->lines.list[i].request;
     const enum quo_status status =
-        m->is_read ? QUO_BAD_KIND : quo_older_write(m->job.service, &request, on_older, m, &job);
+        m->is_read ? QUO_BAD_KIND
+                   : quo_older_write(m->job.service, &request, on_older_protocol_answer, m, &job);
     if (status != QUO_OK)
         quo_member_refuse(m, status);
 }
@@ -190,9 +191,9 @@ void quo_member_queue(struct quo_convoy_member *m)
 {
     m->ending = 0;
     if (m->place == QUO_MEMBER_AWAY)
-        leave_place(m);
+        unlink_from_queues(m);
     if (quo_mono_us(m->job.env) >= m->job.deadline_us) {
-        time_out_member(m);
+        time_out_batch(m);
     } else if (!quo_convoys_are_known(m->job.service)) {
         quo_member_run_older(m);
     } else if (!quo_handing_try(m)) {
@@ -215,7 +216,7 @@ enum quo_status quo_member_new(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct quo_convoy_member *m = QUO_CONTAINER_OF(job, struct quo_convoy_member, job);
-    job->release = release_member;
+    job->release = free_batch_lines;
     status = quo_atomic_lines_copy(request, &m->lines);
     if (status != QUO_OK) {
         quo_job_end(job);

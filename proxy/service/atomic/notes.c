@@ -18,7 +18,7 @@ struct quo_request quo_slot_read(const struct quo_convoy_slot *slot, struct quo_
     return request;
 }
 
-static void on_recalled(void *context, const struct quo_response *response)
+static void on_note_read(void *context, const struct quo_response *response)
 {
     struct quo_slot_line *line = context;
     struct quo_convoy_slot *slot = line->slot;
@@ -58,11 +58,11 @@ void quo_slot_recall(struct quo_convoy_slot *slot, const struct quo_record *reco
     request.collection = QUO_COLLECTION_NOTES;
     for (uint8_t i = 0; i < slot->intent.count && !QUO_MUTANT(NOTES_UNASKED); i++) {
         quo_note_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid, key);
-        quo_slot_submit(slot, &request, on_recalled, &slot->lines[i]);
+        quo_slot_submit(slot, &request, on_note_read, &slot->lines[i]);
     }
 }
 
-static void on_noted(void *context, const struct quo_response *response)
+static void on_note_stored(void *context, const struct quo_response *response)
 {
     struct quo_convoy_slot *slot = context;
 
@@ -87,7 +87,7 @@ static void store_note(struct quo_convoy_slot *slot, const struct quo_ring_entry
     request.write.value = note.value;
     request.write.ttl_ms = note.ttl_ms;
     request.is_for_delete = !slot->brings_data;
-    quo_slot_submit(slot, &request, on_noted, slot);
+    quo_slot_submit(slot, &request, on_note_stored, slot);
 }
 
 /* The held record is chosen, so its entries are final. Those above the intent must stay, because

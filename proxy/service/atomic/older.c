@@ -37,12 +37,12 @@ struct older_write {
     bool is_answered;
 };
 
-static struct quo_atomic_line *line_of(struct older_write *s, uint8_t key)
+static struct quo_atomic_line *line_of_key(struct older_write *s, uint8_t key)
 {
     return &s->lines.list[s->lines.order[key]];
 }
 
-static void release(struct quo_job *job)
+static void free_batch_lines(struct quo_job *job)
 {
     quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct older_write, job)->lines);
 }
@@ -51,7 +51,7 @@ static void release(struct quo_job *job)
 
 /* Returns the line that was refused. If another attempt made the refusal, the line's response is
  * taken from what the deciding key remembers. */
-static uint8_t refused_line(struct older_write *s, const struct quo_atomic_effect *effect)
+static uint8_t prepare_refused_line(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     const uint8_t home = s->lines.order[s->lines.count - 1];
     const uint8_t line =
@@ -72,16 +72,16 @@ static uint8_t refused_line(struct older_write *s, const struct quo_atomic_effec
 }
 
 /* Hides the operation id from a line whose key cannot be used to look the operation up. */
-static void hide_operation(struct quo_response *response)
+static void hide_operation_id(struct quo_response *response)
 {
     response->is_consensus = false;
     response->opid = (struct quo_opid){{0}};
 }
 
 /* The decision applies to all lines, whichever step produced each line's response. */
-static void share_decision(struct older_write *s)
+static void copy_decision_to_lines(struct older_write *s)
 {
-    struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
+    struct quo_change_result *decided = &line_of_key(s, s->lines.count - 1)->response.change;
 
     /* If an operator stated that the batch took effect, that decision wrote no value. */
     if (decided->code == QUO_CHANGE_DONE && decided->replayed && !decided->has_counter)
@@ -93,44 +93,44 @@ static void share_decision(struct older_write *s)
 }
 
 /* A check writes no value, so it has no ETag to report or to look up. */
-static void hide_checks(struct older_write *s)
+static void hide_etags_of_checks(struct older_write *s)
 {
     for (uint8_t i = 0; i < s->lines.count; i++) {
         struct quo_response *response = &s->lines.list[i].response;
 
         if (s->lines.list[i].request.type != QUO_REQUEST_CHECK)
             continue;
-        hide_operation(response);
+        hide_operation_id(response);
         response->receipt.version = response->change.changed = QUO_VERSION_NONE;
     }
 }
 
-static uint8_t explain_ending(struct older_write *s, const struct quo_atomic_effect *effect)
+static uint8_t finalize_responses(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     const uint8_t line = s->lines.order[effect->key];
     struct quo_response *response = &s->lines.list[line].response;
 
     switch (effect->ending) {
     case QUO_ATOMIC_WRITTEN:
-        share_decision(s);
-        hide_checks(s);
+        copy_decision_to_lines(s);
+        hide_etags_of_checks(s);
         break;
     case QUO_ATOMIC_REFUSED:
         /* A convoy records a refusal only at its line's key, so the last key takes it for new. */
-        line_of(s, s->lines.count - 1)->response.change.replayed |=
-            line_of(s, s->machine.held)->response.change.replayed;
-        share_decision(s);
-        return refused_line(s, effect);
+        line_of_key(s, s->lines.count - 1)->response.change.replayed |=
+            line_of_key(s, s->machine.held)->response.change.replayed;
+        copy_decision_to_lines(s);
+        return prepare_refused_line(s, effect);
     case QUO_ATOMIC_UNDONE:
         if (response->outcome != QUO_NOT_APPLIED) {
             response->verdict = QUO_VERDICT_TIMEOUT;
             response->outcome = QUO_NOT_APPLIED;
         }
         if (response->verdict != QUO_VERDICT_DECLINED)
-            hide_operation(response);
+            hide_operation_id(response);
         break;
     case QUO_ATOMIC_LATE:
-        share_decision(s);
+        copy_decision_to_lines(s);
         response->verdict = QUO_VERDICT_TIMEOUT;
         response->outcome = QUO_APPLIED;
         break;
@@ -148,7 +148,7 @@ static void deliver_answer(struct older_write *s, const struct quo_atomic_effect
 {
     const struct quo_atomic_answer answer = {
         .ending = effect->ending,
-        .line = explain_ending(s, effect),
+        .line = finalize_responses(s, effect),
         .count = s->lines.count,
         .responses = s->lines.responses,
     };
@@ -164,15 +164,15 @@ static void perform_effects(struct older_write *s, const struct quo_atomic_effec
 
 /* A convoy may have refused the batch at this key since its hold failed, and has then answered with
  * the sum of that moment. Later convoys will find that entry first, so it counts. */
-static void take_earlier_sum(struct older_write *s, const struct quo_response *response)
+static void use_earlier_refusal_sum(struct older_write *s, const struct quo_response *response)
 {
-    struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
+    struct quo_change_result *decided = &line_of_key(s, s->lines.count - 1)->response.change;
 
     if (response->verdict == QUO_VERDICT_DECLINED && response->change.code == decided->code)
         decided->counter = response->change.counter;
 }
 
-static void on_step(void *context, const struct quo_response *response)
+static void on_step_response(void *context, const struct quo_response *response)
 {
     const struct key_step *step = context;
     struct older_write *s = step->several;
@@ -195,9 +195,9 @@ static void on_step(void *context, const struct quo_response *response)
     }
     event.key = step->key;
     if (!s->is_answered && s->machine.phase != QUO_ATOMIC_REMEMBERING)
-        quo_atomic_keep(&s->job, line_of(s, step->key), response);
+        quo_atomic_keep(&s->job, line_of_key(s, step->key), response);
     else if (!s->is_answered && step->type == QUO_ATOMIC_REFUSE)
-        take_earlier_sum(s, response);
+        use_earlier_refusal_sum(s, response);
     /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
         quo_turns_free_last_key(quo_service_turns(s->job.service), &s->turn);
@@ -212,10 +212,11 @@ static void fail_step(struct key_step *step, enum quo_status status)
         .verdict = QUO_VERDICT_REFUSED, .outcome = QUO_NOT_APPLIED, .refusal = status};
 
     response.receipt.level = QUO_LEVEL_STRONG;
-    on_step(step, &response);
+    on_step_response(step, &response);
 }
 
-static struct quo_part part_of(const struct older_write *s, const struct quo_atomic_effect *effect)
+static struct quo_part make_step_part(const struct older_write *s,
+                                      const struct quo_atomic_effect *effect)
 {
     static const enum quo_part_type types[] = {
         [QUO_ATOMIC_HOLD] = QUO_PART_HOLD,     [QUO_ATOMIC_DECIDE] = QUO_PART_DECIDE,
@@ -246,8 +247,8 @@ static struct quo_part part_of(const struct older_write *s, const struct quo_ato
 static void submit_step(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     struct key_step *step = &s->steps[effect->key];
-    struct quo_request request = line_of(s, effect->key)->request;
-    const struct quo_part part = part_of(s, effect);
+    struct quo_request request = line_of_key(s, effect->key)->request;
+    const struct quo_part part = make_step_part(s, effect);
     const bool is_change = effect->step == QUO_ATOMIC_HOLD || effect->step == QUO_ATOMIC_DECIDE;
     quo_ticket ticket;
 
@@ -270,7 +271,7 @@ static void submit_step(struct older_write *s, const struct quo_atomic_effect *e
         request.above = QUO_MAX(request.above, s->above);
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
     const enum quo_status status =
-        quo_service_submit(s->job.service, &request, on_step, step, &ticket);
+        quo_service_submit(s->job.service, &request, on_step_response, step, &ticket);
     if (status != QUO_OK)
         fail_step(step, status);
 }
@@ -299,19 +300,19 @@ static void perform_effects(struct older_write *s, const struct quo_atomic_effec
 
 /* ---- waiting for a turn ---- */
 
-static void give_up_waiting(struct quo_sleeper *sleeper)
+static void time_out_batch(struct quo_sleeper *sleeper)
 {
     struct older_write *s = QUO_CONTAINER_OF(sleeper, struct older_write, job.sleeper);
     const struct quo_atomic_effect effect = {.step = QUO_ATOMIC_ANSWER,
                                              .ending = QUO_ATOMIC_UNDONE};
 
-    quo_atomic_keep_failure(&s->job, line_of(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
+    quo_atomic_keep_failure(&s->job, line_of_key(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
     deliver_answer(s, &effect);
     quo_turns_leave(quo_service_turns(s->job.service), &s->turn);
     quo_job_end(&s->job);
 }
 
-static void start_machine(struct quo_atomic_turn *turn)
+static void start_batch_attempt(struct quo_atomic_turn *turn)
 {
     struct older_write *s = QUO_CONTAINER_OF(turn, struct older_write, turn);
     struct quo_atomic_effects effects;
@@ -320,7 +321,7 @@ static void start_machine(struct quo_atomic_turn *turn)
     if (quo_atomic_is_too_late(quo_job_elapsed_us(&s->job),
                                quo_job_left_ms(&s->job) * UINT64_C(1000),
                                quo_job_phase_us(&s->job))) {
-        give_up_waiting(&s->job.sleeper);
+        time_out_batch(&s->job.sleeper);
         return;
     }
     const uint64_t now = quo_job_tick(&s->job).hlc;
@@ -330,15 +331,15 @@ static void start_machine(struct quo_atomic_turn *turn)
     perform_effects(s, &effects);
 }
 
-static void join_turns(struct older_write *s)
+static void queue_for_keys(struct older_write *s)
 {
     s->turn.count = s->lines.count;
-    s->turn.come = start_machine;
+    s->turn.come = start_batch_attempt;
     for (uint8_t i = 0; i < s->lines.count; i++) {
-        const struct quo_request *request = &line_of(s, i)->request;
+        const struct quo_request *request = &line_of_key(s, i)->request;
         s->turn.keys[i] = quo_job_hash(&s->job, request->ns->id, request->key);
     }
-    quo_job_sleep(&s->job, s->job.deadline_us, give_up_waiting);
+    quo_job_sleep(&s->job, s->job.deadline_us, time_out_batch);
     quo_turns_join(quo_service_turns(s->job.service), &s->turn);
 }
 
@@ -346,9 +347,9 @@ static void retry_batch(struct older_write *s)
 {
     s->above = s->machine.cutoff.hlc;
     if (++s->attempts < ATTEMPTS_MAX && quo_mono_us(s->job.env) < s->job.deadline_us)
-        join_turns(s);
+        queue_for_keys(s);
     else
-        give_up_waiting(&s->job.sleeper);
+        time_out_batch(&s->job.sleeper);
 }
 
 enum quo_status quo_older_write(struct quo_service *service,
@@ -363,7 +364,7 @@ enum quo_status quo_older_write(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct older_write *s = QUO_CONTAINER_OF(job, struct older_write, job);
-    job->release = release;
+    job->release = free_batch_lines;
     s->answer = answer;
     s->context = context;
     s->opid = request->opid;
@@ -373,6 +374,6 @@ enum quo_status quo_older_write(struct quo_service *service,
     quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &s->lines);
     if (status == QUO_OK)
-        join_turns(s);
+        queue_for_keys(s);
     return quo_job_begun(ret_job, status);
 }

@@ -10,74 +10,74 @@ struct taken {
     uint64_t held[BITS / 64], deciding[BITS / 64];
 };
 
-static void add_key(uint64_t *set, uint64_t key)
+static void add_key_to_set(uint64_t *set, uint64_t key)
 {
     set[key % BITS / 64] |= UINT64_C(1) << key % 64;
 }
 
-static bool has_key(const uint64_t *set, uint64_t key)
+static bool set_has_key(const uint64_t *set, uint64_t key)
 {
     return (set[key % BITS / 64] >> key % 64 & 1) != 0;
 }
 
-static void take_keys(struct taken *taken, const struct quo_atomic_turn *turn)
+static void mark_keys_taken(struct taken *taken, const struct quo_atomic_turn *turn)
 {
     for (uint8_t i = 0; i + 1 < turn->count; i++)
-        add_key(taken->held, turn->keys[i]);
+        add_key_to_set(taken->held, turn->keys[i]);
     if (!turn->is_decided)
-        add_key(taken->deciding, turn->keys[turn->count - 1]);
+        add_key_to_set(taken->deciding, turn->keys[turn->count - 1]);
 }
 
-static bool needs_taken(const struct taken *taken, const struct quo_atomic_turn *turn)
+static bool needs_taken_key(const struct taken *taken, const struct quo_atomic_turn *turn)
 {
     for (uint8_t i = 0; i < turn->count; i++)
-        if (has_key(taken->held, turn->keys[i]) ||
-            (i + 1 < turn->count && has_key(taken->deciding, turn->keys[i])))
+        if (set_has_key(taken->held, turn->keys[i]) ||
+            (i + 1 < turn->count && set_has_key(taken->deciding, turn->keys[i])))
             return true;
     return false;
 }
 
 /* Returns the first waiting batch whose keys are free, or NULL. */
-static struct quo_atomic_turn *next_of(const struct quo_atomic_turns *turns)
+static struct quo_atomic_turn *find_runnable_batch(const struct quo_atomic_turns *turns)
 {
     struct taken taken = {{0}, {0}};
 
     for (const struct quo_atomic_turn *turn = turns->first; turn != NULL; turn = turn->next)
         if (turn->has)
-            take_keys(&taken, turn);
+            mark_keys_taken(&taken, turn);
     for (struct quo_atomic_turn *turn = turns->first; turn != NULL; turn = turn->next) {
         if (turn->has)
             continue;
-        if (!needs_taken(&taken, turn))
+        if (!needs_taken_key(&taken, turn))
             return turn;
         /* It has been overtaken too often, so its keys are reserved for it. */
         if (turn->overtaken >= QUO_OVERTAKEN_MAX)
-            take_keys(&taken, turn);
+            mark_keys_taken(&taken, turn);
     }
     return NULL;
 }
 
-static void count_overtaken(const struct quo_atomic_turn *by)
+static void count_overtaken_batches(const struct quo_atomic_turn *by)
 {
     struct taken taken = {{0}, {0}};
 
-    take_keys(&taken, by);
+    mark_keys_taken(&taken, by);
     for (struct quo_atomic_turn *turn = by->previous; turn != NULL; turn = turn->previous)
-        if (!turn->has && needs_taken(&taken, turn))
+        if (!turn->has && needs_taken_key(&taken, turn))
             turn->overtaken++;
 }
 
 /* A batch that ends at once calls this recursively; the outer call's loop then does the work. */
-static void begin_others(struct quo_atomic_turns *turns)
+static void start_runnable_batches(struct quo_atomic_turns *turns)
 {
     struct quo_atomic_turn *turn;
 
     if (turns->is_passing)
         return;
     turns->is_passing = true;
-    while ((turn = next_of(turns)) != NULL) {
+    while ((turn = find_runnable_batch(turns)) != NULL) {
         turn->has = true;
-        count_overtaken(turn);
+        count_overtaken_batches(turn);
         turn->come(turn);
     }
     turns->is_passing = false;
@@ -95,14 +95,14 @@ void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn
     turn->has = turn->is_decided = false;
     turn->overtaken = 0;
     QUO_QUEUE_APPEND(turns->first, turns->last, turn);
-    begin_others(turns);
+    start_runnable_batches(turns);
 }
 
 void quo_turns_free_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
 {
     QUO_REQUIRE(turn->has);
     turn->is_decided = true;
-    begin_others(turns);
+    start_runnable_batches(turns);
 }
 
 void quo_turns_leave(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
@@ -111,5 +111,5 @@ void quo_turns_leave(struct quo_atomic_turns *turns, struct quo_atomic_turn *tur
         return;
     QUO_QUEUE_REMOVE(turns->first, turns->last, turn);
     turn->is_in = false;
-    begin_others(turns);
+    start_runnable_batches(turns);
 }

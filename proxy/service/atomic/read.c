@@ -25,7 +25,7 @@ struct atomic_read {
     int failed;                /* The first line whose read failed, or -1. */
 };
 
-static void release(struct quo_job *job)
+static void free_batch_lines(struct quo_job *job)
 {
     quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct atomic_read, job)->lines);
 }
@@ -43,19 +43,19 @@ static void finish_reading(struct atomic_read *r, enum quo_atomic_ending ending,
     quo_job_end(&r->job);
 }
 
-static void look_at_keys(struct atomic_read *r);
+static void start_read_round(struct atomic_read *r);
 
-static void wake_reading(struct quo_sleeper *sleeper)
+static void start_round_after_sleep(struct quo_sleeper *sleeper)
 {
-    look_at_keys(QUO_CONTAINER_OF(sleeper, struct atomic_read, job.sleeper));
+    start_read_round(QUO_CONTAINER_OF(sleeper, struct atomic_read, job.sleeper));
 }
 
-static void on_convoy(void *context, const struct quo_atomic_answer *answer)
+static void on_convoy_read_done(void *context, const struct quo_atomic_answer *answer)
 {
     struct atomic_read *r = context;
 
     if (answer->ending != QUO_ATOMIC_WRITTEN) {
-        quo_job_sleep(&r->job, quo_mono_us(r->job.env), wake_reading);
+        quo_job_sleep(&r->job, quo_mono_us(r->job.env), start_round_after_sleep);
         return;
     }
     for (uint8_t i = 0; i < r->lines.count; i++) {
@@ -67,7 +67,7 @@ static void on_convoy(void *context, const struct quo_atomic_answer *answer)
 }
 
 /* A convoy needs to write. If it fails, the time that it has left is used for more rounds. */
-static void join_convoy(struct atomic_read *r)
+static void read_through_convoy(struct atomic_read *r)
 {
     struct quo_request lines[QUO_ATOMIC_MAX];
     const uint32_t left_ms = quo_job_left_ms(&r->job);
@@ -77,11 +77,11 @@ static void join_convoy(struct atomic_read *r)
 
     for (uint8_t i = 0; i < r->lines.count; i++)
         lines[i] = r->lines.list[i].request;
-    if (quo_member_submit(r->job.service, &request, on_convoy, r, &job) != QUO_OK)
-        look_at_keys(r);
+    if (quo_member_submit(r->job.service, &request, on_convoy_read_done, r, &job) != QUO_OK)
+        start_read_round(r);
 }
 
-static void end_look(struct atomic_read *r)
+static void finish_or_repeat_round(struct atomic_read *r)
 {
     const uint64_t now_us = quo_mono_us(r->job.env);
     const bool is_compared = r->looks > 1 || QUO_MUTANT(COLLECTED_ONCE);
@@ -93,16 +93,17 @@ static void end_look(struct atomic_read *r)
     else if (now_us >= r->job.deadline_us)
         finish_reading(r, QUO_ATOMIC_LATE, 0);
     else if (r->looks == 2 && quo_convoys_are_known(r->job.service))
-        join_convoy(r);
+        read_through_convoy(r);
     else if (r->is_held)
-        quo_job_sleep(&r->job, QUO_MIN(now_us + PAUSE_US, r->job.deadline_us), wake_reading);
+        quo_job_sleep(&r->job, QUO_MIN(now_us + PAUSE_US, r->job.deadline_us),
+                      start_round_after_sleep);
     else
-        look_at_keys(r);
+        start_read_round(r);
 }
 
 /* An intent that stays too long is considered abandoned, and is settled. */
-static void meet_intent(struct atomic_read *r, struct quo_atomic_line *line,
-                        const struct quo_response *response)
+static void note_intent_on_key(struct atomic_read *r, struct quo_atomic_line *line,
+                               const struct quo_response *response)
 {
     struct quo_service *service = r->job.service;
     const uint64_t now_us = quo_mono_us(r->job.env);
@@ -119,8 +120,8 @@ static void meet_intent(struct atomic_read *r, struct quo_atomic_line *line,
         quo_settle_want(service, line->request.ns, line->request.key, &response->record);
 }
 
-static void take_response(struct atomic_read *r, uint8_t number,
-                          const struct quo_response *response)
+static void store_and_compare_read(struct atomic_read *r, uint8_t number,
+                                   const struct quo_response *response)
 {
     struct quo_atomic_line *line = &r->lines.list[number];
     const struct quo_version version = response->record.version;
@@ -135,20 +136,20 @@ static void take_response(struct atomic_read *r, uint8_t number,
     }
     r->has_changed |= !quo_version_equal(version, line->seen) && !QUO_MUTANT(COLLECTED_ONCE);
     line->seen = version;
-    meet_intent(r, line, response);
+    note_intent_on_key(r, line, response);
 }
 
-static void on_read(void *context, const struct quo_response *response)
+static void on_key_read(void *context, const struct quo_response *response)
 {
     const struct read *read = context;
     struct atomic_read *r = read->reading;
 
-    take_response(r, read->line, response);
+    store_and_compare_read(r, read->line, response);
     if (--r->waiting == 0)
-        end_look(r);
+        finish_or_repeat_round(r);
 }
 
-static void look_at_keys(struct atomic_read *r)
+static void start_read_round(struct atomic_read *r)
 {
     r->looks++;
     r->has_changed = r->is_held = false;
@@ -162,7 +163,7 @@ static void look_at_keys(struct atomic_read *r)
         line->request.consistency.timeout_ms = quo_job_left_ms(&r->job);
         r->reads[i] = (struct read){r, i};
         const enum quo_status status =
-            quo_service_submit(r->job.service, &line->request, on_read, &r->reads[i], &ticket);
+            quo_service_submit(r->job.service, &line->request, on_key_read, &r->reads[i], &ticket);
         if (status == QUO_OK)
             continue;
         quo_atomic_keep_failure(&r->job, line, QUO_VERDICT_REFUSED, status);
@@ -170,7 +171,7 @@ static void look_at_keys(struct atomic_read *r)
         r->waiting--;
     }
     if (--r->waiting == 0)
-        end_look(r);
+        finish_or_repeat_round(r);
 }
 
 enum quo_status quo_service_read_atomic(struct quo_service *service,
@@ -185,13 +186,13 @@ enum quo_status quo_service_read_atomic(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct atomic_read *r = QUO_CONTAINER_OF(job, struct atomic_read, job);
-    job->release = release;
+    job->release = free_batch_lines;
     r->answer = answer;
     r->context = context;
     r->failed = -1;
     quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &r->lines);
     if (status == QUO_OK)
-        look_at_keys(r);
+        start_read_round(r);
     return quo_job_begun(ret_job, status);
 }

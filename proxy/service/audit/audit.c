@@ -35,13 +35,13 @@ void quo_audit_follow_map(struct quo_service *service)
 
 /* Remembering */
 
-static struct quo_audit_key *slot_of(struct quo_audit *audit, uint64_t hash)
+static struct quo_audit_key *slot_of_key_hash(struct quo_audit *audit, uint64_t hash)
 {
     return &audit->keys[(hash >> 32) % QUO_AUDIT_KEYS];
 }
 
-static bool is_current(const struct quo_audit *audit, const struct quo_audit_shown *shown,
-                       uint64_t now_us)
+static bool is_observation_fresh(const struct quo_audit *audit, const struct quo_audit_shown *shown,
+                                 uint64_t now_us)
 {
     return shown->since_us != 0 &&
            now_us - shown->since_us < audit->options.life_ms * UINT64_C(1000);
@@ -51,8 +51,9 @@ static bool is_current(const struct quo_audit *audit, const struct quo_audit_sho
 static bool remember_version(struct quo_audit *audit, uint64_t hash,
                              const struct quo_audit_shown *shown, bool is_news)
 {
-    struct quo_audit_key *key = slot_of(audit, hash);
-    const bool is_known = key->hash == hash && is_current(audit, &key->newest, shown->since_us);
+    struct quo_audit_key *key = slot_of_key_hash(audit, hash);
+    const bool is_known =
+        key->hash == hash && is_observation_fresh(audit, &key->newest, shown->since_us);
 
     if (is_known && quo_version_compare(key->newest.version, shown->version) >= 0)
         return false;
@@ -67,9 +68,9 @@ static bool remember_version(struct quo_audit *audit, uint64_t hash,
 
 /* Checking */
 
-static void report_finding(struct quo_service *service, const struct quo_op *op,
-                           enum quo_audit_kind kind, const struct quo_audit_shown *known,
-                           const struct quo_outcome *outcome)
+static void report_violation(struct quo_service *service, const struct quo_op *op,
+                             enum quo_audit_kind kind, const struct quo_audit_shown *known,
+                             const struct quo_outcome *outcome)
 {
     const struct quo_audit_options *options = &service->audit.options;
     const struct quo_audit_finding finding = {
@@ -90,7 +91,7 @@ static void report_finding(struct quo_service *service, const struct quo_op *op,
 
 /* Returns how stale an answer at this level may be: it must include any version that was shown
  * longer than this before the operation began [H2]. UINT64_MAX means no limit. */
-static uint64_t allowance_us(const struct quo_op *op, enum quo_level level)
+static uint64_t allowed_staleness_us(const struct quo_op *op, enum quo_level level)
 {
     if (level >= QUO_LEVEL_QUORUM)
         return 0;
@@ -98,15 +99,15 @@ static uint64_t allowance_us(const struct quo_op *op, enum quo_level level)
 }
 
 /* Returns the oldest version that the answer may show, or NULL if none is known. */
-static const struct quo_audit_shown *find_least(const struct quo_audit *audit,
-                                                const struct quo_audit_key *key,
-                                                const struct quo_op *op, uint64_t allowed_us,
-                                                uint64_t now_us)
+static const struct quo_audit_shown *find_oldest_allowed(const struct quo_audit *audit,
+                                                         const struct quo_audit_key *key,
+                                                         const struct quo_op *op,
+                                                         uint64_t allowed_us, uint64_t now_us)
 {
     const struct quo_audit_shown *const shown[] = {&key->newest, &key->before};
 
     for (size_t i = 0; i < QUO_COUNT(shown); i++) {
-        if (is_current(audit, shown[i], now_us) && op->started_us > shown[i]->since_us &&
+        if (is_observation_fresh(audit, shown[i], now_us) && op->started_us > shown[i]->since_us &&
             op->started_us - shown[i]->since_us > allowed_us)
             return shown[i];
     }
@@ -115,31 +116,32 @@ static const struct quo_audit_shown *find_least(const struct quo_audit *audit,
 
 /* Returns whether the answer shows nothing because the version was deleted or has expired, and was
  * collected since. */
-static bool may_be_collected(struct quo_version version, const struct quo_response *response)
+static bool may_version_be_collected(struct quo_version version,
+                                     const struct quo_response *response)
 {
     return quo_version_is_none(response->receipt.version) &&
            quo_version_compare(response->gate, version) >= 0;
 }
 
-static void check_version(struct quo_service *service, const struct quo_op *op,
-                          const struct quo_audit_key *key, const struct quo_outcome *outcome,
-                          const struct quo_response *response)
+static void check_staleness(struct quo_service *service, const struct quo_op *op,
+                            const struct quo_audit_key *key, const struct quo_outcome *outcome,
+                            const struct quo_response *response)
 {
-    const uint64_t allowed_us = allowance_us(op, outcome->receipt.level);
+    const uint64_t allowed_us = allowed_staleness_us(op, outcome->receipt.level);
     const struct quo_audit_shown *least =
-        find_least(&service->audit, key, op, allowed_us, quo_mono_us(service->env));
+        find_oldest_allowed(&service->audit, key, op, allowed_us, quo_mono_us(service->env));
 
     if (least == NULL || (least->may_vanish && quo_version_is_none(outcome->receipt.version)) ||
-        may_be_collected(least->version, response))
+        may_version_be_collected(least->version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
     if (quo_version_compare(outcome->receipt.version, least->version) < 0)
-        report_finding(service, op, allowed_us == 0 ? QUO_AUDIT_WENT_BACK : QUO_AUDIT_TOO_OLD,
-                       least, outcome);
+        report_violation(service, op, allowed_us == 0 ? QUO_AUDIT_WENT_BACK : QUO_AUDIT_TOO_OLD,
+                         least, outcome);
 }
 
 /* Returns whether the answer's version is on a write quorum, or can never be missed [H1]. */
-static bool is_lasting(const struct quo_op *op, const struct quo_outcome *outcome)
+static bool is_version_on_quorum(const struct quo_op *op, const struct quo_outcome *outcome)
 {
     const enum quo_level level = outcome->receipt.level;
 
@@ -150,8 +152,8 @@ static bool is_lasting(const struct quo_op *op, const struct quo_outcome *outcom
 
 /* Returns whether the version is known to belong to a value. A repeated write may find any record.
  * A failed write also makes a version, as does an intent, perhaps on a key without a value. */
-static bool shows_value(const struct quo_op *op, const struct quo_outcome *outcome,
-                        const struct quo_response *response)
+static bool answer_shows_live_value(const struct quo_op *op, const struct quo_outcome *outcome,
+                                    const struct quo_response *response)
 {
     return outcome->verdict == QUO_VERDICT_FOUND ||
            (response->verdict == QUO_VERDICT_WRITTEN && op->type != QUO_REQUEST_DELETE &&
@@ -159,8 +161,9 @@ static bool shows_value(const struct quo_op *op, const struct quo_outcome *outco
             quo_version_equal(response->change.changed, response->record.changed));
 }
 
-static void audit_version(struct quo_service *service, const struct quo_op *op,
-                          const struct quo_outcome *outcome, const struct quo_response *response)
+static void check_and_remember_version(struct quo_service *service, const struct quo_op *op,
+                                       const struct quo_outcome *outcome,
+                                       const struct quo_response *response)
 {
     struct quo_audit *audit = &service->audit;
     const uint64_t hash = quo_name_of(QUO_AUDIT_SEED, op->ns, op->part[QUO_OP_KEY]).hash;
@@ -168,12 +171,12 @@ static void audit_version(struct quo_service *service, const struct quo_op *op,
 
     if ((uint32_t)hash % audit->options.every != 0)
         return;
-    const struct quo_audit_key *key = slot_of(audit, hash);
+    const struct quo_audit_key *key = slot_of_key_hash(audit, hash);
     if (key->hash == hash)
-        check_version(service, op, key, outcome, response);
-    if (!is_lasting(op, outcome) || quo_version_is_none(outcome->receipt.version))
+        check_staleness(service, op, key, outcome, response);
+    if (!is_version_on_quorum(op, outcome) || quo_version_is_none(outcome->receipt.version))
         return;
-    const bool may_vanish = !shows_value(op, outcome, response);
+    const bool may_vanish = !answer_shows_live_value(op, outcome, response);
     /* Other loops and proxies are told only of values. */
     const bool is_news = service->seats.transport != NULL && !may_vanish;
     const struct quo_audit_shown shown = {
@@ -187,17 +190,18 @@ static void audit_version(struct quo_service *service, const struct quo_op *op,
 }
 
 /* The session's token names the version that it has seen [H4]. */
-static void audit_session(struct quo_service *service, const struct quo_op *op,
-                          const struct quo_outcome *outcome, const struct quo_response *response)
+static void check_session_guarantee(struct quo_service *service, const struct quo_op *op,
+                                    const struct quo_outcome *outcome,
+                                    const struct quo_response *response)
 {
     const struct quo_audit_shown seen = {.version = op->fresh.least};
 
     if (quo_version_is_none(seen.version) || response->verdict > QUO_VERDICT_ABSENT ||
-        may_be_collected(seen.version, response))
+        may_version_be_collected(seen.version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
     if (quo_version_compare(response->receipt.version, seen.version) < 0)
-        report_finding(service, op, QUO_AUDIT_LOST_SESSION, &seen, outcome);
+        report_violation(service, op, QUO_AUDIT_LOST_SESSION, &seen, outcome);
 }
 
 /* A forwarded operation is audited by the proposer that ran it. */
@@ -219,9 +223,9 @@ void quo_audit_answer(struct quo_service *service, const struct quo_op *op,
         quo_collection_of(op->ns) != QUO_COLLECTION_NONE)
         return;
     if (level >= QUO_LEVEL_BOUNDED)
-        audit_version(service, op, outcome, response);
+        check_and_remember_version(service, op, outcome, response);
     else if (is_read && level == QUO_LEVEL_SESSION)
-        audit_session(service, op, outcome, response);
+        check_session_guarantee(service, op, outcome, response);
 }
 
 /* How far behind reads are */
@@ -232,7 +236,7 @@ bool quo_audit_looks_at_all(const struct quo_service *service, uint64_t seed)
 }
 
 /* Returns when the operation began, by our wall clock. */
-static uint64_t started_ms(const struct quo_service *service, const struct quo_op *op)
+static uint64_t start_wall_ms(const struct quo_service *service, const struct quo_op *op)
 {
     return quo_wall_ms(service->env) - (quo_mono_us(service->env) - op->started_us) / 1000;
 }
@@ -247,7 +251,7 @@ void quo_audit_end(struct quo_service *service, const struct quo_op *op)
         return;
     const enum quo_level level = get->outcome.receipt.level;
     const uint64_t newest_ms = quo_version_ms(get->query.newest),
-                   began_ms = started_ms(service, op);
+                   began_ms = start_wall_ms(service, op);
     const bool is_behind =
         quo_version_compare(get->query.newest, get->outcome.receipt.version) > 0 &&
         newest_ms < began_ms;
@@ -281,7 +285,8 @@ void quo_audit_on_frame(struct quo_service *service, const struct quo_frame *fra
 
 /* Writes as many new versions as fit, and returns the length. The rest are dropped, because a
  * sample is enough. */
-static size_t write_news(struct quo_audit *audit, uint8_t out[QUO_AUDIT_TOLD_MAX * ITEM_SIZE])
+static size_t encode_new_versions(struct quo_audit *audit,
+                                  uint8_t out[QUO_AUDIT_TOLD_MAX * ITEM_SIZE])
 {
     size_t len = 0;
 
@@ -315,7 +320,7 @@ void quo_audit_expire(struct quo_service *service, uint64_t mono_us)
     service->audit.tell_us = UINT64_MAX;
     const struct quo_msg_shown message = {
         .epoch = service->map->epoch,
-        .items = quo_slice(items, write_news(&service->audit, items)),
+        .items = quo_slice(items, encode_new_versions(&service->audit, items)),
     };
     for (uint32_t seat = 0; seat < seats->loops + service->map->proxy_count; seat++) {
         if (service->seat_up[seat])

@@ -5,13 +5,13 @@
 #define STALLED_US (QUO_STALLED_MS * UINT64_C(1000))
 #define AVOIDED_US (QUO_STALLED_AVOIDED_MS * UINT64_C(1000))
 
-static bool has_seats(const struct quo_service *service)
+static bool is_forwarding_on(const struct quo_service *service)
 {
     return service->seats.transport != NULL;
 }
 
 /* Single writes follow the convoys of their key [X11]. */
-static enum quo_rival rival_of(const struct quo_service *service, const struct quo_op *op)
+static enum quo_rival convoy_rival_of(const struct quo_service *service, const struct quo_op *op)
 {
     const enum quo_rival rival =
         op->is_part ? QUO_RIVAL_NONE : quo_convoys_rival(service, op->name.hash);
@@ -21,19 +21,19 @@ static enum quo_rival rival_of(const struct quo_service *service, const struct q
 
 uint32_t quo_proposer_owner(const struct quo_service *service, const struct quo_op *op)
 {
-    if (rival_of(service, op) != QUO_RIVAL_NONE)
+    if (convoy_rival_of(service, op) != QUO_RIVAL_NONE)
         return 0;
     return quo_service_owner(op->partition, service->seats.loops);
 }
 
-static bool came_from_loop(const struct quo_service *service, const struct quo_op *op)
+static bool came_from_sibling_loop(const struct quo_service *service, const struct quo_op *op)
 {
     return op->origin.is_set && op->origin.peer < service->seats.loops;
 }
 
-static bool has_owner(const struct quo_service *service, const struct quo_op *op)
+static bool is_owned_by_other_loop(const struct quo_service *service, const struct quo_op *op)
 {
-    if (!has_seats(service) || came_from_loop(service, op) ||
+    if (!is_forwarding_on(service) || came_from_sibling_loop(service, op) ||
         op->origin.hops >= QUO_FORWARD_HOPS_MAX)
         return false;
     uint32_t owner = quo_proposer_owner(service, op);
@@ -43,7 +43,7 @@ static bool has_owner(const struct quo_service *service, const struct quo_op *op
 /* With a fallback: another proxy may send an accept, and there would be no way back from that. And
  * no message says that a write was part of a bundle, settles a removed namespace or only replays.
  */
-static bool must_stay(const struct quo_op *op)
+static bool must_run_locally(const struct quo_op *op)
 {
     return op->want.fallback != 0 || op->bundled.sent || op->settles_removed ||
            op->write.only_replays || quo_op_has_period(op) || quo_op_is_of_convoy(op);
@@ -51,7 +51,7 @@ static bool must_stay(const struct quo_op *op)
 
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)
 {
-    return has_seats(service) && (!op->is_part || op->decides) && !must_stay(op) &&
+    return is_forwarding_on(service) && (!op->is_part || op->decides) && !must_run_locally(op) &&
            service->map->proxy_count > 0 && op->origin.hops < QUO_FORWARD_HOPS_MAX;
 }
 
@@ -81,7 +81,8 @@ void quo_proposer_note_decided(struct quo_service *service, uint32_t seat)
 }
 
 /* `version` is the QUO_PROTOCOL_... that it must know, or 0. */
-static bool can_take(const struct quo_service *service, uint32_t proxy, uint32_t version)
+static bool can_forward_to_proxy(const struct quo_service *service, uint32_t proxy,
+                                 uint32_t version)
 {
     const uint32_t seat = service->seats.loops + proxy;
 
@@ -96,15 +97,16 @@ uint32_t quo_proposer_first(const struct quo_service *service, enum quo_rival ri
     const uint32_t before = QUO_MIN(seats->proxy, service->map->proxy_count);
 
     for (uint32_t i = 0; rival == QUO_RIVAL_PROXY && i < before; i++)
-        if (can_take(service, i, QUO_PROTOCOL_CONVOYS))
+        if (can_forward_to_proxy(service, i, QUO_PROTOCOL_CONVOYS))
             return seats->loops + i;
     return rival != QUO_RIVAL_NONE && seats->loop != 0 && service->seat_up[0] ? 0 : UINT32_MAX;
 }
 
 bool quo_proposer_follows_convoys(const struct quo_service *service, const struct quo_op *op)
 {
-    return has_seats(service) && !must_stay(op) && op->origin.hops < QUO_FORWARD_HOPS_MAX &&
-           quo_proposer_first(service, rival_of(service, op)) != UINT32_MAX;
+    return is_forwarding_on(service) && !must_run_locally(op) &&
+           op->origin.hops < QUO_FORWARD_HOPS_MAX &&
+           quo_proposer_first(service, convoy_rival_of(service, op)) != UINT32_MAX;
 }
 
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op)
@@ -112,22 +114,22 @@ uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo
     const struct quo_seats *seats = &service->seats;
     bool is_up[QUO_PROXIES_MAX];
 
-    if (rival_of(service, op) != QUO_RIVAL_NONE)
-        return quo_proposer_first(service, rival_of(service, op));
+    if (convoy_rival_of(service, op) != QUO_RIVAL_NONE)
+        return quo_proposer_first(service, convoy_rival_of(service, op));
     for (uint32_t i = 0; i < service->map->proxy_count; i++)
-        is_up[i] =
-            i == seats->proxy || can_take(service, i, op->is_part ? QUO_PROTOCOL_DECISIONS : 0);
+        is_up[i] = i == seats->proxy ||
+                   can_forward_to_proxy(service, i, op->is_part ? QUO_PROTOCOL_DECISIONS : 0);
     uint32_t proxy = quo_affinity(service->map, is_up, op->ns, op->part[QUO_OP_KEY]);
     return proxy == UINT32_MAX || proxy == seats->proxy ? UINT32_MAX : seats->loops + proxy;
 }
 
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op)
 {
-    if (must_stay(op))
+    if (must_run_locally(op))
         return QUO_PROPOSER_HERE;
     if (quo_proposer_follows_convoys(service, op))
         return quo_proposer_affine(service, op) == 0 ? QUO_PROPOSER_OWNER : QUO_PROPOSER_AFFINE;
-    if (has_owner(service, op))
+    if (is_owned_by_other_loop(service, op))
         return QUO_PROPOSER_OWNER;
     if (quo_proposer_may_change(service, op) &&
         quo_contended_has(&service->contended, op->name.hash, quo_mono_us(service->env)) &&

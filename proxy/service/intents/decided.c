@@ -10,7 +10,7 @@ static struct quo_atomic_event event_of_undecided(const struct quo_response *res
 
 /* Returns whether this refusal ends the batch for good. That includes an Idempotency-Key that
  * belongs to another request, since this one can then never take effect. */
-static bool is_final(enum quo_change_code code)
+static bool is_refusal_final(enum quo_change_code code)
 {
     return code < QUO_CHANGE_STORED_COUNT || code == QUO_CHANGE_KEY_REUSED;
 }
@@ -23,7 +23,7 @@ struct quo_atomic_event quo_atomic_decided(const struct quo_response *response)
         return (struct quo_atomic_event){.result = QUO_ATOMIC_DONE, .at = change->changed};
     if (response->verdict == QUO_VERDICT_DECLINED && change->code == QUO_CHANGE_CUT_OFF)
         return (struct quo_atomic_event){.result = QUO_ATOMIC_CUT_OFF, .at = change->changed};
-    if (response->verdict == QUO_VERDICT_DECLINED && is_final(change->code))
+    if (response->verdict == QUO_VERDICT_DECLINED && is_refusal_final(change->code))
         return (struct quo_atomic_event){
             .result = QUO_ATOMIC_FAILED, .code = (uint8_t)change->code, .line = change->line};
     return event_of_undecided(response);

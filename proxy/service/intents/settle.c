@@ -25,7 +25,7 @@ struct quo_settle {
     uint8_t bytes[];
 };
 
-static void end_settle(struct quo_settle *settle)
+static void free_settlement(struct quo_settle *settle)
 {
     struct quo_settles *settles = &settle->service->settles;
 
@@ -35,8 +35,8 @@ static void end_settle(struct quo_settle *settle)
 }
 
 /* Returns false if the step could not be started. */
-static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_slice key,
-                        const struct quo_part *part, quo_answer_fn *answer)
+static bool submit_settling_step(struct quo_settle *settle, uint32_t ns_id, struct quo_slice key,
+                                 const struct quo_part *part, quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(settle->service->map, ns_id);
     quo_ticket ticket;
@@ -62,7 +62,7 @@ static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_sl
     return quo_service_submit(settle->service, &request, answer, settle, &ticket) == QUO_OK;
 }
 
-static void on_settled(void *context, const struct quo_response *response)
+static void on_intent_settled(void *context, const struct quo_response *response)
 {
     struct quo_settle *settle = context;
 
@@ -70,10 +70,10 @@ static void on_settled(void *context, const struct quo_response *response)
         QUO_PROBE(INTENT_ABANDONED);
         quo_count(&settle->service->stats.settled, 1);
     }
-    end_settle(settle);
+    free_settlement(settle);
 }
 
-static void on_decided(void *context, const struct quo_response *response)
+static void apply_or_drop_intent(void *context, const struct quo_response *response)
 {
     struct quo_settle *settle = context;
     const struct quo_atomic_event decided = quo_atomic_decided(response);
@@ -84,11 +84,11 @@ static void on_decided(void *context, const struct quo_response *response)
     else if (decided.result == QUO_ATOMIC_CUT_OFF)
         part.type = QUO_PART_DROP;
     if (decided.result == QUO_ATOMIC_OPEN || decided.result == QUO_ATOMIC_MAYBE ||
-        !submit_step(settle, settle->ns, settle->key, &part, on_settled))
-        end_settle(settle);
+        !submit_settling_step(settle, settle->ns, settle->key, &part, on_intent_settled))
+        free_settlement(settle);
 }
 
-static void add_wanted(struct quo_settle *settle)
+static void queue_settlement(struct quo_settle *settle)
 {
     struct quo_settles *settles = &settle->service->settles;
 
@@ -96,15 +96,15 @@ static void add_wanted(struct quo_settle *settle)
     settles->wanted = settle;
 }
 
-static void carry_convoy(struct quo_settle *settle, struct quo_verdicts verdicts)
+static void apply_convoy_decision(struct quo_settle *settle, struct quo_verdicts verdicts)
 {
     const struct quo_part part = {.type = QUO_PART_CONVOY_CARRY, .verdicts = verdicts};
 
-    if (!submit_step(settle, settle->ns, settle->key, &part, on_settled))
-        end_settle(settle);
+    if (!submit_settling_step(settle, settle->ns, settle->key, &part, on_intent_settled))
+        free_settlement(settle);
 }
 
-static bool has_same_decider(const struct quo_settle *a, const struct quo_settle *b)
+static bool has_same_deciding_key(const struct quo_settle *a, const struct quo_settle *b)
 {
     return a->intent.ns == b->intent.ns && quo_slice_equal(a->intent.key, b->intent.key);
 }
@@ -117,42 +117,42 @@ static void on_convoy_decided(void *context, const struct quo_response *response
     settle->is_deciding = false;
     settle->next_wanted = NULL;
     for (struct quo_settle *at = settle->service->settles.first; at != NULL; at = at->next) {
-        if (!at->is_parked || !has_same_decider(at, settle))
+        if (!at->is_parked || !has_same_deciding_key(at, settle))
             continue;
         at->is_parked = false;
         if (quo_opid_equal(&at->intent.opid, &settle->intent.opid)) {
             at->next_wanted = served;
             served = at;
         } else {
-            add_wanted(at);
+            queue_settlement(at);
         }
     }
     while ((settle = served) != NULL) {
         served = settle->next_wanted;
         if (quo_convoy_is_decided(response))
-            carry_convoy(settle, response->change.verdicts);
+            apply_convoy_decision(settle, response->change.verdicts);
         else
-            end_settle(settle);
+            free_settlement(settle);
     }
 }
 
 /* A dead convoy may have left a hundred intents, whose decisions would preempt each other [X8]. */
-static void decide_convoy(struct quo_settle *settle)
+static void abort_convoy_if_undecided(struct quo_settle *settle)
 {
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_DECIDE, .from = settle->intent.from, .code = QUO_CHANGE_FENCED};
 
     if (QUO_MUTANT(SETTLED_UNDECIDED)) {
-        carry_convoy(settle, (struct quo_verdicts){0, 0});
+        apply_convoy_decision(settle, (struct quo_verdicts){0, 0});
         return;
     }
     for (const struct quo_settle *at = settle->service->settles.first; at != NULL; at = at->next)
         settle->is_parked |=
-            at->is_deciding && has_same_decider(at, settle) && !QUO_MUTANT(SETTLERS_DUEL);
+            at->is_deciding && has_same_deciding_key(at, settle) && !QUO_MUTANT(SETTLERS_DUEL);
     settle->is_deciding = !settle->is_parked;
-    if (settle->is_deciding &&
-        !submit_step(settle, settle->intent.ns, settle->intent.key, &part, on_convoy_decided))
-        end_settle(settle);
+    if (settle->is_deciding && !submit_settling_step(settle, settle->intent.ns, settle->intent.key,
+                                                     &part, on_convoy_decided))
+        free_settlement(settle);
 }
 
 void quo_settle_begin(struct quo_service *service)
@@ -162,7 +162,7 @@ void quo_settle_begin(struct quo_service *service)
     while ((settle = service->settles.wanted) != NULL) {
         service->settles.wanted = settle->next_wanted;
         if (settle->intent.is_convoy) {
-            decide_convoy(settle);
+            abort_convoy_if_undecided(settle);
             continue;
         }
         const struct quo_part part = {.type = QUO_PART_REFUSE,
@@ -170,13 +170,14 @@ void quo_settle_begin(struct quo_service *service)
                                       .code = quo_intent_heeds_cutoff(&settle->intent)
                                                   ? QUO_CHANGE_CUT_OFF
                                                   : QUO_CHANGE_FENCED};
-        if (!submit_step(settle, settle->intent.ns, settle->intent.key, &part, on_decided))
-            end_settle(settle);
+        if (!submit_settling_step(settle, settle->intent.ns, settle->intent.key, &part,
+                                  apply_or_drop_intent))
+            free_settlement(settle);
     }
 }
 
-static struct quo_settle *make_settle(struct quo_service *service, uint32_t ns,
-                                      struct quo_slice key, const struct quo_record *record)
+static struct quo_settle *create_settlement(struct quo_service *service, uint32_t ns,
+                                            struct quo_slice key, const struct quo_record *record)
 {
     struct quo_settle *settle = malloc(sizeof *settle + key.len + record->intent.len);
     struct quo_record copy = {.flags = record->flags};
@@ -196,16 +197,16 @@ static struct quo_settle *make_settle(struct quo_service *service, uint32_t ns,
     return NULL;
 }
 
-static void end_pause(struct quo_sleeper *sleeper)
+static void settle_after_delay(struct quo_sleeper *sleeper)
 {
     struct quo_settle *settle = QUO_CONTAINER_OF(sleeper, struct quo_settle, sleeper);
 
-    add_wanted(settle);
+    queue_settlement(settle);
     quo_settle_begin(settle->service);
 }
 
-static void want_settled(struct quo_service *service, uint32_t ns, struct quo_slice key,
-                         const struct quo_record *record, uint64_t pause_us)
+static void schedule_settlement(struct quo_service *service, uint32_t ns, struct quo_slice key,
+                                const struct quo_record *record, uint64_t pause_us)
 {
     struct quo_settles *settles = &service->settles;
     const struct quo_name name = quo_name_of(service->name_seed, ns, key);
@@ -215,22 +216,23 @@ static void want_settled(struct quo_service *service, uint32_t ns, struct quo_sl
     if ((record->flags & QUO_RECORD_INTENT) == 0 || settles->count >= QUO_SETTLES_MAX ||
         now_us < *until_us)
         return;
-    struct quo_settle *settle = make_settle(service, ns, key, record);
+    struct quo_settle *settle = create_settlement(service, ns, key, record);
     if (settle == NULL)
         return;
     *until_us = now_us + QUO_MIN(quo_settle_patience_us(service), PUT_OFF_MAX_US);
     QUO_LIST_PUSH(settles->first, settle);
     settles->count++;
     if (pause_us > 0)
-        quo_sleeper_add(&service->sleepers, &settle->sleeper, now_us + pause_us, end_pause);
+        quo_sleeper_add(&service->sleepers, &settle->sleeper, now_us + pause_us,
+                        settle_after_delay);
     else
-        add_wanted(settle);
+        queue_settlement(settle);
 }
 
 void quo_settle_want(struct quo_service *service, const struct quo_namespace *ns,
                      struct quo_slice key, const struct quo_record *record)
 {
-    want_settled(service, ns->id, key, record, 0);
+    schedule_settlement(service, ns->id, key, record, 0);
 }
 
 void quo_settle_want_later(struct quo_service *service, const struct quo_namespace *ns,
@@ -238,11 +240,11 @@ void quo_settle_want_later(struct quo_service *service, const struct quo_namespa
 {
     const uint64_t longest_us = QUO_MIN(2 * quo_settle_patience_us(service), PUT_OFF_MAX_US);
 
-    want_settled(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
+    schedule_settlement(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
 }
 
 /* Returns the age at which any intent counts as abandoned. */
-static uint64_t abandoned_us(const struct quo_service *service)
+static uint64_t abandoned_intent_age_us(const struct quo_service *service)
 {
     return QUO_MAX(QUO_ABANDONED_MS * UINT64_C(1000),
                    QUO_ABANDONED_TRIPS * quo_hedge_typical_us(&service->phases));
@@ -252,7 +254,8 @@ uint64_t quo_settle_patience_us(const struct quo_service *service)
 {
     const uint64_t trips_us = QUO_HELD_PATIENCE_TRIPS * quo_hedge_typical_us(&service->phases);
 
-    return QUO_MIN(QUO_MAX(QUO_HELD_PATIENCE_MS * UINT64_C(1000), trips_us), abandoned_us(service));
+    return QUO_MIN(QUO_MAX(QUO_HELD_PATIENCE_MS * UINT64_C(1000), trips_us),
+                   abandoned_intent_age_us(service));
 }
 
 /* Only a convoy's intent tells its age: the version of another may have been promised in advance.
@@ -262,7 +265,7 @@ bool quo_settle_is_due(const struct quo_service *service, const struct quo_inten
 {
     return quo_mono_us(service->env) - met_us >= quo_settle_patience_us(service) ||
            (intent->is_convoy &&
-            intent->begun_ms + abandoned_us(service) / 1000 <= quo_now_ms(service));
+            intent->begun_ms + abandoned_intent_age_us(service) / 1000 <= quo_now_ms(service));
 }
 
 void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct quo_record *record)
@@ -278,7 +281,7 @@ void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct
     }
     if (now_us - op->held_us >= op->coordinator.rmw.options.patience_us ||
         quo_settle_is_due(service, &intent, op->held_us))
-        want_settled(service, op->ns, op->part[QUO_OP_KEY], record, 0);
+        schedule_settlement(service, op->ns, op->part[QUO_OP_KEY], record, 0);
 }
 
 void quo_settles_free(struct quo_settles *settles)

@@ -8,7 +8,7 @@
 
 /* A node of an older release does not report this, and counts as caught up. A reply from before the
  * node reconnected is ignored. */
-static void learn_gauges(struct quo_peer *peer, const struct quo_survey_answer *answer)
+static void update_behind_flag(struct quo_peer *peer, const struct quo_survey_answer *answer)
 {
     uint64_t gauges[QUO_GAUGE_COUNT];
 
@@ -22,20 +22,20 @@ static void learn_gauges(struct quo_peer *peer, const struct quo_survey_answer *
             (gauges[QUO_GAUGE_BEHIND] != 0 && gauges[QUO_GAUGE_BEHIND] != QUO_GAUGE_UNKNOWN);
 }
 
-static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_gauge_replies(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_service *service = context;
 
     service->behind.is_asking = service->behind.is_waiting = false;
     for (uint32_t i = 0; i < count; i++)
-        learn_gauges(&service->liveness.peers[answers[i].node], &answers[i]);
+        update_behind_flag(&service->liveness.peers[answers[i].node], &answers[i]);
     for (uint32_t i = 0; i < service->map->node_count; i++) {
         const struct quo_peer *peer = &service->liveness.peers[i];
         service->behind.is_waiting = service->behind.is_waiting || (peer->up && peer->behind);
     }
 }
 
-static void ask_nodes(struct quo_service *service)
+static void poll_lagging_nodes(struct quo_service *service)
 {
     uint32_t nodes[QUO_NODES_MAX], count = 0;
 
@@ -51,7 +51,8 @@ static void ask_nodes(struct quo_service *service)
         return;
     /* The answers may come before the return, if no node can be reached. */
     service->behind.is_asking = true;
-    if (quo_gauges_ask(service, nodes, count, TIMEOUT_MS, on_gauges, service, NULL) != QUO_OK)
+    if (quo_gauges_ask(service, nodes, count, TIMEOUT_MS, on_gauge_replies, service, NULL) !=
+        QUO_OK)
         service->behind.is_asking = false;
 }
 
@@ -79,5 +80,5 @@ void quo_behind_expire(struct quo_service *service, uint64_t mono_us)
     if (quo_behind_deadline(service) > mono_us)
         return;
     service->behind.ask_us = mono_us + ASK_AGAIN_US;
-    ask_nodes(service);
+    poll_lagging_nodes(service);
 }

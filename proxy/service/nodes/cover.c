@@ -8,8 +8,8 @@
 #define CHOOSE_NODES_MAX 8u
 
 /* Returns those replicas of a partition that are marked in `nodes`. */
-static quo_members members_among(const struct quo_service *service, const struct quo_plan *plan,
-                                 const bool *nodes)
+static quo_members replicas_among_nodes(const struct quo_service *service,
+                                        const struct quo_plan *plan, const bool *nodes)
 {
     quo_members ret = 0;
 
@@ -29,7 +29,7 @@ uint8_t quo_cover_count_least(const struct quo_service *service, const struct qu
 
     for (uint32_t p = 0; p < service->map->partition_count; p++) {
         quo_plan_init(&plan, quo_routes_entry(&service->routes, (uint16_t)p), ns);
-        const quo_members members = members_among(service, &plan, nodes);
+        const quo_members members = replicas_among_nodes(service, &plan, nodes);
         if (quo_tally_would_win(plan.sets, members, r) != QUO_VOTE_WON &&
             !QUO_MUTANT(LIST_WITHOUT_QUORUM))
             return 0;
@@ -44,7 +44,7 @@ bool quo_cover_has_quorum(const struct quo_service *service, const struct quo_na
     struct quo_plan plan;
 
     quo_plan_init(&plan, quo_routes_entry(&service->routes, partition), ns);
-    return quo_tally_would_win(plan.sets, members_among(service, &plan, nodes), ns->rs) ==
+    return quo_tally_would_win(plan.sets, replicas_among_nodes(service, &plan, nodes), ns->rs) ==
            QUO_VOTE_WON;
 }
 
@@ -65,7 +65,7 @@ bool quo_cover_has_write_quorum(const struct quo_service *service, const struct 
 
     for (uint32_t p = 0; p < service->map->partition_count; p++) {
         quo_plan_init(&plan, quo_routes_entry(&service->routes, (uint16_t)p), ns);
-        const quo_members members = members_among(service, &plan, nodes);
+        const quo_members members = replicas_among_nodes(service, &plan, nodes);
         if (QUO_MAX(quo_members_count(members & plan.sets.of[0]),
                     quo_members_count(members & plan.sets.of[1])) >= ns->ws)
             return true;
@@ -82,7 +82,7 @@ void quo_cover_note_shortage(struct quo_service *service, const struct quo_names
 
     do {
         quo_drive_plan(service, (uint16_t)p, ns, &plan);
-        members = members_among(service, &plan, nodes);
+        members = replicas_among_nodes(service, &plan, nodes);
     } while (quo_tally_would_win(plan.sets, members, r) == QUO_VOTE_WON &&
              ++p < service->map->partition_count);
     receipt->replies = 0;
@@ -94,7 +94,7 @@ void quo_cover_note_shortage(struct quo_service *service, const struct quo_names
 }
 
 /* Returns whether a listing should leave out `node` rather than `other`. */
-static bool is_worse(const struct quo_liveness *liveness, uint32_t node, uint32_t other)
+static bool is_worse_node(const struct quo_liveness *liveness, uint32_t node, uint32_t other)
 {
     const struct quo_peer *peers = liveness->peers;
 
@@ -107,8 +107,8 @@ static bool is_worse(const struct quo_liveness *liveness, uint32_t node, uint32_
 
 /* Leaves out as many nodes as it can: first those that have not caught up, then those in other
  * zones, and within each group the slowest first. */
-static void leave_out(const struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
-                      bool *nodes)
+static void drop_unneeded_nodes(const struct quo_service *service, const struct quo_namespace *ns,
+                                uint8_t r, bool *nodes)
 {
     bool is_needed[QUO_NODES_MAX] = {false};
 
@@ -116,7 +116,7 @@ static void leave_out(const struct quo_service *service, const struct quo_namesp
         uint32_t worst = QUO_NODES_MAX;
         for (uint32_t i = 0; i < service->map->node_count; i++) {
             if (nodes[i] && !is_needed[i] &&
-                (worst == QUO_NODES_MAX || is_worse(&service->liveness, i, worst)))
+                (worst == QUO_NODES_MAX || is_worse_node(&service->liveness, i, worst)))
                 worst = i;
         }
         if (worst == QUO_NODES_MAX)
@@ -129,8 +129,8 @@ static void leave_out(const struct quo_service *service, const struct quo_namesp
 
 /* If the nodes of the proxy's own zone are enough, as for a weak listing where each zone has a
  * replica of every key, leaves out all others. Returns how many nodes there are to choose from. */
-static uint32_t keep_near(const struct quo_service *service, const struct quo_namespace *ns,
-                          uint8_t r, bool *nodes)
+static uint32_t prefer_own_zone(const struct quo_service *service, const struct quo_namespace *ns,
+                                uint8_t r, bool *nodes)
 {
     const struct quo_liveness *liveness = &service->liveness;
     bool near[QUO_NODES_MAX] = {false};
@@ -153,8 +153,8 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
         nodes[i] = service->liveness.peers[i].up;
     if (quo_cover_count_least(service, ns, r, nodes) == 0)
         return false;
-    if (!is_wide && keep_near(service, ns, r, nodes) <= CHOOSE_NODES_MAX)
-        leave_out(service, ns, r, nodes);
+    if (!is_wide && prefer_own_zone(service, ns, r, nodes) <= CHOOSE_NODES_MAX)
+        drop_unneeded_nodes(service, ns, r, nodes);
     return true;
 }
 
@@ -202,8 +202,8 @@ void quo_cover_digest_entries(const struct quo_service *service, const struct qu
 /* Until the first plan, a process that starts gives all entries the epoch of its map, and the
  * others adopt that from requests about keys. A quiet partition gets none, so a query is made up.
  */
-static void send_epoch(struct quo_service *service, const struct quo_namespace *ns, uint32_t node,
-                       uint16_t partition, struct quo_slice bytes)
+static void push_newer_epoch_to_node(struct quo_service *service, const struct quo_namespace *ns,
+                                     uint32_t node, uint16_t partition, struct quo_slice bytes)
 {
     const struct quo_entry *ours = quo_routes_entry(&service->routes, partition);
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
@@ -234,7 +234,7 @@ void quo_cover_align_entries(struct quo_service *service, const struct quo_names
         const struct quo_slice entry = quo_slice(entries.data + at + 2, size - 2);
         if (partition < service->map->partition_count) {
             quo_routes_learn(&service->routes, &service->liveness, partition, entry);
-            send_epoch(service, ns, node, partition, entry);
+            push_newer_epoch_to_node(service, ns, node, partition, entry);
         }
         at += size;
     }

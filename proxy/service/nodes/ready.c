@@ -8,7 +8,7 @@ struct needs {
     uint8_t of_n[QUO_REPLICAS_MAX + 1];
 };
 
-static struct needs needs_of(const struct quo_map *map)
+static struct needs largest_quorums_of(const struct quo_map *map)
 {
     struct needs needs = {0};
 
@@ -22,9 +22,9 @@ static struct needs needs_of(const struct quo_map *map)
 }
 
 /* Lowers `reachable`, by n, to how many of the first n replicas of the list can be reached. */
-static void limit_reachable(const struct quo_liveness *liveness, const struct quo_entry *entry,
-                            const uint64_t *replicas, uint8_t count,
-                            uint8_t reachable[QUO_REPLICAS_MAX + 1])
+static void lower_reachable_counts(const struct quo_liveness *liveness,
+                                   const struct quo_entry *entry, const uint64_t *replicas,
+                                   uint8_t count, uint8_t reachable[QUO_REPLICAS_MAX + 1])
 {
     uint8_t up = 0;
 
@@ -36,7 +36,7 @@ static void limit_reachable(const struct quo_liveness *liveness, const struct qu
 }
 
 /* On entry, `below` counts the partitions with exactly that many reachable replicas. */
-static void sum_counts(struct quo_shortage *shortage)
+static void make_counts_cumulative(struct quo_shortage *shortage)
 {
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
         uint32_t sum = 0;
@@ -51,7 +51,7 @@ static void sum_counts(struct quo_shortage *shortage)
 void quo_ready_measure(const struct quo_routes *routes, const struct quo_liveness *liveness,
                        struct quo_shortage *ret)
 {
-    const struct needs needs = needs_of(routes->map);
+    const struct needs needs = largest_quorums_of(routes->map);
 
     *ret = (struct quo_shortage){0};
     for (uint32_t i = 0; i < routes->map->partition_count; i++) {
@@ -60,14 +60,14 @@ void quo_ready_measure(const struct quo_routes *routes, const struct quo_livenes
         bool lacks = false;
 
         memset(reachable, QUO_REPLICAS_MAX, sizeof reachable);
-        limit_reachable(liveness, entry, entry->replicas, entry->n, reachable);
+        lower_reachable_counts(liveness, entry, entry->replicas, entry->n, reachable);
         if (entry->state != QUO_ENTRY_NORMAL)
-            limit_reachable(liveness, entry, entry->next, entry->n_next, reachable);
+            lower_reachable_counts(liveness, entry, entry->next, entry->n_next, reachable);
         for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
             lacks = lacks || reachable[n] < needs.of_n[n];
             ret->below[n][reachable[n]]++;
         }
         ret->partitions += lacks;
     }
-    sum_counts(ret);
+    make_counts_cumulative(ret);
 }

@@ -40,7 +40,7 @@ static void free_survey(struct quo_survey *survey)
     free(survey);
 }
 
-static void leave(struct quo_surveys *surveys, struct quo_survey *survey)
+static void unlink_survey(struct quo_surveys *surveys, struct quo_survey *survey)
 {
     QUO_CHAIN_REMOVE(surveys->first, survey);
     surveys->count--;
@@ -51,24 +51,24 @@ void quo_surveys_free(struct quo_service *service)
 {
     while (service->surveys.first != NULL) {
         struct quo_survey *survey = service->surveys.first;
-        leave(&service->surveys, survey);
+        unlink_survey(&service->surveys, survey);
         free_survey(survey);
     }
 }
 
 /* Whatever has come is what there is. */
-static void finish(struct quo_service *service, struct quo_survey *survey)
+static void finish_survey(struct quo_service *service, struct quo_survey *survey)
 {
     for (uint32_t i = 0; i < survey->count; i++) {
         if (survey->awaited[i])
             survey->answers[i].took_us = quo_mono_us(service->env) - survey->started_us;
     }
-    leave(&service->surveys, survey);
+    unlink_survey(&service->surveys, survey);
     survey->done(survey->context, survey->answers, survey->count);
     free_survey(survey);
 }
 
-static struct quo_survey *find(const struct quo_service *service, uint64_t id)
+static struct quo_survey *find_survey(const struct quo_service *service, uint64_t id)
 {
     struct quo_survey *survey = service->surveys.first;
 
@@ -79,8 +79,8 @@ static struct quo_survey *find(const struct quo_service *service, uint64_t id)
 
 /* Starting */
 
-static bool ask(struct quo_service *service, const struct quo_survey *survey, uint32_t place,
-                const struct quo_survey_question *question)
+static bool send_question_to_node(struct quo_service *service, const struct quo_survey *survey,
+                                  uint32_t place, const struct quo_survey_question *question)
 {
     const uint32_t node = question->nodes[place];
     struct quo_transport *t = service->transport;
@@ -134,13 +134,13 @@ enum quo_status quo_service_survey(struct quo_service *service,
     surveys->count++;
     for (uint32_t i = 0; i < survey->count; i++) {
         survey->answers[i].node = question->nodes[i];
-        survey->awaited[i] = ask(service, survey, i, question);
+        survey->awaited[i] = send_question_to_node(service, survey, i, question);
         survey->waiting += survey->awaited[i];
     }
     if (ret_ticket != NULL)
         *ret_ticket = survey->waiting > 0 ? survey->id : 0;
     if (survey->waiting == 0)
-        finish(service, survey);
+        finish_survey(service, survey);
     return QUO_OK;
 }
 
@@ -156,17 +156,17 @@ uint32_t quo_service_latency_us(const struct quo_service *service, uint32_t node
 
 void quo_service_survey_abandon(struct quo_service *service, quo_ticket ticket)
 {
-    struct quo_survey *survey = find(service, ticket);
+    struct quo_survey *survey = find_survey(service, ticket);
 
     if (survey == NULL)
         return;
-    leave(&service->surveys, survey);
+    unlink_survey(&service->surveys, survey);
     free_survey(survey);
 }
 
 /* Answers */
 
-static uint32_t place_of(const struct quo_survey *survey, uint64_t peer)
+static uint32_t index_of_awaited_node(const struct quo_survey *survey, uint64_t peer)
 {
     uint32_t i = 0;
 
@@ -176,8 +176,8 @@ static uint32_t place_of(const struct quo_survey *survey, uint64_t peer)
 }
 
 /* Requires that the last answer has just come, after `took_us`. */
-static uint64_t find_late_us(const struct quo_service *service, const struct quo_survey *survey,
-                             uint64_t took_us)
+static uint64_t late_nodes_deadline_us(const struct quo_service *service,
+                                       const struct quo_survey *survey, uint64_t took_us)
 {
     const uint64_t first_us =
         QUO_MAX(LATE_US, (survey->deadline_us - survey->started_us) / LATE_ONE_IN);
@@ -196,16 +196,17 @@ static uint64_t find_late_us(const struct quo_service *service, const struct quo
 }
 
 /* Nothing more is awaited of it. */
-static void settle(struct quo_service *service, struct quo_survey *survey, uint32_t place)
+static void stop_awaiting_node(struct quo_service *service, struct quo_survey *survey,
+                               uint32_t place)
 {
     survey->awaited[place] = false;
     survey->answers[place].took_us = quo_mono_us(service->env) - survey->started_us;
     survey->waiting--;
     if (survey->waiting == 0 ||
         (survey->is_enough != NULL && survey->is_enough(survey->answers[place].body)))
-        finish(service, survey);
+        finish_survey(service, survey);
     else if (survey->can_spare != NULL)
-        survey->late_us = find_late_us(service, survey, survey->answers[place].took_us);
+        survey->late_us = late_nodes_deadline_us(service, survey, survey->answers[place].took_us);
 }
 
 bool quo_surveys_own(const struct quo_frame *frame)
@@ -216,8 +217,8 @@ bool quo_surveys_own(const struct quo_frame *frame)
 
 /* When the loop's surveys hold too much, a large page counts as a refusal by a busy node. The
  * oldest survey is exempt, so that some request always succeeds. */
-static void keep_answer(struct quo_surveys *surveys, struct quo_survey *survey, uint32_t place,
-                        struct quo_slice body)
+static void store_answer(struct quo_surveys *surveys, struct quo_survey *survey, uint32_t place,
+                         struct quo_slice body)
 {
     const struct quo_msg_listed busy = {.status = QUO_BUSY};
     const bool is_refused = survey->answer_type == QUO_MESSAGE_LISTED && survey->next != NULL &&
@@ -241,26 +242,26 @@ static void keep_answer(struct quo_surveys *surveys, struct quo_survey *survey, 
 
 void quo_surveys_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
-    struct quo_survey *survey = find(service, frame->id);
-    const uint32_t place = survey != NULL ? place_of(survey, peer) : 0;
+    struct quo_survey *survey = find_survey(service, frame->id);
+    const uint32_t place = survey != NULL ? index_of_awaited_node(survey, peer) : 0;
 
     if (survey == NULL || place == survey->count)
         return;
     if (frame->type == survey->answer_type)
-        keep_answer(&service->surveys, survey, place, frame->body);
+        store_answer(&service->surveys, survey, place, frame->body);
     else
         survey->answers[place].is_strange = true;
-    settle(service, survey, place);
+    stop_awaiting_node(service, survey, place);
 }
 
 /* Who is told of an end may begin and give up others: each time the search starts again. */
 
-static struct quo_survey *first_waiting(const struct quo_service *service, uint64_t peer,
-                                        uint32_t *ret_place)
+static struct quo_survey *find_survey_awaiting_node(const struct quo_service *service,
+                                                    uint64_t peer, uint32_t *ret_place)
 {
     struct quo_survey *survey = service->surveys.first;
 
-    while (survey != NULL && (*ret_place = place_of(survey, peer)) == survey->count)
+    while (survey != NULL && (*ret_place = index_of_awaited_node(survey, peer)) == survey->count)
         survey = survey->next;
     return survey;
 }
@@ -270,11 +271,11 @@ void quo_surveys_on_down(struct quo_service *service, uint64_t peer)
     struct quo_survey *survey;
     uint32_t place;
 
-    while ((survey = first_waiting(service, peer, &place)) != NULL)
-        settle(service, survey, place);
+    while ((survey = find_survey_awaiting_node(service, peer, &place)) != NULL)
+        stop_awaiting_node(service, survey, place);
 }
 
-static struct quo_survey *first_due(const struct quo_service *service, uint64_t mono_us)
+static struct quo_survey *find_due_survey(const struct quo_service *service, uint64_t mono_us)
 {
     struct quo_survey *survey = service->surveys.first;
 
@@ -294,7 +295,7 @@ uint64_t quo_surveys_deadline(const struct quo_service *service)
 }
 
 /* Returns whether the survey can go on without the nodes that are late, and then remembers them. */
-static bool spare_late_nodes(struct quo_service *service, struct quo_survey *survey)
+static bool try_skip_late_nodes(struct quo_service *service, struct quo_survey *survey)
 {
     survey->late_us = UINT64_MAX;
     if (!survey->can_spare(survey->context, survey->answers, survey->count))
@@ -312,8 +313,8 @@ void quo_surveys_expire(struct quo_service *service, uint64_t mono_us)
 {
     struct quo_survey *survey;
 
-    while ((survey = first_due(service, mono_us)) != NULL) {
-        if (survey->deadline_us <= mono_us || spare_late_nodes(service, survey))
-            finish(service, survey);
+    while ((survey = find_due_survey(service, mono_us)) != NULL) {
+        if (survey->deadline_us <= mono_us || try_skip_late_nodes(service, survey))
+            finish_survey(service, survey);
     }
 }

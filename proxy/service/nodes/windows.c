@@ -38,7 +38,7 @@ void quo_windows_note(struct quo_windows *windows, const struct quo_fair_item *i
 
 /* The shared size starts small after a quiet time, because a flood that began with a large one
  * would delay others until it had shrunk. */
-static uint64_t shared_size(const struct quo_windows *windows, uint64_t now_us)
+static uint64_t shared_window_size(const struct quo_windows *windows, uint64_t now_us)
 {
     const uint64_t floor = 2 * FLOOR * (1 + windows->distance_us / FLOOR_PER_US);
     const uint64_t learnt = now_us - windows->adjusted_us < ACTIVE_US ? windows->size : 0;
@@ -62,7 +62,7 @@ bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_f
         return true;
     if (window->shrunk_us != 0 && now_us - window->shrunk_us < REOPEN_US && wanted > window->size)
         return false;
-    const uint64_t size = shared_size(windows, now_us);
+    const uint64_t size = shared_window_size(windows, now_us);
     return wanted <= (size - QUO_MIN(windows->used, size)) * item->weight;
 }
 
@@ -77,7 +77,7 @@ bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us)
 void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t distance_us,
                         uint64_t now_us)
 {
-    const uint64_t size = QUO_MIN(shared_size(windows, now_us), 4 * windows->used);
+    const uint64_t size = QUO_MIN(shared_window_size(windows, now_us), 4 * windows->used);
 
     windows->size = is_delayed ? size - size / 4 : size + size / 6;
     windows->distance_us = distance_us;
@@ -102,8 +102,8 @@ void quo_windows_release(struct quo_windows *windows, const struct quo_fair_item
 }
 
 /* Writes go to all replicas and need only a quorum, so one slow node must not hold them back. */
-static bool slows_a_quorum(struct quo_window *own, const struct quo_namespace *ns, uint64_t peer,
-                           uint64_t now_us)
+static bool note_if_quorum_congested(struct quo_window *own, const struct quo_namespace *ns,
+                                     uint64_t peer, uint64_t now_us)
 {
     const bool is_second =
         own->warned_us != 0 && own->warned_by != peer && now_us - own->warned_us < TOGETHER_US;
@@ -124,7 +124,7 @@ void quo_windows_on_frame(struct quo_service *service, uint64_t peer, const stru
     if (ns == NULL)
         return;
     struct quo_window *own = &service->windows.of[ns - service->map->namespaces];
-    if ((warning.is_write && !slows_a_quorum(own, ns, peer, now_us)) ||
+    if ((warning.is_write && !note_if_quorum_congested(own, ns, peer, now_us)) ||
         (own->shrunk_us != 0 && now_us - own->shrunk_us < SHRINK_EVERY_US))
         return;
     own->shrunk_us = now_us;
@@ -132,7 +132,7 @@ void quo_windows_on_frame(struct quo_service *service, uint64_t peer, const stru
     quo_count(&service->stats.windows_shrunk, 1);
 }
 
-static struct quo_fair_item paced_item(const struct quo_op *op)
+static struct quo_fair_item fair_item_of_paced_write(const struct quo_op *op)
 {
     return (struct quo_fair_item){.flow = op->paced.flow,
                                   .cost = op->paced.cost,
@@ -150,7 +150,7 @@ void quo_windows_pace(struct quo_service *service, struct quo_op *op)
 
         op->paced.flow = (uint16_t)(ns - service->map->namespaces);
         op->paced.cost = QUO_COST_REQUEST + (uint32_t)op->part[QUO_OP_RECORD].len;
-        const struct quo_fair_item item = paced_item(op);
+        const struct quo_fair_item item = fair_item_of_paced_write(op);
         quo_windows_take(&service->windows, &item);
     }
 }
@@ -159,7 +159,7 @@ void quo_windows_end_pacing(struct quo_service *service, struct quo_op *op)
 {
     if (op->paced.cost == 0)
         return;
-    const struct quo_fair_item item = paced_item(op);
+    const struct quo_fair_item item = fair_item_of_paced_write(op);
     quo_windows_release(&service->windows, &item);
     op->paced.cost = 0;
 }

@@ -1,6 +1,6 @@
 #include "proxy/service/drive.h"
 
-static void ended(void *context, const struct quo_response *response)
+static void on_repair_read_done(void *context, const struct quo_response *response)
 {
     struct quo_service *service = context;
 
@@ -20,7 +20,7 @@ void quo_scan_count_repair(struct quo_service *service, bool begins)
 }
 
 /* Replies of everybody who can be reached, or as many as may be asked for. */
-static uint8_t replies_of(const struct quo_plan *plan)
+static uint8_t count_reachable_replicas(const struct quo_plan *plan)
 {
     uint8_t replies = plan->n;
 
@@ -43,7 +43,7 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
     }
     quo_drive_plan(service, partition, ns, &plan);
     /* With fewer replies the read would claim a quorum, and the audit would object. */
-    if (replies_of(&plan) < plan.rs)
+    if (count_reachable_replicas(&plan) < plan.rs)
         return;
     const struct quo_request request = {
         .type = QUO_REQUEST_GET,
@@ -52,11 +52,11 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
         .key = key,
         .consistency = {.level = QUO_LEVEL_QUORUM,
                         .n = ns->n,
-                        .r = replies_of(&plan),
+                        .r = count_reachable_replicas(&plan),
                         .timeout_ms = QUO_TIMEOUT_DEFAULT_MS},
     };
     service->scans.repairs++;
-    if (quo_service_submit(service, &request, ended, service, &ticket) != QUO_OK)
+    if (quo_service_submit(service, &request, on_repair_read_done, service, &ticket) != QUO_OK)
         service->scans.repairs--;
 }
 

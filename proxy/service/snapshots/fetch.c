@@ -2,7 +2,7 @@
 
 #include "proxy/service/state.h"
 
-static struct quo_response begin_response(const struct quo_snapshot_fetch *fetch)
+static struct quo_response make_initial_response(const struct quo_snapshot_fetch *fetch)
 {
     const struct quo_consistency *want = &fetch->request.consistency;
 
@@ -14,7 +14,7 @@ static struct quo_response begin_response(const struct quo_snapshot_fetch *fetch
 
 static void fail_fetch(const struct quo_snapshot_fetch *fetch, enum quo_status status)
 {
-    struct quo_response response = begin_response(fetch);
+    struct quo_response response = make_initial_response(fetch);
 
     response.verdict = quo_snapshot_verdict(status);
     response.refusal = status == QUO_UNAVAILABLE ? QUO_OK : status;
@@ -22,8 +22,8 @@ static void fail_fetch(const struct quo_snapshot_fetch *fetch, enum quo_status s
 }
 
 /* Counts the answer, and keeps its record if that is the newest so far. */
-static void take_reply(const struct quo_snapshot_fetch *fetch, uint8_t member,
-                       const struct quo_survey_answer *answer, struct quo_response *response)
+static void merge_node_reply(const struct quo_snapshot_fetch *fetch, uint8_t member,
+                             const struct quo_survey_answer *answer, struct quo_response *response)
 {
     struct quo_record record = {.flags = QUO_RECORD_TOMBSTONE};
     struct quo_msg_reply reply;
@@ -48,14 +48,15 @@ static void take_reply(const struct quo_snapshot_fetch *fetch, uint8_t member,
     response->receipt.acks += order >= 0 && reply.record.len > 0;
 }
 
-static void on_replies(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void answer_with_newest_record(void *context, const struct quo_survey_answer *answers,
+                                      uint32_t count)
 {
     const struct quo_snapshot_fetch *fetch = context;
-    struct quo_response response = begin_response(fetch);
+    struct quo_response response = make_initial_response(fetch);
     struct quo_receipt *receipt = &response.receipt;
 
     for (uint32_t i = 0; i < count; i++)
-        take_reply(fetch, (uint8_t)i, &answers[i], &response);
+        merge_node_reply(fetch, (uint8_t)i, &answers[i], &response);
     receipt->need = (uint8_t)count;
     receipt->epoch = fetch->plan.entry.epoch;
     receipt->disk = receipt->acks;
@@ -75,8 +76,8 @@ static void on_replies(void *context, const struct quo_survey_answer *answers, u
     fetch->answer(fetch->context, &response);
 }
 
-static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
-                                    const struct quo_read_set_row *rows)
+static enum quo_status query_read_set_replicas(struct quo_snapshot_fetch *fetch,
+                                               const struct quo_read_set_row *rows)
 {
     struct quo_service *service = fetch->service;
     const struct quo_request *request = &fetch->request;
@@ -109,18 +110,19 @@ static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
         .nodes = nodes,
         .timeout_ms = (uint32_t)((fetch->deadline_us - now_us) / 1000 + 1),
     };
-    return quo_snapshot_survey(service, request->consistency.snapshot, &question, on_replies, fetch,
-                               NULL);
+    return quo_snapshot_survey(service, request->consistency.snapshot, &question,
+                               answer_with_newest_record, fetch, NULL);
 }
 
-static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_snapshot_opened(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_snapshot_fetch *fetch = context;
     const struct quo_version id = fetch->request.consistency.snapshot;
     enum quo_status status = quo_snapshot_learn(fetch->service, id, answers, count);
 
     if (status == QUO_OK)
-        status = ask_replicas(fetch, quo_snapshot_find(fetch->service, id));
+        status = query_read_set_replicas(fetch, quo_snapshot_find(fetch->service, id));
     if (status != QUO_OK)
         fail_fetch(fetch, status);
 }
@@ -132,9 +134,9 @@ void quo_snapshot_fetch(struct quo_snapshot_fetch *fetch)
 
     fetch->deadline_us = quo_mono_us(fetch->service->env) + want->timeout_ms * UINT64_C(1000);
     const enum quo_status status =
-        rows != NULL ? ask_replicas(fetch, rows)
+        rows != NULL ? query_read_set_replicas(fetch, rows)
                      : quo_snapshot_open(fetch->service, want->snapshot, want->timeout_ms,
-                                         on_opened, fetch, NULL);
+                                         on_snapshot_opened, fetch, NULL);
     if (status != QUO_OK)
         fail_fetch(fetch, status);
 }

@@ -10,7 +10,7 @@
 
 /* ---- messages to nodes ---- */
 
-static bool has_read_set(struct quo_slice body)
+static bool reply_has_read_set(struct quo_slice body)
 {
     struct quo_msg_snapshots message;
 
@@ -26,7 +26,7 @@ enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_m
         .answer_type = QUO_MESSAGE_SNAPSHOTS,
         .nodes = asked,
         .timeout_ms = timeout_ms,
-        .is_enough = step->step == QUO_SNAPSHOT_OPEN ? has_read_set : NULL,
+        .is_enough = step->step == QUO_SNAPSHOT_OPEN ? reply_has_read_set : NULL,
     };
 
     for (uint32_t i = 0; i < service->map->node_count; i++) {
@@ -104,8 +104,8 @@ enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_versio
 }
 
 /* Caches the read set, replacing the least recently used one. */
-static enum quo_status keep_read_set(struct quo_service *service, struct quo_version id,
-                                     struct quo_slice read_set)
+static enum quo_status cache_read_set(struct quo_service *service, struct quo_version id,
+                                      struct quo_slice read_set)
 {
     struct quo_read_set_row *rows = calloc(service->map->partition_count, sizeof *rows);
     struct quo_known_snapshot *place = service->snapshots;
@@ -138,15 +138,15 @@ enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_versi
         const enum quo_status status = quo_snapshot_answer(&answers[i], &read_set);
 
         if (status == QUO_OK)
-            return keep_read_set(service, id, read_set);
+            return cache_read_set(service, id, read_set);
         members += service->map->nodes[answers[i].node].port != 0;
         lacking += status == QUO_GONE || status == QUO_UNSUPPORTED;
     }
     return 2 * lacking > members ? QUO_GONE : QUO_UNAVAILABLE;
 }
 
-static struct quo_read_set_row choose_any_quorum(struct quo_service *service,
-                                                 struct quo_read_set_row row, quo_quorums quorums)
+static struct quo_read_set_row
+mutant_vary_read_set(struct quo_service *service, struct quo_read_set_row row, quo_quorums quorums)
 {
     struct quo_read_set_row fewer = row;
 
@@ -156,7 +156,7 @@ static struct quo_read_set_row choose_any_quorum(struct quo_service *service,
 
 /* Returns whether a growth has ended between two entries. The map no longer has the quorums by
  * which an earlier snapshot was taken [K11]. */
-static bool has_grown_since(const struct quo_growth *then, const struct quo_growth *now)
+static bool has_namespace_grown_since(const struct quo_growth *then, const struct quo_growth *now)
 {
     return now->needs_map > then->needs_map ||
            (now->ns != 0 && now->from == 0 &&
@@ -167,9 +167,9 @@ enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partitio
                                   const struct quo_read_set_row *row,
                                   const struct quo_namespace *ns, struct quo_plan *ret)
 {
-    const struct quo_read_set_row read = QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)
-                                             ? choose_any_quorum(service, *row, quo_quorums_of(ns))
-                                             : *row;
+    const struct quo_read_set_row read =
+        QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM) ? mutant_vary_read_set(service, *row, quo_quorums_of(ns))
+                                           : *row;
     struct quo_plan plan = {
         .entry = row->entry, .kind = ns->kind, .n = ns->n, .rs = ns->rs, .ws = ns->ws};
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
@@ -177,7 +177,7 @@ enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partitio
 
     if (row->entry.growth.needs_map > service->map->epoch)
         return QUO_UNAVAILABLE;
-    if (has_grown_since(&row->entry.growth, &service->map->entries[partition].growth) &&
+    if (has_namespace_grown_since(&row->entry.growth, &service->map->entries[partition].growth) &&
         row->entry.epoch < service->map->entries[partition].epoch)
         return QUO_GONE;
     const struct quo_namespace held =

@@ -40,8 +40,8 @@ static void finish_job(struct snapshot_job *s, enum quo_status status)
 }
 
 /* The job may be over afterwards. */
-static void ask_nodes(struct snapshot_job *s, enum quo_snapshot_step step,
-                      struct quo_slice read_set, uint32_t timeout_ms, quo_survey_fn *done)
+static void send_step_to_nodes(struct snapshot_job *s, enum quo_snapshot_step step,
+                               struct quo_slice read_set, uint32_t timeout_ms, quo_survey_fn *done)
 {
     const struct quo_msg_snapshot message = {(uint8_t)step, s->request.id, read_set};
     const bool *nodes = step == QUO_SNAPSHOT_RESUME || step == QUO_SNAPSHOT_KEEP ? s->nodes : NULL;
@@ -74,8 +74,8 @@ static void retry_snapshot(struct snapshot_job *s)
 }
 
 /* Keeps only the nodes that have completed the step, and returns their number. */
-static uint32_t keep_agreeing(struct snapshot_job *s, const struct quo_survey_answer *answers,
-                              uint32_t count)
+static uint32_t keep_successful_nodes(struct snapshot_job *s,
+                                      const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_slice bytes;
     uint32_t kept = 0;
@@ -92,11 +92,12 @@ static uint32_t keep_agreeing(struct snapshot_job *s, const struct quo_survey_an
     return kept;
 }
 
-static void on_kept(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_read_set_stored(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct snapshot_job *s = context;
 
-    if (keep_agreeing(s, answers, count) < count) {
+    if (keep_successful_nodes(s, answers, count) < count) {
         retry_snapshot(s);
         return;
     }
@@ -105,8 +106,8 @@ static void on_kept(void *context, const struct quo_survey_answer *answers, uint
     finish_job(s, QUO_OK);
 }
 
-static void add_node(const struct quo_map *map, const struct quo_survey_answer *answer,
-                     quo_quorums quorums, struct quo_read_set_row *rows)
+static void add_node_to_read_set(const struct quo_map *map, const struct quo_survey_answer *answer,
+                                 quo_quorums quorums, struct quo_read_set_row *rows)
 {
     struct quo_read_set_row own;
     struct quo_slice bytes;
@@ -120,7 +121,7 @@ static void add_node(const struct quo_map *map, const struct quo_survey_answer *
 
 /* Every counted replica must answer every read, so as few as possible are counted. The fastest are
  * preferred, and leaving nodes are used only if necessary. */
-static void choose_replicas(const struct quo_map *map, const struct quo_survey_answer *answers,
+static void choose_read_set(const struct quo_map *map, const struct quo_survey_answer *answers,
                             uint32_t count, struct quo_read_set_row *rows)
 {
     quo_quorums all = 0;
@@ -130,7 +131,7 @@ static void choose_replicas(const struct quo_map *map, const struct quo_survey_a
     for (uint32_t rank = 1; rank <= 2 * count; rank++) {
         for (uint32_t i = 0; i < count; i++) {
             if (answers[i].turn + (map->nodes[answers[i].node].leaving ? count : 0) == rank)
-                add_node(map, &answers[i], all, rows);
+                add_node_to_read_set(map, &answers[i], all, rows);
         }
     }
 }
@@ -139,8 +140,8 @@ static void choose_replicas(const struct quo_map *map, const struct quo_survey_a
  * Encodes the read set and keeps only its nodes. Returns its length, or 0 if some partition has too
  * few replicas.
  */
-static size_t write_read_set(struct snapshot_job *s, const struct quo_read_set_row *rows,
-                             uint8_t *out)
+static size_t encode_read_set(struct snapshot_job *s, const struct quo_read_set_row *rows,
+                              uint8_t *out)
 {
     const struct quo_service *service = s->job.service;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
@@ -160,12 +161,12 @@ static size_t write_read_set(struct snapshot_job *s, const struct quo_read_set_r
     return memchr(s->nodes, true, sizeof s->nodes) != NULL ? len : 0;
 }
 
-static uint32_t half_left_ms(const struct snapshot_job *s)
+static uint32_t half_of_time_left_ms(const struct snapshot_job *s)
 {
     return (quo_job_left_ms(&s->job) + 1) / 2;
 }
 
-static void on_resumed(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_nodes_resumed(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct snapshot_job *s = context;
     const struct quo_map *map = s->job.service->map;
@@ -177,22 +178,24 @@ static void on_resumed(void *context, const struct quo_survey_answer *answers, u
         return;
     }
     uint8_t *read_set = (uint8_t *)(rows + map->partition_count);
-    choose_replicas(map, answers, count, rows);
-    const size_t len = write_read_set(s, rows, read_set);
+    choose_read_set(map, answers, count, rows);
+    const size_t len = encode_read_set(s, rows, read_set);
     if (len > 0)
-        ask_nodes(s, QUO_SNAPSHOT_KEEP, quo_slice(read_set, len), half_left_ms(s), on_kept);
+        send_step_to_nodes(s, QUO_SNAPSHOT_KEEP, quo_slice(read_set, len), half_of_time_left_ms(s),
+                           on_read_set_stored);
     else
         retry_snapshot(s);
     free(rows);
 }
 
 /* This is the snapshot's moment [I2]: every node that answers RESUME is paused right now. */
-static void on_paused(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_nodes_paused(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct snapshot_job *s = context;
 
-    if (keep_agreeing(s, answers, count) > 0)
-        ask_nodes(s, QUO_SNAPSHOT_RESUME, quo_slice(NULL, 0), half_left_ms(s), on_resumed);
+    if (keep_successful_nodes(s, answers, count) > 0)
+        send_step_to_nodes(s, QUO_SNAPSHOT_RESUME, quo_slice(NULL, 0), half_of_time_left_ms(s),
+                           on_nodes_resumed);
     else
         retry_snapshot(s);
 }
@@ -208,13 +211,13 @@ static void begin_attempt(struct quo_sleeper *sleeper)
         quo_now_ms(service) << 16, (uint64_t)s->request.owner << QUO_SNAPSHOT_OWNER_SHIFT |
                                        quo_random(service->env) >> (64 - QUO_SNAPSHOT_OWNER_SHIFT)};
     quo_count(&service->stats.snapshot_pauses, 1);
-    ask_nodes(s, QUO_SNAPSHOT_PAUSE, quo_slice(NULL, 0), s->patience_ms, on_paused);
+    send_step_to_nodes(s, QUO_SNAPSHOT_PAUSE, quo_slice(NULL, 0), s->patience_ms, on_nodes_paused);
 }
 
 /* ---- listing and ending ---- */
 
 /* A snapshot ends when its first node drops it, so the shortest remaining time counts. */
-static void add_item(struct quo_snapshot_answer *found, struct quo_snapshot_item item)
+static void merge_listed_snapshot(struct quo_snapshot_answer *found, struct quo_snapshot_item item)
 {
     uint32_t at = 0;
 
@@ -228,7 +231,8 @@ static void add_item(struct quo_snapshot_answer *found, struct quo_snapshot_item
     }
 }
 
-static void on_answered(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_list_or_end_replies(void *context, const struct quo_survey_answer *answers,
+                                   uint32_t count)
 {
     struct snapshot_job *s = context;
     bool is_heard = false;
@@ -238,9 +242,9 @@ static void on_answered(void *context, const struct quo_survey_answer *answers, 
 
         is_heard |= quo_snapshot_answer(&answers[i], &items) != QUO_UNAVAILABLE;
         for (size_t at = 0; at + QUO_SNAPSHOT_ITEM_SIZE <= items.len; at += QUO_SNAPSHOT_ITEM_SIZE)
-            add_item(&s->found,
-                     (struct quo_snapshot_item){quo_version_decode(items.data + at),
-                                                quo_get_u32(items.data + at + QUO_VERSION_SIZE)});
+            merge_listed_snapshot(&s->found, (struct quo_snapshot_item){
+                                                 quo_version_decode(items.data + at),
+                                                 quo_get_u32(items.data + at + QUO_VERSION_SIZE)});
     }
     finish_job(s, is_heard ? QUO_OK : QUO_UNAVAILABLE);
 }
@@ -266,6 +270,7 @@ enum quo_status quo_service_snapshot(struct quo_service *service,
     if (request->step == QUO_SNAPSHOT_PAUSE)
         begin_attempt(&s->job.sleeper);
     else
-        ask_nodes(s, request->step, quo_slice(NULL, 0), request->timeout_ms, on_answered);
+        send_step_to_nodes(s, request->step, quo_slice(NULL, 0), request->timeout_ms,
+                           on_list_or_end_replies);
     return quo_job_begun(ret_job, QUO_OK);
 }

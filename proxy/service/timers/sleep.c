@@ -27,7 +27,7 @@ uint64_t quo_sleep_deadline(const struct quo_sleepers *sleepers)
 }
 
 /* Returns a sleeper that is due. If there is none, returns NULL and updates next_us. */
-static struct quo_sleeper *find_due(struct quo_sleepers *sleepers, uint64_t mono_us)
+static struct quo_sleeper *find_due_sleeper(struct quo_sleepers *sleepers, uint64_t mono_us)
 {
     uint64_t next_us = UINT64_MAX;
 
@@ -44,7 +44,8 @@ void quo_sleep_expire(struct quo_sleepers *sleepers, uint64_t mono_us)
 {
     struct quo_sleeper *due;
 
-    while (quo_sleep_deadline(sleepers) <= mono_us && (due = find_due(sleepers, mono_us)) != NULL) {
+    while (quo_sleep_deadline(sleepers) <= mono_us &&
+           (due = find_due_sleeper(sleepers, mono_us)) != NULL) {
         quo_sleep_end(sleepers, due);
         due->wake(due);
     }

@@ -12,7 +12,7 @@ struct key_wait {
     uint8_t key[];
 };
 
-static void on_read(void *context, const struct quo_response *response)
+static void answer_or_keep_waiting(void *context, const struct quo_response *response)
 {
     struct key_wait *w = context;
     const bool has_seen =
@@ -25,7 +25,7 @@ static void on_read(void *context, const struct quo_response *response)
     free(w);
 }
 
-static enum quo_status read_key(struct quo_wait *wait, struct quo_begun *ret)
+static enum quo_status read_watched_key(struct quo_wait *wait, struct quo_begun *ret)
 {
     struct quo_request request = QUO_CONTAINER_OF(wait, struct key_wait, wait)->request;
 
@@ -33,7 +33,7 @@ static enum quo_status read_key(struct quo_wait *wait, struct quo_begun *ret)
         request.consistency.strong = false;
         request.consistency.r = 1;
     }
-    return quo_submit(wait->service, &request, NULL, on_read, wait, &ret->ticket);
+    return quo_submit(wait->service, &request, NULL, answer_or_keep_waiting, wait, &ret->ticket);
 }
 
 enum quo_status quo_service_wait(struct quo_service *service, const struct quo_request *request,
@@ -45,7 +45,7 @@ enum quo_status quo_service_wait(struct quo_service *service, const struct quo_r
     if (w == NULL)
         return QUO_NO_MEMORY;
     *w = (struct key_wait){
-        .wait = {.read = read_key,
+        .wait = {.read = read_watched_key,
                  .context = context,
                  .service = service,
                  .ns = request->ns,

@@ -20,7 +20,7 @@ static uint32_t bucket_of(const struct quo_service *service, uint32_t ns, struct
     return (uint32_t)(quo_name_of(service->name_seed, ns, name).hash % BUCKETS);
 }
 
-static struct quo_wait **link_of(const struct quo_waits *waits, quo_ticket id)
+static struct quo_wait **find_bucket_link(const struct quo_waits *waits, quo_ticket id)
 {
     struct quo_wait **link = &waits->buckets[quo_asker_number(id) % BUCKETS];
 
@@ -34,17 +34,17 @@ bool quo_waits_own(quo_ticket ticket)
     return quo_asker_of(ticket) == QUO_ASKER_WAIT;
 }
 
-static struct quo_wait *find(const struct quo_service *service, quo_ticket ticket)
+static struct quo_wait *find_wait(const struct quo_service *service, quo_ticket ticket)
 {
     const bool may_be = quo_waits_own(ticket) && service->waits.buckets != NULL;
 
-    return may_be ? *link_of(&service->waits, ticket) : NULL;
+    return may_be ? *find_bucket_link(&service->waits, ticket) : NULL;
 }
 
 /* Holding */
 
 /* Held waits are all checked at the same interval, so the queue needs no sorting by deadline. */
-static void hold_until(struct quo_wait *wait, uint64_t read_us)
+static void queue_read_at(struct quo_wait *wait, uint64_t read_us)
 {
     struct quo_waits *waits = &wait->service->waits;
 
@@ -55,7 +55,7 @@ static void hold_until(struct quo_wait *wait, uint64_t read_us)
 }
 
 /* Queues the wait to read again in this turn of the event loop. */
-static void hold_for_now(struct quo_wait *wait)
+static void queue_read_now(struct quo_wait *wait)
 {
     struct quo_waits *waits = &wait->service->waits;
 
@@ -64,7 +64,7 @@ static void hold_for_now(struct quo_wait *wait)
     QUO_QUEUE_PUSH(waits->first, waits->last, wait);
 }
 
-static void release(struct quo_wait *wait)
+static void dequeue_wait(struct quo_wait *wait)
 {
     struct quo_waits *waits = &wait->service->waits;
 
@@ -74,26 +74,26 @@ static void release(struct quo_wait *wait)
     QUO_QUEUE_REMOVE(waits->first, waits->last, wait);
 }
 
-static void hurry(struct quo_wait *wait)
+static void move_to_queue_front(struct quo_wait *wait)
 {
     if (!wait->is_held)
         return;
-    release(wait);
-    hold_for_now(wait);
+    dequeue_wait(wait);
+    queue_read_now(wait);
 }
 
 /* A wait that reads many records reads at most once per LOOK_US, not at every change. */
-static void read_soon(struct quo_wait *wait)
+static void schedule_early_read(struct quo_wait *wait)
 {
     if (wait->reads_many && quo_mono_us(wait->service->env) - wait->began_us < LOOK_US)
         wait->read_us = 0;
     else
-        hurry(wait);
+        move_to_queue_front(wait);
 }
 
 /* Asking nodes */
 
-static void ask(const struct quo_wait *wait, uint64_t node)
+static void send_watch_to_node(const struct quo_wait *wait, uint64_t node)
 {
     const struct quo_msg_watch message = {
         .partition = quo_map_partition(wait->service->map, wait->storage_ns, wait->name),
@@ -106,13 +106,13 @@ static void ask(const struct quo_wait *wait, uint64_t node)
 }
 
 /* Asks all replicas of the key or collection, or all nodes, to report the next change. */
-static void watch(const struct quo_wait *wait)
+static void watch_on_replicas(const struct quo_wait *wait)
 {
     const struct quo_service *service = wait->service;
     struct quo_plan plan;
 
     for (uint32_t i = 0; wait->is_prefix && i < service->map->node_count; i++)
-        ask(wait, i);
+        send_watch_to_node(wait, i);
     if (wait->is_prefix)
         return;
     const uint16_t partition = quo_map_partition(service->map, wait->storage_ns, wait->name);
@@ -120,7 +120,7 @@ static void watch(const struct quo_wait *wait)
     for (uint8_t i = 0; i < plan.count; i++) {
         const int node = quo_liveness_find(&service->liveness, plan.replica[i]);
         if (node >= 0)
-            ask(wait, (uint64_t)node);
+            send_watch_to_node(wait, (uint64_t)node);
     }
 }
 
@@ -132,7 +132,7 @@ static enum quo_status start_read(struct quo_wait *wait)
     const quo_ticket id = wait->id;
     struct quo_begun begun = {0};
 
-    release(wait);
+    dequeue_wait(wait);
     wait->began_us = quo_mono_us(wait->service->env);
     wait->is_last =
         wait->began_us >= wait->until_us ||
@@ -140,17 +140,18 @@ static enum quo_status start_read(struct quo_wait *wait)
     wait->was_told = wait->is_told;
     wait->is_told = false;
     if (!wait->is_last && !QUO_MUTANT(WATCH_AFTER_READ))
-        watch(wait);
+        watch_on_replicas(wait);
     const enum quo_status status = wait->read(wait, &begun);
     /* The wait may have been answered and freed by now. */
-    if (status == QUO_OK && (begun.job != NULL || begun.ticket != 0) && find(service, id) != NULL)
+    if (status == QUO_OK && (begun.job != NULL || begun.ticket != 0) &&
+        find_wait(service, id) != NULL)
         wait->reading = begun;
     return status;
 }
 
 /* A read of a prefix asks every node. With many such waits, their routine reads are spread out, or
  * they would leave no time for the reads that changes cause. */
-static uint64_t find_routine_ms(const struct quo_wait *wait)
+static uint64_t poll_interval_ms(const struct quo_wait *wait)
 {
     const struct quo_service *service = wait->service;
     const uint64_t requests = (uint64_t)service->waits.prefix_count * service->map->node_count;
@@ -161,24 +162,24 @@ static uint64_t find_routine_ms(const struct quo_wait *wait)
 
 /* Schedules the next read, in case no node reports a change. It comes sooner if this read missed a
  * reported change, as reads at level bounded or eventual may. */
-static void hold_wait(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
+static void schedule_next_read(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
 {
     const bool is_behind = wait->was_told && !QUO_MUTANT(WAIT_SLEEPS_ON);
-    uint64_t pause_ms = has_seen && !is_behind ? find_routine_ms(wait) : SOON_MS;
+    uint64_t pause_ms = has_seen && !is_behind ? poll_interval_ms(wait) : SOON_MS;
 
     wait->is_first = false;
     if (QUO_MUTANT(WATCH_AFTER_READ))
-        watch(wait);
+        watch_on_replicas(wait);
     if (left_ms != 0 && !QUO_MUTANT(WAIT_OUTLIVES_VALUE))
         pause_ms = QUO_MIN(pause_ms, left_ms);
-    hold_until(wait, quo_mono_us(wait->service->env) + pause_ms * MS);
+    queue_read_at(wait, quo_mono_us(wait->service->env) + pause_ms * MS);
     if (wait->is_told)
-        read_soon(wait);
+        schedule_early_read(wait);
 }
 
 /* Beginning and ending */
 
-static enum quo_status enter(struct quo_wait *wait, uint32_t wait_ms)
+static enum quo_status register_wait(struct quo_wait *wait, uint32_t wait_ms)
 {
     struct quo_service *service = wait->service;
     struct quo_waits *waits = &service->waits;
@@ -202,12 +203,12 @@ static enum quo_status enter(struct quo_wait *wait, uint32_t wait_ms)
     return QUO_OK;
 }
 
-static void leave_waits(struct quo_wait *wait)
+static void unregister_wait(struct quo_wait *wait)
 {
     struct quo_waits *waits = &wait->service->waits;
 
-    release(wait);
-    *link_of(waits, wait->id) = wait->in_bucket;
+    dequeue_wait(wait);
+    *find_bucket_link(waits, wait->id) = wait->in_bucket;
     waits->count--;
     waits->prefix_count -= wait->is_prefix;
 }
@@ -219,15 +220,15 @@ bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t 
 
     wait->reading = (struct quo_begun){0};
     if (is_answer)
-        leave_waits(wait);
+        unregister_wait(wait);
     else
-        hold_wait(wait, has_seen, has_seen ? left_ms : 0);
+        schedule_next_read(wait, has_seen, has_seen ? left_ms : 0);
     return is_answer;
 }
 
 void quo_wait_retry(struct quo_wait *wait)
 {
-    hold_wait(wait, false, 0);
+    schedule_next_read(wait, false, 0);
 }
 
 /* A value that has already expired counts as about to expire, so it is gone at the next read. */
@@ -243,7 +244,7 @@ uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms)
 enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_ticket *ret_ticket)
 {
     const struct quo_service *service = wait->service;
-    enum quo_status status = enter(wait, wait_ms);
+    enum quo_status status = register_wait(wait, wait_ms);
 
     if (status != QUO_OK) {
         free(wait);
@@ -252,26 +253,26 @@ enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_tick
     const quo_ticket id = wait->id;
     status = start_read(wait);
     if (status == QUO_BUSY) { /* The client is waiting anyway, so retry at the next check. */
-        hold_until(wait, 0);
+        queue_read_at(wait, 0);
     } else if (status != QUO_OK) {
-        leave_waits(wait);
+        unregister_wait(wait);
         free(wait);
         return status;
     }
-    *ret_ticket = find(service, id) != NULL ? id : 0;
+    *ret_ticket = find_wait(service, id) != NULL ? id : 0;
     return QUO_OK;
 }
 
 void quo_waits_abandon(struct quo_service *service, quo_ticket ticket)
 {
-    struct quo_wait *wait = find(service, ticket);
+    struct quo_wait *wait = find_wait(service, ticket);
 
     if (wait == NULL)
         return;
     quo_begun_abandon(service, &wait->reading);
     if (wait->give_up != NULL)
         wait->give_up(wait);
-    leave_waits(wait);
+    unregister_wait(wait);
     free(wait);
     quo_count(&service->stats.abandoned, 1);
 }
@@ -283,7 +284,7 @@ void quo_waits_free(struct quo_service *service)
             struct quo_wait *wait = service->waits.buckets[i];
             service->waits.buckets[i] = wait->in_bucket;
             service->waits.count--;
-            release(wait);
+            dequeue_wait(wait);
             free(wait);
         }
     }
@@ -292,25 +293,25 @@ void quo_waits_free(struct quo_service *service)
 
 /* Events */
 
-static void end_soon(struct quo_wait *wait)
+static void expire_wait_now(struct quo_wait *wait)
 {
     wait->until_us = 0;
-    hurry(wait);
+    move_to_queue_front(wait);
 }
 
 void quo_service_hurry(struct quo_service *service, quo_ticket ticket)
 {
-    struct quo_wait *wait = find(service, ticket);
+    struct quo_wait *wait = find_wait(service, ticket);
 
     if (wait != NULL)
-        end_soon(wait);
+        expire_wait_now(wait);
 }
 
 void quo_service_end_waits(struct quo_service *service)
 {
     for (uint32_t i = 0; i < BUCKETS && service->waits.count > 0; i++) {
         for (struct quo_wait *at = service->waits.buckets[i]; at != NULL; at = at->in_bucket)
-            end_soon(at);
+            expire_wait_now(at);
     }
 }
 
@@ -327,7 +328,7 @@ void quo_waits_on_frame(struct quo_service *service, const struct quo_frame *fra
         quo_count(&service->stats.waits_told, 1);
         at->is_told = true;
         if (at->is_held)
-            read_soon(at);
+            schedule_early_read(at);
     }
 }
 
@@ -342,10 +343,10 @@ void quo_waits_expire(struct quo_service *service, uint64_t mono_us)
 
     while ((wait = service->waits.first) != NULL && wait->look_us <= mono_us) {
         if (mono_us < QUO_MIN(wait->until_us, wait->read_us)) {
-            release(wait);
-            hold_until(wait, wait->read_us);
+            dequeue_wait(wait);
+            queue_read_at(wait, wait->read_us);
         } else if (start_read(wait) != QUO_OK) {
-            hold_until(wait, 0); /* There is no room now; retry at the next check. */
+            queue_read_at(wait, 0); /* There is no room now; retry at the next check. */
         }
     }
 }
