@@ -29,8 +29,8 @@ static struct quo_version version_of_line(const struct quo_intent *intent, uint8
 }
 
 /* The changer's buffers will serve the next line, so the passage takes the new value over. */
-static void take_value(struct quo_passage *passage, struct quo_changer *changer,
-                       const struct quo_record *made)
+static void move_value_to_passage(struct quo_passage *passage, struct quo_changer *changer,
+                                  const struct quo_record *made)
 {
     quo_passage_end(passage);
     passage->document = changer->document;
@@ -68,11 +68,11 @@ struct quo_change_result quo_passage_run(struct quo_passage *passage, struct quo
         return result;
     result.changed = context.ballot;
     if (applies && write.type != QUO_CHANGE_CHECK)
-        take_value(passage, changer, &made);
+        move_value_to_passage(passage, changer, &made);
     return result;
 }
 
-static bool has_member(uint64_t members, const struct quo_intent_line *line)
+static bool is_line_of_members(uint64_t members, const struct quo_intent_line *line)
 {
     return (members >> line->member & 1) != 0;
 }
@@ -85,7 +85,7 @@ bool quo_passage_run_all(struct quo_passage *passage, struct quo_changer *change
 
     for (uint8_t place = 0; place < intent->count; place++) {
         at = quo_intent_line_at(intent, at, &line);
-        if (has_member(verdicts.applied, &line) &&
+        if (is_line_of_members(verdicts.applied, &line) &&
             quo_passage_run(passage, changer, intent, &line, place, true).code ==
                 QUO_CHANGE_NO_MEMORY)
             return false;
@@ -99,13 +99,13 @@ bool quo_convoy_has_line(const struct quo_intent *intent, uint64_t members)
 
     for (size_t at = 0; at < intent->lines.len;) {
         at = quo_intent_line_at(intent, at, &line);
-        if (has_member(members, &line))
+        if (is_line_of_members(members, &line))
             return true;
     }
     return false;
 }
 
-static bool names_operation(const struct quo_intent *intent, const struct quo_opid *opid)
+static bool intent_has_opid(const struct quo_intent *intent, const struct quo_opid *opid)
 {
     struct quo_intent_line line;
 
@@ -131,7 +131,7 @@ bool quo_convoy_blocks(const struct quo_changing *a)
     if (QUO_MUTANT(RESOLVE_IGNORES_INTENT))
         return false;
     return (change->part == NULL && change->by == 0) || !quo_intent_of(a->identity, &intent) ||
-           quo_opid_equal(&intent.opid, &change->opid) || names_operation(&intent, &change->opid);
+           quo_opid_equal(&intent.opid, &change->opid) || intent_has_opid(&intent, &change->opid);
 }
 
 /* ---- decisions ---- */
@@ -145,7 +145,7 @@ struct quo_verdicts quo_verdicts_of(const struct quo_ring_entry *entry)
     return (struct quo_verdicts){~entry->digest, ~(uint64_t)entry->result};
 }
 
-static struct quo_ring_entry make_decision(const struct quo_changing *a, bool is_empty)
+static struct quo_ring_entry make_decision_entry(const struct quo_changing *a, bool is_empty)
 {
     const struct quo_verdicts *verdicts = &a->change->part->verdicts;
     struct quo_ring_entry entry = {a->change->opid, a->context->ballot, QUO_CHANGE_FENCED, 0, 0};
@@ -161,7 +161,7 @@ static struct quo_ring_entry make_decision(const struct quo_changing *a, bool is
 /* ---- steps ---- */
 
 /* Drops the entries that are too old, or noted, as any new entry would. */
-static void tidy_ring(const struct quo_changing *a, struct quo_record *made)
+static void prune_ring(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_change_context context = *a->context;
     struct quo_changing noted = *a;
@@ -175,7 +175,7 @@ static void tidy_ring(const struct quo_changing *a, struct quo_record *made)
 
 /* A convoy whose proposer's clock was wrong would fix wrong ends for its values, or need a decision
  * in the future. Its lines also need versions between the record's and the ballot. */
-static bool fits_ballot(const struct quo_changing *a, const struct quo_intent *intent)
+static bool intent_fits_ballot(const struct quo_changing *a, const struct quo_intent *intent)
 {
     const struct quo_version ballot = a->context->ballot;
     const size_t count = quo_ring_count(a->identity->ring);
@@ -189,7 +189,7 @@ static bool fits_ballot(const struct quo_changing *a, const struct quo_intent *i
            quo_version_compare(quo_version_in_bundle(ballot, QUO_CONVOY_MAX), newest) > 0;
 }
 
-static enum quo_decision hold_key(const struct quo_changing *a, struct quo_record *made)
+static enum quo_decision set_intent_on_key(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_intent intent = *a->change->part->intent;
     const size_t room = intent.count + 1u + SPARE_ENTRIES;
@@ -197,7 +197,7 @@ static enum quo_decision hold_key(const struct quo_changing *a, struct quo_recor
     struct quo_record tidied = *made;
 
     if (((made->flags & QUO_RECORD_INTENT) != 0 && !QUO_MUTANT(HOLD_REPLACES)) ||
-        !fits_ballot(a, &intent))
+        !intent_fits_ballot(a, &intent))
         return quo_changing_decline(a, QUO_CHANGE_HELD);
     if (made->value.len + quo_intent_size(&intent) > QUO_VALUE_MAX)
         return quo_changing_decline(a, QUO_CHANGE_TOO_LARGE);
@@ -207,7 +207,7 @@ static enum quo_decision hold_key(const struct quo_changing *a, struct quo_recor
         const enum quo_decision first = quo_changing_make_room(a);
         if (first != QUO_DECISION_WRITE)
             return first;
-        tidy_ring(a, &tidied);
+        prune_ring(a, &tidied);
         if (quo_ring_room(tidied.ring) < room)
             return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
     }
@@ -221,8 +221,10 @@ static enum quo_decision hold_key(const struct quo_changing *a, struct quo_recor
 
 /* Applies the lines of the applied members. They get entries in the ring, and so do judged lines
  * whose own conditions are false [X7]. Returns DONE, or why nothing was done. */
-static enum quo_change_code carry_out_lines(const struct quo_changing *a, struct quo_intent intent,
-                                            struct quo_verdicts verdicts, struct quo_record *made)
+static enum quo_change_code apply_intent_lines(const struct quo_changing *a,
+                                               struct quo_intent intent,
+                                               struct quo_verdicts verdicts,
+                                               struct quo_record *made)
 {
     struct quo_passage *passage = &a->changer->passage;
     struct quo_intent_line line;
@@ -233,9 +235,10 @@ static enum quo_change_code carry_out_lines(const struct quo_changing *a, struct
     quo_passage_begin(passage, made);
     for (uint8_t place = 0; place < intent.count; place++) {
         at = quo_intent_line_at(&intent, at, &line);
-        if (!has_member(verdicts.judged, &line))
+        if (!is_line_of_members(verdicts.judged, &line))
             continue;
-        const bool applies = has_member(verdicts.applied, &line) || QUO_MUTANT(CARRY_ALL_LINES);
+        const bool applies =
+            is_line_of_members(verdicts.applied, &line) || QUO_MUTANT(CARRY_ALL_LINES);
         const struct quo_change_result result =
             quo_passage_run(passage, a->changer, &intent, &line, place, applies);
         const struct quo_ring_entry entry = {line.write.opid, version_of_line(&intent, place),
@@ -277,9 +280,9 @@ static enum quo_decision decide_convoy(const struct quo_changing *a, const struc
     if (!is_found && !is_shown && own == NULL)
         return quo_changing_admit_ignorance(a);
     if (!is_found)
-        entry = make_decision(a, wants_empty || !is_shown || own == NULL);
+        entry = make_decision_entry(a, wants_empty || !is_shown || own == NULL);
     if (is_found && !wants_empty && QUO_MUTANT(DECISION_REPLACED))
-        entry = make_decision(a, false);
+        entry = make_decision_entry(a, false);
     a->result->code = entry.code == QUO_CHANGE_DONE ? QUO_CHANGE_DONE : QUO_CHANGE_FENCED;
     a->result->verdicts = quo_verdicts_of(&entry);
     if (own == NULL && is_found)
@@ -288,7 +291,7 @@ static enum quo_decision decide_convoy(const struct quo_changing *a, const struc
     if (first != QUO_DECISION_WRITE)
         return first;
     const enum quo_change_code code =
-        own != NULL ? carry_out_lines(a, *own, a->result->verdicts, made) : QUO_CHANGE_DONE;
+        own != NULL ? apply_intent_lines(a, *own, a->result->verdicts, made) : QUO_CHANGE_DONE;
     if (code != QUO_CHANGE_DONE)
         return quo_changing_decline(a, code);
     if (!is_found && !quo_changing_append(a, &entry, made))
@@ -297,19 +300,19 @@ static enum quo_decision decide_convoy(const struct quo_changing *a, const struc
 }
 
 /* Without its intent, the step only drops what the convoy has noted. `own` is then NULL. */
-static enum quo_decision carry_key(const struct quo_changing *a, const struct quo_intent *own,
-                                   struct quo_record *made)
+static enum quo_decision apply_decision(const struct quo_changing *a, const struct quo_intent *own,
+                                        struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
     const enum quo_change_code code =
-        own != NULL ? carry_out_lines(a, *own, part->verdicts, made) : QUO_CHANGE_DONE;
+        own != NULL ? apply_intent_lines(a, *own, part->verdicts, made) : QUO_CHANGE_DONE;
 
     if (code != QUO_CHANGE_DONE)
         return quo_changing_decline(a, code);
     const bool drops = quo_version_compare(part->noted, made->keyed_from) > 0 &&
                        (made->flags & QUO_RECORD_INTENT) == 0;
     if (drops)
-        tidy_ring(a, made);
+        prune_ring(a, made);
     return own != NULL || drops ? QUO_DECISION_WRITE : QUO_DECISION_KEEP;
 }
 
@@ -323,6 +326,6 @@ enum quo_decision quo_convoy_step(const struct quo_changing *a, struct quo_recor
 
     a->result->code = QUO_CHANGE_DONE;
     if (quo_changing_is(a, QUO_PART_CONVOY_HOLD))
-        return is_own ? QUO_DECISION_FOUND : hold_key(a, made);
-    return (is_carry ? carry_key : decide_convoy)(a, is_own ? &intent : NULL, made);
+        return is_own ? QUO_DECISION_FOUND : set_intent_on_key(a, made);
+    return (is_carry ? apply_decision : decide_convoy)(a, is_own ? &intent : NULL, made);
 }

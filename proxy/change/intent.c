@@ -75,7 +75,7 @@ void quo_intent_line_encode(const struct quo_intent_line *line, uint8_t *out)
     quo_slice_put(&out, write->value);
 }
 
-static size_t measure_line(const uint8_t *in)
+static size_t encoded_line_size(const uint8_t *in)
 {
     return LINE_TAGS + (size_t)in[LINE_TAG_COUNT] * QUO_VERSION_SIZE + in[LINE_TYPE_LEN] +
            quo_get_u32(in + LINE_VALUE_LEN);
@@ -105,18 +105,18 @@ size_t quo_intent_line_at(const struct quo_intent *intent, size_t at, struct quo
         write->tags[i] = quo_version_decode(rest);
     write->content_type = quo_slice(rest, in[LINE_TYPE_LEN]);
     write->value = quo_slice(rest + in[LINE_TYPE_LEN], quo_get_u32(in + LINE_VALUE_LEN));
-    return at + measure_line(in);
+    return at + encoded_line_size(in);
 }
 
-static bool is_line(const uint8_t *in, size_t len)
+static bool is_valid_encoded_line(const uint8_t *in, size_t len)
 {
-    return len >= LINE_TAGS && len >= measure_line(in) && quo_get_u32(in) == QUO_OPID_ATOMIC &&
+    return len >= LINE_TAGS && len >= encoded_line_size(in) && quo_get_u32(in) == QUO_OPID_ATOMIC &&
            in[LINE_MEMBER] < QUO_CONVOY_MAX && in[LINE_TYPE] >= QUO_CHANGE_PUT &&
            in[LINE_TYPE] <= QUO_CHANGE_CHECK && in[LINE_TYPE] != QUO_CHANGE_RESOLVE &&
            in[LINE_CONDITION] <= QUO_CONDITION_ABSENT && in[LINE_TAG_COUNT] <= QUO_CONDITIONS_MAX;
 }
 
-static void encode_convoy(const struct quo_intent *intent, uint8_t *out)
+static void encode_convoy_intent(const struct quo_intent *intent, uint8_t *out)
 {
     quo_version_encode(intent->next.version, out + CONVOY_VERSION);
     quo_put_u64(out + CONVOY_FROM, intent->from);
@@ -131,7 +131,7 @@ static void encode_convoy(const struct quo_intent *intent, uint8_t *out)
     quo_slice_put(&out, intent->lines);
 }
 
-static bool decode_convoy(struct quo_slice bytes, struct quo_intent *ret)
+static bool decode_convoy_intent(struct quo_slice bytes, struct quo_intent *ret)
 {
     const uint8_t *in = bytes.data;
     const size_t key_len = bytes.len < CONVOY_KEY ? 0 : quo_get_u16(in + CONVOY_KEY_LEN);
@@ -151,8 +151,8 @@ static bool decode_convoy(struct quo_slice bytes, struct quo_intent *ret)
         .lines = quo_slice(in + CONVOY_KEY + key_len, bytes.len - CONVOY_KEY - key_len),
     };
     memcpy(intent.opid.bytes, in, sizeof intent.opid.bytes);
-    for (size_t at = CONVOY_KEY + key_len; at < bytes.len; at += measure_line(in + at))
-        if (!is_line(in + at, bytes.len - at) || ++intent.count > QUO_CONVOY_MAX)
+    for (size_t at = CONVOY_KEY + key_len; at < bytes.len; at += encoded_line_size(in + at))
+        if (!is_valid_encoded_line(in + at, bytes.len - at) || ++intent.count > QUO_CONVOY_MAX)
             return false;
     *ret = intent;
     return true;
@@ -170,7 +170,7 @@ void quo_intent_encode(const struct quo_intent *intent, uint8_t *out)
     QUO_REQUIRE(intent->key.len > 0 && intent->key.len <= QUO_KEY_MAX);
     memcpy(out + AT_OPID, intent->opid.bytes, sizeof intent->opid.bytes);
     if (intent->is_convoy) {
-        encode_convoy(intent, out);
+        encode_convoy_intent(intent, out);
         return;
     }
     memcpy(out + AT_ATTEMPT, intent->attempt.bytes, sizeof intent->attempt.bytes);
@@ -189,7 +189,7 @@ bool quo_intent_of(const struct quo_record *record, struct quo_intent *ret)
     struct quo_intent intent = {.is_convoy = false};
 
     if ((record->flags & QUO_RECORD_CONVOY) != 0)
-        return decode_convoy(bytes, ret);
+        return decode_convoy_intent(bytes, ret);
     if ((record->flags & QUO_RECORD_INTENT) == 0 || bytes.len < AT_KEY)
         return false;
     const size_t key_len = quo_get_u16(bytes.data + AT_KEY_LEN);

@@ -38,7 +38,7 @@ bool quo_part_sees_decision(const struct quo_changing *a)
            (context->notes.recall == QUO_RECALL_NOTHING || a->identity->keyed_from.hlc < from);
 }
 
-static bool find_cutoff(const struct quo_changing *a, struct quo_ring_entry *ret)
+static bool find_cutoff_in_ring(const struct quo_changing *a, struct quo_ring_entry *ret)
 {
     return quo_ring_find(a->identity->ring, &QUO_OPID_CUTOFF, ret) &&
            ret->at.hlc > a->change->part->from;
@@ -51,14 +51,14 @@ bool quo_part_is_cut_off(const struct quo_changing *a)
     const uint64_t from_ms = quo_version_ms((struct quo_version){.hlc = a->change->part->from});
     struct quo_ring_entry cutoff;
 
-    return (find_cutoff(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
+    return (find_cutoff_in_ring(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
            quo_version_ms(a->context->ballot) > from_ms + QUO_RING_FENCE_MS;
 }
 
 enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_ring_entry cutoff = {.opid = QUO_OPID_CUTOFF, .code = QUO_CHANGE_FENCED};
-    const bool is_there = find_cutoff(a, &cutoff);
+    const bool is_there = find_cutoff_in_ring(a, &cutoff);
 
     if (!is_there)
         cutoff.at = a->context->ballot;
@@ -146,8 +146,8 @@ enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record 
 }
 
 /* The value keeps the expiry time that was fixed when the intent was set. */
-static void take_next_value(const struct quo_changing *a, const struct quo_record *next,
-                            struct quo_record *made)
+static void apply_intent_value(const struct quo_changing *a, const struct quo_record *next,
+                               struct quo_record *made)
 {
     const uint64_t ballot_ms = quo_version_ms(a->context->ballot);
     const uint64_t until_ms = quo_version_ms(next->version) + next->ttl_ms;
@@ -169,7 +169,7 @@ static enum quo_decision carry_out_intent(const struct quo_changing *a,
     if (quo_intent_is_check(intent))
         quo_record_release(made);
     else
-        take_next_value(a, &intent->next, made);
+        apply_intent_value(a, &intent->next, made);
     a->result->has_counter = true;
     a->result->counter = intent->result;
     if (!QUO_MUTANT(HELD_ANEW) && !quo_changing_remember(a, QUO_CHANGE_DONE, made)) {
@@ -190,7 +190,7 @@ static enum quo_decision drop_intent(struct quo_record *made)
 
 /* Returns whether this DROP may remove the intent: it names the intent's version, or its own
  * attempt has set it, or a cutoff has made the intent useless. */
-static bool is_meant(const struct quo_write *change, const struct quo_intent *intent)
+static bool may_drop_intent(const struct quo_write *change, const struct quo_intent *intent)
 {
     const struct quo_part *part = change->part;
 
@@ -205,7 +205,7 @@ static bool is_meant(const struct quo_write *change, const struct quo_intent *in
 
 /* The intent has already been carried out. Its result is in the ring or in a note, or else is
  * forgotten; the current value proves nothing, because any later write may have made it. */
-static enum quo_decision find_carried(const struct quo_changing *a)
+static enum quo_decision replay_applied_intent(const struct quo_changing *a)
 {
     const struct quo_notes *notes = &a->context->notes;
     struct quo_ring_entry entry;
@@ -232,9 +232,10 @@ enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_recor
 
     a->result->code = QUO_CHANGE_DONE;
     if (part->type == QUO_PART_DROP)
-        return has_intent && is_meant(a->change, &intent) ? drop_intent(made) : QUO_DECISION_KEEP;
+        return has_intent && may_drop_intent(a->change, &intent) ? drop_intent(made)
+                                                                 : QUO_DECISION_KEEP;
     if (has_intent && quo_part_counts(intent.next.version, part->decided))
         return carry_out_intent(a, &intent, made);
-    const enum quo_decision found = find_carried(a);
+    const enum quo_decision found = replay_applied_intent(a);
     return has_intent && found != QUO_DECISION_RECALL ? drop_intent(made) : found;
 }

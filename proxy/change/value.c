@@ -19,7 +19,7 @@ uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version c
     return quo_write_life_ms(a->change, from_ms, changed_ms);
 }
 
-static void limit_life(const struct quo_changing *a, struct quo_record *made)
+static void set_expiry(const struct quo_changing *a, struct quo_record *made)
 {
     const struct quo_write *change = a->change;
     const uint64_t ballot_ms = quo_version_ms(a->context->ballot);
@@ -48,7 +48,7 @@ static enum quo_change_code put_value(const struct quo_changing *a, struct quo_r
     return QUO_CHANGE_DONE;
 }
 
-static enum quo_change_code bury(struct quo_record *made)
+static enum quo_change_code make_tombstone(struct quo_record *made)
 {
     quo_record_bury(made);
     return QUO_CHANGE_DONE;
@@ -80,7 +80,7 @@ static enum quo_change_code patch_value(const struct quo_changing *a, struct quo
     return QUO_CHANGE_DONE;
 }
 
-static enum quo_change_code add_to_value(const struct quo_changing *a, struct quo_record *made)
+static enum quo_change_code add_to_counter(const struct quo_changing *a, struct quo_record *made)
 {
     const struct quo_write *change = a->change;
     int64_t old = 0, sum;
@@ -105,11 +105,11 @@ static enum quo_change_code change_value(const struct quo_changing *a, struct qu
     case QUO_CHANGE_PUT:
         return put_value(a, made);
     case QUO_CHANGE_DELETE:
-        return bury(made);
+        return make_tombstone(made);
     case QUO_CHANGE_PATCH:
         return patch_value(a, made);
     case QUO_CHANGE_ADD:
-        return add_to_value(a, made);
+        return add_to_counter(a, made);
     case QUO_CHANGE_CHECK:
         return QUO_CHANGE_DONE;
     case QUO_CHANGE_RESOLVE:
@@ -134,6 +134,6 @@ enum quo_change_code quo_changing_value(const struct quo_changing *a, struct quo
         return code;
     }
     made->changed = a->context->ballot;
-    limit_life(a, made);
+    set_expiry(a, made);
     return code;
 }

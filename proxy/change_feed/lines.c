@@ -17,7 +17,7 @@ bool quo_sent_line_next(struct quo_slice lines, size_t *at, struct quo_line *ret
 
 /* Finds the timeline entry that a changed record stands for. The record is the entry itself, or a
  * claim, whose key ends in the operation's id and whose version is that of the entry. */
-static bool name_entry(const struct quo_line *line, struct quo_changed *ret)
+static bool parse_timeline_entry_id(const struct quo_line *line, struct quo_changed *ret)
 {
     const size_t size = sizeof ret->entry.opid.bytes;
 
@@ -40,7 +40,7 @@ bool quo_line_name(const struct quo_line *line, struct quo_changed *ret)
         .name = collection == QUO_COLLECTION_NONE ? line->key : quo_collection_name(line->key),
     };
     if (collection == QUO_COLLECTION_TIMELINE)
-        return name_entry(line, ret);
+        return parse_timeline_entry_id(line, ret);
     if (collection == QUO_COLLECTION_SET)
         return quo_dot_key_parse(line->key, &ret->element, &dot);
     return ret->name.len > 0;

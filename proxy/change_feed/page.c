@@ -45,7 +45,7 @@ static void finish_page(struct quo_changes_page *page, struct quo_changes_answer
 }
 
 /* Counts, for the partition that has the fewest, the replicas whose lists the last round read. */
-static struct quo_receipt receipt_of_lists(const struct quo_changes_page *page)
+static struct quo_receipt make_page_receipt(const struct quo_changes_page *page)
 {
     const bool *has_answered = page->has_answered;
     struct quo_receipt receipt = {.epoch = page->job.map->epoch};
@@ -60,10 +60,10 @@ static struct quo_receipt receipt_of_lists(const struct quo_changes_page *page)
     return receipt;
 }
 
-static void answer_items(struct quo_changes_page *page, uint32_t count, bool is_complete)
+static void answer_with_items(struct quo_changes_page *page, uint32_t count, bool is_complete)
 {
     finish_page(page, &(struct quo_changes_answer){.verdict = QUO_VERDICT_FOUND,
-                                                   .receipt = receipt_of_lists(page),
+                                                   .receipt = make_page_receipt(page),
                                                    .items = page->items,
                                                    .count = count,
                                                    .position = &page->position,
@@ -77,10 +77,10 @@ static void refuse_page(struct quo_changes_page *page, enum quo_status refusal, 
                           .verdict = QUO_VERDICT_REFUSED, .refusal = refusal, .node = node});
 }
 
-static void give_up_page(struct quo_changes_page *page)
+static void answer_empty_or_fail(struct quo_changes_page *page)
 {
     if (page->has_moved && page->request.mode == QUO_CHANGES_FOLLOW)
-        answer_items(page, 0, false);
+        answer_with_items(page, 0, false);
     else
         finish_page(page, &page->failure);
 }
@@ -88,7 +88,7 @@ static void give_up_page(struct quo_changes_page *page)
 /* ---- which nodes are enough ---- */
 
 /* Returns the index of the first node whose status is this one, or node_count. */
-static uint32_t find_status(const struct quo_changes_page *page, enum quo_status status)
+static uint32_t find_node_with_status(const struct quo_changes_page *page, enum quo_status status)
 {
     uint32_t node = 0;
 
@@ -97,14 +97,14 @@ static uint32_t find_status(const struct quo_changes_page *page, enum quo_status
     return node;
 }
 
-static bool needs_all(const struct quo_changes_page *page)
+static bool needs_all_nodes(const struct quo_changes_page *page)
 {
     return quo_changes_is_tail(page) ? !QUO_MUTANT(TAIL_OF_ANY_QUORUM)
                                      : page->request.mode >= QUO_CHANGES_NOW_OF_ALL;
 }
 
 /* Returns the first node that is needed and is not one of these, or node_count. */
-static uint32_t find_missing(const struct quo_changes_page *page, const bool *nodes)
+static uint32_t find_missing_node(const struct quo_changes_page *page, const bool *nodes)
 {
     uint32_t node = 0;
 
@@ -115,7 +115,7 @@ static uint32_t find_missing(const struct quo_changes_page *page, const bool *no
 
 /* Adds up the epochs of all partitions. The sum grows whenever this loop learns of a newer replica
  * set, so a round can tell whether one has changed since it began. */
-static uint64_t sum_epochs(const struct quo_job *job)
+static uint64_t sum_partition_epochs(const struct quo_job *job)
 {
     uint64_t sum = 0;
 
@@ -127,22 +127,22 @@ static uint64_t sum_epochs(const struct quo_job *job)
 /* [Y5] Returns whether these nodes hold a read quorum of every partition, or are all the nodes that
  * the request needs. A quorum counts only if no replica set has changed since the nodes were
  * asked. */
-static bool is_enough(const struct quo_changes_page *page, const bool *nodes)
+static bool are_nodes_enough(const struct quo_changes_page *page, const bool *nodes)
 {
     const struct quo_namespace *ns = page->request.ns;
 
-    if (needs_all(page) && find_missing(page, nodes) < page->node_count)
+    if (needs_all_nodes(page) && find_missing_node(page, nodes) < page->node_count)
         return false;
-    if (needs_all(page) && quo_changes_is_tail(page))
+    if (needs_all_nodes(page) && quo_changes_is_tail(page))
         return true;
-    return page->epochs == sum_epochs(&page->job) &&
+    return page->epochs == sum_partition_epochs(&page->job) &&
            quo_cover_count_least(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
                                  nodes) > 0;
 }
 
 /* [Y10] Returns how many partitions lack a read quorum among these nodes, if a follower can go on
  * with the others. Otherwise returns 0. */
-static uint32_t count_left_out(const struct quo_changes_page *page, const bool *nodes)
+static uint32_t count_skipped_partitions(const struct quo_changes_page *page, const bool *nodes)
 {
     if (page->request.mode != QUO_CHANGES_FOLLOW || quo_changes_is_tail(page))
         return 0;
@@ -152,7 +152,7 @@ static uint32_t count_left_out(const struct quo_changes_page *page, const bool *
 
 /* Prepares the failure that explains why `nodes` are not enough. With `have_answered` they are the
  * nodes that answered, and otherwise those that can be reached. */
-static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool have_answered)
+static void note_too_few_nodes(struct quo_changes_page *page, const bool *nodes, bool have_answered)
 {
     const struct quo_namespace *ns = page->request.ns;
     struct quo_changes_answer *failure = &page->failure;
@@ -166,8 +166,8 @@ static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool
         *failure = (struct quo_changes_answer){
             .verdict = QUO_VERDICT_REFUSED, .refusal = status, .node = i};
     }
-    const uint32_t missing = find_missing(page, nodes);
-    if (failure->refusal == QUO_OK && needs_all(page) && missing < page->node_count)
+    const uint32_t missing = find_missing_node(page, nodes);
+    if (failure->refusal == QUO_OK && needs_all_nodes(page) && missing < page->node_count)
         *failure = (struct quo_changes_answer){
             .verdict = QUO_VERDICT_REFUSED, .refusal = QUO_UNAVAILABLE, .node = missing};
     else if (quo_cover_count_least(page->job.service, ns, ns->rs, nodes) == 0)
@@ -179,13 +179,13 @@ static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool
 
 static void start_round(struct quo_changes_page *page);
 
-static void wake_page(struct quo_sleeper *sleeper)
+static void start_round_after_sleep(struct quo_sleeper *sleeper)
 {
     start_round(QUO_CONTAINER_OF(sleeper, struct quo_changes_page, job.sleeper));
 }
 
 /* No round starts in the last third of the time, so that it can finish. */
-static void repeat_round(struct quo_changes_page *page, bool pauses)
+static void retry_round_or_give_up(struct quo_changes_page *page, bool pauses)
 {
     /* A lost quorum takes far longer to come back than a write to finish. */
     const uint32_t doublings = page->lacking > 0 ? PAUSE_DOUBLINGS : page->pauses;
@@ -194,9 +194,9 @@ static void repeat_round(struct quo_changes_page *page, bool pauses)
     page->pauses += pauses && page->pauses < PAUSE_DOUBLINGS;
     if (!page->job.is_wanted ||
         quo_job_elapsed_us(&page->job) + pause_us > page->request.timeout_ms * UINT64_C(667))
-        give_up_page(page);
+        answer_empty_or_fail(page);
     else if (pauses)
-        quo_job_sleep(&page->job, quo_mono_us(page->job.env) + pause_us, wake_page);
+        quo_job_sleep(&page->job, quo_mono_us(page->job.env) + pause_us, start_round_after_sleep);
     else
         start_round(page);
 }
@@ -211,7 +211,7 @@ void quo_changes_on_read(struct quo_changes_page *page)
         is_at_end[i] = is_passed && !page->sources[i].more;
         has_more |= is_passed && page->sources[i].more;
     }
-    const bool is_complete = is_enough(page, is_at_end);
+    const bool is_complete = are_nodes_enough(page, is_at_end);
     const uint32_t count = quo_changes_collect(page);
     if (mode == QUO_CHANGES_FOLLOW ? is_complete && !quo_changes_is_tail(page)
                                    : mode != QUO_CHANGES_SETTLE)
@@ -223,9 +223,9 @@ void quo_changes_on_read(struct quo_changes_page *page)
     if (is_complete && !quo_changes_is_tail(page))
         quo_position_prune(&page->position, page->job.map);
     if (is_complete || count > 0 || mode != QUO_CHANGES_FOLLOW)
-        answer_items(page, count, is_complete);
+        answer_with_items(page, count, is_complete);
     else
-        repeat_round(page, !has_more);
+        retry_round_or_give_up(page, !has_more);
 }
 
 /* ---- what the nodes say ---- */
@@ -256,8 +256,8 @@ static bool has_void_cursor(struct quo_slice lines)
 }
 
 /* Copies the answer's lines to `out`. Returns their length. */
-static size_t take_answer(struct quo_changes_page *page, const struct quo_survey_answer *answer,
-                          uint8_t *out)
+static size_t store_node_answer(struct quo_changes_page *page,
+                                const struct quo_survey_answer *answer, uint8_t *out)
 {
     struct quo_changes_source *source = &page->sources[answer->node];
     struct quo_msg_listed message;
@@ -280,8 +280,8 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
     return message.items.len;
 }
 
-static bool take_answers(struct quo_changes_page *page, const struct quo_survey_answer *answers,
-                         uint32_t count)
+static bool store_node_answers(struct quo_changes_page *page,
+                               const struct quo_survey_answer *answers, uint32_t count)
 {
     size_t size = 1, at = 0;
 
@@ -295,13 +295,13 @@ static bool take_answers(struct quo_changes_page *page, const struct quo_survey_
     page->lines = malloc(size);
     page->now_ms = UINT64_MAX;
     for (uint32_t i = 0; page->lines != NULL && i < count; i++)
-        at += take_answer(page, &answers[i], page->lines + at);
+        at += store_node_answer(page, &answers[i], page->lines + at);
     return page->lines != NULL;
 }
 
 /* [Y9] Ends the position if a write quorum has gone back in time unnoticed. While silent nodes may
  * complete such a quorum, the void cursors stay as they are, since they are the only evidence. */
-static void judge_void_cursors(struct quo_changes_page *page)
+static void reject_void_cursor_quorum(struct quo_changes_page *page)
 {
     const struct quo_namespace *ns = page->request.ns;
     bool is_void[QUO_NODES_MAX] = {false}, may_be_void[QUO_NODES_MAX] = {false}, has_any = false;
@@ -326,46 +326,49 @@ static void judge_void_cursors(struct quo_changes_page *page)
 
 /* Returns a node whose answer makes the request fail, or node_count. If some node keeps no list of
  * changes, no new position is given out, because it would soon be too old. */
-static uint32_t find_obstacle(const struct quo_changes_page *page)
+static uint32_t find_refusing_node(const struct quo_changes_page *page)
 {
-    const uint32_t node = QUO_MIN(find_status(page, QUO_TOO_OLD), find_status(page, QUO_GONE));
+    const uint32_t node =
+        QUO_MIN(find_node_with_status(page, QUO_TOO_OLD), find_node_with_status(page, QUO_GONE));
 
-    if (node < page->node_count || (page->request.mode == QUO_CHANGES_FOLLOW && !needs_all(page)))
+    if (node < page->node_count ||
+        (page->request.mode == QUO_CHANGES_FOLLOW && !needs_all_nodes(page)))
         return node;
-    return QUO_MIN(find_status(page, QUO_UNSUPPORTED), find_status(page, QUO_CHANGES_OFF));
+    return QUO_MIN(find_node_with_status(page, QUO_UNSUPPORTED),
+                   find_node_with_status(page, QUO_CHANGES_OFF));
 }
 
-static void on_lines(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_node_lines(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_changes_page *page = context;
     bool *has_answered = page->has_answered, will_answer[QUO_NODES_MAX] = {false};
 
-    if (!take_answers(page, answers, count)) {
+    if (!store_node_answers(page, answers, count)) {
         refuse_page(page, QUO_NO_MEMORY, 0);
         return;
     }
-    judge_void_cursors(page);
+    reject_void_cursor_quorum(page);
     for (uint32_t i = 0; i < page->node_count; i++) {
         has_answered[i] = page->sources[i].status == QUO_OK;
         will_answer[i] = has_answered[i] || page->sources[i].status == QUO_WRONG_EPOCH;
     }
-    const uint32_t obstacle = find_obstacle(page);
+    const uint32_t obstacle = find_refusing_node(page);
     const bool is_left_out = page->lacking > 0;
     page->lacking = 0;
     if (obstacle < page->node_count) {
         refuse_page(page, page->sources[obstacle].status, obstacle);
-    } else if (is_enough(page, has_answered)) {
+    } else if (are_nodes_enough(page, has_answered)) {
         page->failure =
             (struct quo_changes_answer){.verdict = QUO_VERDICT_TIMEOUT, .refusal = QUO_NACK};
         quo_changes_read(page);
     } else {
         if (!is_left_out)
-            note_shortage(page, has_answered, true);
-        page->lacking = count_left_out(page, will_answer);
+            note_too_few_nodes(page, has_answered, true);
+        page->lacking = count_skipped_partitions(page, will_answer);
         if (page->lacking > 0)
             quo_changes_read(page);
         else
-            repeat_round(page, true);
+            retry_round_or_give_up(page, true);
     }
 }
 
@@ -373,7 +376,8 @@ static void on_lines(void *context, const struct quo_survey_answer *answers, uin
 
 /* Late nodes keep their cursors, like silent ones [Y2]. But a new position needs a cursor for every
  * node that can give one, and a void cursor can be judged only beside all others [Y9]. */
-static bool can_spare(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static bool can_skip_late_nodes(void *context, const struct quo_survey_answer *answers,
+                                uint32_t count)
 {
     const struct quo_changes_page *page = context;
     bool nodes[QUO_NODES_MAX] = {false};
@@ -387,8 +391,8 @@ static bool can_spare(void *context, const struct quo_survey_answer *answers, ui
             return false;
     }
     if (page->lacking > 0)
-        return count_left_out(page, nodes) == page->lacking;
-    return page->request.mode == QUO_CHANGES_FOLLOW && is_enough(page, nodes);
+        return count_skipped_partitions(page, nodes) == page->lacking;
+    return page->request.mode == QUO_CHANGES_FOLLOW && are_nodes_enough(page, nodes);
 }
 
 static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_asked)
@@ -406,7 +410,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
                                            .own_from_end =
                                                QUO_CHANGES_NODE_SIZE + 4 + request->prefix.len,
                                            .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2,
-                                           .can_spare = can_spare};
+                                           .can_spare = can_skip_late_nodes};
 
     quo_cover_digest_entries(service, request->ns, digests);
     for (uint32_t i = 0; i < page->node_count; i++) {
@@ -431,10 +435,11 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
         .prefix = request->prefix,
     };
     quo_receipt_count(&page->rounds, 1);
-    return quo_survey_changes(service, question, &message, on_lines, page, NULL);
+    return quo_survey_changes(service, question, &message, on_node_lines, page, NULL);
 }
 
-static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_snapshot_opened(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_changes_page *page = context;
     const enum quo_status status =
@@ -473,7 +478,7 @@ static enum quo_status choose_nodes(struct quo_changes_page *page,
     return QUO_OK;
 }
 
-static enum quo_status ask_chosen(struct quo_changes_page *page)
+static enum quo_status ask_nodes_if_enough(struct quo_changes_page *page)
 {
     bool is_asked[QUO_NODES_MAX] = {false};
 
@@ -485,15 +490,15 @@ static enum quo_status ask_chosen(struct quo_changes_page *page)
         if (!is_asked[i])
             page->sources[i].status = QUO_UNSUPPORTED;
     }
-    page->epochs = sum_epochs(&page->job);
+    page->epochs = sum_partition_epochs(&page->job);
     page->lacking = 0;
-    if (is_enough(page, is_asked))
+    if (are_nodes_enough(page, is_asked))
         return ask_nodes(page, is_asked);
-    note_shortage(page, is_asked, false);
-    page->lacking = count_left_out(page, is_asked);
+    note_too_few_nodes(page, is_asked, false);
+    page->lacking = count_skipped_partitions(page, is_asked);
     if (page->lacking > 0)
         return ask_nodes(page, is_asked);
-    give_up_page(page);
+    answer_empty_or_fail(page);
     return QUO_OK;
 }
 
@@ -507,9 +512,9 @@ static void start_round(struct quo_changes_page *page)
 
     if (is_tail && read_set == NULL)
         status = quo_snapshot_open(service, page->request.snapshot, quo_job_left_ms(&page->job),
-                                   on_opened, page, NULL);
+                                   on_snapshot_opened, page, NULL);
     else if ((status = choose_nodes(page, read_set)) == QUO_OK)
-        status = ask_chosen(page);
+        status = ask_nodes_if_enough(page);
     if (status != QUO_OK)
         refuse_page(page, status, 0);
 }
@@ -525,7 +530,7 @@ static void start_first_round(struct quo_changes_page *page)
     if (page->request.is_paced && page->request.mode == QUO_CHANGES_FOLLOW && now_ms < due_ms)
         quo_job_sleep(&page->job,
                       quo_mono_us(page->job.env) + QUO_MIN(due_ms - now_ms, most_ms) * 1000,
-                      wake_page);
+                      start_round_after_sleep);
     else
         start_round(page);
 }

@@ -72,7 +72,7 @@ bool quo_position_parse(struct quo_slice text, const struct quo_position_scope *
     return true;
 }
 
-static uint32_t find_node(const struct quo_position *position, uint64_t replica)
+static uint32_t find_cursor_index(const struct quo_position *position, uint64_t replica)
 {
     uint32_t i = 0;
 
@@ -83,7 +83,7 @@ static uint32_t find_node(const struct quo_position *position, uint64_t replica)
 
 struct quo_line_cursor quo_position_find(const struct quo_position *position, uint64_t replica)
 {
-    const uint32_t i = find_node(position, replica);
+    const uint32_t i = find_cursor_index(position, replica);
 
     return i < position->count ? position->nodes[i].cursor : (struct quo_line_cursor){0};
 }
@@ -92,7 +92,7 @@ bool quo_position_move(struct quo_position *position, uint64_t replica,
                        struct quo_line_cursor cursor)
 {
     const struct quo_line_cursor old = quo_position_find(position, replica);
-    const uint32_t i = find_node(position, replica);
+    const uint32_t i = find_cursor_index(position, replica);
 
     if (i == QUO_NODES_MAX || (old.number == cursor.number && old.boot == cursor.boot))
         return false;

@@ -13,8 +13,8 @@
 
 /* Returns the record's slot, which is 0 if the table lacks it. Lines of one claim name different
  * entries, so they count as different records. */
-static uint16_t *find_slot(const struct quo_changes_page *page, const struct quo_line *line,
-                           const struct quo_changed *item)
+static uint16_t *find_record_slot(const struct quo_changes_page *page, const struct quo_line *line,
+                                  const struct quo_changed *item)
 {
     const uint32_t count = 2 * page->request.limit;
     uint64_t at = quo_job_hash(&page->job, line->ns, line->key) % count;
@@ -29,16 +29,17 @@ static uint16_t *find_slot(const struct quo_changes_page *page, const struct quo
 }
 
 /* Returns NULL if the line names nothing. Requires a line that was taken. */
-static struct quo_changes_record *find_record(const struct quo_changes_page *page,
-                                              const struct quo_line *line)
+static struct quo_changes_record *find_record_of_line(const struct quo_changes_page *page,
+                                                      const struct quo_line *line)
 {
     struct quo_changed item;
 
-    return quo_line_name(line, &item) ? &page->records[*find_slot(page, line, &item) - 1] : NULL;
+    return quo_line_name(line, &item) ? &page->records[*find_record_slot(page, line, &item) - 1]
+                                      : NULL;
 }
 
 /* [Y10] Returns whether the line's record cannot be read, so that its cursor has to stop. */
-static bool is_left_out(const struct quo_changes_page *page, const struct quo_line *line)
+static bool line_lacks_quorum(const struct quo_changes_page *page, const struct quo_line *line)
 {
     return page->lacking > 0 &&
            !quo_cover_has_quorum(page->job.service, page->request.ns,
@@ -48,7 +49,7 @@ static bool is_left_out(const struct quo_changes_page *page, const struct quo_li
 
 /* Takes the source's next line. Returns false if there is none, if it is left out, or if there is
  * no room for its record. */
-static bool take_line(struct quo_changes_page *page, struct quo_changes_source *source)
+static bool queue_next_line(struct quo_changes_page *page, struct quo_changes_source *source)
 {
     struct quo_line_cursor cursor;
     struct quo_changed item;
@@ -57,9 +58,9 @@ static bool take_line(struct quo_changes_page *page, struct quo_changes_source *
 
     if (!quo_sent_line_next(source->lines, &at, &line, &cursor))
         return false;
-    uint16_t *slot = quo_line_name(&line, &item) ? find_slot(page, &line, &item) : NULL;
+    uint16_t *slot = quo_line_name(&line, &item) ? find_record_slot(page, &line, &item) : NULL;
     if (slot != NULL && *slot == 0) {
-        if (page->record_count == page->request.limit || is_left_out(page, &line))
+        if (page->record_count == page->request.limit || line_lacks_quorum(page, &line))
             return false;
         page->records[page->record_count++] = (struct quo_changes_record){
             .page = page, .line = line, .item = item, .is_due = !quo_changes_is_tail(page)};
@@ -69,7 +70,7 @@ static bool take_line(struct quo_changes_page *page, struct quo_changes_source *
     return true;
 }
 
-static void forget_value(struct quo_changes_record *record)
+static void free_record_value(struct quo_changes_record *record)
 {
     free((void *)(uintptr_t)record->item.record.data);
     record->item.record = quo_slice(NULL, 0);
@@ -78,14 +79,14 @@ static void forget_value(struct quo_changes_record *record)
 void quo_changes_forget_records(struct quo_changes_page *page)
 {
     for (uint32_t i = 0; i < page->record_count; i++)
-        forget_value(&page->records[i]);
+        free_record_value(&page->records[i]);
     page->record_count = 0;
     page->value_bytes = 0;
 }
 
 /* ---- moving the cursors past the changes that were read [Y4] ---- */
 
-static const struct quo_entry *find_entry(const struct quo_changes_record *record)
+static const struct quo_entry *find_partition_entry(const struct quo_changes_record *record)
 {
     const struct quo_job *job = &record->page->job;
 
@@ -94,11 +95,11 @@ static const struct quo_entry *find_entry(const struct quo_changes_record *recor
 }
 
 /* Decides whether the node's cursor may pass a line. Requires that the line's record was read. */
-static enum quo_line_verdict judge_line(const struct quo_changes_record *record,
-                                        const struct quo_line *line, uint32_t node)
+static enum quo_line_verdict may_cursor_pass_line(const struct quo_changes_record *record,
+                                                  const struct quo_line *line, uint32_t node)
 {
     const uint64_t replica = record->page->job.map->nodes[node].replica;
-    const struct quo_entry *entry = find_entry(record);
+    const struct quo_entry *entry = find_partition_entry(record);
     bool is_covered = !quo_entry_holds(entry, replica,
                                        quo_entry_count_holders(entry, record->page->request.ns)) ||
                       !quo_entry_votes(entry, replica);
@@ -117,9 +118,9 @@ bool quo_changes_pass(struct quo_changes_page *page, uint32_t node)
 
     for (size_t at = 0;
          at < source->taken && quo_sent_line_next(source->lines, &at, &line, &cursor); end = at) {
-        struct quo_changes_record *record = find_record(page, &line);
+        struct quo_changes_record *record = find_record_of_line(page, &line);
         if (record != NULL && !quo_changes_is_tail(page) &&
-            (!record->is_read || judge_line(record, &line, node) != QUO_LINE_PASSES))
+            (!record->is_read || may_cursor_pass_line(record, &line, node) != QUO_LINE_PASSES))
             break;
         if (record != NULL)
             record->is_passed = true;
@@ -149,7 +150,7 @@ uint32_t quo_changes_collect(struct quo_changes_page *page)
 
 /* ---- reading ---- */
 
-static void note_failure(struct quo_changes_page *page, const struct quo_response *response)
+static void note_read_failure(struct quo_changes_page *page, const struct quo_response *response)
 {
     page->failure.verdict = response->verdict;
     page->failure.refusal = response->refusal;
@@ -157,7 +158,7 @@ static void note_failure(struct quo_changes_page *page, const struct quo_respons
 }
 
 /* Returns false when there is no memory for it. */
-static bool keep_value(struct quo_changes_record *record, const struct quo_record *found)
+static bool copy_record_value(struct quo_changes_record *record, const struct quo_record *found)
 {
     struct quo_changes_page *page = record->page;
     const struct quo_record value = {.flags = QUO_RECORD_BLIND,
@@ -175,12 +176,13 @@ static bool keep_value(struct quo_changes_record *record, const struct quo_recor
     return true;
 }
 
-static void take_result(struct quo_changes_record *record, const struct quo_response *response)
+static void store_read_result(struct quo_changes_record *record,
+                              const struct quo_response *response)
 {
     const struct quo_record *found = &response->record;
     struct quo_changed *item = &record->item;
 
-    forget_value(record);
+    free_record_value(record);
     item->is_deleted = response->verdict == QUO_VERDICT_ABSENT;
     item->version = response->stored;
     item->changed = found->changed;
@@ -190,36 +192,36 @@ static void take_result(struct quo_changes_record *record, const struct quo_resp
     memcpy(record->answered, response->receipt.answered, sizeof record->answered);
     record->is_read = !record->page->request.wants_values || item->is_deleted ||
                       item->collection != QUO_COLLECTION_NONE ||
-                      found->value.len > QUO_PAGE_VALUE_MAX || keep_value(record, found);
+                      found->value.len > QUO_PAGE_VALUE_MAX || copy_record_value(record, found);
     if (!record->is_read)
-        note_failure(record->page, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
-                                                          .refusal = QUO_NO_MEMORY});
+        note_read_failure(record->page, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
+                                                               .refusal = QUO_NO_MEMORY});
 }
 
-static void start_reads(struct quo_changes_page *page);
+static void continue_reads(struct quo_changes_page *page);
 
-static void on_read(void *context, const struct quo_response *response)
+static void on_record_read(void *context, const struct quo_response *response)
 {
     struct quo_changes_record *record = context;
 
     if (response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT)
-        take_result(record, response);
+        store_read_result(record, response);
     else
-        note_failure(record->page, response);
+        note_read_failure(record->page, response);
     record->page->reads_pending--;
-    start_reads(record->page);
+    continue_reads(record->page);
 }
 
 /* Returns how many of the record's replicas have answered this round, and so can be expected to
  * answer a read. During a move, it is the smaller number of the two lists. */
-static uint8_t count_reachable(const struct quo_changes_record *record)
+static uint8_t count_reachable_replicas(const struct quo_changes_record *record)
 {
     const struct quo_changes_page *page = record->page;
     quo_members members = 0;
     struct quo_plan plan;
     uint8_t count = page->request.ns->n;
 
-    quo_plan_init(&plan, find_entry(record), page->request.ns);
+    quo_plan_init(&plan, find_partition_entry(record), page->request.ns);
     for (uint8_t i = 0; i < plan.count; i++) {
         const int node = quo_liveness_find(page->job.liveness, plan.replica[i]);
         if (node >= 0 && (uint32_t)node < page->node_count && page->sources[node].status == QUO_OK)
@@ -230,7 +232,7 @@ static uint8_t count_reachable(const struct quo_changes_record *record)
     return count;
 }
 
-static void start_read(struct quo_changes_record *record)
+static void start_record_read(struct quo_changes_record *record)
 {
     struct quo_changes_page *page = record->page;
     struct quo_request request = {
@@ -244,7 +246,7 @@ static void start_read(struct quo_changes_record *record)
 
     if (page->reads_all) {
         QUO_PROBE(LINE_UNSEEN);
-        request.consistency.r = count_reachable(record);
+        request.consistency.r = count_reachable_replicas(record);
     }
     if (QUO_MUTANT(CHANGE_READ_WEAKLY)) {
         request.consistency.level = QUO_LEVEL_QUORUM;
@@ -253,14 +255,15 @@ static void start_read(struct quo_changes_record *record)
     record->is_due = false;
     page->reads_pending++;
     const enum quo_status status =
-        quo_service_submit(page->job.service, &request, on_read, record, &ticket);
+        quo_service_submit(page->job.service, &request, on_record_read, record, &ticket);
     if (status != QUO_OK)
-        on_read(record, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+        on_record_read(record,
+                       &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
 }
 
 /* Marks for a second read each record of which some node has listed a newer version than the first
  * read has found. */
-static void find_unseen(struct quo_changes_page *page)
+static void mark_stale_for_reread(struct quo_changes_page *page)
 {
     struct quo_line_cursor cursor;
     struct quo_line line;
@@ -269,18 +272,18 @@ static void find_unseen(struct quo_changes_page *page)
         const struct quo_changes_source *source = &page->sources[node];
         for (size_t at = 0;
              at < source->taken && quo_sent_line_next(source->lines, &at, &line, &cursor);) {
-            struct quo_changes_record *record = find_record(page, &line);
+            struct quo_changes_record *record = find_record_of_line(page, &line);
             if (record != NULL)
-                record->is_due =
-                    record->is_read &&
-                    (record->is_due || judge_line(record, &line, node) == QUO_LINE_IS_UNSEEN);
+                record->is_due = record->is_read &&
+                                 (record->is_due ||
+                                  may_cursor_pass_line(record, &line, node) == QUO_LINE_IS_UNSEEN);
         }
     }
 }
 
 /* The first phase ends early when the page is large or late, so that time is left for the second.
  */
-static bool may_start(const struct quo_changes_page *page)
+static bool may_start_next_read(const struct quo_changes_page *page)
 {
     return page->next_read < page->record_count && page->job.is_wanted &&
            (page->reads_all ? quo_job_left_ms(&page->job) > QUO_TIMEOUT_MIN_MS
@@ -289,27 +292,27 @@ static bool may_start(const struct quo_changes_page *page)
                                    quo_job_left_ms(&page->job) > page->request.timeout_ms / 4));
 }
 
-static void start_phase(struct quo_changes_page *page)
+static void start_due_reads(struct quo_changes_page *page)
 {
-    while (page->reads_pending < READS_AT_ONCE && may_start(page)) {
+    while (page->reads_pending < READS_AT_ONCE && may_start_next_read(page)) {
         struct quo_changes_record *record = &page->records[page->next_read++];
         if (record->is_due)
-            start_read(record);
+            start_record_read(record);
     }
 }
 
-static void start_reads(struct quo_changes_page *page)
+static void continue_reads(struct quo_changes_page *page)
 {
     /* A read that ends at once calls this again, and leaves the next one to the running loop. */
     if (page->is_starting)
         return;
     page->is_starting = true;
-    start_phase(page);
+    start_due_reads(page);
     if (page->reads_pending == 0 && !page->reads_all) {
         page->reads_all = true;
         page->next_read = 0;
-        find_unseen(page);
-        start_phase(page);
+        mark_stale_for_reread(page);
+        start_due_reads(page);
     }
     page->is_starting = false;
     if (page->reads_pending == 0)
@@ -323,9 +326,10 @@ void quo_changes_read(struct quo_changes_page *page)
         has_taken = false;
         /* Each round begins at another node, or a small limit would leave the last ones out. */
         for (uint32_t i = 0; i < page->node_count; i++)
-            has_taken |= take_line(page, &page->sources[(page->first_node + i) % page->node_count]);
+            has_taken |=
+                queue_next_line(page, &page->sources[(page->first_node + i) % page->node_count]);
     }
     page->next_read = 0;
     page->reads_all = false;
-    start_reads(page);
+    continue_reads(page);
 }

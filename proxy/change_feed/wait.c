@@ -12,7 +12,7 @@ struct changes_wait {
     uint8_t prefix[];
 };
 
-static void on_page(void *context, const struct quo_changes_answer *page)
+static void answer_or_keep_waiting(void *context, const struct quo_changes_answer *page)
 {
     struct changes_wait *w = context;
     const bool is_found = page->verdict == QUO_VERDICT_FOUND;
@@ -32,11 +32,11 @@ static void on_page(void *context, const struct quo_changes_answer *page)
     free(w);
 }
 
-static enum quo_status read_page(struct quo_wait *wait, struct quo_begun *ret)
+static enum quo_status read_changes_page(struct quo_wait *wait, struct quo_begun *ret)
 {
     struct changes_wait *w = QUO_CONTAINER_OF(wait, struct changes_wait, wait);
 
-    return quo_service_changes(wait->service, &w->request, on_page, w, &ret->job);
+    return quo_service_changes(wait->service, &w->request, answer_or_keep_waiting, w, &ret->job);
 }
 
 enum quo_status quo_service_changes_wait(struct quo_service *service,
@@ -50,7 +50,7 @@ enum quo_status quo_service_changes_wait(struct quo_service *service,
     if (w == NULL)
         return QUO_NO_MEMORY;
     *w = (struct changes_wait){
-        .wait = {.read = read_page,
+        .wait = {.read = read_changes_page,
                  .context = context,
                  .service = service,
                  .ns = request->ns,

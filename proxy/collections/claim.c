@@ -26,8 +26,8 @@ bool quo_claim_read(const struct quo_response *response, struct quo_claim *ret)
 
 /* Closing */
 
-static void submit_write(struct quo_claim_closing *c, struct quo_request *request,
-                         quo_answer_fn *answer)
+static void submit_closing_write(struct quo_claim_closing *c, struct quo_request *request,
+                                 quo_answer_fn *answer)
 {
     struct quo_response refused = {0};
     quo_ticket ticket;
@@ -79,7 +79,7 @@ static void on_tombstone_written(void *context, const struct quo_response *respo
         .write.value = quo_slice(value, sizeof value),
         .write.ttl_ms = QUO_MUTANT(CLAIM_KEPT_FOREVER) ? 0 : c->ns->retention_s * UINT64_C(1000),
     };
-    submit_write(c, &request, on_claim_written);
+    submit_closing_write(c, &request, on_claim_written);
 }
 
 static void write_tombstone(struct quo_claim_closing *c)
@@ -103,7 +103,7 @@ static void write_tombstone(struct quo_claim_closing *c)
         on_tombstone_written(c, &(struct quo_response){.verdict = QUO_VERDICT_WRITTEN,
                                                        .receipt.version = id.version});
     else
-        submit_write(c, &request, on_tombstone_written);
+        submit_closing_write(c, &request, on_tombstone_written);
 }
 
 void quo_claim_close(struct quo_claim_closing *c)
@@ -124,7 +124,7 @@ void quo_claim_close(struct quo_claim_closing *c)
         .version = quo_dot_removal(c->claim.version, now_ms),
         .key = quo_slice(key, quo_claim_key(c->name, &c->opid, key)),
     };
-    submit_write(c, &request, on_claim_written);
+    submit_closing_write(c, &request, on_claim_written);
 }
 
 /* Leftovers */
@@ -137,7 +137,7 @@ struct leftover {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
 };
 
-static void release_leftover(struct quo_job *job)
+static void release_leftover_job(struct quo_job *job)
 {
     quo_scan_count_repair(job->service, false);
 }
@@ -148,7 +148,8 @@ static void on_leftover_deleted(void *context, const struct quo_response *respon
     quo_job_end(context);
 }
 
-static void submit_to_all(struct leftover *l, struct quo_request *request, quo_answer_fn *answer)
+static void submit_to_all_replicas(struct leftover *l, struct quo_request *request,
+                                   quo_answer_fn *answer)
 {
     const bool is_read = request->type == QUO_REQUEST_GET;
     quo_ticket ticket;
@@ -166,7 +167,7 @@ static void submit_to_all(struct leftover *l, struct quo_request *request, quo_a
         quo_job_end(&l->job);
 }
 
-static void on_leftover_claim(void *context, const struct quo_response *response)
+static void delete_entry_if_unclaimed(void *context, const struct quo_response *response)
 {
     struct leftover *l = context;
     struct quo_claim claim;
@@ -189,7 +190,7 @@ static void on_leftover_claim(void *context, const struct quo_response *response
                                    quo_service_now_ms(l->job.service)),
         .key = quo_slice(l->key, l->key_len),
     };
-    submit_to_all(l, &request, on_leftover_deleted);
+    submit_to_all_replicas(l, &request, on_leftover_deleted);
 }
 
 void quo_leftover_delete(struct quo_service *service, const struct quo_namespace *ns,
@@ -205,11 +206,11 @@ void quo_leftover_delete(struct quo_service *service, const struct quo_namespace
         quo_job_new(service, sizeof(struct leftover), 0, QUO_TIMEOUT_DEFAULT_MS, &job) != QUO_OK)
         return;
     struct leftover *l = QUO_CONTAINER_OF(job, struct leftover, job);
-    job->release = release_leftover;
+    job->release = release_leftover_job;
     quo_scan_count_repair(service, true);
     l->ns = ns;
     l->version = id->version;
     l->sealed = sealed;
     l->key_len = quo_entry_key(name, id, l->key);
-    submit_to_all(l, &read, on_leftover_claim);
+    submit_to_all_replicas(l, &read, delete_entry_if_unclaimed);
 }

@@ -23,7 +23,7 @@ struct entry {
     uint8_t name[QUO_COLLECTION_NAME_MAX];
 };
 
-static void finish(struct entry *e, struct quo_response *response)
+static void answer_and_end_job(struct entry *e, struct quo_response *response)
 {
     quo_receipt_count(&response->receipt.round_trips, e->looked);
     quo_job_lower(&e->want, &response->receipt);
@@ -34,7 +34,7 @@ static void finish(struct entry *e, struct quo_response *response)
     quo_job_end(&e->job);
 }
 
-static void on_closed(void *context, const struct quo_response *response)
+static void on_claim_closed(void *context, const struct quo_response *response)
 {
     struct entry *e = context;
     struct quo_response ret = *response;
@@ -47,17 +47,17 @@ static void on_closed(void *context, const struct quo_response *response)
     } else {
         quo_job_fail(&ret, response->verdict, QUO_UNKNOWN, response->refusal);
     }
-    finish(e, &ret);
+    answer_and_end_job(e, &ret);
 }
 
-static void on_answer(void *context, const struct quo_response *response)
+static void close_claim_or_answer(void *context, const struct quo_response *response)
 {
     struct entry *e = context;
     struct quo_response ret = *response;
 
     if (response->verdict != QUO_VERDICT_WRITTEN || !e->must_close ||
         !quo_version_equal(e->id.version, e->claimed)) {
-        finish(e, &ret);
+        answer_and_end_job(e, &ret);
         return;
     }
     e->deleted = response->receipt;
@@ -69,13 +69,14 @@ static void on_answer(void *context, const struct quo_response *response)
         .opid = e->id.opid,
         .claim = e->closing.claim,
         .is_by_clock = true,
-        .answer = on_closed,
+        .answer = on_claim_closed,
         .context = e,
     };
     quo_claim_close(&e->closing);
 }
 
-static enum quo_status submit(struct entry *e, struct quo_request *request, quo_answer_fn *answer)
+static enum quo_status submit_timeline_request(struct entry *e, struct quo_request *request,
+                                               quo_answer_fn *answer)
 {
     quo_ticket ticket;
 
@@ -86,7 +87,7 @@ static enum quo_status submit(struct entry *e, struct quo_request *request, quo_
 }
 
 /* A delete of the wrong entry would delete nothing, so it sees what a quorum does at least. */
-static struct quo_consistency look_want(const struct entry *e)
+static struct quo_consistency lookup_consistency(const struct entry *e)
 {
     struct quo_consistency want = e->want;
     const bool is_all = want.level == QUO_LEVEL_ALL;
@@ -102,7 +103,7 @@ static struct quo_consistency look_want(const struct entry *e)
 
 /* The id names a moment that is still to come, and a delete would have to be above it. That there
  * is such an entry is possible only if clocks disagree; as a rule somebody has made the id up. */
-static void on_future_entry(void *context, const struct quo_response *response)
+static void on_future_entry_read(void *context, const struct quo_response *response)
 {
     struct quo_response ret = *response;
 
@@ -111,22 +112,22 @@ static void on_future_entry(void *context, const struct quo_response *response)
         ret.refusal = QUO_SKEW;
     }
     ret.record = (struct quo_record){0};
-    finish(context, &ret);
+    answer_and_end_job(context, &ret);
 }
 
-static enum quo_status look_at_entry(struct entry *e, quo_answer_fn *answer)
+static enum quo_status look_up_entry(struct entry *e, quo_answer_fn *answer)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request request = {
         .type = QUO_REQUEST_GET,
         .key = quo_slice(key, quo_entry_key(quo_slice(e->name, e->name_len), &e->id, key)),
-        .consistency = look_want(e),
+        .consistency = lookup_consistency(e),
     };
 
-    return submit(e, &request, answer);
+    return submit_timeline_request(e, &request, answer);
 }
 
-static enum quo_status reach(struct entry *e)
+static enum quo_status read_or_delete_entry(struct entry *e)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request request = {
@@ -137,25 +138,25 @@ static enum quo_status reach(struct entry *e)
         .above = e->is_delete ? QUO_MAX(e->above, e->id.version.hlc) : 0,
     };
 
-    const enum quo_status status = submit(e, &request, on_answer);
-    return status == QUO_SKEW && e->is_delete ? look_at_entry(e, on_future_entry) : status;
+    const enum quo_status status = submit_timeline_request(e, &request, close_claim_or_answer);
+    return status == QUO_SKEW && e->is_delete ? look_up_entry(e, on_future_entry_read) : status;
 }
 
-static void give_up(struct entry *e, enum quo_status status)
+static void refuse_request(struct entry *e, enum quo_status status)
 {
     struct quo_response response = {0};
 
     quo_job_fail(&response, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, status);
-    finish(e, &response);
+    answer_and_end_job(e, &response);
 }
 
 /* Returns false, having answered, if the step went wrong. */
-static bool take_look(struct entry *e, const struct quo_response *response)
+static bool check_lookup_response(struct entry *e, const struct quo_response *response)
 {
     struct quo_response ret = *response;
 
     if (response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) {
-        finish(e, &ret);
+        answer_and_end_job(e, &ret);
         return false;
     }
     quo_receipt_count(&e->looked, response->receipt.round_trips);
@@ -163,15 +164,15 @@ static bool take_look(struct entry *e, const struct quo_response *response)
     return true;
 }
 
-static void go_to_entry(struct entry *e)
+static void access_entry_or_refuse(struct entry *e)
 {
-    const enum quo_status status = reach(e);
+    const enum quo_status status = read_or_delete_entry(e);
 
     if (status != QUO_OK)
-        give_up(e, status);
+        refuse_request(e, status);
 }
 
-static void on_unclaimed(void *context, const struct quo_response *response)
+static void on_unclaimed_entry_read(void *context, const struct quo_response *response)
 {
     struct entry *e = context;
     const bool is_restored = response->verdict == QUO_VERDICT_FOUND &&
@@ -185,45 +186,45 @@ static void on_unclaimed(void *context, const struct quo_response *response)
             ret.record = (struct quo_record){0};
             ret.receipt.version = QUO_VERSION_NONE;
         }
-        finish(e, &ret);
-    } else if (take_look(e, response)) {
+        answer_and_end_job(e, &ret);
+    } else if (check_lookup_response(e, response)) {
         if (is_claimed && !is_restored)
             e->id.version = e->claimed;
-        go_to_entry(e);
+        access_entry_or_refuse(e);
     }
 }
 
-static void on_claim(void *context, const struct quo_response *response)
+static void on_claim_read(void *context, const struct quo_response *response)
 {
     struct entry *e = context;
     struct quo_claim *claim = &e->closing.claim;
 
-    if (!take_look(e, response))
+    if (!check_lookup_response(e, response))
         return;
     (void)quo_claim_read(response, claim);
     e->claimed = e->is_delete ? claim->entry : quo_claim_shown(claim);
     e->must_close = !claim->is_closed || !response->receipt.stable;
     if (quo_version_equal(e->claimed, e->id.version) ||
         (e->is_delete && quo_version_is_none(e->claimed))) {
-        go_to_entry(e);
+        access_entry_or_refuse(e);
         return;
     }
-    const enum quo_status status = look_at_entry(e, on_unclaimed);
+    const enum quo_status status = look_up_entry(e, on_unclaimed_entry_read);
     if (status != QUO_OK)
-        give_up(e, status);
+        refuse_request(e, status);
 }
 
-static enum quo_status look_for_claim(struct entry *e)
+static enum quo_status read_claim(struct entry *e)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_slice name = quo_slice(e->name, e->name_len);
     struct quo_request request = {
         .type = QUO_REQUEST_GET,
         .key = quo_slice(key, quo_claim_key(name, &e->id.opid, key)),
-        .consistency = look_want(e),
+        .consistency = lookup_consistency(e),
     };
 
-    return submit(e, &request, on_claim);
+    return submit_timeline_request(e, &request, on_claim_read);
 }
 
 enum quo_status quo_service_entry(struct quo_service *service,
@@ -247,5 +248,5 @@ enum quo_status quo_service_entry(struct quo_service *service,
     e->name_len = request->name.len;
     memcpy(e->name, request->name.data, request->name.len);
     quo_job_begin(job, ret_job);
-    return quo_job_begun(ret_job, e->id.is_keyed ? look_for_claim(e) : reach(e));
+    return quo_job_begun(ret_job, e->id.is_keyed ? read_claim(e) : read_or_delete_entry(e));
 }

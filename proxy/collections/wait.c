@@ -28,7 +28,7 @@ struct page_wait {
     uint8_t prefix[];
 };
 
-static void on_page(void *context, const struct quo_page_answer *page)
+static void on_timeline_page_read(void *context, const struct quo_page_answer *page)
 {
     struct page_wait *w = context;
     const bool has_seen = page->verdict == QUO_VERDICT_FOUND;
@@ -43,11 +43,11 @@ static void on_page(void *context, const struct quo_page_answer *page)
     free(w);
 }
 
-static enum quo_status read_page(struct quo_wait *wait, struct quo_begun *ret)
+static enum quo_status read_timeline_page(struct quo_wait *wait, struct quo_begun *ret)
 {
     struct page_wait *w = QUO_CONTAINER_OF(wait, struct page_wait, wait);
 
-    return quo_service_page(wait->service, &w->request, on_page, w, &ret->job);
+    return quo_service_page(wait->service, &w->request, on_timeline_page_read, w, &ret->job);
 }
 
 enum quo_status quo_service_page_wait(struct quo_service *service,
@@ -59,10 +59,11 @@ enum quo_status quo_service_page_wait(struct quo_service *service,
 
     if (w == NULL)
         return QUO_NO_MEMORY;
-    *w = (struct page_wait){.wait = {.read = read_page, .context = context, .service = service},
-                            .request = *request,
-                            .is_news = is_news,
-                            .answer = answer};
+    *w = (struct page_wait){
+        .wait = {.read = read_timeline_page, .context = context, .service = service},
+        .request = *request,
+        .is_news = is_news,
+        .answer = answer};
     watch_collection(&w->wait, request->ns, QUO_COLLECTION_TIMELINE, &w->request.name, w->prefix);
     return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
 }
@@ -77,7 +78,7 @@ struct set_wait {
     uint8_t bytes[]; /* prefix, element and `after` */
 };
 
-static void on_set(void *context, const struct quo_set_list *list)
+static void on_set_read(void *context, const struct quo_set_list *list)
 {
     struct set_wait *w = context;
     const bool has_seen = list->verdict == QUO_VERDICT_FOUND;
@@ -92,7 +93,7 @@ static enum quo_status read_set(struct quo_wait *wait, struct quo_begun *ret)
 {
     struct set_wait *w = QUO_CONTAINER_OF(wait, struct set_wait, wait);
 
-    return quo_service_set_list(wait->service, &w->request, on_set, w, &ret->job);
+    return quo_service_set_list(wait->service, &w->request, on_set_read, w, &ret->job);
 }
 
 enum quo_status quo_service_set_wait(struct quo_service *service,
@@ -125,7 +126,7 @@ struct sum_wait {
     uint8_t prefix[];
 };
 
-static void on_sum(void *context, const struct quo_sum_answer *answer)
+static void on_counter_read(void *context, const struct quo_sum_answer *answer)
 {
     struct sum_wait *w = context;
     const enum quo_verdict verdict = answer->response->verdict;
@@ -137,11 +138,11 @@ static void on_sum(void *context, const struct quo_sum_answer *answer)
     free(w);
 }
 
-static enum quo_status read_sum(struct quo_wait *wait, struct quo_begun *ret)
+static enum quo_status read_counter_sum(struct quo_wait *wait, struct quo_begun *ret)
 {
     struct sum_wait *w = QUO_CONTAINER_OF(wait, struct sum_wait, wait);
 
-    return quo_service_sum(wait->service, &w->request, on_sum, w, &ret->job);
+    return quo_service_sum(wait->service, &w->request, on_counter_read, w, &ret->job);
 }
 
 enum quo_status quo_service_sum_wait(struct quo_service *service,
@@ -153,10 +154,11 @@ enum quo_status quo_service_sum_wait(struct quo_service *service,
 
     if (w == NULL)
         return QUO_NO_MEMORY;
-    *w = (struct sum_wait){.wait = {.read = read_sum, .context = context, .service = service},
-                           .request = *request,
-                           .is_news = is_news,
-                           .answer = answer};
+    *w = (struct sum_wait){
+        .wait = {.read = read_counter_sum, .context = context, .service = service},
+        .request = *request,
+        .is_news = is_news,
+        .answer = answer};
     watch_collection(&w->wait, request->ns, QUO_COLLECTION_COUNTER, &w->request.name, w->prefix);
     return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
 }

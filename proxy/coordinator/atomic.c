@@ -21,12 +21,12 @@ static struct quo_atomic_effect *add_effect(struct quo_atomic *several, enum quo
     return effect;
 }
 
-static uint8_t last_of(const struct quo_atomic *several)
+static uint8_t last_key_index(const struct quo_atomic *several)
 {
     return several->count - 1;
 }
 
-static bool is_touched(const struct quo_atomic *several, uint8_t key)
+static bool may_have_intent(const struct quo_atomic *several, uint8_t key)
 {
     return (several->touched >> key & 1) != 0;
 }
@@ -43,32 +43,33 @@ static struct quo_atomic_effect *answer_client(struct quo_atomic *several,
 }
 
 /* The batch has been refused for good, so all its intents are removed. */
-static void drop_held(struct quo_atomic *several, struct quo_atomic_effects *effects)
+static void drop_all_intents(struct quo_atomic *several, struct quo_atomic_effects *effects)
 {
-    for (uint8_t key = 0; key < last_of(several); key++)
-        if (is_touched(several, key))
+    for (uint8_t key = 0; key < last_key_index(several); key++)
+        if (may_have_intent(several, key))
             add_effect(several, QUO_ATOMIC_DROP, key, effects)->set = several->set[key];
 }
 
 /* Removes the intents from key `first` on, unless another attempt shares them [X25]. Those that the
  * `cutoff` has made useless are removed even then. */
-static void drop_own(struct quo_atomic *several, uint8_t first, struct quo_version cutoff,
-                     struct quo_atomic_effects *effects)
+static void drop_own_intents(struct quo_atomic *several, uint8_t first, struct quo_version cutoff,
+                             struct quo_atomic_effects *effects)
 {
-    for (uint8_t key = first; key < last_of(several); key++)
-        if (is_touched(several, key))
+    for (uint8_t key = first; key < last_key_index(several); key++)
+        if (may_have_intent(several, key))
             add_effect(several, QUO_ATOMIC_DROP, key, effects)->decided = cutoff;
 }
 
 /* The step on `key` has failed. Nothing is decided, and another attempt may continue. */
-static void undo_intents(struct quo_atomic *several, uint8_t key,
-                         struct quo_atomic_effects *effects)
+static void abort_and_drop_intents(struct quo_atomic *several, uint8_t key,
+                                   struct quo_atomic_effects *effects)
 {
     answer_client(several, QUO_ATOMIC_UNDONE, key, effects);
-    drop_own(several, 0, QUO_VERSION_NONE, effects);
+    drop_own_intents(several, 0, QUO_VERSION_NONE, effects);
 }
 
-static void refuse_at(struct quo_atomic *several, uint8_t key, struct quo_atomic_effects *effects)
+static void record_refusal_at_key(struct quo_atomic *several, uint8_t key,
+                                  struct quo_atomic_effects *effects)
 {
     struct quo_atomic_effect *effect = add_effect(several, QUO_ATOMIC_REFUSE, key, effects);
 
@@ -83,13 +84,13 @@ static void decide_refusal(struct quo_atomic *several, uint8_t code, uint8_t lin
     several->phase = QUO_ATOMIC_REFUSING;
     several->code = code;
     several->line = line;
-    refuse_at(several, last_of(several), effects);
+    record_refusal_at_key(several, last_key_index(several), effects);
 }
 
-static void write_last_key(struct quo_atomic *several, struct quo_atomic_effects *effects)
+static void decide_at_last_key(struct quo_atomic *several, struct quo_atomic_effects *effects)
 {
     struct quo_atomic_effect *effect =
-        add_effect(several, QUO_ATOMIC_DECIDE, last_of(several), effects);
+        add_effect(several, QUO_ATOMIC_DECIDE, last_key_index(several), effects);
 
     several->phase = QUO_ATOMIC_DECIDING;
     effect->from = several->from;
@@ -98,10 +99,10 @@ static void write_last_key(struct quo_atomic *several, struct quo_atomic_effects
 }
 
 /* Sets the next intent, or all that are missing. Only a single one may wait for its key [X27]. */
-static void hold_keys(struct quo_atomic *several, bool is_single,
-                      struct quo_atomic_effects *effects)
+static void set_intents(struct quo_atomic *several, bool is_single,
+                        struct quo_atomic_effects *effects)
 {
-    const uint8_t end = is_single ? several->held + 1 : last_of(several);
+    const uint8_t end = is_single ? several->held + 1 : last_key_index(several);
     const bool may_wait = end == several->held + 1 || QUO_MUTANT(ALL_INTENTS_WAIT);
 
     several->phase = QUO_ATOMIC_HOLDING;
@@ -114,20 +115,20 @@ static void hold_keys(struct quo_atomic *several, bool is_single,
     }
 }
 
-static void give_way(struct quo_atomic *several, struct quo_atomic_effects *effects)
+static void release_later_keys(struct quo_atomic *several, struct quo_atomic_effects *effects)
 {
     several->phase = QUO_ATOMIC_GIVING_WAY;
     several->gave_way++;
     if (!QUO_MUTANT(LATER_KEYS_KEPT))
-        drop_own(several, several->held + 1, QUO_VERSION_NONE, effects);
+        drop_own_intents(several, several->held + 1, QUO_VERSION_NONE, effects);
     if (several->waiting == 0)
-        hold_keys(several, true, effects);
+        set_intents(several, true, effects);
 }
 
 /* The batch goes on only if all its DROPs have succeeded. One that failed may still take effect
  * later, and remove an intent that a new HOLD relies on. */
-static void while_giving_way(struct quo_atomic *several, const struct quo_atomic_event *event,
-                             struct quo_atomic_effects *effects)
+static void on_key_released(struct quo_atomic *several, const struct quo_atomic_event *event,
+                            struct quo_atomic_effects *effects)
 {
     QUO_PROBE(BATCH_GAVE_WAY);
     if (event->result != QUO_ATOMIC_DONE && !QUO_MUTANT(DROP_UNCONFIRMED))
@@ -135,12 +136,12 @@ static void while_giving_way(struct quo_atomic *several, const struct quo_atomic
     if (several->waiting > 0)
         return;
     if (several->obstacle.result == QUO_ATOMIC_TAKEN)
-        hold_keys(several, true, effects);
+        set_intents(several, true, effects);
     else
-        undo_intents(several, several->obstacle.key, effects);
+        abort_and_drop_intents(several, several->obstacle.key, effects);
 }
 
-static void note_hold(struct quo_atomic *several, const struct quo_atomic_event *event)
+static void record_intent_result(struct quo_atomic *several, const struct quo_atomic_event *event)
 {
     const uint16_t bit = (uint16_t)(1u << event->key);
 
@@ -158,25 +159,25 @@ static void note_hold(struct quo_atomic *several, const struct quo_atomic_event 
 
 /* Once all HOLDs have ended, the result at the first key that got no intent decides the next step,
  * in whatever order the results have arrived [X21]. */
-static void while_holding(struct quo_atomic *several, const struct quo_atomic_event *event,
-                          struct quo_atomic_effects *effects)
+static void on_intent_result(struct quo_atomic *several, const struct quo_atomic_event *event,
+                             struct quo_atomic_effects *effects)
 {
     const struct quo_atomic_event *obstacle = &several->obstacle;
 
-    note_hold(several, event);
+    record_intent_result(several, event);
     if (several->waiting > 0)
         return;
     several->held = obstacle->key;
     switch (obstacle->result) {
     case QUO_ATOMIC_HELD:
-        if (several->held == last_of(several) ||
+        if (several->held == last_key_index(several) ||
             (QUO_MUTANT(DROPPED_INTENT_COUNTED) && several->gave_way > 0))
-            write_last_key(several, effects);
+            decide_at_last_key(several, effects);
         else
-            hold_keys(several, several->gave_way >= GIVE_WAY_MAX, effects);
+            set_intents(several, several->gave_way >= GIVE_WAY_MAX, effects);
         break;
     case QUO_ATOMIC_TAKEN:
-        give_way(several, effects);
+        release_later_keys(several, effects);
         break;
     case QUO_ATOMIC_DONE:
         several->is_lost = true;
@@ -188,39 +189,39 @@ static void while_holding(struct quo_atomic *several, const struct quo_atomic_ev
     case QUO_ATOMIC_OPEN:
     case QUO_ATOMIC_MAYBE:
     case QUO_ATOMIC_CUT_OFF:
-        undo_intents(several, obstacle->key, effects);
+        abort_and_drop_intents(several, obstacle->key, effects);
         break;
     }
 }
 
-static void carry_out_key(struct quo_atomic *several, uint8_t key,
-                          struct quo_atomic_effects *effects)
+static void apply_intent_of_key(struct quo_atomic *several, uint8_t key,
+                                struct quo_atomic_effects *effects)
 {
     add_effect(several, QUO_ATOMIC_CARRY, key, effects)->decided = several->decided;
 }
 
 /* Another attempt may have set more intents than this one, so all keys are carried out. */
-static void on_done(struct quo_atomic *several, struct quo_version at,
-                    struct quo_atomic_effects *effects)
+static void on_batch_committed(struct quo_atomic *several, struct quo_version at,
+                               struct quo_atomic_effects *effects)
 {
     several->phase = QUO_ATOMIC_CARRYING;
     several->decided = at;
-    for (uint8_t key = 0; key < last_of(several); key++)
-        carry_out_key(several, key, effects);
+    for (uint8_t key = 0; key < last_key_index(several); key++)
+        apply_intent_of_key(several, key, effects);
 }
 
 static void answer_refusal(struct quo_atomic *several, struct quo_atomic_effects *effects)
 {
     struct quo_atomic_effect *effect =
         answer_client(several, several->is_lost ? QUO_ATOMIC_LOST : QUO_ATOMIC_REFUSED,
-                      last_of(several), effects);
+                      last_key_index(several), effects);
 
     effect->code = several->code;
     effect->line = several->line;
 }
 
-static void on_failed(struct quo_atomic *several, const struct quo_atomic_event *event,
-                      struct quo_atomic_effects *effects)
+static void on_batch_refused(struct quo_atomic *several, const struct quo_atomic_event *event,
+                             struct quo_atomic_effects *effects)
 {
     const bool is_as_asked =
         several->line != 0 && event->line == several->line && event->code == several->code;
@@ -229,55 +230,55 @@ static void on_failed(struct quo_atomic *several, const struct quo_atomic_event 
     several->line = event->line;
     if (is_as_asked) {
         several->phase = QUO_ATOMIC_REMEMBERING;
-        refuse_at(several, several->held, effects);
+        record_refusal_at_key(several, several->held, effects);
     } else {
         answer_refusal(several, effects);
     }
-    drop_held(several, effects);
+    drop_all_intents(several, effects);
 }
 
-static void on_cut_off(struct quo_atomic *several, struct quo_version at,
-                       struct quo_atomic_effects *effects)
+static void on_attempt_cut_off(struct quo_atomic *several, struct quo_version at,
+                               struct quo_atomic_effects *effects)
 {
     QUO_PROBE(BATCH_CUT_OFF);
     several->phase = QUO_ATOMIC_TIDYING;
     several->cutoff = at;
-    drop_own(several, 0, at, effects);
+    drop_own_intents(several, 0, at, effects);
 }
 
-static void on_decided(struct quo_atomic *several, const struct quo_atomic_event *event,
-                       struct quo_atomic_effects *effects)
+static void on_decision_result(struct quo_atomic *several, const struct quo_atomic_event *event,
+                               struct quo_atomic_effects *effects)
 {
     const bool was_asked = several->phase == QUO_ATOMIC_DECIDING;
 
     if (event->result == QUO_ATOMIC_DONE)
-        on_done(several, event->at, effects);
+        on_batch_committed(several, event->at, effects);
     else if (event->result == QUO_ATOMIC_FAILED)
-        on_failed(several, event, effects);
+        on_batch_refused(several, event, effects);
     else if (event->result == QUO_ATOMIC_CUT_OFF)
-        on_cut_off(several, event->at, effects);
+        on_attempt_cut_off(several, event->at, effects);
     else if (event->result == QUO_ATOMIC_MAYBE && was_asked)
         answer_client(several, QUO_ATOMIC_UNKNOWN, event->key, effects);
     else
-        undo_intents(several, event->key, effects);
+        abort_and_drop_intents(several, event->key, effects);
 }
 
 /*
  * The client is answered only after all keys have replied [X24]. A key that was not reached in time
  * is then tried once more, so that later requests do not run into its intent.
  */
-static void on_carried(struct quo_atomic *several, const struct quo_atomic_event *event,
-                       struct quo_atomic_effects *effects)
+static void on_intent_applied(struct quo_atomic *several, const struct quo_atomic_event *event,
+                              struct quo_atomic_effects *effects)
 {
     if (event->result != QUO_ATOMIC_DONE)
         several->late |= (uint16_t)(1u << event->key);
     if (several->waiting > 0 && !QUO_MUTANT(ANSWERED_HALF_CARRIED))
         return;
     answer_client(several, several->late != 0 ? QUO_ATOMIC_LATE : QUO_ATOMIC_WRITTEN,
-                  last_of(several), effects);
-    for (uint8_t key = 0; key < last_of(several); key++)
+                  last_key_index(several), effects);
+    for (uint8_t key = 0; key < last_key_index(several); key++)
         if ((several->late >> key & 1) != 0)
-            carry_out_key(several, key, effects);
+            apply_intent_of_key(several, key, effects);
 }
 
 void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint8_t ttls, uint64_t since,
@@ -287,7 +288,7 @@ void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint8_t ttls, u
     *several = (struct quo_atomic){.count = count, .from = since};
     effects->count = 0;
     /* Several ttls count from the first intent, so the others need its version. */
-    hold_keys(several, ttls > 1 && !QUO_MUTANT(TTL_WITHOUT_ORIGIN), effects);
+    set_intents(several, ttls > 1 && !QUO_MUTANT(TTL_WITHOUT_ORIGIN), effects);
 }
 
 bool quo_atomic_is_too_late(uint64_t waited_us, uint64_t left_us, uint64_t phase_us)
@@ -304,21 +305,21 @@ void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *
     effects->count = 0;
     switch (several->phase) {
     case QUO_ATOMIC_HOLDING:
-        while_holding(several, event, effects);
+        on_intent_result(several, event, effects);
         break;
     case QUO_ATOMIC_GIVING_WAY:
-        while_giving_way(several, event, effects);
+        on_key_released(several, event, effects);
         break;
     case QUO_ATOMIC_DECIDING:
     case QUO_ATOMIC_REFUSING:
-        on_decided(several, event, effects);
+        on_decision_result(several, event, effects);
         break;
     case QUO_ATOMIC_REMEMBERING:
         if (event->key == several->held)
             answer_refusal(several, effects);
         break;
     case QUO_ATOMIC_CARRYING:
-        on_carried(several, event, effects);
+        on_intent_applied(several, event, effects);
         break;
     case QUO_ATOMIC_TIDYING:
         break;

@@ -53,7 +53,7 @@ bool quo_get_is_held_by(const struct quo_get *get, uint8_t need)
 
 /* Returns how many replies must have the same version to make a write-back unnecessary. Rs are not
  * enough: with Rs < Ws they prove no write quorum [T3]. Level all needs every replica. */
-static uint8_t need_agreeing(const struct quo_get *get)
+static uint8_t agreeing_replies_needed(const struct quo_get *get)
 {
     uint8_t need = QUO_MAX(get->plan.rs, get->options.want.w);
 
@@ -66,13 +66,13 @@ static uint8_t need_agreeing(const struct quo_get *get)
 
 bool quo_get_is_settled(const struct quo_get *get)
 {
-    return quo_get_is_held_by(get, need_agreeing(get));
+    return quo_get_is_held_by(get, agreeing_replies_needed(get));
 }
 
 /* Returns the version by which a session knows the newest value: that of its last change, if the
  * record is available. Under consensus, a newer record may restore the value from before a change
  * that one replica showed but that was never chosen. */
-static struct quo_version newest_change(const struct quo_get *get)
+static struct quo_version newest_change_version(const struct quo_get *get)
 {
     bool is_known =
         quo_fetch_is_done(&get->fetch, &get->query) && !QUO_MUTANT(SESSION_SHOWN_UNDONE);
@@ -81,7 +81,7 @@ static struct quo_version newest_change(const struct quo_get *get)
 }
 
 /* Returns whether the home's reply, with the others, covers all that the session has seen. */
-static bool is_vouched_by_home(const struct quo_get *get)
+static bool home_reply_covers_session(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
     const quo_members heard = QUO_MUTANT(HOME_UNHEARD) ? get->plan.home : get->query.replies.yes;
@@ -100,11 +100,11 @@ static bool have_all_replied(const struct quo_get *get)
 
 /* Returns whether the version that the session has seen has ended in a delete that was collected.
  * A gate alone does not prove that its replica ever had the version, so enough must lack it. */
-static bool is_collected(const struct quo_get *get)
+static bool was_seen_version_collected(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
 
-    return quo_version_is_none(newest_change(get)) &&
+    return quo_version_is_none(newest_change_version(get)) &&
            quo_version_compare(get->query.floor, fresh->least) >= 0 &&
            (fresh->is_firm ? has_read_quorum(get) : have_all_replied(get));
 }
@@ -118,8 +118,9 @@ bool quo_get_is_fresh(const struct quo_get *get)
     if (QUO_MUTANT(SESSION_NOT_ESCALATED))
         return true;
     if (!quo_version_is_none(fresh->least))
-        return quo_version_compare(newest_change(get), fresh->least) >= 0 || is_collected(get);
-    if (low == 0 || newest.hlc > low || is_vouched_by_home(get))
+        return quo_version_compare(newest_change_version(get), fresh->least) >= 0 ||
+               was_seen_version_collected(get);
+    if (low == 0 || newest.hlc > low || home_reply_covers_session(get))
         return true;
     /* A version that is not on a write quorum may be on any single replica. */
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)
@@ -131,7 +132,7 @@ bool quo_get_is_fresh(const struct quo_get *get)
 
 /* Returns whether `need` replicas of each set are known to show what these replies show: the newest
  * version, or nothing. */
-static bool is_agreed_by(const struct quo_get *get, uint8_t need)
+static bool do_enough_replicas_agree(const struct quo_get *get, uint8_t need)
 {
     const quo_members shown = quo_version_is_none(get->query.newest) ? get->query.replies.yes
                                                                      : quo_get_durable_holders(get);
@@ -139,7 +140,7 @@ static bool is_agreed_by(const struct quo_get *get, uint8_t need)
     return quo_tally_would_win(get->plan.sets, shown, need) == QUO_VOTE_WON;
 }
 
-static bool proves_level(const struct quo_get *get, enum quo_level level)
+static bool replies_prove_level(const struct quo_get *get, enum quo_level level)
 {
     const struct quo_consistency *want = &get->options.want;
 
@@ -156,9 +157,10 @@ static bool proves_level(const struct quo_get *get, enum quo_level level)
     case QUO_LEVEL_QUORUM:
         return has_read_quorum(get);
     case QUO_LEVEL_STRONG:
-        return has_read_quorum(get) && is_agreed_by(get, QUO_MAX(get->plan.rs, get->plan.ws));
+        return has_read_quorum(get) &&
+               do_enough_replicas_agree(get, QUO_MAX(get->plan.rs, get->plan.ws));
     case QUO_LEVEL_ALL:
-        return is_agreed_by(get, get->plan.n);
+        return do_enough_replicas_agree(get, get->plan.n);
     }
     QUO_UNREACHABLE();
 }
@@ -170,7 +172,7 @@ enum quo_level quo_get_proven_level(const struct quo_get *get)
     if (get->query.replies.yes == 0)
         return 0;
     for (int level = (int)want->level; level >= (int)want->fallback; level--) {
-        if (proves_level(get, (enum quo_level)level))
+        if (replies_prove_level(get, (enum quo_level)level))
             return (enum quo_level)level;
     }
     return 0;

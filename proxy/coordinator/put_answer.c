@@ -16,7 +16,7 @@ bool quo_put_may_have_effect(const struct quo_put *put)
     return put->touched || put->acks.yes != 0 || put->maybe != 0 || quo_put_waiting(put) != 0;
 }
 
-static void fill_answered(struct quo_put *put, quo_members replied)
+static void list_repliers_in_receipt(struct quo_put *put, quo_members replied)
 {
     struct quo_receipt *receipt = quo_put_receipt(put);
 
@@ -38,11 +38,12 @@ static void fill_receipt(struct quo_put *put)
     receipt->version = put->phase == QUO_PUT_SLOT ? QUO_VERSION_NONE : put->tag;
     if (put->phase != QUO_PUT_STORE) {
         receipt->need = put->phase == QUO_PUT_QUERY ? put->options.want.r : put->options.want.w;
-        fill_answered(put, put->phase == QUO_PUT_SLOT ? put->acks.refused : put->query.replies.yes);
+        list_repliers_in_receipt(put, put->phase == QUO_PUT_SLOT ? put->acks.refused
+                                                                 : put->query.replies.yes);
         return;
     }
     receipt->need = put->options.want.w;
-    fill_answered(put, put->acks.yes | put->acks.refused);
+    list_repliers_in_receipt(put, put->acks.yes | put->acks.refused);
     receipt->acks = quo_members_count(put->acks.yes);
     receipt->disk = quo_members_count(put->disk.yes);
     receipt->hints = quo_members_count(put->hints.kept);

@@ -14,7 +14,7 @@ static uint8_t count_voters(const struct quo_read_set_row *row, const uint64_t *
     return voters;
 }
 
-static quo_quorums majority_of(uint8_t n)
+static quo_quorums majority_quorum_bit(uint8_t n)
 {
     return n == 0 ? 0 : UINT64_C(1) << (n * 8 + n / 2 + 1);
 }
@@ -24,7 +24,7 @@ bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums)
     const struct quo_entry *entry = &row->entry;
 
     /* A proxy's own map may have only one of the two quorums of a growth. */
-    quorums |= majority_of(entry->growth.from) | majority_of(entry->growth.to);
+    quorums |= majority_quorum_bit(entry->growth.from) | majority_quorum_bit(entry->growth.to);
     for (; quorums != 0; quorums &= quorums - 1) {
         const int pair = __builtin_ctzll(quorums);
         const uint8_t n = (uint8_t)(pair / 8);
@@ -39,7 +39,7 @@ bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums)
 
 /* Outside a move the epoch may differ: a replica that has only missed a higher epoch would adopt it
  * and answer with the same data. */
-static bool is_same_entry(const struct quo_entry *a, const struct quo_entry *b)
+static bool are_entries_equivalent(const struct quo_entry *a, const struct quo_entry *b)
 {
     return quo_entry_equal(a, b) ||
            (a->n_next == 0 && b->n_next == 0 && quo_entry_same_replicas(a, b) &&
@@ -52,7 +52,7 @@ void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_ro
 {
     if (own->counted == 0)
         return;
-    if (!is_same_entry(&row->entry, &own->entry)) {
+    if (!are_entries_equivalent(&row->entry, &own->entry)) {
         if (own->entry.epoch > row->entry.epoch)
             *row = *own;
     } else {

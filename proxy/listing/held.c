@@ -22,13 +22,13 @@ static void answer_list(const struct quo_list_ending *ending)
     quo_job_end(ending->job);
 }
 
-static void refuse_list(struct quo_list_ending *ending, enum quo_status why)
+static void mark_list_refused(struct quo_list_ending *ending, enum quo_status why)
 {
     ending->list.verdict = QUO_VERDICT_REFUSED;
     ending->list.refusal = why;
 }
 
-static void take_value(struct held_key *one, struct quo_record record)
+static void fill_listed_key(struct held_key *one, struct quo_record record)
 {
     struct held *h = one->held;
 
@@ -45,22 +45,22 @@ static void take_value(struct held_key *one, struct quo_record record)
         return;
     uint8_t *bytes = quo_job_alloc(&h->job, size);
     if (bytes == NULL) {
-        refuse_list(&h->ending, QUO_NO_MEMORY);
+        mark_list_refused(&h->ending, QUO_NO_MEMORY);
         return;
     }
     quo_record_encode(&record, bytes);
     one->key->record = quo_slice(bytes, size);
 }
 
-static void read_keys(struct held *h);
+static void read_held_keys(struct held *h);
 
-static void on_read(void *context, const struct quo_response *response)
+static void on_held_key_read(void *context, const struct quo_response *response)
 {
     struct held_key *one = context;
     struct held *h = one->held;
 
     if (response->verdict == QUO_VERDICT_FOUND) {
-        take_value(one, response->record);
+        fill_listed_key(one, response->record);
     } else if (response->verdict != QUO_VERDICT_ABSENT) {
         h->ending.list.verdict = response->verdict;
         h->ending.list.refusal = response->refusal;
@@ -68,11 +68,11 @@ static void on_read(void *context, const struct quo_response *response)
     }
     h->pending--;
     if (!h->is_asking)
-        read_keys(h);
+        read_held_keys(h);
 }
 
 /* A key that is still marked as held was read as absent, so it is left out. */
-static void finish_held(struct held *h)
+static void drop_absent_and_answer(struct held *h)
 {
     struct quo_list_ending *ending = &h->ending;
     uint32_t kept = 0;
@@ -87,7 +87,7 @@ static void finish_held(struct held *h)
     quo_job_end(&h->job);
 }
 
-static void read_keys(struct held *h)
+static void read_held_keys(struct held *h)
 {
     struct quo_list_ending *ending = &h->ending;
     struct quo_request request = {
@@ -103,19 +103,20 @@ static void read_keys(struct held *h)
         request.consistency.timeout_ms = quo_job_left_ms(ending->job);
         h->pending++;
         const enum quo_status status =
-            quo_service_submit(h->job.service, &request, on_read, one, &ticket);
+            quo_service_submit(h->job.service, &request, on_held_key_read, one, &ticket);
         if (status != QUO_OK) {
             h->pending--;
-            refuse_list(ending, status);
+            mark_list_refused(ending, status);
         }
     }
     h->is_asking = false;
     if (h->pending == 0)
-        finish_held(h);
+        drop_absent_and_answer(h);
 }
 
 /* Outside a snapshot, the only sign of an intent is that a short value is left out. */
-static bool lacks_value(const struct quo_list_ending *ending, const struct quo_listed_key *key)
+static bool is_short_value_missing(const struct quo_list_ending *ending,
+                                   const struct quo_listed_key *key)
 {
     return key->record.len == 0 && key->value_len + QUO_RECORD_OVERHEAD_MAX <= ending->value_max;
 }
@@ -126,7 +127,7 @@ void quo_list_end(const struct quo_list_ending *ending)
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < ending->list.count; i++) {
-        ending->keys[i].is_held |= lacks_value(ending, &ending->keys[i]);
+        ending->keys[i].is_held |= is_short_value_missing(ending, &ending->keys[i]);
         count += ending->keys[i].is_held;
     }
     if (count == 0) {
@@ -137,7 +138,7 @@ void quo_list_end(const struct quo_list_ending *ending)
     const enum quo_status status = quo_job_new(ending->job->service, size, 0, 0, &job);
     if (status != QUO_OK) {
         struct quo_list_ending refused = *ending;
-        refuse_list(&refused, status);
+        mark_list_refused(&refused, status);
         answer_list(&refused);
         return;
     }
@@ -147,5 +148,5 @@ void quo_list_end(const struct quo_list_ending *ending)
         if (ending->keys[i].is_held)
             h->keys[h->count++] = (struct held_key){.held = h, .key = &ending->keys[i]};
     }
-    read_keys(h);
+    read_held_keys(h);
 }

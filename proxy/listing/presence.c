@@ -17,7 +17,7 @@ struct presence {
     uint8_t name[QUO_KEY_MAX];
 };
 
-static void finish(struct presence *p, enum quo_verdict verdict, enum quo_status refusal)
+static void answer_presence(struct presence *p, enum quo_verdict verdict, enum quo_status refusal)
 {
     p->found.verdict = verdict;
     p->found.refusal = refusal;
@@ -26,55 +26,55 @@ static void finish(struct presence *p, enum quo_verdict verdict, enum quo_status
     quo_job_end(&p->job);
 }
 
-static enum quo_status read_on(struct presence *p);
+static enum quo_status read_next_page(struct presence *p);
 
 /* After a page, answers if the result is known, and otherwise reads the next page. */
-static void go_on(struct presence *p, bool has_any, bool more)
+static void answer_or_read_next_page(struct presence *p, bool has_any, bool more)
 {
-    const enum quo_status status = !has_any && more ? read_on(p) : QUO_OK;
+    const enum quo_status status = !has_any && more ? read_next_page(p) : QUO_OK;
 
     if (status != QUO_OK)
-        finish(p, QUO_VERDICT_REFUSED, status);
+        answer_presence(p, QUO_VERDICT_REFUSED, status);
     else if (has_any || !more)
-        finish(p, has_any ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT, QUO_OK);
+        answer_presence(p, has_any ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT, QUO_OK);
 }
 
-static void on_page(void *context, const struct quo_page_answer *page)
+static void on_timeline_page(void *context, const struct quo_page_answer *page)
 {
     struct presence *p = context;
 
     quo_job_then(&p->found.receipt, &page->receipt);
     p->before = page->before;
     if (page->verdict == QUO_VERDICT_FOUND)
-        go_on(p, page->count > 0, !quo_version_is_none(page->before));
+        answer_or_read_next_page(p, page->count > 0, !quo_version_is_none(page->before));
     else
-        finish(p, page->verdict, page->refusal);
+        answer_presence(p, page->verdict, page->refusal);
 }
 
-static void on_scan(void *context, const struct quo_scan_answer *page)
+static void on_set_scan_page(void *context, const struct quo_scan_answer *page)
 {
     struct presence *p = context;
 
     quo_job_then(&p->found.receipt, &page->receipt);
     if (page->verdict != QUO_VERDICT_FOUND) {
-        finish(p, page->verdict, page->refusal);
+        answer_presence(p, page->verdict, page->refusal);
         return;
     }
     p->after_len = page->more ? page->upto.len : 0;
     if (page->more)
         memcpy(p->after, page->upto.data, page->upto.len);
-    go_on(p, page->count > 0, page->more);
+    answer_or_read_next_page(p, page->count > 0, page->more);
 }
 
-static void on_sum(void *context, const struct quo_sum_answer *answer)
+static void on_counter_sum(void *context, const struct quo_sum_answer *answer)
 {
     struct presence *p = context;
 
     p->found.receipt = answer->response->receipt;
-    finish(p, answer->response->verdict, answer->response->refusal);
+    answer_presence(p, answer->response->verdict, answer->response->refusal);
 }
 
-static void on_value(void *context, const struct quo_response *response)
+static void on_counter_value(void *context, const struct quo_response *response)
 {
     struct presence *p = context;
     enum quo_verdict verdict = response->verdict;
@@ -83,10 +83,10 @@ static void on_value(void *context, const struct quo_response *response)
     p->found.receipt = response->receipt;
     if (verdict == QUO_VERDICT_FOUND && !quo_counter_parse(response->record.value, &value))
         verdict = QUO_VERDICT_ABSENT;
-    finish(p, verdict, response->refusal);
+    answer_presence(p, verdict, response->refusal);
 }
 
-static enum quo_status read_timeline(struct presence *p, const struct quo_consistency *want)
+static enum quo_status read_timeline_entry(struct presence *p, const struct quo_consistency *want)
 {
     const struct quo_page_request request = {
         .ns = p->request.ns,
@@ -97,10 +97,10 @@ static enum quo_status read_timeline(struct presence *p, const struct quo_consis
     };
     struct quo_job *job;
 
-    return quo_service_page(p->job.service, &request, on_page, p, &job);
+    return quo_service_page(p->job.service, &request, on_timeline_page, p, &job);
 }
 
-static enum quo_status read_value(struct presence *p, const struct quo_consistency *want)
+static enum quo_status read_counter_value(struct presence *p, const struct quo_consistency *want)
 {
     const struct quo_request request = {
         .type = QUO_REQUEST_GET,
@@ -110,10 +110,10 @@ static enum quo_status read_value(struct presence *p, const struct quo_consisten
     };
     quo_ticket ticket;
 
-    return quo_service_submit(p->job.service, &request, on_value, p, &ticket);
+    return quo_service_submit(p->job.service, &request, on_counter_value, p, &ticket);
 }
 
-static enum quo_status read_on(struct presence *p)
+static enum quo_status read_next_page(struct presence *p)
 {
     const struct quo_presence_request *of = &p->request;
     uint8_t bytes[2 + QUO_COLLECTION_NAME_MAX];
@@ -121,13 +121,13 @@ static enum quo_status read_on(struct presence *p)
 
     want.timeout_ms = quo_job_left_ms(&p->job);
     if (of->collection == QUO_COLLECTION_NONE)
-        return read_value(p, &want);
+        return read_counter_value(p, &want);
     if (of->collection == QUO_COLLECTION_TIMELINE)
-        return read_timeline(p, &want);
+        return read_timeline_entry(p, &want);
     if (of->collection == QUO_COLLECTION_COUNTER) {
         const struct quo_sum_request sum = {.ns = of->ns, .name = of->name, .consistency = want};
         struct quo_job *job;
-        return quo_service_sum(p->job.service, &sum, on_sum, p, &job);
+        return quo_service_sum(p->job.service, &sum, on_counter_sum, p, &job);
     }
     const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(of->name, bytes));
     const struct quo_scan_request request = {
@@ -140,7 +140,7 @@ static enum quo_status read_on(struct presence *p)
         .limit = 1,
         .consistency = want,
     };
-    return quo_service_scan(p->job.service, &request, on_scan, p);
+    return quo_service_scan(p->job.service, &request, on_set_scan_page, p);
 }
 
 enum quo_status quo_service_presence(struct quo_service *service,
@@ -161,5 +161,5 @@ enum quo_status quo_service_presence(struct quo_service *service,
     memcpy(p->name, request->name.data, request->name.len);
     p->request.name = quo_slice(p->name, request->name.len);
     quo_job_begin(job, ret_job);
-    return quo_job_begun(ret_job, read_on(p));
+    return quo_job_begun(ret_job, read_next_page(p));
 }

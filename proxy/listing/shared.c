@@ -14,7 +14,7 @@ struct quo_shared_list {
 
 /* Listeners */
 
-static void join(struct quo_listener **group, struct quo_listener *listener)
+static void add_listener(struct quo_listener **group, struct quo_listener *listener)
 {
     listener->next = *group;
     listener->link = group;
@@ -35,7 +35,7 @@ void quo_listener_leave(struct quo_listener *listener)
 
 /* Answers the listeners of the finished listing. They are taken off the list one by one, because a
  * callback may remove other listeners, or join the next listing. */
-static void tell(struct quo_shared_list *s, const struct quo_list_answer *list)
+static void answer_listeners(struct quo_shared_list *s, const struct quo_list_answer *list)
 {
     struct quo_listener *listener;
 
@@ -47,30 +47,30 @@ static void tell(struct quo_shared_list *s, const struct quo_list_answer *list)
 
 /* Listings */
 
-static void go_on(struct quo_shared_list *s);
+static void start_next_listing_or_end(struct quo_shared_list *s);
 
-static void on_list(void *context, const struct quo_list_answer *list)
+static void on_listing_done(void *context, const struct quo_list_answer *list)
 {
     struct quo_shared_list *s = context;
 
-    tell(s, list);
+    answer_listeners(s, list);
     s->is_reading = false;
     if (!s->is_beginning)
-        go_on(s);
+        start_next_listing_or_end(s);
 }
 
-static enum quo_status begin(struct quo_shared_list *s)
+static enum quo_status start_listing(struct quo_shared_list *s)
 {
     struct quo_job *job;
 
     s->is_reading = s->is_beginning = true;
-    const enum quo_status status =
-        quo_service_list_sorted(s->job.service, &s->request, s->value_max, on_list, s, &job);
+    const enum quo_status status = quo_service_list_sorted(s->job.service, &s->request,
+                                                           s->value_max, on_listing_done, s, &job);
     s->is_beginning = false;
     return status;
 }
 
-static void go_on(struct quo_shared_list *s)
+static void start_next_listing_or_end(struct quo_shared_list *s)
 {
     while (!s->is_reading) {
         if (s->then == NULL) {
@@ -80,16 +80,16 @@ static void go_on(struct quo_shared_list *s)
         s->now = s->then;
         s->now->link = &s->now;
         s->then = NULL;
-        if (begin(s) != QUO_OK) {
+        if (start_listing(s) != QUO_OK) {
             s->is_reading = false;
-            tell(s, NULL);
+            answer_listeners(s, NULL);
         }
     }
 }
 
 /* Creating and freeing */
 
-static void release(struct quo_job *job)
+static void unlink_shared_list(struct quo_job *job)
 {
     struct quo_shared_list *s = QUO_CONTAINER_OF(job, struct quo_shared_list, job);
 
@@ -98,8 +98,9 @@ static void release(struct quo_job *job)
         s->next->link = s->link;
 }
 
-static enum quo_status make(struct quo_service *service, const struct quo_list_request *request,
-                            uint32_t value_max, struct quo_shared_list **ret)
+static enum quo_status create_shared_list(struct quo_service *service,
+                                          const struct quo_list_request *request,
+                                          uint32_t value_max, struct quo_shared_list **ret)
 {
     struct quo_shared_list **first = quo_jobs_shared_lists(service);
     const size_t len = request->prefix.len + request->after.len;
@@ -110,7 +111,7 @@ static enum quo_status make(struct quo_service *service, const struct quo_list_r
     if (status != QUO_OK)
         return status;
     struct quo_shared_list *s = QUO_CONTAINER_OF(job, struct quo_shared_list, job);
-    job->release = release;
+    job->release = unlink_shared_list;
     s->request = *request;
     s->request.prefix = quo_slice_copy(s->bytes, request->prefix);
     s->request.after = quo_slice_copy(s->bytes + request->prefix.len, request->after);
@@ -124,8 +125,8 @@ static enum quo_status make(struct quo_service *service, const struct quo_list_r
     return QUO_OK;
 }
 
-static bool is_of(const struct quo_shared_list *s, const struct quo_list_request *request,
-                  uint32_t value_max)
+static bool matches_request(const struct quo_shared_list *s, const struct quo_list_request *request,
+                            uint32_t value_max)
 {
     const struct quo_list_request *own = &s->request;
 
@@ -145,22 +146,22 @@ enum quo_status quo_service_list_shared(struct quo_service *service,
 {
     struct quo_shared_list *s = *quo_jobs_shared_lists(service);
 
-    while (s != NULL && !is_of(s, request, value_max))
+    while (s != NULL && !matches_request(s, request, value_max))
         s = s->next;
     if (s != NULL) {
-        join(&s->then, listener);
+        add_listener(&s->then, listener);
         return QUO_OK;
     }
-    enum quo_status status = make(service, request, value_max, &s);
+    enum quo_status status = create_shared_list(service, request, value_max, &s);
     if (status != QUO_OK)
         return status;
-    join(&s->now, listener);
-    status = begin(s);
+    add_listener(&s->now, listener);
+    status = start_listing(s);
     if (status != QUO_OK) {
         quo_listener_leave(listener);
         quo_job_end(&s->job);
         return status;
     }
-    go_on(s);
+    start_next_listing_or_end(s);
     return QUO_OK;
 }

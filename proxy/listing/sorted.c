@@ -24,7 +24,7 @@
 #define SKIPPING_MAX_US 50000u
 #define PAUSE_MIN_US UINT64_C(1000)
 
-static void release(struct quo_job *job)
+static void free_listing_buffers(struct quo_job *job)
 {
     struct quo_sorted_list *l = QUO_CONTAINER_OF(job, struct quo_sorted_list, job);
 
@@ -79,7 +79,7 @@ static void fail_listing(struct quo_sorted_list *l, const bool *nodes, bool have
 
 /* Falls back to one reply per partition, if the request allows it. Returns whether the level
  * changed. */
-static bool lower_level(struct quo_sorted_list *l)
+static bool fall_back_to_eventual(struct quo_sorted_list *l)
 {
     if (l->want.fallback == 0)
         return false;
@@ -91,10 +91,10 @@ static bool lower_level(struct quo_sorted_list *l)
 
 /* Asking */
 
-static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count);
+static void on_node_pages(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
 /* Returns how much longer a listing with a fallback may try for the requested level. */
-static uint32_t within_left_ms(const struct quo_sorted_list *l)
+static uint32_t ms_until_fallback(const struct quo_sorted_list *l)
 {
     const uint64_t gone_ms = quo_job_elapsed_us(&l->job) / 1000;
 
@@ -102,19 +102,20 @@ static uint32_t within_left_ms(const struct quo_sorted_list *l)
 }
 
 /* Returns how long to wait for the nodes in this round. */
-static uint32_t patience_ms(const struct quo_sorted_list *l)
+static uint32_t round_timeout_ms(const struct quo_sorted_list *l)
 {
     const uint32_t left_ms = quo_job_left_ms(&l->job), half_ms = (left_ms + 1) / 2;
 
     if (l->want.fallback != 0)
-        return QUO_MIN(within_left_ms(l), half_ms);
+        return QUO_MIN(ms_until_fallback(l), half_ms);
     /* Half of the time is saved if other nodes may have to be asked, or a deletion follows. */
     return l->is_wide && l->acks == 0 ? left_ms : half_ms;
 }
 
 static void begin_next_round(struct quo_sorted_list *l);
 
-static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_snapshot_opened(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_sorted_list *l = context;
     const enum quo_status status =
@@ -128,7 +129,7 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
 }
 
 /* Marks the nodes that the snapshot's read set counts. Fails as quo_snapshot_plan does. */
-static enum quo_status choose_counted(struct quo_sorted_list *l, bool *nodes)
+static enum quo_status choose_read_set_nodes(struct quo_sorted_list *l, bool *nodes)
 {
     struct quo_plan plan;
 
@@ -155,15 +156,15 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
         l->read_set = quo_snapshot_find(l->job.service, l->want.snapshot);
         if (l->read_set == NULL)
             return quo_snapshot_open(l->job.service, l->want.snapshot, quo_job_left_ms(&l->job),
-                                     on_opened, l, NULL);
-        const enum quo_status status = choose_counted(l, is_asked);
+                                     on_snapshot_opened, l, NULL);
+        const enum quo_status status = choose_read_set_nodes(l, is_asked);
         if (status != QUO_OK) {
             finish_listing(l, QUO_VERDICT_REFUSED, status);
             return QUO_OK;
         }
     } else if (!quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_count_needed(l),
                                        l->is_wide, is_asked) &&
-               (!lower_level(l) ||
+               (!fall_back_to_eventual(l) ||
                 !quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_count_needed(l),
                                         l->is_wide, is_asked))) {
         fail_listing(l, is_asked, false);
@@ -173,7 +174,7 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
         if (is_asked[i])
             nodes[count++] = i;
     }
-    return quo_sorted_survey(l, nodes, count, patience_ms(l), on_survey);
+    return quo_sorted_survey(l, nodes, count, round_timeout_ms(l), on_node_pages);
 }
 
 static void begin_next_round(struct quo_sorted_list *l)
@@ -187,9 +188,9 @@ static void begin_next_round(struct quo_sorted_list *l)
 /* Rounds */
 
 /* Returns the last usable answer that arrived before `turn`, or NULL if there is none. */
-static const struct quo_survey_answer *find_last(const struct quo_sorted_list *l,
-                                                 const struct quo_survey_answer *answers,
-                                                 uint32_t count, uint32_t turn)
+static const struct quo_survey_answer *find_previous_answer(const struct quo_sorted_list *l,
+                                                            const struct quo_survey_answer *answers,
+                                                            uint32_t count, uint32_t turn)
 {
     const struct quo_survey_answer *last = NULL;
 
@@ -203,15 +204,16 @@ static const struct quo_survey_answer *find_last(const struct quo_sorted_list *l
 
 /* Adds to the receipt the nodes that answered, up to its number of replies, and those that did not
  * answer. */
-static void name_nodes(struct quo_sorted_list *l, const struct quo_survey_answer *answers,
-                       uint32_t count)
+static void list_nodes_in_receipt(struct quo_sorted_list *l,
+                                  const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_receipt *receipt = &l->now.receipt;
     const struct quo_survey_answer *last;
     uint8_t left = receipt->replies, missing = 0;
 
     for (uint32_t turn = UINT32_MAX;
-         left > 0 && (last = find_last(l, answers, count, turn)) != NULL; turn = last->turn) {
+         left > 0 && (last = find_previous_answer(l, answers, count, turn)) != NULL;
+         turn = last->turn) {
         receipt->peer[--left] = (uint16_t)last->node;
         receipt->answered[left] = l->job.map->nodes[last->node].replica;
     }
@@ -226,8 +228,8 @@ static void name_nodes(struct quo_sorted_list *l, const struct quo_survey_answer
 
 /* Marks in `nodes` those that have answered. Returns whether they form a quorum of every
  * partition. */
-static bool note_round(struct quo_sorted_list *l, const struct quo_survey_answer *answers,
-                       uint32_t count, bool *nodes)
+static bool tally_round_answers(struct quo_sorted_list *l, const struct quo_survey_answer *answers,
+                                uint32_t count, bool *nodes)
 {
     struct quo_receipt *receipt = &l->now.receipt;
     uint32_t there = 0;
@@ -242,13 +244,13 @@ static bool note_round(struct quo_sorted_list *l, const struct quo_survey_answer
     quo_receipt_count(&receipt->round_trips, 1);
     if (least > 0)
         receipt->replies = least;
-    name_nodes(l, answers, count);
+    list_nodes_in_receipt(l, answers, count);
     return least > 0;
 }
 
 /* The client can request the next page itself. No round starts after half the timeout, so that the
  * last one has time to finish. */
-static bool has_done_enough(const struct quo_sorted_list *l)
+static bool should_end_page(const struct quo_sorted_list *l)
 {
     return !l->more || l->now.count == l->limit || !l->job.is_wanted ||
            l->rounds >= QUO_SCAN_ROUNDS_MAX ||
@@ -261,7 +263,7 @@ static void end_round(struct quo_sorted_list *l)
     l->rounds++;
     l->shows_deleted &= !l->is_first_try && !l->is_sparse;
     l->is_first_try = false;
-    if (has_done_enough(l))
+    if (should_end_page(l))
         finish_listing(l, QUO_VERDICT_FOUND, QUO_OK);
     else
         begin_next_round(l);
@@ -270,7 +272,7 @@ static void end_round(struct quo_sorted_list *l)
 /* Keys that not all replicas show */
 
 /* Removes the keys of this round that their own reads have found to be deleted. */
-static void drop_deleted(struct quo_sorted_list *l)
+static void drop_deleted_keys(struct quo_sorted_list *l)
 {
     uint32_t kept = l->before.count;
 
@@ -284,7 +286,7 @@ static void drop_deleted(struct quo_sorted_list *l)
 /* Returns whether the round has found many deletes on too few replicas, which the nodes that were
  * not asked may have. Otherwise a deletion would send the same deletes for ever while one node
  * takes no writes. */
-static bool must_ask_all(const struct quo_sorted_list *l)
+static bool must_ask_all_nodes(const struct quo_sorted_list *l)
 {
     uint32_t count = 0;
 
@@ -294,21 +296,21 @@ static bool must_ask_all(const struct quo_sorted_list *l)
 }
 
 /* Repeats or completes the round, once all separate reads of its keys have ended. */
-static void judge_round(struct quo_sorted_list *l)
+static void repeat_or_end_round(struct quo_sorted_list *l)
 {
-    if (l->looks_failed || must_ask_all(l)) {
-        l->is_wide |= must_ask_all(l);
+    if (l->looks_failed || must_ask_all_nodes(l)) {
+        l->is_wide |= must_ask_all_nodes(l);
         l->now = l->before;
         l->shows_deleted = true;
         begin_next_round(l);
         return;
     }
     quo_receipt_count(&l->now.receipt.round_trips, l->look_trips);
-    drop_deleted(l);
+    drop_deleted_keys(l);
     end_round(l);
 }
 
-static void on_look(void *context, const struct quo_response *response)
+static void on_uncertain_key_read(void *context, const struct quo_response *response)
 {
     const struct quo_sorted_look *look = context;
     struct quo_sorted_list *l = look->list;
@@ -332,10 +334,10 @@ static void on_look(void *context, const struct quo_response *response)
     l->looks_failed |= !is_there && response->verdict != QUO_VERDICT_ABSENT;
     l->looks_pending--;
     if (l->looks_pending == 0 && !l->is_looking)
-        judge_round(l);
+        repeat_or_end_round(l);
 }
 
-static void look_at(struct quo_sorted_list *l, struct quo_sorted_look *look)
+static void read_uncertain_key(struct quo_sorted_list *l, struct quo_sorted_look *look)
 {
     struct quo_request request = {
         .type = QUO_REQUEST_GET,
@@ -349,14 +351,15 @@ static void look_at(struct quo_sorted_list *l, struct quo_sorted_look *look)
     request.consistency.timeout_ms =
         QUO_MAX((quo_job_left_ms(&l->job) + 1) / 2, QUO_TIMEOUT_MIN_MS);
     l->looks_pending++;
-    if (quo_service_submit(l->job.service, &request, on_look, look, &ticket) != QUO_OK) {
+    if (quo_service_submit(l->job.service, &request, on_uncertain_key_read, look, &ticket) !=
+        QUO_OK) {
         l->looks_pending--;
         l->looks_failed = true;
     }
 }
 
 /* Reads each key of this round whose existence is still open. */
-static void read_open_keys(struct quo_sorted_list *l)
+static void read_uncertain_keys(struct quo_sorted_list *l)
 {
     l->look_count = 0;
     l->looks_failed = false;
@@ -370,13 +373,13 @@ static void read_open_keys(struct quo_sorted_list *l)
     }
     l->is_looking = true;
     for (uint32_t i = 0; i < l->look_count && !l->looks_failed; i++)
-        look_at(l, &l->looks[i]);
+        read_uncertain_key(l, &l->looks[i]);
     l->is_looking = false;
     if (l->looks_pending == 0)
-        judge_round(l);
+        repeat_or_end_round(l);
 }
 
-static void wake_listing(struct quo_sleeper *sleeper)
+static void begin_round_after_sleep(struct quo_sleeper *sleeper)
 {
     begin_next_round(QUO_CONTAINER_OF(sleeper, struct quo_sorted_list, job.sleeper));
 }
@@ -394,13 +397,13 @@ static void retry_round(struct quo_sorted_list *l, const bool *nodes)
     } else if (l->has_new_entries && l->job.is_wanted &&
                elapsed_us < l->want.timeout_ms * UINT64_C(400)) {
         quo_job_sleep(&l->job, quo_mono_us(l->job.env) + QUO_MAX(elapsed_us, PAUSE_MIN_US),
-                      wake_listing);
+                      begin_round_after_sleep);
     } else {
         fail_listing(l, nodes, true);
     }
 }
 
-static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_node_pages(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_sorted_list *l = context;
     bool nodes[QUO_NODES_MAX] = {false};
@@ -419,10 +422,10 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
     }
     for (uint32_t i = 0; i < count; i++)
         quo_sorted_take_page(l, &answers[i]);
-    bool is_enough = note_round(l, answers, count, nodes);
-    if (!is_enough && (l->is_wide || within_left_ms(l) == 0) && lower_level(l)) {
+    bool is_enough = tally_round_answers(l, answers, count, nodes);
+    if (!is_enough && (l->is_wide || ms_until_fallback(l) == 0) && fall_back_to_eventual(l)) {
         l->now.receipt.round_trips--; /* The round was already counted. */
-        is_enough = note_round(l, answers, count, nodes);
+        is_enough = tally_round_answers(l, answers, count, nodes);
     }
     if (!is_enough) {
         retry_round(l, nodes);
@@ -434,7 +437,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
         return;
     }
     if (l->collection == QUO_COLLECTION_NONE)
-        read_open_keys(l);
+        read_uncertain_keys(l);
     else
         end_round(l);
 }
@@ -453,7 +456,7 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct quo_sorted_list *l = QUO_CONTAINER_OF(job, struct quo_sorted_list, job);
-    job->release = release;
+    job->release = free_listing_buffers;
     l->answer = answer;
     l->context = context;
     l->ns = request->ns;

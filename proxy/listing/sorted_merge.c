@@ -3,7 +3,7 @@
 #include "proxy/service/nodes/cover.h"
 #include "quorate/testpoints.h"
 
-static void next_item(struct quo_sorted_page *page)
+static void advance_page(struct quo_sorted_page *page)
 {
     page->has_item = quo_scan_item_next(page->items, &page->at, &page->item);
 }
@@ -38,13 +38,13 @@ void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_ans
     page->is_there = true;
     page->items = message.items;
     page->more = message.more != 0;
-    next_item(page);
+    advance_page(page);
     if (page->more)
         page->last = last_key(message.items);
 }
 
 /* Returns the last key that all pages cover, or an empty slice if they all reach the end. */
-static struct quo_slice find_end(const struct quo_sorted_list *l)
+static struct quo_slice find_last_common_key(const struct quo_sorted_list *l)
 {
     struct quo_slice end = {NULL, 0};
 
@@ -59,7 +59,7 @@ static struct quo_slice find_end(const struct quo_sorted_list *l)
 
 /* Finds the smallest key that any page shows next, in its newest version. Returns false when all
  * pages are used up. */
-static bool find_next(const struct quo_sorted_list *l, struct quo_scan_item *ret)
+static bool find_smallest_next_key(const struct quo_sorted_list *l, struct quo_scan_item *ret)
 {
     bool found = false;
 
@@ -95,7 +95,8 @@ static uint16_t partition_of(const struct quo_sorted_list *l, struct quo_slice k
 }
 
 /* Notes in *ret which replicas show the key, and then moves past it on all pages. */
-static void pass_key(struct quo_sorted_list *l, const struct quo_scan_item *item, struct shown *ret)
+static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_scan_item *item,
+                                  struct shown *ret)
 {
     struct quo_service *service = l->job.service;
 
@@ -120,12 +121,12 @@ static void pass_key(struct quo_sorted_list *l, const struct quo_scan_item *item
     const struct quo_slice key = item->key;
     for (uint32_t i = 0; i < l->job.map->node_count; i++) {
         if (l->pages[i].has_item && quo_slice_equal(l->pages[i].item.key, key))
-            next_item(&l->pages[i]);
+            advance_page(&l->pages[i]);
     }
 }
 
 /* The page's receipt may claim only what is true of every key in it. */
-static void note_holders(struct quo_sorted_list *l, const struct shown *shown)
+static void limit_receipt_to_holders(struct quo_sorted_list *l, const struct shown *shown)
 {
     struct quo_receipt *receipt = &l->now.receipt;
 
@@ -134,7 +135,7 @@ static void note_holders(struct quo_sorted_list *l, const struct shown *shown)
         quo_tally_would_win(shown->plan.sets, shown->holders, shown->plan.ws) == QUO_VOTE_WON;
 }
 
-static void stand_after(struct quo_sorted_list *l, struct quo_slice key)
+static void move_cursor_past_key(struct quo_sorted_list *l, struct quo_slice key)
 {
     memcpy(l->now.after, key.data, key.len);
     l->now.after_len = key.len;
@@ -143,7 +144,8 @@ static void stand_after(struct quo_sorted_list *l, struct quo_slice key)
 
 /* Returns whether the item is sure to agree with a read of its key. It is not if some replica has
  * left the key out, which may mean that it has a newer delete. */
-static bool is_certain(const struct quo_sorted_list *l, const struct shown *shown, bool is_live)
+static bool is_key_state_certain(const struct quo_sorted_list *l, const struct shown *shown,
+                                 bool is_live)
 {
     if (l->collection != QUO_COLLECTION_NONE)
         return is_live && shown->holders == shown->there;
@@ -154,8 +156,8 @@ static bool is_certain(const struct quo_sorted_list *l, const struct shown *show
 /* Returns whether the item is a delete that fewer than `acks` replicas are known to have. While
  * nodes leave out deletes, only a replica that shows an older version proves that. The dummy delete
  * with which a node may end a page has time 0, and never counts. */
-static bool is_half_deleted(const struct quo_sorted_list *l, const struct shown *shown,
-                            const struct quo_scan_item *item)
+static bool is_delete_underreplicated(const struct quo_sorted_list *l, const struct shown *shown,
+                                      const struct quo_scan_item *item)
 {
     return l->acks > 0 && quo_version_ms(item->version) > 0 &&
            (l->shows_deleted || shown->showing != shown->holders) &&
@@ -177,33 +179,34 @@ static void repair_key(struct quo_sorted_list *l, const struct shown *shown, str
 static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
 {
     const uint64_t now_ms = quo_scan_now_ms(l->job.service, &l->want);
-    const struct quo_slice end = find_end(l);
+    const struct quo_slice end = find_last_common_key(l);
     struct quo_scan_item item = {.flags = 0};
     struct shown shown;
     uint32_t open = 0, differing = 0, deleted = 0;
 
     l->more = end.len > 0;
     l->is_skipping = false;
-    while (find_next(l, &item) && (end.len == 0 || quo_scan_key_compare(item.key, end) <= 0)) {
+    while (find_smallest_next_key(l, &item) &&
+           (end.len == 0 || quo_scan_key_compare(item.key, end) <= 0)) {
         if (l->now.count == l->limit || (l->is_sparse && open == QUO_LIST_READS_MAX)) {
             l->more = true;
             return;
         }
-        pass_key(l, &item, &shown);
+        tally_and_consume_key(l, &item, &shown);
         quo_job_observe(&l->job, item.version);
         l->now.newest = quo_version_max(l->now.newest, item.version);
-        stand_after(l, item.key);
+        move_cursor_past_key(l, item.key);
         const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
         const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
-        const bool is_open = !is_held && !is_certain(l, &shown, is_live);
+        const bool is_open = !is_held && !is_key_state_certain(l, &shown, is_live);
         l->is_skipping = !is_live && !l->shows_deleted;
         open += is_open;
         differing += shown.holders != shown.there;
         deleted += !is_live;
-        if (!is_live && !is_open && !is_half_deleted(l, &shown, &item))
+        if (!is_live && !is_open && !is_delete_underreplicated(l, &shown, &item))
             continue;
         if (!is_open)
-            note_holders(l, &shown);
+            limit_receipt_to_holders(l, &shown);
         repair_key(l, &shown, item.key);
         struct quo_listed_key *key = &l->keys[l->now.count++];
         *key = (struct quo_listed_key){

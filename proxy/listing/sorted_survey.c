@@ -9,7 +9,7 @@
 #define DIGEST_AT 9u /* In LIST and NAMES, the namespace, its kind and a length come first. */
 
 /* Pages may be filled by deleted keys, so each further round asks for twice as many. */
-static uint16_t count_wanted(const struct quo_sorted_list *l)
+static uint16_t keys_to_ask_per_node(const struct quo_sorted_list *l)
 {
     const uint32_t share = quo_cover_share(l->job.service, l->ns, l->limit - l->now.count);
 
@@ -17,8 +17,8 @@ static uint16_t count_wanted(const struct quo_sorted_list *l)
 }
 
 /* Writes each node's own part of the `entries` field: its id and a digest of its entries. */
-static void put_digests(const struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
-                        uint8_t *out)
+static void write_entry_digests(const struct quo_sorted_list *l, const uint32_t *nodes,
+                                uint32_t count, uint8_t *out)
 {
     uint64_t digests[QUO_NODES_MAX];
 
@@ -30,15 +30,15 @@ static void put_digests(const struct quo_sorted_list *l, const uint32_t *nodes, 
 }
 
 /* Encodes a LIST request, which the caller must free. Returns NULL when out of memory. */
-static uint8_t *ask_for_keys(const struct quo_sorted_list *l, struct quo_slice entries,
-                             size_t *ret_len)
+static uint8_t *encode_list_request(const struct quo_sorted_list *l, struct quo_slice entries,
+                                    size_t *ret_len)
 {
     const struct quo_msg_list message = {
         .ns = l->ns->id,
         .kind = (uint8_t)l->ns->kind,
         .entries = entries,
         .value_max = l->value_max,
-        .count_max = count_wanted(l),
+        .count_max = keys_to_ask_per_node(l),
         .prefix = quo_slice(l->prefix, l->prefix_len),
         .after = quo_slice(l->now.after, l->now.after_len),
     };
@@ -51,14 +51,14 @@ static uint8_t *ask_for_keys(const struct quo_sorted_list *l, struct quo_slice e
 }
 
 /* Encodes a NAMES request in the same way. */
-static uint8_t *ask_for_names(const struct quo_sorted_list *l, struct quo_slice entries,
-                              size_t *ret_len)
+static uint8_t *encode_names_request(const struct quo_sorted_list *l, struct quo_slice entries,
+                                     size_t *ret_len)
 {
     const struct quo_msg_names message = {
         .ns = quo_collection_ns(l->ns->id, l->collection),
         .kind = (uint8_t)l->ns->kind,
         .entries = entries,
-        .count_max = count_wanted(l),
+        .count_max = keys_to_ask_per_node(l),
         .mark = l->collection == QUO_COLLECTION_TIMELINE ? QUO_ENTRY_MARK : 0,
         .prefix = quo_slice(l->prefix, l->prefix_len),
         .after = quo_slice(l->now.after, l->now.after_len),
@@ -71,7 +71,8 @@ static uint8_t *ask_for_names(const struct quo_sorted_list *l, struct quo_slice 
     return body;
 }
 
-static bool has_quorum(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static bool answers_cover_partitions(void *context, const struct quo_survey_answer *answers,
+                                     uint32_t count)
 {
     const struct quo_sorted_list *l = context;
     bool nodes[QUO_NODES_MAX] = {false};
@@ -93,12 +94,13 @@ enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nod
         quo_slice(field, sizeof field - (l->shows_deleted ? DIGEST_SIZE : 0));
     size_t len;
 
-    put_digests(l, nodes, count, digests);
+    write_entry_digests(l, nodes, count, digests);
     /* After the node's own digest comes the time by which it may leave out deleted keys. The
      * timeout is sent too, so that nodes stop when the proxy no longer waits. */
     quo_put_u64(field + DIGEST_SIZE + 8, quo_scan_now_ms(l->job.service, &l->want));
     quo_put_u32(field + entries.len - 4, timeout_ms);
-    uint8_t *body = is_of_keys ? ask_for_keys(l, entries, &len) : ask_for_names(l, entries, &len);
+    uint8_t *body =
+        is_of_keys ? encode_list_request(l, entries, &len) : encode_names_request(l, entries, &len);
 
     if (body == NULL)
         return QUO_NO_MEMORY;
@@ -113,7 +115,7 @@ enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nod
         .own_from_end = len - DIGEST_AT,
         .timeout_ms = timeout_ms,
         /* A snapshot needs all its nodes, and a deletion wants to see what each one lacks. */
-        .can_spare = quo_sorted_is_snapshot(l) || l->acks > 0 ? NULL : has_quorum,
+        .can_spare = quo_sorted_is_snapshot(l) || l->acks > 0 ? NULL : answers_cover_partitions,
     };
     const enum quo_status status =
         quo_sorted_is_snapshot(l)

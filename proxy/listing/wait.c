@@ -14,7 +14,7 @@ struct list_wait {
     uint8_t bytes[]; /* prefix and `after` */
 };
 
-static uint64_t first_end(const struct quo_list_answer *list)
+static uint64_t earliest_expiry_ms(const struct quo_list_answer *list)
 {
     uint64_t expires_ms = UINT64_MAX;
 
@@ -23,7 +23,7 @@ static uint64_t first_end(const struct quo_list_answer *list)
     return expires_ms;
 }
 
-static void on_list(void *context, const struct quo_list_answer *list)
+static void answer_or_keep_waiting(void *context, const struct quo_list_answer *list)
 {
     struct list_wait *w = context;
 
@@ -33,13 +33,13 @@ static void on_list(void *context, const struct quo_list_answer *list)
     }
     const bool has_seen = list->verdict == QUO_VERDICT_FOUND;
     if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, list),
-                       quo_wait_left_ms(&w->wait, first_end(list))))
+                       quo_wait_left_ms(&w->wait, earliest_expiry_ms(list))))
         return;
     w->answer(w->wait.context, list);
     free(w);
 }
 
-static enum quo_status read_page(struct quo_wait *wait, struct quo_begun *ret)
+static enum quo_status request_shared_listing(struct quo_wait *wait, struct quo_begun *ret)
 {
     struct list_wait *w = QUO_CONTAINER_OF(wait, struct list_wait, wait);
 
@@ -47,7 +47,7 @@ static enum quo_status read_page(struct quo_wait *wait, struct quo_begun *ret)
     return quo_service_list_shared(wait->service, &w->request, w->value_max, &w->listener);
 }
 
-static void give_up(struct quo_wait *wait)
+static void leave_shared_listing(struct quo_wait *wait)
 {
     quo_listener_leave(&QUO_CONTAINER_OF(wait, struct list_wait, wait)->listener);
 }
@@ -62,15 +62,15 @@ enum quo_status quo_service_list_wait(struct quo_service *service,
     if (w == NULL)
         return QUO_NO_MEMORY;
     *w = (struct list_wait){
-        .wait = {.read = read_page,
-                 .give_up = give_up,
+        .wait = {.read = request_shared_listing,
+                 .give_up = leave_shared_listing,
                  .context = context,
                  .service = service,
                  .ns = request->ns,
                  .storage_ns = request->ns->id,
                  .is_prefix = true,
                  .reads_many = true},
-        .listener = {.answer = on_list, .context = w},
+        .listener = {.answer = answer_or_keep_waiting, .context = w},
         .request = *request,
         .value_max = value_max,
         .is_news = news,

@@ -63,7 +63,7 @@ void quo_rmw_note_first(struct quo_rmw *rmw, struct quo_version ballot)
 
 /* Below every ballot that another proposer may use from now on: one that it holds the promise of
  * may be as old as a promise is kept. */
-static struct quo_version first_elsewhere(const struct quo_rmw *rmw)
+static struct quo_version lowest_foreign_ballot(const struct quo_rmw *rmw)
 {
     const uint64_t margin = quo_rmw_may_warm(rmw) ? (uint64_t)QUO_WARM_IDLE_MS << 16 : 0;
     uint64_t hlc = rmw->ballot.hlc > margin ? rmw->ballot.hlc - margin : 1;
@@ -76,7 +76,7 @@ void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *e
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     rmw->forwarded = true;
-    rmw->first_elsewhere = first_elsewhere(rmw);
+    rmw->first_elsewhere = lowest_foreign_ballot(rmw);
     rmw->phase = QUO_RMW_FORWARD;
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_FORWARD);
     /* What may have been accepted already is not started with an old promise, and its history must
@@ -131,7 +131,7 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
 }
 
 /* A warm start that only finds that somebody wrote the key since has met no contention yet. */
-static void on_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+static void retry_when_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (rmw->warm)
         QUO_PROBE(WARM_LOST);
@@ -142,7 +142,7 @@ static void on_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *
 }
 
 /* Whether a lost vote would not be lost, had these not refused. */
-static bool is_lost_by(const struct quo_tally *tally, quo_members refused)
+static bool is_vote_lost_due_to(const struct quo_tally *tally, quo_members refused)
 {
     struct quo_tally without = *tally;
 
@@ -152,7 +152,7 @@ static bool is_lost_by(const struct quo_tally *tally, quo_members refused)
 
 /* Whether waiting for the others is worth it although the quorum is lost: while all that came are
  * refusals, the rest may make it certain that nothing happened. */
-static bool may_yet_be_certain(const struct quo_rmw *rmw)
+static bool may_all_still_refuse(const struct quo_rmw *rmw)
 {
     quo_members silent = rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);
 
@@ -161,15 +161,15 @@ static bool may_yet_be_certain(const struct quo_rmw *rmw)
 }
 
 /* The quorum of this phase is lost: to another proposer, to clocks, or for good. */
-static void on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
-                    struct quo_effects *effects)
+static void on_quorum_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
+                           struct quo_effects *effects)
 {
     uint8_t need = QUO_MAX(quo_rmw_need_promises(rmw), quo_rmw_need_acks(rmw));
     uint64_t clock_ms;
 
-    if (is_lost_by(tally, rmw->contending)) {
-        on_outbid(rmw, now_us, effects);
-    } else if (is_lost_by(tally, rmw->contending | rmw->clocks.behind) &&
+    if (is_vote_lost_due_to(tally, rmw->contending)) {
+        retry_when_outbid(rmw, now_us, effects);
+    } else if (is_vote_lost_due_to(tally, rmw->contending | rmw->clocks.behind) &&
                quo_clocks_choose(&rmw->clocks, need, rmw->seen, &clock_ms)) {
         if (!quo_rmw_may_try_again(rmw, effects))
             return;
@@ -177,14 +177,14 @@ static void on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t
         effect->clock_ms = clock_ms;
         effect->version = rmw->ballot;
         quo_rmw_begin(rmw, effects);
-    } else if (!may_yet_be_certain(rmw)) {
+    } else if (!may_all_still_refuse(rmw)) {
         quo_rmw_fail(rmw, tally, effects);
     }
 }
 
 /* Some fast replicas have promised another ballot, and only slow ones could still make up for it. A
  * higher ballot needs none of the slow ones. */
-static bool is_left_to_the_slow(const struct quo_rmw *rmw, const struct quo_tally *tally)
+static bool needs_slow_replicas(const struct quo_rmw *rmw, const struct quo_tally *tally)
 {
     return rmw->contending != 0 && (rmw->plan.prompt & ~quo_tally_voted(tally)) == 0 &&
            quo_tally_would_win(tally->sets, rmw->plan.prompt, tally->need) == QUO_VOTE_WON;
@@ -192,7 +192,7 @@ static bool is_left_to_the_slow(const struct quo_rmw *rmw, const struct quo_tall
 
 /* Whether the replicas that have answered an open vote could all agree to a higher ballot. The
  * others may be silent without being known as slow: only reads measure that. */
-static bool is_split(const struct quo_rmw *rmw, const struct quo_tally *tally)
+static bool is_vote_split(const struct quo_rmw *rmw, const struct quo_tally *tally)
 {
     return !QUO_MUTANT(SPLIT_VOTE_AWAITED) &&
            quo_tally_would_win(tally->sets, tally->yes | rmw->contending, tally->need) ==
@@ -206,13 +206,13 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
 
     if (vote != QUO_VOTE_OPEN)
         rmw->split_until_us = 0;
-    else if (rmw->split_until_us == 0 && is_split(rmw, tally))
+    else if (rmw->split_until_us == 0 && is_vote_split(rmw, tally))
         rmw->split_until_us = now_us + quo_rmw_split_wait_us(rmw);
     if (vote == QUO_VOTE_LOST)
-        on_lost(rmw, tally, now_us, effects);
-    else if (vote == QUO_VOTE_OPEN && (is_left_to_the_slow(rmw, tally) ||
+        on_quorum_lost(rmw, tally, now_us, effects);
+    else if (vote == QUO_VOTE_OPEN && (needs_slow_replicas(rmw, tally) ||
                                        (rmw->split_until_us != 0 && now_us >= rmw->split_until_us)))
-        on_outbid(rmw, now_us, effects);
+        retry_when_outbid(rmw, now_us, effects);
     return vote == QUO_VOTE_WON;
 }
 

@@ -28,7 +28,7 @@ void quo_rmw_leave_accept(struct quo_rmw *rmw)
 
 /* Takes a late result of an ACC that had got no answer. Returns true if nothing more is awaited:
  * either all replicas have now refused that ACC, or this one may have accepted it. */
-static bool settles_doubt(struct quo_rmw *rmw, const struct quo_event *event)
+static bool record_late_accept_reply(struct quo_rmw *rmw, const struct quo_event *event)
 {
     const bool is_refusal =
         event->type == QUO_EVENT_REPLY && quo_tally_is_proof((enum quo_status)event->reply->status);
@@ -56,7 +56,7 @@ bool quo_rmw_take_late(struct quo_rmw *rmw, const struct quo_event *event,
     if (!quo_members_has(rmw->doubt.silent, event->member) ||
         (event->round != rmw->doubt.round && !is_lost))
         return false;
-    if (!settles_doubt(rmw, event) || rmw->phase != QUO_RMW_DOUBT)
+    if (!record_late_accept_reply(rmw, event) || rmw->phase != QUO_RMW_DOUBT)
         return true;
     if (rmw->sent)
         quo_rmw_answer_unknown(rmw, effects);

@@ -52,7 +52,7 @@ void quo_rmw_send_early(struct quo_rmw *rmw, enum quo_decision decision,
 }
 
 /* No replica has the record or will get it, so the ballot is free for another one [P10]. */
-static void forget_early(struct quo_rmw *rmw)
+static void forget_early_accept(struct quo_rmw *rmw)
 {
     QUO_PROBE(EARLY_REFUSED);
     rmw->early.state = QUO_EARLY_NONE;
@@ -60,7 +60,7 @@ static void forget_early(struct quo_rmw *rmw)
     quo_rmw_forget_accepts(rmw);
 }
 
-static bool confirms_base(const struct quo_rmw *rmw)
+static bool promises_match_early_base(const struct quo_rmw *rmw)
 {
     return (quo_version_equal(rmw->promises.newest, rmw->early.base) ||
             QUO_MUTANT(EARLY_BASE_UNCONFIRMED)) &&
@@ -73,13 +73,13 @@ void quo_rmw_judge_early(struct quo_rmw *rmw, uint64_t now_us, struct quo_effect
     const struct quo_tally *replies = &rmw->promises.replies;
     const bool has_quorum = quo_tally_vote(replies) == QUO_VOTE_WON;
 
-    if (rmw->acks.yes != 0 || (has_quorum && confirms_base(rmw))) {
+    if (rmw->acks.yes != 0 || (has_quorum && promises_match_early_base(rmw))) {
         rmw->split_until_us = 0;
         quo_rmw_begin_accept(rmw, now_us, effects);
     } else if (!has_quorum && (replies->refused & rmw->asked) == 0) {
         (void)quo_rmw_judge_vote(rmw, replies, now_us, effects);
     } else if (QUO_MUTANT(EARLY_REFUSAL_ASSUMED)) {
-        forget_early(rmw);
+        forget_early_accept(rmw);
         rmw->split_until_us = now_us;
     } else if (rmw->maybe != 0 || (rmw->split_until_us != 0 && now_us >= rmw->split_until_us)) {
         quo_rmw_on_preempted(rmw, now_us, effects);
@@ -103,7 +103,7 @@ bool quo_rmw_take_early(struct quo_rmw *rmw, const struct quo_event *event,
     if (event->type == QUO_EVENT_UNSENT ||
         (event->type == QUO_EVENT_REPLY &&
          quo_tally_is_proof((enum quo_status)event->reply->status)))
-        forget_early(rmw);
+        forget_early_accept(rmw);
     else if (event->type == QUO_EVENT_REPLY)
         quo_rmw_take_ack(rmw, event->member, event->reply);
     quo_rmw_judge_promises(rmw, event->now_us, effects);

@@ -8,7 +8,7 @@
 /* The key is released after a few round trips, or by a write that has waited too long. So it is
  * polled often at first, and then so rarely that QUO_HELD_TIMES_MAX polls outlast the longest
  * deadline. Returns false if the polls are used up and the operation has timed out. */
-static bool plan_next_look(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+static bool schedule_next_poll(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     const uint64_t unit_us = QUO_MAX(rmw->options.round_trip_us, QUO_HELD_UNIT_US);
 
@@ -23,7 +23,7 @@ static bool plan_next_look(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
 void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     QUO_PROBE(INTENT_MET);
-    if (!plan_next_look(rmw, now_us, effects))
+    if (!schedule_next_poll(rmw, now_us, effects))
         return;
     rmw->phase = QUO_RMW_HELD;
     rmw->held_since_us = now_us;
@@ -39,7 +39,7 @@ void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
         quo_rmw_begin(rmw, effects);
         return;
     }
-    if (!plan_next_look(rmw, now_us, effects))
+    if (!schedule_next_poll(rmw, now_us, effects))
         return;
     quo_receipt_count(&quo_rmw_receipt(rmw)->round_trips, 1);
     /* The replicas that promised are a read quorum, so one of them will see the next record. */

@@ -3,8 +3,8 @@
 
 /* Begins a phase that reads or writes notes. Outstanding promises belong to a round that is over,
  * so they are no longer awaited. */
-static void begin(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need, uint16_t count,
-                  struct quo_effects *effects)
+static void begin_note_phase(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need,
+                             uint16_t count, struct quo_effects *effects)
 {
     rmw->promises.replies.unreachable |= quo_query_waiting(&rmw->promises);
     quo_fetch_reset(&rmw->fetch);
@@ -20,7 +20,7 @@ static void begin(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need, u
     }
 }
 
-static uint16_t questions(const struct quo_rmw *rmw)
+static uint16_t count_notes_to_recall(const struct quo_rmw *rmw)
 {
     return rmw->options.is_bundle ? rmw->options.keyed : 1;
 }
@@ -36,14 +36,14 @@ void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
         return;
     QUO_PROBE(RMW_RECALLED);
     /* A "not found" reply does not name its note, so each lookup gets its own round number. */
-    rmw->round += (uint16_t)(questions(rmw) - 1);
-    begin(rmw, QUO_RMW_RECALL, rmw->plan.rs, questions(rmw), effects);
+    rmw->round += (uint16_t)(count_notes_to_recall(rmw) - 1);
+    begin_note_phase(rmw, QUO_RMW_RECALL, rmw->plan.rs, count_notes_to_recall(rmw), effects);
 }
 
 bool quo_rmw_is_recalled(const struct quo_rmw *rmw, const struct quo_event *event)
 {
     return rmw->phase == QUO_RMW_RECALL && event->type == QUO_EVENT_REPLY &&
-           event->round <= rmw->round && rmw->round - event->round < questions(rmw);
+           event->round <= rmw->round && rmw->round - event->round < count_notes_to_recall(rmw);
 }
 
 void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
@@ -52,7 +52,8 @@ void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     QUO_PROBE(RMW_NOTED);
-    begin(rmw, QUO_RMW_NOTE, QUO_MUTANT(NOTED_BY_ONE) ? 1 : rmw->plan.ws, count, effects);
+    begin_note_phase(rmw, QUO_RMW_NOTE, QUO_MUTANT(NOTED_BY_ONE) ? 1 : rmw->plan.ws, count,
+                     effects);
     /* Every candidate is too old to need a note, and leaves the ring without one. */
     if (count == 0) {
         rmw->noted.yes = quo_plan_all(&rmw->plan);
@@ -63,7 +64,7 @@ void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
 /* Two refusals are harmless. A node that does not support notes refuses their namespace id, and
  * nodes up to release 0.2.0 refuse a note below their gate. Any other refusal would also apply to
  * the ACC. */
-static bool may_go_on(const struct quo_tally *noted)
+static bool is_note_refusal_harmless(const struct quo_tally *noted)
 {
     return quo_tally_blame(noted) == QUO_VERDICT_REFUSED &&
            (noted->refusal == QUO_BAD_KIND || noted->refusal == QUO_NACK);
@@ -76,7 +77,7 @@ void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects)
 
     if (vote == QUO_VOTE_OPEN)
         return;
-    if (vote == QUO_VOTE_LOST && !may_go_on(&rmw->noted)) {
+    if (vote == QUO_VOTE_LOST && !is_note_refusal_harmless(&rmw->noted)) {
         quo_rmw_fail(rmw, &rmw->noted, effects);
         return;
     }
@@ -89,8 +90,8 @@ void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects)
 
 /* A note never changes, so one reply that has it is enough. It is decoded without its operation's
  * id, which only the driver knows. */
-static enum quo_status take_note(struct quo_rmw *rmw, uint16_t question,
-                                 const struct quo_msg_reply *reply)
+static enum quo_status read_recalled_note(struct quo_rmw *rmw, uint16_t question,
+                                          const struct quo_msg_reply *reply)
 {
     struct quo_record record;
 
@@ -111,7 +112,7 @@ static enum quo_status take_note(struct quo_rmw *rmw, uint16_t question,
 
 /* Counts a replica's reply for a note once, even if it is repeated. Returns whether this was the
  * last reply that the replica owed. */
-static bool is_last_noted(struct quo_rmw *rmw, uint8_t member, uint16_t note)
+static bool count_note_reply(struct quo_rmw *rmw, uint8_t member, uint16_t note)
 {
     uint8_t *noted = &rmw->noted_by[member][note / 8];
     const uint8_t bit = (uint8_t)(1u << note % 8);
@@ -136,7 +137,7 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
     if (status == QUO_OK && (reply->flags & QUO_REPLY_DURABLE) == 0)
         status = QUO_IO_ERROR;
     if (status == QUO_OK && rmw->phase == QUO_RMW_RECALL)
-        status = take_note(rmw, note, reply);
+        status = read_recalled_note(rmw, note, reply);
     else if (status == QUO_OK && note >= QUO_RING_MAX)
         status = QUO_MALFORMED;
     if (rmw->notes.recall == QUO_RECALL_FOUND && rmw->phase == QUO_RMW_RECALL) {
@@ -146,7 +147,7 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
     }
     if (status != QUO_OK)
         quo_tally_refused(&rmw->noted, member, status);
-    else if (is_last_noted(rmw, member, note))
+    else if (count_note_reply(rmw, member, note))
         quo_tally_yes(&rmw->noted, member);
     quo_rmw_judge_noted(rmw, effects);
 }
