@@ -42,7 +42,7 @@ struct quo_changes_page {
     struct quo_changes_source sources[QUO_NODES_MAX]; /* By the node's index in the map. */
     bool has_answered[QUO_NODES_MAX];                 /* The source's status is QUO_OK. */
     uint32_t lacking;                                 /* Partitions left out [Y10]. */
-    uint64_t epochs;                                  /* sum_partition_epochs() as the round began. */
+    uint64_t epochs;                                  /* sum_partition_epochs() as a round began. */
     uint64_t now_ms;                                  /* The earliest of the nodes' clocks. */
     uint8_t *lines;                                   /* Holds the changes that the nodes sent. */
     size_t held_bytes;                                /* The largest size of `lines` so far. */
