@@ -105,7 +105,7 @@ TEST(blame_names_what_lost_the_vote)
     assert_int_equal(quo_tally_blame(&tally), QUO_VERDICT_UNAVAILABLE);
 
     /* Three of two: nobody's fault. */
-    const quo_members small[2] = {3, 0};
+    const struct quo_sets small = {.of = {3, 0}};
     quo_tally_init(&tally, small, 3);
     assert_int_equal(quo_tally_vote(&tally), QUO_VOTE_LOST);
     assert_int_equal(quo_tally_blame(&tally), QUO_VERDICT_UNAVAILABLE);

@@ -15,8 +15,8 @@ static int setup(void **state)
     small_map_begin(&map, 7, 2, 1);
     small_map_add_node(&map, 4, "node-4");
     small_map_add_node(&map, 5, "node-5");
-    map.entries[0] = (struct quo_entry){1, QUO_ENTRY_NORMAL, 3, 0, {1, 2, 3}, {0}};
-    map.entries[1] = (struct quo_entry){1, QUO_ENTRY_NORMAL, 3, 0, {3, 4, 5}, {0}};
+    map.entries[0] = (struct quo_entry){1, QUO_ENTRY_NORMAL, 3, 0, {1, 2, 3}, {0}, {0}};
+    map.entries[1] = (struct quo_entry){1, QUO_ENTRY_NORMAL, 3, 0, {3, 4, 5}, {0}, {0}};
     small_map_add_namespace(&map, 1, "default", 1);
     shop = small_map_add_namespace(&map, 2, "shop", 3);
     quo_namespace_remove(shop);
@@ -70,7 +70,7 @@ TEST(only_the_replicas_of_the_removed_namespace_count)
 
 TEST(both_sides_of_a_move_count)
 {
-    map.entries[0] = (struct quo_entry){2, QUO_ENTRY_JOINT, 3, 3, {1, 2, 3}, {1, 2, 5}};
+    map.entries[0] = (struct quo_entry){2, QUO_ENTRY_JOINT, 3, 3, {1, 2, 3}, {1, 2, 5}, {0}};
     assert_false(may_add("15"));
 }
 
