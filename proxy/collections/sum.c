@@ -8,6 +8,7 @@
 #include "quorate/testpoints.h"
 
 #define LOOKUPS_AT_ONCE 64u
+#define SHARES_AT_ONCE 5u /* Most counters then need one allocation. */
 #define HAS(type) (1u << QUO_DEFERRED_##type)
 
 /* What the scan has shown of one replica. The slots have no rings. */
@@ -237,7 +238,7 @@ static void look_up_notes(struct summing *s)
 /* Returns NULL when out of memory. */
 static struct deferral *append_deferral(struct summing *s, const struct quo_opid *opid)
 {
-    if (s->deferral_count == s->deferral_room) {
+    if (s->deferrals == NULL || s->deferral_count == s->deferral_room) {
         const uint32_t more = s->deferral_room + 1;
         struct deferral *all = quo_job_hold(&s->job, more * sizeof *all)
                                    ? realloc(s->deferrals, (s->deferral_room + more) * sizeof *all)
@@ -291,6 +292,22 @@ static void search_ring(struct summing *s, struct quo_slice ring)
     }
 }
 
+/* Returns NULL when out of memory. */
+static struct share *append_share(struct summing *s, uint64_t replica)
+{
+    if (s->shares == NULL || s->share_count % SHARES_AT_ONCE == 0) {
+        struct share *all =
+            quo_job_hold(&s->job, SHARES_AT_ONCE * sizeof *all)
+                ? realloc(s->shares, (s->share_count + SHARES_AT_ONCE) * sizeof *all)
+                : NULL;
+        if (all == NULL)
+            return NULL;
+        s->shares = all;
+    }
+    s->shares[s->share_count] = (struct share){.replica = replica};
+    return &s->shares[s->share_count++];
+}
+
 /* Returns QUO_CORRUPT if the record is neither a slot nor a mark. */
 static enum quo_status take_slot(struct summing *s, const struct quo_scan_item *item)
 {
@@ -302,16 +319,8 @@ static enum quo_status take_slot(struct summing *s, const struct quo_scan_item *
         return QUO_CORRUPT;
     const uint64_t replica = quo_get_u64(item->key.data + item->key.len - QUO_SLOT_KEY_SUFFIX);
     struct share *share = find_share(s, replica);
-    if (share == NULL) {
-        struct share *all = quo_job_hold(&s->job, sizeof *all)
-                                ? realloc(s->shares, (s->share_count + 1) * sizeof *all)
-                                : NULL;
-        if (all == NULL)
-            return QUO_NO_MEMORY;
-        s->shares = all;
-        share = &all[s->share_count++];
-        *share = (struct share){.replica = replica};
-    }
+    if (share == NULL && (share = append_share(s, replica)) == NULL)
+        return QUO_NO_MEMORY;
     if (suffix == QUO_MARK_KEY_SUFFIX) {
         share->has_mark = s->has_marks = true;
         share->mark = slot;

@@ -114,7 +114,7 @@ static void keep_keys(const struct quo_server *server, const struct quo_data_req
         return;
     const uint64_t now_us = quo_mono_us(server->env);
     uint64_t equal_us = now_us;
-    for (uint8_t i = 0; i < QUO_MIN(entry->n, quo_entry_count_holders(entry, request->ns)); i++)
+    for (uint8_t i = 0; i < entry->n && i < quo_entry_count_holders(entry, request->ns); i++)
         if (entry->replicas[i] != server->replica)
             equal_us = QUO_MIN(
                 equal_us, quo_exchanges_equal_us(server, request->partition, entry->replicas[i]));
