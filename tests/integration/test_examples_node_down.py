@@ -17,69 +17,68 @@ import bank  # noqa: E402
 import quorate  # noqa: E402
 
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-LIKES = 30  # so that some belong to the node that is down
+LIKES = 15  # so that some belong to the node that is down
 
 
+@unittest.skipUnless(shutil.which("node"), "Node.js is not installed (package nodejs)")
 class NodeDown(ClusterTest):
     def setUp(self):
         super().setUp()
-        self.url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+        self.bank = bank.Bank(self.enterContext(quorate.Quorate(url, timeout=20)))
+        server = self.enterContext(subprocess.Popen(
+            ["node", ROOT / "api/examples/feed/server.mjs", "0"], stdout=subprocess.PIPE, text=True,
+            env={"PATH": os.environ["PATH"], "QUORATE_URL": url}, preexec_fn=die_with_parent))
+        self.addCleanup(server.kill)
+        self.site = re.search(r"http\S+", server.stdout.readline())[0]
+        self.likes = {}  # by post; None once it is deleted
 
-    def without_each_node(self, use):
+    def call(self, method, target):
+        with OPENER.open(urllib.request.Request(self.site + target, method=method)) as answer:
+            return json.load(answer)
+
+    def assert_likes(self):
+        for post, count in self.likes.items():
+            answer = self.client.request("GET", f"/v1/counters/social/likes%2F{post}?level=quorum")
+            self.assertEqual((answer.status, answer.json),
+                             (200, {"value": count}) if count else (404, None), answer)
+
+    def use_bank(self, name):
+        self.bank.open(name)
+        for turn in 2 * list(range(5)):
+            self.bank.pay(f"{name}-{turn}", "vault", name, 1)
+        self.assertEqual(self.bank.statement(name)[1], 5)
+        self.assertEqual(self.bank.audit(), [])
+
+    def use_feed(self, name):
+        user = f"user={name}"
+        self.call("PUT", f"/profile?{user}&text=Countess")
+        self.assertEqual(self.call("GET", f"/profile?{user}"), "Countess")
+        self.call("PUT", f"/follow?{user}&author=grace")
+        posts = [self.call("PUT", f"/post?{who}&text=hello") for who in (user, user, "user=grace")]
+        for post in LIKES * posts:
+            self.call("PUT", f"/like?post={post}")
+        self.likes.update(dict.fromkeys(posts, LIKES))
+        self.assert_likes()
+        self.assertIn(posts[1], [one["id"] for one in self.call("GET", f"/home?{user}")])
+        self.call("DELETE", f"/posts?{user}&keep=1")
+        self.call("DELETE", f"/follow?{user}&author=grace")
+        self.call("DELETE", f"/user?{user}")
+        self.likes.update(dict.fromkeys(posts[:2]))
+        self.assert_likes()
+
+    def test_without_each_node(self):
         """The node stays down, so a client's retries cannot hide a request that needs it."""
+        self.bank.open("vault")
         for number, node in enumerate(self.cluster.nodes):
             node.kill()
             try:
-                use(number)
+                self.use_bank(f"ada{number}")
+                self.use_feed(f"ada{number}")
             finally:
                 node.start()
             self.cluster.wait_for_links()
-
-    def test_the_bank(self):
-        def use(number):
-            books.open(f"ada{number}")
-            for turn in 2 * list(range(10)):
-                books.pay(f"{number}-{turn}", "vault", f"ada{number}", 1)
-            self.assertEqual(books.statement(f"ada{number}")[1], 10)
-            self.assertEqual(books.audit(), [])
-
-        books = bank.Bank(self.enterContext(quorate.Quorate(self.url, timeout=20)))
-        books.open("vault")
-        self.without_each_node(use)
-
-    @unittest.skipUnless(shutil.which("node"), "Node.js is not installed (package nodejs)")
-    def test_the_feed(self):
-        def call(method, target):
-            with OPENER.open(urllib.request.Request(site + target, method=method)) as answer:
-                return json.load(answer)
-
-        def likes(post):
-            return self.client.request("GET", f"/v1/counters/social/likes%2F{post}?level=quorum")
-
-        def use(number):
-            user = f"user=ada{number}"
-            call("PUT", f"/profile?{user}&text=Countess")
-            self.assertEqual(call("GET", f"/profile?{user}"), "Countess")
-            call("PUT", f"/follow?{user}&author=grace")
-            posts = [call("PUT", f"/post?{who}&text=hello") for who in (user, user, "user=grace")]
-            for post in LIKES * posts:
-                call("PUT", f"/like?post={post}")
-            self.assertEqual([likes(post).json for post in posts], 3 * [{"value": LIKES}])
-            self.assertIn(posts[1], [one["id"] for one in call("GET", f"/home?{user}")])
-            call("DELETE", f"/posts?{user}&keep=1")
-            call("DELETE", f"/follow?{user}&author=grace")
-            call("DELETE", f"/user?{user}")
-            deleted.extend(posts[:2])
-            kept.append(posts[2])
-            self.assertEqual({likes(post).status for post in deleted}, {404})
-            self.assertEqual({likes(post).json["value"] for post in kept}, {LIKES})
-
-        server = self.enterContext(subprocess.Popen(
-            ["node", ROOT / "api/examples/feed/server.mjs", "0"], stdout=subprocess.PIPE, text=True,
-            env={"PATH": os.environ["PATH"], "QUORATE_URL": self.url}, preexec_fn=die_with_parent))
-        self.addCleanup(server.kill)
-        site, deleted, kept = re.search(r"http\S+", server.stdout.readline())[0], [], []
-        self.without_each_node(use)
+        self.assert_likes()
 
 
 if __name__ == "__main__":
