@@ -3,7 +3,7 @@
 #ifndef QUORATE_COLLECTIONS_SUM_H
 #define QUORATE_COLLECTIONS_SUM_H
 
-#include "api/version/deferred.h"
+#include "api/rpc/deferred.h"
 #include "proxy/service/jobs.h"
 
 struct quo_sum_request {

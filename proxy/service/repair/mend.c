@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
-#include "api/version/deferred.h"
+#include "api/rpc/deferred.h"
 #include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/name.h"

@@ -1,4 +1,4 @@
-#include "api/version/deferred.h"
+#include "api/rpc/deferred.h"
 
 #include "quorate/record.h"
 
