@@ -242,7 +242,8 @@ TEST(no_namespace_loses_replicas)
     raise_replicas();
     spec.replicas = 2;
     assert_int_equal(start(), QUO_PLAN_INVALID);
-    assert_non_null(strstr(why, "fewer replicas than it began with, here 3"));
+    assert_non_null(
+        strstr(why, "fewer replicas than it began with, or than a namespace has grown to, here 3"));
     small_map_add_namespace(&map, 2, "shop", 5);
     spec.replicas = 3;
     assert_int_equal(start(), QUO_PLAN_INVALID);
