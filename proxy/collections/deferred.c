@@ -60,8 +60,8 @@ static void submit_step(struct deferring *d, struct quo_request request, quo_ans
 }
 
 /* Reads, writes or deletes one of the operation's deferred records. */
-static void submit_record(struct deferring *d, enum quo_request_type type,
-                          enum quo_deferred_type of, quo_answer_fn *answer)
+static void submit_record_step(struct deferring *d, enum quo_request_type type,
+                               enum quo_deferred_type of, quo_answer_fn *answer)
 {
     uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
     struct quo_request request = d->addition;
@@ -77,7 +77,7 @@ static void submit_record(struct deferring *d, enum quo_request_type type,
 }
 
 /* Returns the replica that the key belongs to, and notes it in the value. */
-static uint64_t find_owner(struct deferring *d)
+static uint64_t choose_owner_replica(struct deferring *d)
 {
     const struct quo_request *of = &d->addition;
     const uint32_t id = quo_collection_ns(of->ns->id, QUO_COLLECTION_COUNTER);
@@ -100,7 +100,7 @@ static void seek_operation(struct deferring *d, quo_sum_fn *answer)
                         .n = ns->n,
                         .r = ns->rs,
                         .timeout_ms = quo_job_left_ms(&d->job)},
-        .owner = find_owner(d),
+        .owner = choose_owner_replica(d),
         .opid = d->addition.write.opid,
     };
     struct quo_job *job;
@@ -111,7 +111,7 @@ static void seek_operation(struct deferring *d, quo_sum_fn *answer)
         answer(d, &(struct quo_sum_answer){.response = &refusal});
 }
 
-static bool is_read(const struct quo_response *response)
+static bool is_successful_read(const struct quo_response *response)
 {
     return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
 }
@@ -138,7 +138,7 @@ static struct deferring *make_deferring(struct quo_service *service,
 
 /* Deferring [Q4] */
 
-static void on_stored(void *context, const struct quo_response *response)
+static void on_addition_stored(void *context, const struct quo_response *response)
 {
     struct deferring *d = context;
 
@@ -150,7 +150,7 @@ static void on_stored(void *context, const struct quo_response *response)
 }
 
 /* Returns whether the key's replica would take a new addition, and there is room for it to wait. */
-static bool is_welcome(const struct deferring *d, const struct quo_sought *sought)
+static bool may_defer_addition(const struct deferring *d, const struct quo_sought *sought)
 {
     const struct quo_version forgotten = quo_version_max(
         sought->slot.keyed_from,
@@ -164,7 +164,7 @@ static bool is_welcome(const struct deferring *d, const struct quo_sought *sough
 }
 
 /* A replica of an older release would neither fold the record nor keep its keys for it. */
-static bool is_owner_older(const struct deferring *d)
+static bool owner_has_old_release(const struct deferring *d)
 {
     const int node = quo_liveness_find(d->job.liveness, d->value.at.node);
 
@@ -174,19 +174,19 @@ static bool is_owner_older(const struct deferring *d)
 }
 
 /* A repetition is stored too, because what it has found may be on too few replicas. */
-static void on_sought(void *context, const struct quo_sum_answer *found)
+static void on_addition_sought(void *context, const struct quo_sum_answer *found)
 {
     struct deferring *d = context;
     const struct quo_sought *sought = found->sought;
 
-    if (!is_read(found->response) || is_owner_older(d)) {
+    if (!is_successful_read(found->response) || owner_has_old_release(d)) {
         submit_step(d, d->addition, end_deferring);
         return;
     }
     const bool is_in_slot = !quo_version_is_none(sought->entry.at);
     const uint64_t began_ms =
         quo_wall_ms(d->job.env) - (d->first_us + quo_job_elapsed_us(&d->job)) / 1000;
-    if (!is_in_slot && !sought->is_deferred && !is_welcome(d, sought)) {
+    if (!is_in_slot && !sought->is_deferred && !may_defer_addition(d, sought)) {
         submit_step(d, d->addition, end_deferring);
     } else if ((is_in_slot || sought->is_deferred) &&
                (is_in_slot ? sought->entry.digest : sought->digest) != d->value.digest) {
@@ -200,7 +200,7 @@ static void on_sought(void *context, const struct quo_sum_answer *found)
         d->value.at.hlc = sought->noted.hlc;
         d->value.epoch = is_in_slot ? 0 : d->value.epoch;
         d->addition.above = QUO_MAX(d->addition.above, found->newest);
-        submit_record(d, QUO_REQUEST_PUT, QUO_DEFERRED_ADDITION, on_stored);
+        submit_record_step(d, QUO_REQUEST_PUT, QUO_DEFERRED_ADDITION, on_addition_stored);
     }
 }
 
@@ -236,7 +236,7 @@ bool quo_service_defer(struct quo_service *service, const struct quo_request *re
     d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
     d->first_us = first->elapsed_us;
     quo_job_begin(&d->job, ret_job);
-    seek_operation(d, on_sought);
+    seek_operation(d, on_addition_sought);
     return quo_job_begun(ret_job, QUO_OK) == QUO_OK;
 }
 
@@ -247,8 +247,8 @@ static void delete_folded(void *context, const struct quo_response *response)
     struct deferring *d = context;
 
     if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED ||
-        is_read(response))
-        submit_record(d, QUO_REQUEST_DELETE, d->type, end_deferring);
+        is_successful_read(response))
+        submit_record_step(d, QUO_REQUEST_DELETE, d->type, end_deferring);
     else
         end_deferring(d, response);
 }
@@ -257,7 +257,7 @@ static void on_void_sought(void *context, const struct quo_sum_answer *found)
 {
     struct deferring *d = context;
 
-    if (!is_read(found->response) || quo_version_is_none(found->sought->entry.at)) {
+    if (!is_successful_read(found->response) || quo_version_is_none(found->sought->entry.at)) {
         end_deferring(d, found->response);
     } else if (found->sought->entry.result == 0 || QUO_MUTANT(VOID_NOT_CORRECTED)) {
         delete_folded(d, found->response);
@@ -266,7 +266,7 @@ static void on_void_sought(void *context, const struct quo_sum_answer *found)
         d->value.by = found->sought->entry.result;
         d->value.at = found->sought->entry.at;
         d->addition.above = QUO_MAX(d->addition.above, found->newest);
-        submit_record(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION, delete_folded);
+        submit_record_step(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION, delete_folded);
     }
 }
 
@@ -278,7 +278,7 @@ static void on_void_added(void *context, const struct quo_response *response)
         end_deferring(context, response);
 }
 
-static void on_record(void *context, const struct quo_response *response)
+static void on_record_to_fold(void *context, const struct quo_response *response)
 {
     struct deferring *d = context;
     struct quo_request addition = d->addition;
@@ -292,7 +292,7 @@ static void on_record(void *context, const struct quo_response *response)
     addition.write.digest = d->value.digest;
     /* Of a void the slot takes only the key, so that a repetition does not count. */
     if (d->type == QUO_DEFERRED_VOID)
-        addition.raises_slot = find_owner(d);
+        addition.raises_slot = choose_owner_replica(d);
     else
         addition.write.by = d->value.by;
     submit_step(d, addition, d->type == QUO_DEFERRED_VOID ? on_void_added : delete_folded);
@@ -319,6 +319,6 @@ bool quo_service_fold(struct quo_service *service, const struct quo_namespace *n
     if (d == NULL)
         return false;
     d->type = type;
-    submit_record(d, QUO_REQUEST_GET, type, on_record);
+    submit_record_step(d, QUO_REQUEST_GET, type, on_record_to_fold);
     return true;
 }

@@ -47,7 +47,7 @@ struct summing {
     uint8_t prefix[QUO_DEFERRED_KEY_MAX], after[QUO_DEFERRED_KEY_MAX];
 };
 
-static void release(struct quo_job *job)
+static void release_summing(struct quo_job *job)
 {
     struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
 
@@ -55,7 +55,7 @@ static void release(struct quo_job *job)
     free(s->deferrals);
 }
 
-static void finish(struct summing *s, enum quo_verdict verdict, enum quo_status refusal)
+static void finish_summing(struct summing *s, enum quo_verdict verdict, enum quo_status refusal)
 {
     quo_job_fail(&s->response, verdict, QUO_NOT_APPLIED, refusal);
     s->response.receipt.level = s->want.level;
@@ -89,7 +89,7 @@ static void extend_mark(struct summing *s, struct quo_version at, int64_t by)
 }
 
 /* The next two return whether they have found something that is not deleted. */
-static bool add_deferral(struct summing *s, const struct deferral *d)
+static bool add_deferral_to_sum(struct summing *s, const struct deferral *d)
 {
     const bool is_in_slot = !quo_version_is_none(d->entry.at);
 
@@ -105,7 +105,7 @@ static bool add_deferral(struct summing *s, const struct deferral *d)
     return true;
 }
 
-static bool add_share(struct summing *s, const struct share *share)
+static bool add_share_to_sum(struct summing *s, const struct share *share)
 {
     /* A slot that was made only to remember a deleted addition's key needs no mark of its own. */
     const bool has_mark = (share->has_mark || s->has_marks) && !QUO_MUTANT(MARK_IGNORED);
@@ -121,15 +121,15 @@ static bool add_share(struct summing *s, const struct share *share)
     return true;
 }
 
-static void add_records(struct summing *s)
+static void add_up_and_answer(struct summing *s)
 {
     const struct share *owner = s->owner != 0 ? find_share(s, s->owner) : NULL;
     bool exists = false;
 
     for (uint32_t i = 0; i < s->deferral_count; i++)
-        exists |= add_deferral(s, &s->deferrals[i]);
+        exists |= add_deferral_to_sum(s, &s->deferrals[i]);
     for (uint32_t i = 0; i < s->share_count; i++)
-        exists |= add_share(s, &s->shares[i]);
+        exists |= add_share_to_sum(s, &s->shares[i]);
     if (s->owner != 0) {
         s->sought.is_deferred = (s->deferrals->types & (HAS(ADDITION) | HAS(VOID))) != 0;
         s->sought.digest = s->deferrals->value.digest;
@@ -139,13 +139,13 @@ static void add_records(struct summing *s)
         s->sought.slot = owner->slot;
         s->sought.noted = owner->noted;
     }
-    finish(s, exists ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT, QUO_OK);
+    finish_summing(s, exists ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT, QUO_OK);
 }
 
 /* Looking in notes */
 
 /* [Q5] Returns whether a slot may have moved the operation to a note since it was deferred. */
-static bool may_be_noted(const struct summing *s, const struct deferral *d)
+static bool may_have_note(const struct summing *s, const struct deferral *d)
 {
     const struct share *owner = find_share(s, d->value.at.node);
 
@@ -157,14 +157,14 @@ static bool may_be_noted(const struct summing *s, const struct deferral *d)
 }
 
 /* If the namespace has grown since the request came, its quorums were majorities. */
-static bool is_weak(const struct summing *s)
+static bool is_below_read_quorum(const struct summing *s)
 {
     return s->want.r < (s->want.n == s->ns->n ? s->ns->rs : s->want.n / 2 + 1);
 }
 
 static void look_up_notes(struct summing *s);
 
-static void on_note(void *context, const struct quo_response *response)
+static void on_note_read(void *context, const struct quo_response *response)
 {
     struct deferral *d = context;
     struct summing *s = d->summing;
@@ -178,7 +178,7 @@ static void on_note(void *context, const struct quo_response *response)
             d->entry = note;
     } else if (response->verdict == QUO_VERDICT_ABSENT) {
         quo_job_lower(&s->want, &response->receipt);
-        d->is_in_doubt = is_weak(s);
+        d->is_in_doubt = is_below_read_quorum(s);
         s->sought.gate = response->gate;
     } else if (s->response.verdict == 0) {
         const bool is_corrupt = response->verdict == QUO_VERDICT_FOUND;
@@ -208,9 +208,9 @@ static void look_up_note(struct summing *s, struct deferral *d)
     request.consistency.timeout_ms = quo_job_left_ms(&s->job);
     s->pending++;
     const enum quo_status status =
-        quo_service_submit(s->job.service, &request, on_note, d, &ticket);
+        quo_service_submit(s->job.service, &request, on_note_read, d, &ticket);
     if (status != QUO_OK)
-        on_note(d, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+        on_note_read(d, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
 }
 
 /* A failed lookup leaves its verdict in the response. Below a read quorum a note may be missed, so
@@ -221,16 +221,16 @@ static void look_up_notes(struct summing *s)
     while (s->next < s->deferral_count && s->pending < LOOKUPS_AT_ONCE &&
            s->response.verdict == 0) {
         struct deferral *d = &s->deferrals[s->next++];
-        if (may_be_noted(s, d) && is_weak(s))
+        if (may_have_note(s, d) && is_below_read_quorum(s))
             d->is_in_doubt = true;
-        else if (may_be_noted(s, d))
+        else if (may_have_note(s, d))
             look_up_note(s, d);
     }
     s->is_asking = false;
     if (s->pending == 0 && s->response.verdict != 0)
-        finish(s, s->response.verdict, s->response.refusal);
+        finish_summing(s, s->response.verdict, s->response.refusal);
     else if (s->pending == 0)
-        add_records(s);
+        add_up_and_answer(s);
 }
 
 /* Scanning */
@@ -252,7 +252,7 @@ static struct deferral *append_deferral(struct summing *s, const struct quo_opid
     return &s->deferrals[s->deferral_count++];
 }
 
-static enum quo_status take_deferred(struct summing *s, const struct quo_scan_item *item)
+static enum quo_status collect_deferred(struct summing *s, const struct quo_scan_item *item)
 {
     const struct quo_opid opid = quo_deferred_opid(item->key);
     const uint8_t type = item->key.data[item->key.len - 1];
@@ -280,7 +280,7 @@ static int compare_deferral(const void *opid, const void *deferral)
     return memcmp(opid, &((const struct deferral *)deferral)->entry.opid, sizeof(struct quo_opid));
 }
 
-static void search_ring(struct summing *s, struct quo_slice ring)
+static void find_deferrals_in_ring(struct summing *s, struct quo_slice ring)
 {
     for (size_t i = 0; s->deferral_count > 0 && i < quo_ring_count(ring); i++) {
         const struct quo_ring_entry entry = quo_ring_at(ring, i);
@@ -309,7 +309,7 @@ static struct share *append_share(struct summing *s, uint64_t replica)
 }
 
 /* Returns QUO_CORRUPT if the record is neither a slot nor a mark. */
-static enum quo_status take_slot(struct summing *s, const struct quo_scan_item *item)
+static enum quo_status collect_slot_or_mark(struct summing *s, const struct quo_scan_item *item)
 {
     const size_t suffix = item->key.len - s->prefix_len;
     struct quo_slot slot;
@@ -332,56 +332,56 @@ static enum quo_status take_slot(struct summing *s, const struct quo_scan_item *
         share->noted = quo_slot_noted(&slot);
         share->last = quo_slot_last(&slot);
         s->has_notes |= !quo_version_is_none(share->noted);
-        search_ring(s, slot.ring);
+        find_deferrals_in_ring(s, slot.ring);
     }
     return QUO_OK;
 }
 
-static enum quo_status take_page(struct summing *s, const struct quo_scan_answer *page)
+static enum quo_status collect_page_records(struct summing *s, const struct quo_scan_answer *page)
 {
     enum quo_status status = page->more && page->upto.len > sizeof s->after ? QUO_CORRUPT : QUO_OK;
 
     for (uint32_t i = 0; i < page->count && status == QUO_OK; i++) {
         const struct quo_scan_item *item = &page->items[i];
         const bool is_deferred = item->key.len == s->prefix_len + QUO_DEFERRED_KEY_SUFFIX;
-        status = is_deferred ? take_deferred(s, item) : take_slot(s, item);
+        status = is_deferred ? collect_deferred(s, item) : collect_slot_or_mark(s, item);
         s->found.newest = QUO_MAX(s->found.newest, item->version.hlc);
     }
     return status;
 }
 
-static enum quo_status scan(struct summing *s);
+static enum quo_status scan_next_page(struct summing *s);
 
-static void on_scan(void *context, const struct quo_scan_answer *page)
+static void on_scan_page(void *context, const struct quo_scan_answer *page)
 {
     struct summing *s = context;
 
     if (page->verdict != QUO_VERDICT_FOUND) {
         s->response.receipt = page->receipt;
-        finish(s, page->verdict, page->refusal);
+        finish_summing(s, page->verdict, page->refusal);
         return;
     }
     quo_job_then(&s->response.receipt, &page->receipt);
     quo_job_lower(&s->want, &page->receipt);
-    enum quo_status status = take_page(s, page);
+    enum quo_status status = collect_page_records(s, page);
     if (status == QUO_OK && page->more) {
         s->after_len = quo_slice_copy(s->after, page->upto).len;
-        status = scan(s);
+        status = scan_next_page(s);
     } else if (status == QUO_OK && s->scope_len > s->prefix_len) {
         /* The sought operation's neighbours are read, and all other deferred records skipped. */
         s->after_len = s->prefix_len + QUO_DEFERRED_KEY_SUFFIX;
         s->scope_len = s->prefix_len;
         memcpy(s->after, s->prefix, s->after_len);
         memset(s->after + s->prefix_len + QUO_DEFERRED_AT_OPID, UINT8_MAX, sizeof(struct quo_opid));
-        status = scan(s);
+        status = scan_next_page(s);
     } else if (status == QUO_OK) {
         look_up_notes(s);
     }
     if (status != QUO_OK)
-        finish(s, QUO_VERDICT_REFUSED, status);
+        finish_summing(s, QUO_VERDICT_REFUSED, status);
 }
 
-static enum quo_status scan(struct summing *s)
+static enum quo_status scan_next_page(struct summing *s)
 {
     struct quo_scan_request request = {
         .ns = s->ns,
@@ -395,7 +395,7 @@ static enum quo_status scan(struct summing *s)
     };
 
     request.consistency.timeout_ms = quo_job_left_ms(&s->job);
-    return quo_service_scan(s->job.service, &request, on_scan, s);
+    return quo_service_scan(s->job.service, &request, on_scan_page, s);
 }
 
 enum quo_status quo_service_sum(struct quo_service *service, const struct quo_sum_request *request,
@@ -409,7 +409,7 @@ enum quo_status quo_service_sum(struct quo_service *service, const struct quo_su
     if (status != QUO_OK)
         return status;
     struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
-    job->release = release;
+    job->release = release_summing;
     s->answer = answer;
     s->context = context;
     s->ns = request->ns;
@@ -424,5 +424,5 @@ enum quo_status quo_service_sum(struct quo_service *service, const struct quo_su
         if (append_deferral(s, &request->opid) == NULL)
             return quo_job_begun(ret_job, QUO_NO_MEMORY);
     }
-    return quo_job_begun(ret_job, scan(s));
+    return quo_job_begun(ret_job, scan_next_page(s));
 }

@@ -88,20 +88,20 @@ static void finish_deletion(struct deletion *d)
 }
 
 /* No new work starts after half the timeout, so that the work in progress has time to finish. */
-static bool is_half_time(const struct deletion *d)
+static bool is_half_timeout_gone(const struct deletion *d)
 {
     return quo_job_elapsed_us(&d->job) >= d->request.consistency.timeout_ms * UINT64_C(500);
 }
 
 /* Deleting */
 
-static void begin_targets(struct deletion *d);
+static void delete_next_targets(struct deletion *d);
 
 static void end_target(struct deletion *d)
 {
     d->pending--;
     if (!d->is_beginning)
-        begin_targets(d);
+        delete_next_targets(d);
 }
 
 static void submit_step(struct doomed_record *target, struct quo_request *request,
@@ -124,9 +124,9 @@ static void submit_step(struct doomed_record *target, struct quo_request *reques
     end_target(d);
 }
 
-static void write_target(struct doomed_record *target);
+static void write_tombstone_or_mark(struct doomed_record *target);
 
-static void on_written(void *context, const struct quo_response *response)
+static void on_target_deleted(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
@@ -138,7 +138,7 @@ static void on_written(void *context, const struct quo_response *response)
     } else if (response->refusal == QUO_NACK && !quo_version_is_none(target->version)) {
         /* The replicas refuse a version this old, so retry with one from the clock. */
         target->version = QUO_VERSION_NONE;
-        write_target(target);
+        write_tombstone_or_mark(target);
         return;
     } else {
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
@@ -146,7 +146,7 @@ static void on_written(void *context, const struct quo_response *response)
     end_target(d);
 }
 
-static void write_target(struct doomed_record *target)
+static void write_tombstone_or_mark(struct doomed_record *target)
 {
     const struct deletion *d = target->deletion;
     uint8_t key[2 + QUO_COLLECTION_NAME_MAX + QUO_MARK_KEY_SUFFIX], value[QUO_SLOT_HEADER];
@@ -168,11 +168,11 @@ static void write_target(struct doomed_record *target)
         request.key = quo_slice(key, len + QUO_MARK_KEY_SUFFIX);
         request.write.value = quo_slice(value, sizeof value);
     }
-    submit_step(target, &request, on_written);
+    submit_step(target, &request, on_target_deleted);
 }
 
 /* The strong read has put the slot on a write quorum, so a mark may now subtract it. */
-static void on_slot(void *context, const struct quo_response *response)
+static void on_slot_read(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
@@ -199,21 +199,21 @@ static void on_slot(void *context, const struct quo_response *response)
             target->counts =
                 (slot.added | slot.taken) != 0 || d->request.consistency.period.not_before_ms == 0;
         }
-        write_target(target);
+        write_tombstone_or_mark(target);
         return;
     }
     end_target(d);
 }
 
 /* The step that has to precede the tombstone has ended. */
-static void on_prepared(void *context, const struct quo_response *response)
+static void on_target_prepared(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict == QUO_VERDICT_WRITTEN) {
-        write_target(target);
+        write_tombstone_or_mark(target);
         return;
     }
     fail_deletion(d, response->verdict, response->refusal, &response->receipt);
@@ -222,7 +222,7 @@ static void on_prepared(void *context, const struct quo_response *response)
 
 /* The claim is closed before its entry is deleted. If the deletion is interrupted and repeated, it
  * can find the claim only through the entry. */
-static void on_claim(void *context, const struct quo_response *response)
+static void on_claim_read(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
@@ -237,7 +237,7 @@ static void on_claim(void *context, const struct quo_response *response)
     (void)quo_claim_read(response, &claim);
     if (!quo_entry_key_parse(target->key, &id) ||
         !quo_version_equal(quo_claim_shown(&claim), id.version)) {
-        write_target(target);
+        write_tombstone_or_mark(target);
         return;
     }
     target->closing = (struct quo_claim_closing){
@@ -247,7 +247,7 @@ static void on_claim(void *context, const struct quo_response *response)
         .want = &d->request.consistency,
         .opid = id.opid,
         .claim = claim,
-        .answer = on_prepared,
+        .answer = on_target_prepared,
         .context = target,
     };
     quo_claim_close(&target->closing);
@@ -265,10 +265,10 @@ static void write_void(struct doomed_record *target)
         .is_for_delete = true,
     };
 
-    submit_step(target, &request, on_prepared);
+    submit_step(target, &request, on_target_prepared);
 }
 
-static void begin_target(struct doomed_record *target)
+static void begin_deleting_target(struct doomed_record *target)
 {
     const struct quo_deletion_request *of = &target->deletion->request;
     struct quo_request read = {.type = QUO_REQUEST_GET, .key = target->key};
@@ -278,23 +278,23 @@ static void begin_target(struct doomed_record *target)
     if (target->is_deferred) {
         write_void(target);
     } else if (of->collection == QUO_COLLECTION_COUNTER && target->counts) {
-        submit_step(target, &read, on_slot);
+        submit_step(target, &read, on_slot_read);
     } else if (of->collection == QUO_COLLECTION_TIMELINE && quo_entry_key_parse(target->key, &id) &&
                id.is_keyed) {
         read.key = quo_slice(key, quo_claim_key(of->name, &id.opid, key));
-        submit_step(target, &read, on_claim);
+        submit_step(target, &read, on_claim_read);
     } else {
-        write_target(target);
+        write_tombstone_or_mark(target);
     }
 }
 
-static void begin_targets(struct deletion *d)
+static void delete_next_targets(struct deletion *d)
 {
     d->is_beginning = true;
     while (d->next < d->count && d->pending < WINDOW && !has_failed(d) &&
-           (d->next < WINDOW || !is_half_time(d))) {
+           (d->next < WINDOW || !is_half_timeout_gone(d))) {
         d->pending++;
-        begin_target(&d->targets[d->next++]);
+        begin_deleting_target(&d->targets[d->next++]);
     }
     d->is_beginning = false;
     if (d->pending == 0)
@@ -307,8 +307,8 @@ static void find_targets(struct deletion *d);
 
 /* Adds a search's receipt to the response. If the search has failed, it ends the deletion and
  * returns false. */
-static bool take_step(struct deletion *d, enum quo_verdict verdict, enum quo_status refusal,
-                      const struct quo_receipt *receipt)
+static bool check_search_result(struct deletion *d, enum quo_verdict verdict,
+                                enum quo_status refusal, const struct quo_receipt *receipt)
 {
     if (verdict == QUO_VERDICT_FOUND) {
         quo_job_then(&d->response.receipt, receipt);
@@ -319,7 +319,7 @@ static bool take_step(struct deletion *d, enum quo_verdict verdict, enum quo_sta
     return false;
 }
 
-static bool make_targets(struct deletion *d, uint32_t count, size_t key_bytes)
+static bool allocate_targets(struct deletion *d, uint32_t count, size_t key_bytes)
 {
     const size_t size = count * sizeof *d->targets + key_bytes;
 
@@ -344,11 +344,11 @@ static struct doomed_record *add_target(struct deletion *d, struct quo_slice key
 }
 
 /* Deletes the page's targets. A page with only deleted records has none, so the search goes on. */
-static void end_page(struct deletion *d, bool more, struct quo_slice upto)
+static void delete_or_search_on(struct deletion *d, bool more, struct quo_slice upto)
 {
     d->more = more;
-    if (!more || d->count > 0 || has_failed(d) || is_half_time(d)) {
-        begin_targets(d);
+    if (!more || d->count > 0 || has_failed(d) || is_half_timeout_gone(d)) {
+        delete_next_targets(d);
         return;
     }
     memcpy(d->after, upto.data, upto.len);
@@ -356,7 +356,7 @@ static void end_page(struct deletion *d, bool more, struct quo_slice upto)
     find_targets(d);
 }
 
-static void take_records(struct deletion *d, const struct quo_scan_answer *page)
+static void add_record_targets(struct deletion *d, const struct quo_scan_answer *page)
 {
     struct quo_slice last = {NULL, 0}, element;
     struct quo_version dot;
@@ -378,7 +378,7 @@ static void take_records(struct deletion *d, const struct quo_scan_answer *page)
 
 /* Makes a target of each deferred addition. Returns the key of the page's last deferred record, or
  * an empty one. */
-static struct quo_slice take_deferred(struct deletion *d, const struct quo_scan_answer *page)
+static struct quo_slice add_deferred_targets(struct deletion *d, const struct quo_scan_answer *page)
 {
     const uint32_t id = quo_collection_ns(d->request.ns->id, QUO_COLLECTION_COUNTER);
     struct quo_slice last = {NULL, 0};
@@ -405,7 +405,7 @@ static struct quo_slice take_deferred(struct deletion *d, const struct quo_scan_
 
 /* Makes a target of each slot of a counter, unless a mark on enough replicas already deletes it. A
  * mark that too few replicas show is written again unchanged. */
-static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
+static void add_slot_targets(struct deletion *d, const struct quo_scan_answer *page)
 {
     const size_t len = 2 + d->request.name.len + QUO_SLOT_KEY_SUFFIX;
     const bool is_sure = (page->receipt.stable && page->receipt.acks >= d->request.consistency.w) ||
@@ -431,62 +431,62 @@ static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
     }
 }
 
-static void on_scan(void *context, const struct quo_scan_answer *page)
+static void on_scan_page(void *context, const struct quo_scan_answer *page)
 {
     struct deletion *d = context;
     const bool is_counter = d->request.collection == QUO_COLLECTION_COUNTER;
     const bool has_spare = is_counter && page->count > 0; /* for the mark of replica 0 */
     struct quo_slice last = {NULL, 0};
 
-    if (!take_step(d, page->verdict, page->refusal, &page->receipt))
+    if (!check_search_result(d, page->verdict, page->refusal, &page->receipt))
         return;
     size_t bytes = has_spare ? page->items->key.len : 0;
     for (uint32_t i = 0; i < page->count; i++)
         bytes += page->items[i].key.len;
-    if (make_targets(d, page->count + has_spare, bytes)) {
+    if (allocate_targets(d, page->count + has_spare, bytes)) {
         if (is_counter)
-            last = take_deferred(d, page);
+            last = add_deferred_targets(d, page);
         /* Slots are left to the next page unless this one has them all, with their marks. */
         if (last.len == 0 || !page->more)
-            (is_counter ? take_slots : take_records)(d, page);
+            (is_counter ? add_slot_targets : add_record_targets)(d, page);
     }
-    end_page(d, page->more, last.len > 0 ? last : page->upto);
+    delete_or_search_on(d, page->more, last.len > 0 ? last : page->upto);
 }
 
-static void on_keys(void *context, const struct quo_list_answer *list)
+static void on_keys_listed(void *context, const struct quo_list_answer *list)
 {
     struct deletion *d = context;
     size_t bytes = 0;
 
-    if (!take_step(d, list->verdict, list->refusal, &list->receipt))
+    if (!check_search_result(d, list->verdict, list->refusal, &list->receipt))
         return;
     for (uint32_t i = 0; i < list->count; i++)
         bytes += list->keys[i].key.len;
-    if (make_targets(d, list->count, bytes)) {
+    if (allocate_targets(d, list->count, bytes)) {
         for (uint32_t i = 0; i < list->count; i++)
             add_target(d, list->keys[i].key)->counts = !list->keys[i].is_deleted;
     }
-    end_page(d, list->more, list->after);
+    delete_or_search_on(d, list->more, list->after);
 }
 
-static void on_key(void *context, const struct quo_response *response)
+static void on_single_key_read(void *context, const struct quo_response *response)
 {
     struct deletion *d = context;
     const bool is_absent = response->verdict == QUO_VERDICT_ABSENT;
 
-    if (!take_step(d, is_absent ? QUO_VERDICT_FOUND : response->verdict, response->refusal,
-                   &response->receipt))
+    if (!check_search_result(d, is_absent ? QUO_VERDICT_FOUND : response->verdict,
+                             response->refusal, &response->receipt))
         return;
-    if (make_targets(d, 1, d->request.name.len))
+    if (allocate_targets(d, 1, d->request.name.len))
         add_target(d, d->request.name)->counts = !is_absent;
-    begin_targets(d);
+    delete_next_targets(d);
 }
 
-static void on_kept(void *context, const struct quo_page_answer *page)
+static void on_page_to_keep(void *context, const struct quo_page_answer *page)
 {
     struct deletion *d = context;
 
-    if (!take_step(d, page->verdict, page->refusal, &page->receipt))
+    if (!check_search_result(d, page->verdict, page->refusal, &page->receipt))
         return;
     d->request.keep -= page->count;
     d->request.before =
@@ -524,7 +524,7 @@ static enum quo_status scan_records(struct deletion *d, const struct quo_consist
         .is_long = true,
         .consistency = *want,
     };
-    return quo_service_scan(d->job.service, &request, on_scan, d);
+    return quo_service_scan(d->job.service, &request, on_scan_page, d);
 }
 
 static enum quo_status begin_search(struct deletion *d, const struct quo_consistency *want)
@@ -537,7 +537,7 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
     if (of->is_one_key) {
         const struct quo_request read = {
             .type = QUO_REQUEST_GET, .ns = of->ns, .key = of->name, .consistency = *want};
-        return quo_service_submit(service, &read, on_key, d, &ticket);
+        return quo_service_submit(service, &read, on_single_key_read, d, &ticket);
     }
     if (of->collection == QUO_COLLECTION_NONE) {
         const struct quo_list_request list = {
@@ -547,7 +547,7 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
             .limit = QUO_SCAN_COUNT_MAX,
             .acks = QUO_MUTANT(PREFIX_LEFT_HALF) ? 0 : of->consistency.w,
             .consistency = *want};
-        return quo_service_list_sorted(service, &list, 0, on_keys, d, &job);
+        return quo_service_list_sorted(service, &list, 0, on_keys_listed, d, &job);
     }
     if (of->keep > 0) {
         const struct quo_page_request page = {.ns = of->ns,
@@ -555,7 +555,7 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
                                               .before = of->before,
                                               .limit = QUO_MIN(of->keep, QUO_SCAN_COUNT_MAX),
                                               .consistency = *want};
-        return quo_service_page(service, &page, on_kept, d, &job);
+        return quo_service_page(service, &page, on_page_to_keep, d, &job);
     }
     if (of->collection == QUO_COLLECTION_COUNTER && !quo_service_knows_deletions(service))
         return QUO_BAD_KIND;
@@ -583,7 +583,7 @@ static void find_targets(struct deletion *d)
 
 /* Raising slots */
 
-static void end_raise(struct deletion *d)
+static void end_slot_raise(struct deletion *d)
 {
     if (--d->pending > 0)
         return;
@@ -593,14 +593,14 @@ static void end_raise(struct deletion *d)
         find_targets(d);
 }
 
-static void on_raised(void *context, const struct quo_response *response)
+static void on_slot_raised(void *context, const struct quo_response *response)
 {
     struct deletion *d = context;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict != QUO_VERDICT_WRITTEN)
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-    end_raise(d);
+    end_slot_raise(d);
 }
 
 static void raise_slot(struct deletion *d, struct quo_slice prefix, uint64_t replica)
@@ -619,7 +619,7 @@ static void raise_slot(struct deletion *d, struct quo_slice prefix, uint64_t rep
     request.consistency.strong = false;
     d->pending++;
     const enum quo_status status =
-        quo_service_submit(d->job.service, &request, on_raised, d, &ticket);
+        quo_service_submit(d->job.service, &request, on_slot_raised, d, &ticket);
     if (status == QUO_OK)
         return;
     fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
@@ -645,7 +645,7 @@ static void raise_slots(struct deletion *d)
                 raise_slot(d, prefix, entry.replicas[i]);
         }
     }
-    end_raise(d);
+    end_slot_raise(d);
 }
 
 enum quo_status quo_service_delete(struct quo_service *service,

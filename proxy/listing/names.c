@@ -50,7 +50,7 @@ struct names {
     uint8_t upto[QUO_KEY_MAX];                       /* The current listing ends here. */
 };
 
-static void release(struct quo_job *job)
+static void release_names_job(struct quo_job *job)
 {
     struct names *n = QUO_CONTAINER_OF(job, struct names, job);
 
@@ -59,7 +59,7 @@ static void release(struct quo_job *job)
 }
 
 /* If a step fails after earlier ones have made progress, their results are returned as a page. */
-static void finish(struct names *n, enum quo_verdict verdict, enum quo_status refusal)
+static void finish_names_job(struct names *n, enum quo_verdict verdict, enum quo_status refusal)
 {
     const bool has_begun = n->rounds > 0 || n->count > 0;
     const struct quo_list_answer answer = {
@@ -80,21 +80,21 @@ static void finish(struct names *n, enum quo_verdict verdict, enum quo_status re
     quo_job_end(&n->job);
 }
 
-static void stand_after(struct names *n, struct quo_slice name)
+static void move_cursor_after(struct names *n, struct quo_slice name)
 {
     n->request.after = quo_slice_copy(n->after, name);
 }
 
 /* Taking in a listing */
 
-static bool is_plain(const struct names *n)
+static bool lists_plain_keys(const struct names *n)
 {
     return n->request.collection == QUO_COLLECTION_NONE;
 }
 
 /* Returns false if the key's value is certainly not a counter. If the listing did not include the
  * value, it sets *ret_is_open, so that the key is read. */
-static bool judge_value(const struct quo_listed_key *key, bool *ret_is_open)
+static bool may_be_counter(const struct quo_listed_key *key, bool *ret_is_open)
 {
     struct quo_record record;
     int64_t value;
@@ -106,18 +106,18 @@ static bool judge_value(const struct quo_listed_key *key, bool *ret_is_open)
                             quo_counter_parse(record.value, &value));
 }
 
-static bool may_not_count(const struct names *n, const struct quo_listed_key *key)
+static bool is_record_in_doubt(const struct names *n, const struct quo_listed_key *key)
 {
     if (n->request.collection == QUO_COLLECTION_COUNTER)
         return key->value_len >= QUO_MARK_KEY_SUFFIX;
     return n->request.collection == QUO_COLLECTION_TIMELINE && key->value_len > QUO_ENTRY_TAIL;
 }
 
-static void take_key(struct names *n, const struct quo_listed_key *key, uint8_t **out)
+static void add_candidate(struct names *n, const struct quo_listed_key *key, uint8_t **out)
 {
-    bool is_open = (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || may_not_count(n, key);
+    bool is_open = (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || is_record_in_doubt(n, key);
 
-    if (is_plain(n) && !judge_value(key, &is_open))
+    if (lists_plain_keys(n) && !may_be_counter(key, &is_open))
         return;
     n->candidates[n->candidate_count++] = (struct name_candidate){
         .names = n,
@@ -128,7 +128,7 @@ static void take_key(struct names *n, const struct quo_listed_key *key, uint8_t 
 }
 
 /* Returns false when out of memory. */
-static bool take_list(struct names *n, const struct quo_list_answer *list)
+static bool collect_candidates(struct names *n, const struct quo_list_answer *list)
 {
     size_t size = 0;
 
@@ -139,7 +139,7 @@ static bool take_list(struct names *n, const struct quo_list_answer *list)
         return false;
     n->candidate_count = n->next = 0;
     for (uint32_t i = 0; i < list->count; i++)
-        take_key(n, &list->keys[i], &out);
+        add_candidate(n, &list->keys[i], &out);
     n->newest = quo_version_max(n->newest, list->newest);
     n->is_last_page = !list->more;
     n->upto_len = quo_slice_copy(n->upto, list->after).len;
@@ -148,9 +148,9 @@ static bool take_list(struct names *n, const struct quo_list_answer *list)
 
 /* Checking names whose existence is uncertain */
 
-static void look(struct names *n);
+static void check_next_candidates(struct names *n);
 
-static void on_presence(void *context, const struct quo_presence *found)
+static void on_name_checked(void *context, const struct quo_presence *found)
 {
     struct name_candidate *candidate = context;
     struct names *n = candidate->names;
@@ -161,10 +161,10 @@ static void on_presence(void *context, const struct quo_presence *found)
         quo_job_beside(&n->looks, &found->receipt);
     n->pending--;
     if (!n->is_asking)
-        look(n);
+        check_next_candidates(n);
 }
 
-static void look_at(struct name_candidate *candidate)
+static void check_name_exists(struct name_candidate *candidate)
 {
     struct names *n = candidate->names;
     struct quo_presence_request request = {
@@ -178,7 +178,7 @@ static void look_at(struct name_candidate *candidate)
     request.consistency.timeout_ms = quo_job_left_ms(&n->job);
     n->pending++;
     const enum quo_status status =
-        quo_service_presence(n->job.service, &request, on_presence, candidate, &job);
+        quo_service_presence(n->job.service, &request, on_name_checked, candidate, &job);
     if (status != QUO_OK) {
         n->pending--;
         candidate->verdict = QUO_VERDICT_REFUSED;
@@ -186,28 +186,28 @@ static void look_at(struct name_candidate *candidate)
     }
 }
 
-static void judge(struct names *n);
+static void add_names_and_continue(struct names *n);
 
-static void look(struct names *n)
+static void check_next_candidates(struct names *n)
 {
     n->is_asking = true;
     while (n->next < n->candidate_count && n->pending < QUO_LIST_WINDOW) {
         struct name_candidate *candidate = &n->candidates[n->next++];
         if (candidate->is_open)
-            look_at(candidate);
+            check_name_exists(candidate);
     }
     n->is_asking = false;
     if (n->pending == 0)
-        judge(n);
+        add_names_and_continue(n);
 }
 
 /* Continuing with the next listing */
 
-static enum quo_status list(struct names *n);
+static enum quo_status list_next_page(struct names *n);
 
 /* The client can request the next page itself. No round starts after half the timeout, so that the
  * last one has time to finish. */
-static bool has_done_enough(const struct names *n)
+static bool should_end_page(const struct names *n)
 {
     return !n->more || n->count == n->limit || !n->job.is_wanted ||
            n->rounds >= QUO_SCAN_ROUNDS_MAX ||
@@ -215,7 +215,7 @@ static bool has_done_enough(const struct names *n)
 }
 
 /* Adds the names that exist to the answer, once all checks of this listing have ended. */
-static void judge(struct names *n)
+static void add_names_and_continue(struct names *n)
 {
     if (n->looks.n != 0)
         quo_job_then(&n->receipt, &n->looks);
@@ -224,26 +224,26 @@ static void judge(struct names *n)
     for (uint32_t i = 0; i < n->candidate_count; i++) {
         const struct name_candidate *candidate = &n->candidates[i];
         if (candidate->verdict != QUO_VERDICT_FOUND && candidate->verdict != QUO_VERDICT_ABSENT) {
-            finish(n, candidate->verdict, candidate->refusal);
+            finish_names_job(n, candidate->verdict, candidate->refusal);
             return;
         }
         if (candidate->verdict == QUO_VERDICT_FOUND && n->count == n->limit) {
-            finish(n, QUO_VERDICT_FOUND, QUO_OK);
+            finish_names_job(n, QUO_VERDICT_FOUND, QUO_OK);
             return;
         }
         if (candidate->verdict == QUO_VERDICT_FOUND)
             n->keys[n->count++] = (struct quo_listed_key){.key = candidate->name};
-        stand_after(n, candidate->name);
+        move_cursor_after(n, candidate->name);
     }
     n->more = !n->is_last_page;
-    stand_after(n, quo_slice(n->upto, n->upto_len));
+    move_cursor_after(n, quo_slice(n->upto, n->upto_len));
     n->rounds++;
-    /* The next listing may finish, and free `n`, before list() returns. */
-    if (has_done_enough(n) || list(n) != QUO_OK)
-        finish(n, QUO_VERDICT_FOUND, QUO_OK);
+    /* The next listing may finish, and free `n`, before list_next_page() returns. */
+    if (should_end_page(n) || list_next_page(n) != QUO_OK)
+        finish_names_job(n, QUO_VERDICT_FOUND, QUO_OK);
 }
 
-static void on_list(void *context, const struct quo_list_answer *answer)
+static void on_listing_page(void *context, const struct quo_list_answer *answer)
 {
     struct names *n = context;
 
@@ -251,25 +251,26 @@ static void on_list(void *context, const struct quo_list_answer *answer)
         quo_job_then(&n->receipt, &answer->receipt);
     if (answer->verdict != QUO_VERDICT_FOUND) {
         n->more = true;
-        finish(n, answer->verdict, answer->refusal);
-    } else if (!take_list(n, answer)) {
+        finish_names_job(n, answer->verdict, answer->refusal);
+    } else if (!collect_candidates(n, answer)) {
         n->more = true;
-        finish(n, QUO_VERDICT_REFUSED, QUO_BUSY);
+        finish_names_job(n, QUO_VERDICT_REFUSED, QUO_BUSY);
     } else {
-        look(n);
+        check_next_candidates(n);
     }
 }
 
-static enum quo_status list(struct names *n)
+static enum quo_status list_next_page(struct names *n)
 {
     struct quo_list_request request = n->request;
     struct quo_job *job;
 
     /* Most plain keys may not be counters, so a full page is requested. */
-    request.limit = is_plain(n) ? QUO_SCAN_COUNT_MAX : n->limit - n->count;
+    request.limit = lists_plain_keys(n) ? QUO_SCAN_COUNT_MAX : n->limit - n->count;
     request.consistency.timeout_ms = quo_job_left_ms(&n->job);
-    return quo_service_list_sorted(n->job.service, &request, is_plain(n) ? COUNTER_RECORD_MAX : 0,
-                                   on_list, n, &job);
+    return quo_service_list_sorted(n->job.service, &request,
+                                   lists_plain_keys(n) ? COUNTER_RECORD_MAX : 0, on_listing_page, n,
+                                   &job);
 }
 
 enum quo_status quo_service_names(struct quo_service *service,
@@ -285,17 +286,17 @@ enum quo_status quo_service_names(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct names *n = QUO_CONTAINER_OF(job, struct names, job);
-    job->release = release;
+    job->release = release_names_job;
     n->answer = answer;
     n->context = context;
     n->request = *request;
     n->limit = request->limit;
     n->request.prefix = quo_slice_copy(n->prefix, request->prefix);
-    stand_after(n, request->after);
+    move_cursor_after(n, request->after);
     n->candidates = calloc(QUO_SCAN_COUNT_MAX, sizeof *n->candidates);
     n->keys = calloc(n->limit, sizeof *n->keys);
     quo_job_begin(job, ret_job);
     if (n->candidates == NULL || n->keys == NULL)
         return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    return quo_job_begun(ret_job, list(n));
+    return quo_job_begun(ret_job, list_next_page(n));
 }

@@ -83,7 +83,7 @@ static void count_progress(uint32_t *counter)
 }
 
 /* A loop calls this when its work for the stage is done or has failed. */
-static void arrive(bool well)
+static void report_stage_done(bool well)
 {
     pthread_mutex_lock(&progress.mutex);
     progress.arrived++;
@@ -102,7 +102,7 @@ static void await_stage(enum startup_stage stage)
 }
 
 /* Called by the main thread. */
-static void await_arrivals(void)
+static void await_stage_done(void)
 {
     bool failed;
 
@@ -116,7 +116,7 @@ static void await_arrivals(void)
 }
 
 /* Called by the main thread. */
-static void enter(enum startup_stage stage)
+static void enter_stage(enum startup_stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
     progress.arrived = 0;
@@ -125,7 +125,7 @@ static void enter(enum startup_stage stage)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-static void end_turn(struct quo_turn_hook *hook)
+static void end_lanes_turn(struct quo_turn_hook *hook)
 {
     quo_lanes_end_turn(lanes, (uint32_t)(QUO_CONTAINER_OF(hook, struct worker, turn) - workers));
 }
@@ -151,7 +151,7 @@ static bool is_drained(const struct worker *worker)
            (worker->acceptor == NULL || !quo_acceptor_busy(worker->acceptor));
 }
 
-static void drain_expire(struct quo_timed *timed, uint64_t mono_us)
+static void check_drain_progress(struct quo_timed *timed, uint64_t mono_us)
 {
     struct worker *worker = QUO_CONTAINER_OF(timed, struct worker, drain_timer);
 
@@ -162,7 +162,7 @@ static void drain_expire(struct quo_timed *timed, uint64_t mono_us)
     count_progress(&progress.drained);
 }
 
-static void drain(struct quo_task *task)
+static void begin_draining(struct quo_task *task)
 {
     struct worker *worker = QUO_CONTAINER_OF(task, struct worker, drain);
 
@@ -216,7 +216,7 @@ static bool build_http(struct worker *worker)
 }
 
 /* Sets up the connections to and from the map's other proxies. */
-static bool build_peers(struct worker *worker)
+static bool build_proxy_peers(struct worker *worker)
 {
     const struct quo_peers_options proxies = {
         .loop = worker->loop,
@@ -251,7 +251,7 @@ static bool build_seats(struct worker *worker, uint32_t index)
 {
     struct quo_seats_options options = {.loops = common->sources.loops};
 
-    if (!build_peers(worker))
+    if (!build_proxy_peers(worker))
         return false;
     if (worker->proxies != NULL)
         options.proxies = quo_peers_transport(worker->proxies);
@@ -259,7 +259,7 @@ static bool build_seats(struct worker *worker, uint32_t index)
         options.acceptor = quo_acceptor_transport(worker->acceptor);
     if (lanes != NULL) {
         options.lanes = quo_lanes_transport(lanes, index);
-        worker->turn.run = end_turn;
+        worker->turn.run = end_lanes_turn;
         quo_loop_add_turn_hook(worker->loop, &worker->turn);
     }
     if (options.lanes == NULL && options.proxies == NULL && options.acceptor == NULL)
@@ -338,7 +338,7 @@ static void mover_expire(struct quo_timed *timed, uint64_t mono_us)
 }
 
 /* Each loop can change the cluster map; the first one also carries out plans. */
-static void build_updates(struct worker *worker)
+static void build_map_updates(struct worker *worker)
 {
     static struct quo_timed mover_timer = {.deadline = mover_deadline, .expire = mover_expire};
     static _Atomic uint64_t elsewhere_until_ms;
@@ -382,7 +382,7 @@ static void follow_map(struct worker *worker, struct quo_map_snapshot *newer)
         quo_proxy_check_zone(worker->map);
 }
 
-static void take_map(struct quo_task *task)
+static void adopt_map_from_inbox(struct quo_task *task)
 {
     struct worker *worker = QUO_CONTAINER_OF(task, struct worker, maps.task);
     struct quo_map_snapshot *newer = quo_map_inbox_take(&worker->maps);
@@ -404,14 +404,14 @@ static void hand_out_map(void *context, struct quo_map_snapshot *newer)
         quo_map_inbox_post(&workers[i].maps, quo_map_snapshot_hold(newer));
 }
 
-static void on_file_judged(void *context)
+static void on_map_file_judged(void *context)
 {
     (void)context;
     count_progress(&progress.judged);
 }
 
 /* Called when the nodes are known to have the first loop's map. */
-static void on_shared(void *context)
+static void on_nodes_have_map(void *context)
 {
     struct quo_map_snapshot *map = workers[0].snapshot;
 
@@ -424,7 +424,7 @@ static void on_shared(void *context)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-static void on_current(void *context, uint64_t asked_us)
+static void on_map_known_current(void *context, uint64_t asked_us)
 {
     (void)context;
     if (asked_us < atomic_load(&common->shared.current_us))
@@ -433,7 +433,7 @@ static void on_current(void *context, uint64_t asked_us)
     atomic_store(&common->shared.current_us, asked_us);
 }
 
-static void keep_map(void)
+static void open_map_keeper(void)
 {
     struct worker *worker = &workers[0];
     const struct quo_map_keeper_options options = {
@@ -444,37 +444,37 @@ static void keep_map(void)
         .newest = &worker->snapshot,
         .follow = hand_out_map,
         .object = quo_proxy_object_to_map,
-        .on_file_judged = on_file_judged,
-        .on_shared = on_shared,
-        .on_current = on_current,
+        .on_file_judged = on_map_file_judged,
+        .on_shared = on_nodes_have_map,
+        .on_current = on_map_known_current,
     };
 
     quo_map_keeper_open(&keeper, &options);
 }
 
-static bool build(struct worker *worker)
+static bool build_worker(struct worker *worker)
 {
     const uint32_t index = (uint32_t)(worker - workers);
 
     worker->snapshot = quo_map_snapshot_hold(newest_map);
     worker->map = quo_map_snapshot_copy(newest_map);
-    worker->maps.task.run = take_map;
+    worker->maps.task.run = adopt_map_from_inbox;
     worker->maps.mailbox = quo_loop_mailbox(worker->loop);
     if (worker->map == NULL)
         return false;
     if (!build_seats(worker, index) || !build_service(worker, index))
         return false;
-    build_updates(worker);
+    build_map_updates(worker);
     if (!build_http(worker))
         return false;
     if (index == 0) {
         quo_proxy_check_zone(worker->map);
-        keep_map();
+        open_map_keeper();
     }
-    worker->drain.run = drain;
+    worker->drain.run = begin_draining;
     worker->drain_check_us = UINT64_MAX;
     worker->drain_timer.deadline = drain_deadline;
-    worker->drain_timer.expire = drain_expire;
+    worker->drain_timer.expire = check_drain_progress;
     quo_loop_add_timed(worker->loop, &worker->drain_timer);
     common->sources.at[index].service = quo_service_stats(worker->service);
     common->sources.at[index].net = quo_peers_stats(worker->nodes);
@@ -487,9 +487,9 @@ static void *run_worker(void *context)
     struct worker *worker = context;
 
     worker->loop = quo_loop_new();
-    arrive(worker->loop != NULL);
+    report_stage_done(worker->loop != NULL);
     await_stage(STAGE_PARTS);
-    arrive(build(worker));
+    report_stage_done(build_worker(worker));
     await_stage(STAGE_SERVE);
     quo_loop_run(worker->loop);
     return NULL;
@@ -517,14 +517,14 @@ void quo_workers_start(struct quo_proxy_common *of_all)
         if (pthread_create(&workers[i].thread, NULL, run_worker, &workers[i]) != 0)
             quo_fail("cannot start a thread");
     }
-    await_arrivals();
+    await_stage_done();
     make_lanes();
-    enter(STAGE_PARTS);
-    await_arrivals();
-    enter(STAGE_SERVE);
+    enter_stage(STAGE_PARTS);
+    await_stage_done();
+    enter_stage(STAGE_SERVE);
 }
 
-static void take_access(struct quo_task *task)
+static void adopt_access_rules(struct quo_task *task)
 {
     quo_http_set_access(QUO_CONTAINER_OF(task, struct worker, take_access)->http, common->access);
     count_progress(&progress.judging);
@@ -537,7 +537,7 @@ void quo_workers_set_access(struct quo_access *access)
     for (uint32_t i = 0; i < common->sources.loops; i++) {
         struct quo_mailbox *mailbox = quo_loop_mailbox(workers[i].loop);
 
-        workers[i].take_access.run = take_access;
+        workers[i].take_access.run = adopt_access_rules;
         mailbox->ops->post(mailbox, &workers[i].take_access);
     }
     pthread_mutex_lock(&progress.mutex);

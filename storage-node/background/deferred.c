@@ -36,7 +36,7 @@ struct quo_deferrals {
 
 /* Flags */
 
-static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
+static struct quo_slice make_flag_key(uint32_t partition, uint8_t out[KEY_LEN])
 {
     memcpy(out, PREFIX, PREFIX_LEN);
     quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
@@ -52,14 +52,14 @@ static struct deferred_flag *raise_flag(struct quo_deferrals *d, uint32_t partit
     return flag;
 }
 
-static void note_deferred(struct quo_group *group, const struct quo_data_request *request)
+static void raise_and_store_flag(struct quo_group *group, const struct quo_data_request *request)
 {
     struct deferred_flag *flag = raise_flag(group->server->background->deferrals,
                                             request->partition, quo_version_ms(request->version));
     uint8_t key[KEY_LEN], value[8];
     flag->sequence = group->sequence;
     quo_put_u64(value, flag->oldest_ms);
-    quo_group_put(group, QUO_FAMILY_META, key_of(request->partition, key),
+    quo_group_put(group, QUO_FAMILY_META, make_flag_key(request->partition, key),
                   quo_slice(value, sizeof value));
 }
 
@@ -71,12 +71,12 @@ static void lower_flag(struct quo_server *server, struct quo_deferrals *d)
         group = quo_group_gather(server, KEY_LEN);
     if (group == NULL)
         return;
-    quo_group_delete(group, QUO_FAMILY_META, key_of(d->partition, key));
+    quo_group_delete(group, QUO_FAMILY_META, make_flag_key(d->partition, key));
     d->flags[d->partition] = (struct deferred_flag){.lowered_us = quo_mono_us(server->env)};
     d->raised--;
 }
 
-static bool visit_flag(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_stored_flag(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct quo_server *server = context;
     if (key.len == KEY_LEN && value.len == 8 &&
@@ -106,8 +106,8 @@ uint64_t quo_deferred_over_us(const struct quo_server *server, uint32_t partitio
 }
 
 /* [Q8] The retention runs only up to the moment at which no replica had a deferred record. */
-static void keep_keys(const struct quo_server *server, const struct quo_data_request *request,
-                      uint32_t *ret_s)
+static void extend_key_retention(const struct quo_server *server,
+                                 const struct quo_data_request *request, uint32_t *ret_s)
 {
     const struct quo_entry *entry = &request->entry;
     if (server->mesh == NULL || QUO_MUTANT(DEFERRED_KEY_AGES))
@@ -123,8 +123,8 @@ static void keep_keys(const struct quo_server *server, const struct quo_data_req
 }
 
 /* [Q4] After a move, readers could not tell whose notes may have the key. */
-static void allow_deferring(const struct quo_server *server, const struct quo_data_request *request,
-                            bool *ret)
+static void check_deferring_allowed(const struct quo_server *server,
+                                    const struct quo_data_request *request, bool *ret)
 {
     *ret = server->mesh != NULL && !quo_keyed_has_moved(server, request->partition, request->ns);
 }
@@ -132,15 +132,15 @@ static void allow_deferring(const struct quo_server *server, const struct quo_da
 /* Passes */
 
 /* A record that was not folded is found again by the next pass. */
-static void on_folded(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void ignore_fold_answer(struct quo_server *server, struct quo_question *question,
+                               const struct quo_peer_answer *answer)
 {
     (void)server, (void)question, (void)answer;
 }
 
 /* Returns whether it has asked a proxy, with this question. */
-static bool take_record(struct quo_server *server, const struct quo_range_entry *record,
-                        struct quo_question *question)
+static bool ask_proxy_to_fold(struct quo_server *server, const struct quo_range_entry *record,
+                              struct quo_question *question)
 {
     struct quo_deferrals *d = server->background->deferrals;
     const struct quo_entry *entry = &server->partitions[d->partition].entry;
@@ -156,10 +156,10 @@ static bool take_record(struct quo_server *server, const struct quo_range_entry 
     const uint8_t adders = QUO_MIN(entry->n, quo_entry_count_adders(entry, ns));
     return quo_slot_choose(quo_get_u64(opid.bytes), entry->replicas, adders) == server->replica &&
            !QUO_MUTANT(DEFERRED_NOT_FOLDED) &&
-           quo_mend_await_proxy(server, question, on_folded, id, key);
+           quo_mend_await_proxy(server, question, ignore_fold_answer, id, key);
 }
 
-static void take_page(struct quo_load *load)
+static void on_counters_page_read(struct quo_load *load)
 {
     struct quo_server *server = load->context;
     struct quo_deferrals *d = server->background->deferrals;
@@ -168,7 +168,7 @@ static void take_page(struct quo_load *load)
     size_t at = 0, asked = 0;
     while (is_read && asked < QUO_MENDS_MAX && quo_range_next(&d->range, &at, &record))
         if (record.key.len > QUO_STORAGE_KEY_PREFIX && record.key.len <= QUO_STORAGE_KEY_MAX)
-            asked += take_record(server, &record, &d->questions[asked]);
+            asked += ask_proxy_to_fold(server, &record, &d->questions[asked]);
     d->has_found |= !is_read;
     d->range.lo.len = 0;
     if (is_read && (d->range.more || at < d->range.len) && record.key.len < sizeof d->lo) {
@@ -181,10 +181,10 @@ static void take_page(struct quo_load *load)
     d->wake_us = quo_mono_us(server->env) + QUO_SWEEP_PAUSE_US;
 }
 
-static void read_page(struct quo_server *server, struct quo_deferrals *d, size_t lo_len)
+static void read_counters_page(struct quo_server *server, struct quo_deferrals *d, size_t lo_len)
 {
     d->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = take_page, .context = server},
+        .load = {.family = QUO_FAMILY_DATA, .done = on_counters_page_read, .context = server},
         .lo = quo_slice(d->lo, lo_len),
         .hi = quo_slice(d->hi, sizeof d->hi),
         .count_max = QUO_SWEEP_ENTRIES_MAX,
@@ -195,7 +195,7 @@ static void read_page(struct quo_server *server, struct quo_deferrals *d, size_t
     server->store->ops->range(server->store, &d->range);
 }
 
-static bool may_fold(const struct quo_server *server, uint32_t partition)
+static bool are_all_replicas_up(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t up_us;
@@ -206,10 +206,10 @@ static bool may_fold(const struct quo_server *server, uint32_t partition)
     return true;
 }
 
-static void begin_pass(struct quo_server *server, struct quo_deferrals *d)
+static void begin_fold_pass(struct quo_server *server, struct quo_deferrals *d)
 {
     while (d->partition < server->partition_count &&
-           (d->flags[d->partition].oldest_ms == 0 || !may_fold(server, d->partition)))
+           (d->flags[d->partition].oldest_ms == 0 || !are_all_replicas_up(server, d->partition)))
         d->partition++;
     if (d->partition == server->partition_count) {
         d->partition = 0;
@@ -223,7 +223,7 @@ static void begin_pass(struct quo_server *server, struct quo_deferrals *d)
     quo_put_u16(d->hi, (uint16_t)d->partition);
     d->lo[2] = QUO_COLLECTION_COUNTER;
     d->hi[2] = QUO_COLLECTION_COUNTER + 1;
-    read_page(server, d, sizeof d->hi);
+    read_counters_page(server, d, sizeof d->hi);
 }
 
 /* The task */
@@ -239,15 +239,15 @@ static uint64_t next_deadline(const struct quo_server *server)
     return d->wake_us;
 }
 
-static void end_turn(struct quo_server *server)
+static void advance_fold_pass(struct quo_server *server)
 {
     struct quo_deferrals *d = server->background->deferrals;
     if (d->raised == 0 || quo_mono_us(server->env) < next_deadline(server))
         return;
     if (!d->is_passing) {
-        begin_pass(server, d);
+        begin_fold_pass(server, d);
     } else if (d->range.lo.len > 0) {
-        read_page(server, d, d->range.lo.len);
+        read_counters_page(server, d, d->range.lo.len);
     } else {
         if (!d->has_found && d->flags[d->partition].sequence <= d->sequence)
             lower_flag(server, d);
@@ -265,7 +265,7 @@ static enum quo_status open_deferrals(struct quo_server *server,
         1, sizeof(struct quo_deferrals) + server->partition_count * sizeof(struct deferred_flag));
     if (server->background->deferrals == NULL)
         return QUO_NO_MEMORY;
-    const enum quo_status status = quo_tasks_read(server, PREFIX, visit_flag, server);
+    const enum quo_status status = quo_tasks_read(server, PREFIX, load_stored_flag, server);
     if (status != QUO_OK)
         snprintf(why, why_size, "which partitions have deferred additions cannot be read: %s",
                  quo_status_text(status));
@@ -283,7 +283,7 @@ static void free_deferrals(struct quo_server *server)
     free(d);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool is_task_idle(const struct quo_server *server)
 {
     return !server->background->deferrals->is_reading;
 }
@@ -291,10 +291,10 @@ static bool is_idle(const struct quo_server *server)
 const struct quo_node_task quo_deferred_task = {
     .open = open_deferrals,
     .free = free_deferrals,
-    .turn = end_turn,
+    .turn = advance_fold_pass,
     .deadline = next_deadline,
-    .idle = is_idle,
-    .allow_deferring = allow_deferring,
-    .on_deferred = note_deferred,
-    .keep_keys = keep_keys,
+    .idle = is_task_idle,
+    .allow_deferring = check_deferring_allowed,
+    .on_deferred = raise_and_store_flag,
+    .keep_keys = extend_key_retention,
 };

@@ -43,8 +43,8 @@ static enum quo_problem_type refusal_problem(enum quo_status refusal)
 
 /* Lists the missing nodes that are down, or those that are not: "node-2, node-3". Returns the
  * count. */
-static unsigned list_missing(const struct quo_answer_case *of, bool is_down,
-                             char out[QUO_PROBLEM_DETAIL_MAX])
+static unsigned list_missing_nodes(const struct quo_answer_case *of, bool is_down,
+                                   char out[QUO_PROBLEM_DETAIL_MAX])
 {
     const struct quo_receipt *receipt = &of->response->receipt;
     unsigned count = 0;
@@ -63,8 +63,8 @@ static unsigned list_missing(const struct quo_answer_case *of, bool is_down,
 }
 
 /* Reports how many replicas a read or write needed, how many answered, and which did not. */
-static void set_shortage(struct quo_problem *problem, enum quo_problem_type type,
-                         const struct quo_answer_case *of, const char *because)
+static void set_too_few_replies(struct quo_problem *problem, enum quo_problem_type type,
+                                const struct quo_answer_case *of, const char *because)
 {
     const struct quo_consistency *want = &of->operation->consistency;
     const struct quo_receipt *receipt = &of->response->receipt;
@@ -73,8 +73,8 @@ static void set_shortage(struct quo_problem *problem, enum quo_problem_type type
     unsigned need = receipt->need;
     unsigned got = write && receipt->replies == 0 ? receipt->acks : receipt->replies;
     char down[QUO_PROBLEM_DETAIL_MAX], silent[QUO_PROBLEM_DETAIL_MAX];
-    const unsigned down_count = list_missing(of, true, down);
-    const bool is_silent = list_missing(of, false, silent) > 0;
+    const unsigned down_count = list_missing_nodes(of, true, down);
+    const bool is_silent = list_missing_nodes(of, false, silent) > 0;
     /* Replicas that refused did answer, so "No answer yet" would be wrong. */
     const char *are_silent = of->response->refusal == QUO_OK ? " No answer yet: " : " Missing: ";
 
@@ -89,19 +89,19 @@ static void set_shortage(struct quo_problem *problem, enum quo_problem_type type
     problem->got = got;
 }
 
-static bool is_slots(const struct quo_operation *operation)
+static bool is_slot_addition(const struct quo_operation *operation)
 {
     return operation->route == QUO_ROUTE_ADD && operation->ns->kind == QUO_KIND_CRDT;
 }
 
-static bool raises_slots(const struct quo_operation *operation)
+static bool deletion_raises_slots(const struct quo_operation *operation)
 {
     return operation->route == QUO_ROUTE_COUNTER && operation->ns->kind == QUO_KIND_CRDT &&
            operation->consistency.period.not_before_ms != 0;
 }
 
 /* Enough replicas are reachable for the level, but not the one that must count this addition. */
-static void set_keeper_away(struct quo_problem *problem, const char *down)
+static void set_owner_unreachable(struct quo_problem *problem, const char *down)
 {
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                     "An addition with this Idempotency-Key belongs to one replica, which is among "
@@ -115,23 +115,24 @@ static void set_keeper_away(struct quo_problem *problem, const char *down)
 }
 
 /* The operation failed without waiting, because too few replicas were known to be reachable. */
-static void set_unreachable(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_quorum_unavailable(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_consistency *want = &of->operation->consistency;
     const struct quo_receipt *receipt = &of->response->receipt;
     const unsigned n = receipt->n != 0 ? receipt->n : want->n;
     char down[QUO_PROBLEM_DETAIL_MAX];
-    const unsigned down_count = list_missing(of, true, down);
+    const unsigned down_count = list_missing_nodes(of, true, down);
 
     if (down_count == 0) {
-        set_shortage(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, of, "the others cannot be reached");
+        set_too_few_replies(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, of,
+                            "the others cannot be reached");
         return;
     }
-    if (is_slots(of->operation) && down_count + receipt->need <= n) {
-        set_keeper_away(problem, down);
+    if (is_slot_addition(of->operation) && down_count + receipt->need <= n) {
+        set_owner_unreachable(problem, down);
         return;
     }
-    const bool needs_all = raises_slots(of->operation);
+    const bool needs_all = deletion_raises_slots(of->operation);
     const unsigned need = needs_all ? n : receipt->need;
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                     "%s %s needs %u of %u replicas, and this proxy cannot reach %s.",
@@ -141,7 +142,7 @@ static void set_unreachable(struct quo_problem *problem, const struct quo_answer
     problem->got = n - QUO_MIN(down_count, n);
 }
 
-static void set_too_old(struct quo_problem *problem, const char *unknown)
+static void set_release_too_old(struct quo_problem *problem, const char *unknown)
 {
     quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
                     "A node or proxy of an older release is connected, which knows no %s.",
@@ -151,22 +152,23 @@ static void set_too_old(struct quo_problem *problem, const char *unknown)
 
 /* A proxy sends nothing that its own map forbids. So BAD_KIND means that the nodes have another
  * map, or that they are connected to an older release, which this proxy cannot know. */
-static void set_bad_kind(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_bad_kind_problem(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_operation *operation = of->operation;
     const struct quo_namespace *ns = operation->ns;
 
-    if (is_slots(operation) && operation->consistency.period.not_after_ms != 0) {
-        set_too_old(problem, "additions with not-after");
+    if (is_slot_addition(operation) && operation->consistency.period.not_after_ms != 0) {
+        set_release_too_old(problem, "additions with not-after");
         return;
     }
-    if (raises_slots(operation)) {
-        set_too_old(problem, "deletions of counters with not-before");
+    if (deletion_raises_slots(operation)) {
+        set_release_too_old(problem, "deletions of counters with not-before");
         return;
     }
     if (operation->is_restore ||
         (operation->route == QUO_ROUTE_COUNTER && operation->method == QUO_METHOD_DELETE)) {
-        set_too_old(problem, operation->is_restore ? "appends with an id" : "deleted counters");
+        set_release_too_old(problem,
+                            operation->is_restore ? "appends with an id" : "deleted counters");
         return;
     }
     quo_problem_set(problem, QUO_PROBLEM_MAPS_DIFFER,
@@ -176,7 +178,7 @@ static void set_bad_kind(struct quo_problem *problem, const struct quo_answer_ca
 }
 
 /* Enough replicas answered for a new session, but they may lack what this session has seen. */
-static void set_unsatisfied(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_session_unsatisfied(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_receipt *receipt = &of->response->receipt;
 
@@ -188,7 +190,7 @@ static void set_unsatisfied(struct quo_problem *problem, const struct quo_answer
 }
 
 /* Returns whether the replica that owns a counter's slot refused because of the slot's content. */
-static bool is_slots_own(enum quo_status refusal)
+static bool is_slot_refusal(enum quo_status refusal)
 {
     return refusal == QUO_OUT_OF_BOUNDS || refusal == QUO_KEY_REUSED || refusal == QUO_RING_FULL ||
            refusal == QUO_HISTORY_LOST;
@@ -204,7 +206,7 @@ uint32_t quo_answer_room_s(const struct quo_answer_case *of)
     return (uint32_t)((room_ms + 999) / 1000);
 }
 
-static void set_declined(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_addition_refused(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_response *response = of->response;
     const enum quo_problem_type type = refusal_problem(response->refusal);
@@ -228,7 +230,7 @@ static const char *refusal_text(enum quo_status refusal)
 }
 
 /* Says why a write is not decided although enough replicas answered. */
-static const char *obstacle(const struct quo_response *response)
+static const char *undecided_write_text(const struct quo_response *response)
 {
     if (response->change.code == QUO_CHANGE_HISTORY_LOST)
         return "it is no longer known what earlier attempts did";
@@ -253,7 +255,7 @@ static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_a
         quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                         "A snapshot can be read only from the nodes that keep it, and this proxy "
                         "cannot reach %s.",
-                        list_missing(of, true, down) > 0 ? down : "all of them");
+                        list_missing_nodes(of, true, down) > 0 ? down : "all of them");
         problem->advice = "Retry, or take another snapshot, which will do without that node.";
     } else {
         return false;
@@ -272,44 +274,44 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
         return;
     if (refusal[0] == 0 && response->is_consensus &&
         response->receipt.replies >= response->receipt.need)
-        refusal = obstacle(response);
-    if (unknown && refusal[0] == 0 && is_slots(of->operation))
+        refusal = undecided_write_text(response);
+    if (unknown && refusal[0] == 0 && is_slot_addition(of->operation))
         refusal = "if it is sent again with its Idempotency-Key, it counts once; without one, it "
                   "may count twice";
     if (unknown) {
         /* A status of "nothing happened" would be a lie when something may have. */
-        set_shortage(problem, QUO_PROBLEM_OUTCOME_UNKNOWN, of, refusal);
+        set_too_few_replies(problem, QUO_PROBLEM_OUTCOME_UNKNOWN, of, refusal);
         problem->outcome = QUO_UNKNOWN;
         return;
     }
-    if (of->operation->bytes_held != 0 && is_slots(of->operation) &&
+    if (of->operation->bytes_held != 0 && is_slot_addition(of->operation) &&
         (response->refusal == QUO_OUT_OF_BOUNDS || response->refusal == QUO_BAD_KIND)) {
         quo_problem_quota(problem, of->operation->ns, of->operation->bytes_held);
         return;
     }
-    if (response->verdict == QUO_VERDICT_REFUSED && is_slots_own(response->refusal)) {
-        set_declined(problem, of);
+    if (response->verdict == QUO_VERDICT_REFUSED && is_slot_refusal(response->refusal)) {
+        set_addition_refused(problem, of);
         return;
     }
     switch (response->verdict) {
     case QUO_VERDICT_UNAVAILABLE:
-        set_unreachable(problem, of);
+        set_quorum_unavailable(problem, of);
         break;
     case QUO_VERDICT_TIMEOUT:
-        set_shortage(problem, QUO_PROBLEM_TIMEOUT, of, refusal);
+        set_too_few_replies(problem, QUO_PROBLEM_TIMEOUT, of, refusal);
         break;
     case QUO_VERDICT_UNSATISFIED:
-        set_unsatisfied(problem, of);
+        set_session_unsatisfied(problem, of);
         break;
     case QUO_VERDICT_REFUSED:
         if (response->refusal == QUO_BAD_KIND)
-            set_bad_kind(problem, of);
+            set_bad_kind_problem(problem, of);
         else if (response->refusal == QUO_TOO_LATE)
             quo_problem_set(problem, QUO_PROBLEM_TOO_LATE,
                             "The time of not-after has passed, by the cluster's clocks or by the "
                             "versions that it holds.");
         else
-            set_shortage(problem, refusal_problem(response->refusal), of, refusal);
+            set_too_few_replies(problem, refusal_problem(response->refusal), of, refusal);
         break;
     default:
         QUO_UNREACHABLE();
@@ -318,15 +320,15 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
 }
 
 /* Adds the link at which the client can look up the outcome of a write that timed out. */
-static void add_operation(struct quo_problem *problem, const struct quo_answer_case *of,
-                          struct quo_answer *ret)
+static void add_operation_link(struct quo_problem *problem, const struct quo_answer_case *of,
+                               struct quo_answer *ret)
 {
     const enum quo_route route = of->operation->route;
     struct quo_operation_id id;
 
     /* An addition to a slot is identified only by its Idempotency-Key, and writes to other
      * collections can be repeated without harm. */
-    if (quo_problem_info(problem->type)->status != 504 || is_slots(of->operation) ||
+    if (quo_problem_info(problem->type)->status != 504 || is_slot_addition(of->operation) ||
         (route != QUO_ROUTE_KEY && route != QUO_ROUTE_ADD && route != QUO_ROUTE_RESOLVE) ||
         !quo_method_is_write(of->operation->method) || !quo_operation_id_of(of->response, &id))
         return;
@@ -334,8 +336,8 @@ static void add_operation(struct quo_problem *problem, const struct quo_answer_c
 }
 
 /* Returns the advice after a timeout, or NULL for the default: follow the link to the operation. */
-static const char *advice_when_late(const struct quo_answer_case *of,
-                                    const struct quo_problem *problem)
+static const char *advice_after_timeout(const struct quo_answer_case *of,
+                                        const struct quo_problem *problem)
 {
     const enum quo_route route = of->operation->route;
 
@@ -361,7 +363,7 @@ void quo_answer_add_failure(struct quo_answer *answer, const struct quo_answer_c
                             struct quo_problem *problem)
 {
     if (quo_problem_info(problem->type)->status == 504)
-        problem->advice = advice_when_late(of, problem);
+        problem->advice = advice_after_timeout(of, problem);
     quo_answer_add_document(answer, problem, of->facts);
 }
 
@@ -371,7 +373,7 @@ void quo_answer_failure(const struct quo_answer_case *of, struct quo_answer *ret
 
     quo_failure_problem(of, &problem);
     quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, of);
-    add_operation(&problem, of, ret);
+    add_operation_link(&problem, of, ret);
     quo_answer_add_failure(ret, of, &problem);
 }
 

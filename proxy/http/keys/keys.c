@@ -27,7 +27,8 @@ static void answer_key(struct quo_http_exchange *exchange, const struct quo_resp
 
 /* Returns whether the requested operation is missing from its key's record and may have become a
  * note (quorate/note.h). */
-static bool may_be_noted(const struct quo_operation *operation, const struct quo_response *response)
+static bool may_have_note(const struct quo_operation *operation,
+                          const struct quo_response *response)
 {
     const bool is_read =
         response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
@@ -37,7 +38,7 @@ static bool may_be_noted(const struct quo_operation *operation, const struct quo
                                    operation->ns->retention_s);
 }
 
-static void on_note(void *context, const struct quo_response *response)
+static void on_note_read(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
 
@@ -48,7 +49,7 @@ static void on_note(void *context, const struct quo_response *response)
         answer_key(exchange, quo_note_lookup_end(exchange->kept, response));
 }
 
-static uint32_t left_ms(const struct quo_http_exchange *exchange)
+static uint32_t time_left_ms(const struct quo_http_exchange *exchange)
 {
     const uint64_t spent_ms =
         (quo_mono_us(exchange->http->env) - exchange->started_us) / 1000 + QUO_TIMEOUT_MIN_MS;
@@ -69,40 +70,40 @@ static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_re
     lookup->opid = operation->id.opid;
     exchange->kept = lookup;
     const struct quo_request request =
-        quo_note_lookup_begin(lookup, operation->key, response, left_ms(exchange), key);
+        quo_note_lookup_begin(lookup, operation->key, response, time_left_ms(exchange), key);
     quo_http_exchange_begun(exchange,
-                            quo_service_submit(exchange->http->options.service, &request, on_note,
-                                               exchange, &begun.ticket),
+                            quo_service_submit(exchange->http->options.service, &request,
+                                               on_note_read, exchange, &begun.ticket),
                             &begun);
 }
 
 /* Keys */
 
-static void on_answer(void *context, const struct quo_response *response)
+static void on_key_answer(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
 
-    if (exchange->request != NULL && may_be_noted(&exchange->operation, response))
+    if (exchange->request != NULL && may_have_note(&exchange->operation, response))
         ask_for_note(exchange, response);
     else
         answer_key(exchange, response);
 }
 
-static void on_addition(void *context, const struct quo_response *response)
+static void on_deferrable_answer(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_begun begun = {0};
 
     /* If the request is gone, so is `kept`, which was in its pool. */
     if (exchange->request == NULL ||
-        !quo_service_defer(exchange->http->options.service, exchange->kept, response, on_answer,
+        !quo_service_defer(exchange->http->options.service, exchange->kept, response, on_key_answer,
                            exchange, &begun.job))
         answer_key(exchange, response);
     else if (begun.job != NULL)
         quo_http_exchange_begun(exchange, QUO_OK, &begun);
 }
 
-static bool is_news(void *context, const struct quo_response *response)
+static bool should_end_key_wait(void *context, const struct quo_response *response)
 {
     const struct quo_http_exchange *exchange = context;
 
@@ -110,8 +111,8 @@ static bool is_news(void *context, const struct quo_response *response)
     return exchange->request == NULL || quo_answer_is_news(&exchange->operation, response);
 }
 
-static enum quo_status submit_key(struct quo_http_exchange *exchange,
-                                  const struct quo_parsed *parsed, struct quo_begun *ret)
+static enum quo_status submit_key_request(struct quo_http_exchange *exchange,
+                                          const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     struct quo_request request = quo_request_submission(parsed, parsed->request->body);
@@ -125,17 +126,17 @@ static enum quo_status submit_key(struct quo_http_exchange *exchange,
         request.may_be_deferred = true;
         *kept = request;
         kept->key = quo_http_exchange_keep(exchange, request.key);
-        return quo_service_submit(service, &request, on_addition, exchange, &ret->ticket);
+        return quo_service_submit(service, &request, on_deferrable_answer, exchange, &ret->ticket);
     }
     if (parsed->wait_ms == 0)
-        return quo_service_submit(service, &request, on_answer, exchange, &ret->ticket);
-    return quo_service_wait(service, &request, parsed->wait_ms, is_news, on_answer, exchange,
-                            &ret->ticket);
+        return quo_service_submit(service, &request, on_key_answer, exchange, &ret->ticket);
+    return quo_service_wait(service, &request, parsed->wait_ms, should_end_key_wait, on_key_answer,
+                            exchange, &ret->ticket);
 }
 
 /* Counters of kind crdt, which are the sum of their slots */
 
-static void on_sum(void *context, const struct quo_sum_answer *found)
+static void on_counter_sum(void *context, const struct quo_sum_answer *found)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -147,7 +148,7 @@ static void on_sum(void *context, const struct quo_sum_answer *found)
     quo_http_reply(exchange, found->newest);
 }
 
-static bool is_other_sum(void *context, const struct quo_sum_answer *found)
+static bool should_end_sum_wait(void *context, const struct quo_sum_answer *found)
 {
     const struct quo_http_exchange *exchange = context;
 
@@ -155,8 +156,8 @@ static bool is_other_sum(void *context, const struct quo_sum_answer *found)
            quo_answer_sum_is_news(&exchange->operation, found->response, &found->sum);
 }
 
-static enum quo_status read_sum(struct quo_http_exchange *exchange, const struct quo_parsed *parsed,
-                                struct quo_begun *ret)
+static enum quo_status submit_sum_read(struct quo_http_exchange *exchange,
+                                       const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     const struct quo_sum_request request = {
@@ -166,12 +167,12 @@ static enum quo_status read_sum(struct quo_http_exchange *exchange, const struct
     };
 
     if (parsed->wait_ms == 0)
-        return quo_service_sum(service, &request, on_sum, exchange, &ret->job);
-    return quo_service_sum_wait(service, &request, parsed->wait_ms, is_other_sum, on_sum, exchange,
-                                &ret->ticket);
+        return quo_service_sum(service, &request, on_counter_sum, exchange, &ret->job);
+    return quo_service_sum_wait(service, &request, parsed->wait_ms, should_end_sum_wait,
+                                on_counter_sum, exchange, &ret->ticket);
 }
 
-static void begin_key(struct quo_http_exchange *exchange)
+static void begin_key_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     const bool is_sum =
@@ -185,8 +186,9 @@ static void begin_key(struct quo_http_exchange *exchange)
         exchange->operation.key =
             quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
     quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange, (is_sum ? read_sum : submit_key)(exchange, parsed, &begun),
-                            &begun);
+    quo_http_exchange_begun(
+        exchange, (is_sum ? submit_sum_read : submit_key_request)(exchange, parsed, &begun),
+        &begun);
 }
 
-const struct quo_handler quo_key_handler = {quo_key_parse, begin_key};
+const struct quo_handler quo_key_handler = {quo_key_parse, begin_key_request};

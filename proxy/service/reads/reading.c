@@ -42,12 +42,12 @@ static void release_reading(struct quo_job *job)
     free(r->kept);
 }
 
-static bool is_of_snapshot(const struct reading *r)
+static bool is_snapshot_read(const struct reading *r)
 {
     return !quo_version_is_none(r->request.consistency.snapshot);
 }
 
-static bool is_read(const struct quo_response *response)
+static bool is_successful_read(const struct quo_response *response)
 {
     return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
 }
@@ -55,13 +55,14 @@ static bool is_read(const struct quo_response *response)
 /* The intent of a check is ignored, because it changes nothing that a reader sees. */
 static bool find_intent(const struct quo_response *response, struct quo_intent *ret)
 {
-    return is_read(response) && quo_intent_of(&response->record, ret) && !quo_intent_is_check(ret);
+    return is_successful_read(response) && quo_intent_of(&response->record, ret) &&
+           !quo_intent_is_check(ret);
 }
 
 /* ---- the answer ---- */
 
 /* Values expire by the time of the snapshot [I6]. */
-static void judge_as_of(struct quo_version snapshot, struct quo_response *response)
+static void expire_as_of_snapshot(struct quo_version snapshot, struct quo_response *response)
 {
     struct quo_record *record = &response->record;
     const uint64_t at_ms = QUO_MAX(quo_version_ms(snapshot), quo_version_ms(record->version));
@@ -80,10 +81,10 @@ static void finish_reading(struct reading *r, const struct quo_response *last)
 {
     struct quo_response response = *last;
 
-    if (!is_read(&response))
+    if (!is_successful_read(&response))
         response.record = (struct quo_record){.flags = 0};
-    else if (is_of_snapshot(r) && r->request.collection != QUO_COLLECTION_NOTES)
-        judge_as_of(r->request.consistency.snapshot, &response);
+    else if (is_snapshot_read(r) && r->request.collection != QUO_COLLECTION_NOTES)
+        expire_as_of_snapshot(r->request.consistency.snapshot, &response);
     response.receipt.round_trips = r->round_trips;
     response.receipt.took_us = response.elapsed_us = quo_job_elapsed_us(&r->job);
     if (quo_job_answers(&r->job))
@@ -92,7 +93,7 @@ static void finish_reading(struct reading *r, const struct quo_response *last)
 }
 
 /* Returns the level of the value beside the intent. A convoy may have answered its clients. */
-static enum quo_level level_beside(const struct reading *r)
+static enum quo_level fallback_level(const struct reading *r)
 {
     return r->intent.is_convoy ? QUO_LEVEL_EVENTUAL : QUO_LEVEL_QUORUM;
 }
@@ -101,23 +102,23 @@ static bool may_fall_back(const struct reading *r)
 {
     const enum quo_level fallback = r->request.consistency.fallback;
 
-    return fallback != 0 && fallback <= level_beside(r);
+    return fallback != 0 && fallback <= fallback_level(r);
 }
 
 /* If the request may fall back, it gets the value beside the intent. */
-static void fail_reading(struct reading *r, const struct quo_response *failure)
+static void fall_back_or_fail(struct reading *r, const struct quo_response *failure)
 {
     if (!may_fall_back(r)) {
         finish_reading(r, failure);
         return;
     }
-    quo_count(&r->job.service->stats.fallbacks[r->request.consistency.level][level_beside(r)], 1);
-    r->met.receipt.level = level_beside(r);
+    quo_count(&r->job.service->stats.fallbacks[r->request.consistency.level][fallback_level(r)], 1);
+    r->met.receipt.level = fallback_level(r);
     r->met.receipt.is_bounded = false;
     finish_reading(r, &r->met);
 }
 
-static void stop_reading(struct reading *r, enum quo_verdict verdict, enum quo_status refusal)
+static void fail_with_verdict(struct reading *r, enum quo_verdict verdict, enum quo_status refusal)
 {
     const struct quo_consistency *want = &r->request.consistency;
     const struct quo_response failure = {
@@ -127,7 +128,7 @@ static void stop_reading(struct reading *r, enum quo_verdict verdict, enum quo_s
         .receipt = {.level = want->level, .n = want->n, .need = want->r},
     };
 
-    fail_reading(r, &failure);
+    fall_back_or_fail(r, &failure);
 }
 
 /* ---- steps: after each, the job may be over ---- */
@@ -151,8 +152,8 @@ static void submit_step(struct reading *r, struct quo_request *request, quo_answ
     request->consistency.snapshot = r->request.consistency.snapshot;
     request->consistency.timeout_ms = time_left_ms(r);
     if (request->consistency.timeout_ms == 0) {
-        stop_reading(r, QUO_VERDICT_TIMEOUT, QUO_OK);
-    } else if (is_of_snapshot(r)) {
+        fail_with_verdict(r, QUO_VERDICT_TIMEOUT, QUO_OK);
+    } else if (is_snapshot_read(r)) {
         r->fetch = (struct quo_snapshot_fetch){
             .service = r->job.service, .request = *request, .answer = answer, .context = r};
         quo_snapshot_fetch(&r->fetch);
@@ -160,23 +161,23 @@ static void submit_step(struct reading *r, struct quo_request *request, quo_answ
         const enum quo_status status =
             quo_submit(r->job.service, request, NULL, answer, r, &ticket);
         if (status != QUO_OK)
-            stop_reading(r, QUO_VERDICT_REFUSED, status);
+            fail_with_verdict(r, QUO_VERDICT_REFUSED, status);
     }
 }
 
 /* Returns false if the read has failed, and the job is over. */
-static bool count_step(struct reading *r, const struct quo_response *response)
+static bool check_step_result(struct reading *r, const struct quo_response *response)
 {
     quo_receipt_count(&r->round_trips, response->receipt.round_trips);
-    if (is_read(response))
+    if (is_successful_read(response))
         return true;
-    fail_reading(r, response);
+    fall_back_or_fail(r, response);
     return false;
 }
 
 /* ---- the intent has taken effect ---- */
 
-static void on_looked(void *context, const struct quo_response *response);
+static void on_key_reread(void *context, const struct quo_response *response);
 
 static void reread_key(struct quo_sleeper *sleeper)
 {
@@ -191,10 +192,10 @@ static void reread_key(struct quo_sleeper *sleeper)
         request.consistency.strong = false;
     }
     r->looks++;
-    submit_step(r, &request, on_looked);
+    submit_step(r, &request, on_key_reread);
 }
 
-static void pause_reading(struct reading *r)
+static void sleep_then_reread(struct reading *r)
 {
     struct quo_service *service = r->job.service;
     const uint64_t pause_us = QUO_MAX(quo_hedge_typical_us(&service->phases), QUO_HELD_UNIT_US);
@@ -203,7 +204,7 @@ static void pause_reading(struct reading *r)
     quo_job_sleep(&r->job, QUO_MIN(until_us, r->job.deadline_us), reread_key);
 }
 
-static void on_carried(void *context, const struct quo_response *response)
+static void on_intent_carried_out(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
 
@@ -211,10 +212,10 @@ static void on_carried(void *context, const struct quo_response *response)
     if (response->verdict == QUO_VERDICT_WRITTEN)
         reread_key(&r->job.sleeper);
     else
-        pause_reading(r);
+        sleep_then_reread(r);
 }
 
-static void carry_intent(struct reading *r)
+static void carry_out_intent(struct reading *r)
 {
     const struct quo_part part = {.type =
                                       r->intent.is_convoy ? QUO_PART_CONVOY_CARRY : QUO_PART_CARRY,
@@ -233,36 +234,36 @@ static void carry_intent(struct reading *r)
     };
 
     QUO_PROBE(READ_CARRIED);
-    submit_step(r, &request, on_carried);
+    submit_step(r, &request, on_intent_carried_out);
 }
 
 /* The key was read again. If the intent is gone, that read is the answer. So it is if there is a
  * different intent, because that one was set after this request began. */
-static void on_looked(void *context, const struct quo_response *response)
+static void on_key_reread(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
     struct quo_intent intent;
 
-    if (!count_step(r, response))
+    if (!check_step_result(r, response))
         return;
     if (!find_intent(response, &intent) ||
         !quo_version_equal(intent.next.version, r->intent.next.version))
         finish_reading(r, response);
     else if (r->looks < LOOKS_MAX)
-        pause_reading(r);
+        sleep_then_reread(r);
     else
-        carry_intent(r);
+        carry_out_intent(r);
 }
 
 /* ---- the decision ---- */
 
 /* A snapshot shows what an applied intent makes of its key [I5]. */
-static void show_intent(struct reading *r)
+static void answer_as_if_applied(struct reading *r)
 {
     QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
     quo_passage_begin(&r->passage, r->intent.is_convoy ? &r->met.record : &r->intent.next);
     if (!quo_passage_run_all(&r->passage, r->job.service->changer, &r->intent, r->verdicts)) {
-        stop_reading(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
+        fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
         return;
     }
     r->met.record = r->passage.record;
@@ -270,7 +271,7 @@ static void show_intent(struct reading *r)
 }
 
 /* A refused line changes no value, but the lookup of its operation needs its entry. */
-static bool changes_key(struct reading *r, const struct quo_ring_entry *decision)
+static bool intent_changes_key(struct reading *r, const struct quo_ring_entry *decision)
 {
     if (!r->intent.is_convoy)
         return quo_intent_counts(&r->intent, decision);
@@ -281,22 +282,22 @@ static bool changes_key(struct reading *r, const struct quo_ring_entry *decision
 /* `decision` is NULL if there is none yet. */
 static void follow_decision(struct reading *r, const struct quo_ring_entry *decision)
 {
-    if (decision == NULL || !changes_key(r, decision)) {
+    if (decision == NULL || !intent_changes_key(r, decision)) {
         finish_reading(r, &r->met);
-    } else if (is_of_snapshot(r)) {
-        show_intent(r);
+    } else if (is_snapshot_read(r)) {
+        answer_as_if_applied(r);
     } else {
         r->decided = decision->at;
         reread_key(&r->job.sleeper);
     }
 }
 
-static void on_note(void *context, const struct quo_response *response)
+static void on_decision_note_read(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
     struct quo_ring_entry entry;
 
-    if (!count_step(r, response))
+    if (!check_step_result(r, response))
         return;
     const bool is_noted = response->verdict == QUO_VERDICT_FOUND &&
                           quo_note_decode(&response->record, &r->intent.opid, &entry) == QUO_OK;
@@ -309,7 +310,7 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
     const struct quo_namespace *ns = quo_map_namespace_by_id(r->job.service->map, r->intent.ns);
 
     if (ns == NULL || ns->kind != QUO_KIND_CAS) { /* this proxy's map is behind */
-        stop_reading(r, QUO_VERDICT_REFUSED, QUO_BUSY);
+        fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_BUSY);
         return;
     }
     struct quo_request request = {.type = QUO_REQUEST_GET,
@@ -329,23 +330,23 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
 
 /* The deciding key was read. A decision that applies to the intent is newer than the intent, so it
  * is in that key's ring, unless operations that new have already been moved out into notes. */
-static void on_deciding_key(void *context, const struct quo_response *response)
+static void on_deciding_key_read(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
     struct quo_ring_entry entry;
 
-    if (!count_step(r, response))
+    if (!check_step_result(r, response))
         return;
     if (quo_ring_find(response->record.ring, &r->intent.opid, &entry))
         follow_decision(r, &entry);
     else if (response->record.keyed_from.hlc >
              (r->intent.is_convoy ? r->intent.from : r->intent.next.version.hlc))
-        read_decision(r, QUO_COLLECTION_NOTES, on_note);
+        read_decision(r, QUO_COLLECTION_NOTES, on_decision_note_read);
     else
         follow_decision(r, NULL);
 }
 
-static void meet_intent(struct reading *r, const struct quo_response *response)
+static void begin_following_intent(struct reading *r, const struct quo_response *response)
 {
     struct quo_record *record = &r->met.record;
     struct quo_slice *parts[] = {&record->ring, &record->content_type, &record->value,
@@ -356,7 +357,7 @@ static void meet_intent(struct reading *r, const struct quo_response *response)
         record->ring.len + record->content_type.len + record->value.len + record->intent.len;
     uint8_t *at = r->kept = quo_job_hold(&r->job, size) ? malloc(size) : NULL;
     if (at == NULL) {
-        stop_reading(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
+        fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
         return;
     }
     for (size_t i = 0; i < QUO_COUNT(parts); at += parts[i++]->len) {
@@ -365,7 +366,7 @@ static void meet_intent(struct reading *r, const struct quo_response *response)
     }
     QUO_INVARIANT(quo_intent_of(record, &r->intent));
     quo_count(&r->job.service->stats.intents_read, 1);
-    read_decision(r, QUO_COLLECTION_NONE, on_deciding_key);
+    read_decision(r, QUO_COLLECTION_NONE, on_deciding_key_read);
 }
 
 /* ---- beginning ---- */
@@ -392,8 +393,8 @@ static enum quo_status make_reading(struct quo_service *service, const struct qu
 
 /* Returns whether the read must learn what became of the intent [X10]. A convoy answers before it
  * carries its intents out, so the weaker levels that promise to show answered writes ask too. */
-static bool must_follow(const struct quo_op *op, const struct quo_response *response,
-                        const struct quo_intent *intent)
+static bool must_follow_intent(const struct quo_op *op, const struct quo_response *response,
+                               const struct quo_intent *intent)
 {
     const enum quo_level level = response->receipt.level;
 
@@ -413,7 +414,7 @@ bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
     struct reading *r = NULL;
 
     if (op->type != QUO_REQUEST_GET || op->shows_intent || !find_intent(response, &intent) ||
-        !must_follow(op, response, &intent))
+        !must_follow_intent(op, response, &intent))
         return false;
     const struct quo_request request = {
         .type = QUO_REQUEST_GET,
@@ -433,19 +434,19 @@ bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
     r->round_trips = response->receipt.round_trips;
     r->job.deadline_us -= r->job.started_us - op->started_us;
     r->job.started_us = op->started_us;
-    meet_intent(r, response);
+    begin_following_intent(r, response);
     return true;
 }
 
-static void on_fetched(void *context, const struct quo_response *response)
+static void on_snapshot_fetched(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
     struct quo_intent intent;
 
-    if (!count_step(r, response))
+    if (!check_step_result(r, response))
         return;
     if (find_intent(response, &intent) && !QUO_MUTANT(SNAPSHOT_IGNORES_INTENT))
-        meet_intent(r, response);
+        begin_following_intent(r, response);
     else
         finish_reading(r, response);
 }
@@ -463,7 +464,7 @@ enum quo_status quo_reading_submit(struct quo_service *service, const struct quo
     const quo_ticket ticket = r->ticket = quo_asker_id(QUO_ASKER_READING, ++service->readings);
     struct quo_request first = r->request;
     quo_job_begin(&r->job, &job);
-    submit_step(r, &first, on_fetched);
+    submit_step(r, &first, on_snapshot_fetched);
     quo_job_begun(&job, QUO_OK);
     *ret_ticket = job != NULL ? ticket : 0;
     return QUO_OK;

@@ -36,9 +36,9 @@ static void answer_node(struct quo_service *service, uint64_t peer, uint64_t id,
         (void)quo_send_mended(service->transport, peer, id, &message);
 }
 
-static void start_waiting(struct quo_service *service);
+static void start_queued_mends(struct quo_service *service);
 
-static void end(struct quo_mend_request *mend, enum quo_status status)
+static void end_mend(struct quo_mend_request *mend, enum quo_status status)
 {
     struct quo_service *service = mend->service;
 
@@ -46,11 +46,11 @@ static void end(struct quo_mend_request *mend, enum quo_status status)
     QUO_LIST_REMOVE(service->mends.first, mend);
     service->mends.under_way--;
     free(mend);
-    start_waiting(service);
+    start_queued_mends(service);
 }
 
 /* Returns NULL if the map has no such namespace with consensus, or no longer has it. */
-static const struct quo_namespace *find_namespace(const struct quo_service *service, uint32_t id)
+static const struct quo_namespace *find_consensus_ns(const struct quo_service *service, uint32_t id)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, id);
 
@@ -59,7 +59,7 @@ static const struct quo_namespace *find_namespace(const struct quo_service *serv
 
 /* Whether the record's intent has been there for so long that nodes ask about it. One that is
  * younger is about to be settled by its proxy. */
-static bool is_abandoned(const struct quo_service *service, const struct quo_record *record)
+static bool has_abandoned_intent(const struct quo_service *service, const struct quo_record *record)
 {
     struct quo_intent intent;
 
@@ -75,11 +75,11 @@ static bool has_succeeded(const struct quo_response *response)
 static void submit_read(struct quo_mend_request *mend, enum quo_request_type type,
                         quo_answer_fn *answer)
 {
-    const struct quo_namespace *ns = find_namespace(mend->service, mend->ns);
+    const struct quo_namespace *ns = find_consensus_ns(mend->service, mend->ns);
     quo_ticket ticket;
 
     if (ns == NULL) {
-        end(mend, QUO_UNAVAILABLE);
+        end_mend(mend, QUO_UNAVAILABLE);
         return;
     }
     struct quo_request request = {
@@ -94,55 +94,55 @@ static void submit_read(struct quo_mend_request *mend, enum quo_request_type typ
         request.consistency.strong = false;
     }
     if (quo_service_submit(mend->service, &request, answer, mend, &ticket) != QUO_OK)
-        end(mend, QUO_BUSY);
+        end_mend(mend, QUO_BUSY);
 }
 
-static void settle_intent(const struct quo_mend_request *mend, const struct quo_record *record)
+static void settle_old_intent(const struct quo_mend_request *mend, const struct quo_record *record)
 {
-    const struct quo_namespace *ns = find_namespace(mend->service, mend->ns);
+    const struct quo_namespace *ns = find_consensus_ns(mend->service, mend->ns);
 
-    if (ns != NULL && is_abandoned(mend->service, record))
+    if (ns != NULL && has_abandoned_intent(mend->service, record))
         quo_settle_want_later(mend->service, ns, quo_slice(mend->key, mend->key_len), record);
 }
 
-static void on_shown(void *context, const struct quo_response *response)
+static void on_intent_read(void *context, const struct quo_response *response)
 {
-    settle_intent(context, &response->record);
-    end(context, QUO_UNAVAILABLE);
+    settle_old_intent(context, &response->record);
+    end_mend(context, QUO_UNAVAILABLE);
 }
 
 /* While a release without intents is connected, nodes accept no record that has one, not even
  * again. Reading it is enough to have the intent settled. */
-static void ended(void *context, const struct quo_response *response)
+static void on_key_settled(void *context, const struct quo_response *response)
 {
     struct quo_mend_request *mend = context;
 
     if (response->refusal == QUO_BAD_KIND) {
-        submit_read(mend, QUO_REQUEST_GET, on_shown);
+        submit_read(mend, QUO_REQUEST_GET, on_intent_read);
         return;
     }
     quo_count(&mend->service->stats.mends, has_succeeded(response));
-    settle_intent(mend, &response->record);
-    end(mend, has_succeeded(response) ? QUO_OK : QUO_UNAVAILABLE);
+    settle_old_intent(mend, &response->record);
+    end_mend(mend, has_succeeded(response) ? QUO_OK : QUO_UNAVAILABLE);
 }
 
-static void on_folded(void *context, const struct quo_response *response)
+static void on_addition_folded(void *context, const struct quo_response *response)
 {
-    end(context, response->verdict == QUO_VERDICT_WRITTEN ? QUO_OK : QUO_UNAVAILABLE);
+    end_mend(context, response->verdict == QUO_VERDICT_WRITTEN ? QUO_OK : QUO_UNAVAILABLE);
 }
 
-static void fold(struct quo_mend_request *mend)
+static void fold_deferred_addition(struct quo_mend_request *mend)
 {
     struct quo_service *service = mend->service;
     const struct quo_namespace *ns =
         quo_map_namespace_by_id(service->map, quo_collection_base(mend->ns));
 
     if (ns == NULL || ns->kind != QUO_KIND_CRDT || service->fold == NULL ||
-        !service->fold(service, ns, quo_slice(mend->key, mend->key_len), on_folded, mend))
-        end(mend, QUO_BUSY);
+        !service->fold(service, ns, quo_slice(mend->key, mend->key_len), on_addition_folded, mend))
+        end_mend(mend, QUO_BUSY);
 }
 
-static void start_waiting(struct quo_service *service)
+static void start_queued_mends(struct quo_service *service)
 {
     struct quo_mends *mends = &service->mends;
 
@@ -159,15 +159,15 @@ static void start_waiting(struct quo_service *service)
         QUO_LIST_PUSH(mends->first, mend);
         mends->under_way++;
         if (quo_collection_of(mend->ns) == QUO_COLLECTION_COUNTER)
-            fold(mend);
+            fold_deferred_addition(mend);
         else
-            submit_read(mend, QUO_REQUEST_SETTLE, ended);
+            submit_read(mend, QUO_REQUEST_SETTLE, on_key_settled);
     }
     mends->is_starting = false;
 }
 
 /* Returns whether the key may be repaired now, and if so refuses it for QUO_MEND_EVERY_MS. */
-static bool admit(struct quo_service *service, uint32_t ns, struct quo_slice key)
+static bool admit_mend(struct quo_service *service, uint32_t ns, struct quo_slice key)
 {
     struct quo_mends *mends = &service->mends;
     const uint64_t hash = quo_name_of(service->name_seed, ns, key).hash;
@@ -190,9 +190,9 @@ void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_
 
     if (quo_msg_mend_decode(frame->body, &message) != QUO_OK || message.key.len == 0)
         return;
-    if ((find_namespace(service, message.ns) != NULL ||
+    if ((find_consensus_ns(service, message.ns) != NULL ||
          quo_deferred_type_of(message.ns, message.key) != QUO_DEFERRED_NONE) &&
-        admit(service, message.ns, message.key))
+        admit_mend(service, message.ns, message.key))
         mend = malloc(sizeof *mend + message.key.len);
     if (mend == NULL) {
         answer_node(service, peer, frame->id, QUO_BUSY);
@@ -203,5 +203,5 @@ void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_
     memcpy(mend->key, message.key.data, message.key.len);
     QUO_QUEUE_APPEND(mends->oldest, mends->newest, mend);
     mends->waiting++;
-    start_waiting(service);
+    start_queued_mends(service);
 }

@@ -46,7 +46,7 @@ void quo_keyed_put(struct quo_group *group, uint32_t partition)
                   quo_slice(value, 8 + 8 * (size_t)n));
 }
 
-static bool visit(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_former_replicas(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct quo_server *server = context;
     if (key.len != KEY_LEN || value.len < 8 || value.len > 8 + 8 * QUO_REPLICAS_MAX ||
@@ -68,19 +68,19 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
 
 enum quo_status quo_keyed_open(struct quo_server *server)
 {
-    return quo_tasks_read(server, PREFIX, visit, server);
+    return quo_tasks_read(server, PREFIX, load_former_replicas, server);
 }
 
 /* Compares only the common start of the lists, because the number of replicas changes only while no
  * namespace uses more than the shorter list. */
-static bool same_adders(const struct quo_entry *a, const struct quo_entry *b)
+static bool have_same_adders(const struct quo_entry *a, const struct quo_entry *b)
 {
     return memcmp(a->replicas, b->replicas, QUO_MIN(a->n, b->n) * sizeof *a->replicas) == 0;
 }
 
 /* Returns whether a namespace with counters has new replicas that add from now on. */
-static bool has_grown(const struct quo_server *server, const struct quo_growth *previous,
-                      const struct quo_growth *next)
+static bool has_gained_adders(const struct quo_server *server, const struct quo_growth *previous,
+                              const struct quo_growth *next)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, next->ns);
     const bool ends = next->ns != 0 && next->from == 0 &&
@@ -93,8 +93,8 @@ static bool has_grown(const struct quo_server *server, const struct quo_growth *
 void quo_keyed_follow(struct quo_server *server, uint32_t partition,
                       const struct quo_entry *previous, const struct quo_entry *next)
 {
-    const bool grows = has_grown(server, &previous->growth, &next->growth);
-    if (previous->epoch == 0 || (same_adders(previous, next) && !grows))
+    const bool grows = has_gained_adders(server, &previous->growth, &next->growth);
+    if (previous->epoch == 0 || (have_same_adders(previous, next) && !grows))
         return;
     struct quo_former *former = &server->background->moves.formers[partition];
     const uint64_t now_ms = quo_wall_ms(server->env);
@@ -117,7 +117,7 @@ bool quo_keyed_has_left(const struct quo_entry *entry, struct quo_slice key)
 
 /* Equality with former owners */
 
-static bool has_come(struct quo_server *server, uint32_t partition, uint64_t replica)
+static bool check_equal_or_hurry(struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     if (replica == server->replica || quo_exchanges_equal_us(server, partition, replica) != 0)
         return true;
@@ -127,7 +127,7 @@ static bool has_come(struct quo_server *server, uint32_t partition, uint64_t rep
 
 /* Returns whether this replica has everything that the Idempotency-Key's former owner had. If that
  * owner has left or is unknown, this replica must be equal with all others. */
-static bool is_complete(struct quo_server *server, const struct quo_data_request *request)
+static bool has_old_owners_data(struct quo_server *server, const struct quo_data_request *request)
 {
     const struct quo_entry *entry = &server->partitions[request->partition].entry;
     const struct quo_former *former = &server->background->moves.formers[request->partition];
@@ -140,19 +140,20 @@ static bool is_complete(struct quo_server *server, const struct quo_data_request
         const uint64_t owner =
             quo_slot_choose(quo_get_u64(request->addition.opid.bytes), former->replicas, n);
         if (quo_replica_may_add(entry, adders, owner))
-            return has_come(server, request->partition, owner);
+            return check_equal_or_hurry(server, request->partition, owner);
     }
     for (int i = 0; i < QUO_MIN(entry->n, adders); i++)
         if (quo_entry_votes(entry, entry->replicas[i]))
-            complete = has_come(server, request->partition, entry->replicas[i]) && complete;
+            complete =
+                check_equal_or_hurry(server, request->partition, entry->replicas[i]) && complete;
     return complete;
 }
 
 /* Searching */
 
 /* Answers the request if this slot contains its Idempotency-Key, and returns whether it did. */
-static bool answer_found(struct quo_server *server, const struct quo_data_request *request,
-                         const struct quo_range_entry *entry)
+static bool answer_if_in_slot(struct quo_server *server, const struct quo_data_request *request,
+                              const struct quo_range_entry *entry)
 {
     struct quo_record record;
     struct quo_slot slot;
@@ -172,7 +173,7 @@ static bool answer_found(struct quo_server *server, const struct quo_data_reques
     return true;
 }
 
-static void judge(struct quo_slot_search *search)
+static void answer_or_start_write(struct quo_slot_search *search)
 {
     struct quo_server *server = search->server;
     struct quo_data_request *request = &search->parked->request;
@@ -185,7 +186,7 @@ static void judge(struct quo_slot_search *search)
     if (!quo_request_admit(server, request))
         return;
     while (quo_range_next(&search->range, &at, &entry))
-        if (answer_found(server, request, &entry))
+        if (answer_if_in_slot(server, request, &entry))
             return;
     request->addition.has_moved = true;
     if (search->equal)
@@ -202,17 +203,17 @@ static void free_search(struct quo_slot_search *search)
     free(search);
 }
 
-static void was_read(struct quo_load *load)
+static void on_slots_read(struct quo_load *load)
 {
     struct quo_slot_search *search = load->context;
     struct quo_server *server = search->server;
-    judge(search);
+    answer_or_start_write(search);
     QUO_CHAIN_REMOVE(server->background->moves.searches, search);
     server->background->moves.search_count--;
     free_search(search);
 }
 
-static void search(struct quo_server *server, const struct quo_data_request *request)
+static void begin_slot_search(struct quo_server *server, const struct quo_data_request *request)
 {
     struct quo_slot_search *search = NULL;
     /* The search answers from the disk, so it is refused while the entry is not on disk. */
@@ -234,9 +235,9 @@ static void search(struct quo_server *server, const struct quo_data_request *req
     memcpy(search->hi, key.data, len);
     memset(search->hi + len, 0xff, QUO_SLOT_KEY_SUFFIX);
     search->server = server;
-    search->equal = is_complete(server, request);
+    search->equal = has_old_owners_data(server, request);
     search->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = search},
+        .load = {.family = QUO_FAMILY_DATA, .done = on_slots_read, .context = search},
         .lo = quo_slice(search->lo, key.len),
         .hi = quo_slice(search->hi, key.len),
         .count_max = SLOTS_MAX,
@@ -268,7 +269,7 @@ bool quo_keyed_take(struct quo_server *server, struct quo_data_request *request)
         return true;
     if (!quo_keyed_has_moved(server, request->partition, request->ns))
         return false;
-    search(server, request);
+    begin_slot_search(server, request);
     return true;
 }
 
