@@ -191,15 +191,20 @@ class AwayTest(CounterTest):
 
     def test_additions_are_deferred_and_folded(self):
         def add_all(is_repeated):
+            """Returns whether each was deferred: a slot's version ends in its replica's id."""
+            replicas, deferred = tuple(node.replica for node in self.cluster.nodes), []
             for key in keys:
                 answer = self.client.add(self.prefix, 1, "level=quorum&timeout=5s", headers=key)
                 self.assert_added(answer)
                 self.assertEqual("Idempotent-Replayed" in answer.headers, is_repeated, answer)
+                deferred.append(not answer.receipt["version"].endswith(replicas))
+            return deferred
 
         keys, gone = [new_key() for _ in range(300)], self.prefix + "gone"
         self.cluster.nodes[2].kill()
         try:
-            add_all(False)
+            deferred = add_all(False)
+            self.assertGreater(sum(deferred), 50)
             add_all(True)
             for key in keys[:30]:
                 self.assertEqual(self.client.add(self.prefix, 2, headers=key).status, 422)
@@ -212,10 +217,13 @@ class AwayTest(CounterTest):
                 self.assert_added(self.client.add(self.prefix, 1, "level=quorum&timeout=5s"))
             snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
             self.assert_value(self.prefix, 320, f"snapshot={snapshot}")
+            # Each fold leaves a tombstone. The second counter has the first 30 keys too.
+            folded = self.count_tombstones() + sum(deferred) + sum(deferred[:30])
         finally:
             self.cluster.nodes[2].start()
-        wait_until(lambda: self.assert_value(self.prefix, 320) and self.folds(2) > 70, 30,
-                   "the replica has folded its additions")
+        self.cluster.wait_for_links()
+        wait_until(lambda: self.assert_value(self.prefix, 320) and
+                   self.count_tombstones() >= folded, 30, "the replica has folded its additions")
         add_all(True)
         self.assert_value(self.prefix, 320, "level=all&timeout=10s")
         for key in keys[:30]:
@@ -224,9 +232,9 @@ class AwayTest(CounterTest):
         names = self.client.request("GET", f"/v1/counters/social?prefix={self.prefix}").json
         self.assertEqual(names["counters"], [{"name": self.prefix}])
 
-    def folds(self, node):
-        page = self.cluster.nodes[node].get("/metrics")[2]
-        return int(re.search(rb"^quorate_node_mends_asked_total (\d+)$", page, re.M)[1])
+    def count_tombstones(self):
+        page = self.cluster.nodes[0].get("/metrics")[2]
+        return int(re.search(rb"^quorate_node_tombstones (\d+)$", page, re.M)[1])
 
     def test_a_replica_that_stands_still_counts_nothing_twice(self):
         keys = [new_key() for _ in range(12)]
