@@ -60,9 +60,10 @@ static void answer_with_newest_record(void *context, const struct quo_survey_ans
     receipt->need = (uint8_t)count;
     receipt->epoch = fetch->plan.entry.epoch;
     receipt->disk = receipt->acks;
-    receipt->stable = fetch->plan.entry.n_next == 0 &&
-                      fetch->plan.entry.growth.to <= fetch->plan.n &&
-                      receipt->disk >= fetch->plan.ws;
+    receipt->stable =
+        fetch->plan.entry.n_next == 0 &&
+        quo_entry_count_holders(&fetch->plan.entry, fetch->request.ns) == fetch->plan.n &&
+        receipt->disk >= fetch->plan.ws;
     if (receipt->replies == count) {
         const bool is_there = receipt->acks > 0 && !(response.record.flags & QUO_RECORD_TOMBSTONE);
         response.verdict = is_there ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT;

@@ -158,7 +158,8 @@ static bool may_empty_partition(const struct quo_server *server, uint32_t partit
 {
     const struct quo_partition *ours = &server->partitions[partition];
     const uint64_t leave_us = server->background->moves.leave_us[partition];
-    if (ours->adopting != NULL)
+    /* A map that lacks an earlier growth would take that namespace's records for strays [K10]. */
+    if (ours->adopting != NULL || ours->entry.growth.needs_map > server->followed.epoch)
         return false;
     if (ours->has_leftovers || ours->has_strays || (leave_us != 0 && now_us >= leave_us))
         return !quo_emptying_is_over(server, partition);
