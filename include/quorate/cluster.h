@@ -193,7 +193,7 @@ struct quo_map_plan {
     bool accept_loss; /* partitions may go on from fewer replicas than hold every completed write */
     uint8_t replicas; /* that each partition is to have, if more than the map says; else 0 */
     uint8_t n;        /* The number of replicas to which the next namespace grows; else 0. */
-    uint32_t ns;      /* That namespace's id. */
+    uint32_t ns;      /* This is that namespace's id. */
 };
 
 struct quo_map {

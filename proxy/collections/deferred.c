@@ -33,7 +33,7 @@ static void end_deferring(void *context, const struct quo_response *last)
 
     if (d->may_have_effect && response.outcome != QUO_APPLIED && response.refusal != QUO_KEY_REUSED)
         quo_job_fail(&response, response.verdict, QUO_UNKNOWN, response.refusal);
-    /* What the replica has found may be this very request. */
+    /* The replica may have found this request's own first attempt, which is no replay. */
     response.change.replayed = response.verdict == QUO_VERDICT_WRITTEN &&
                                (d->is_replayed || (last->change.replayed && !d->may_have_effect));
     response.elapsed_us = d->first_us + quo_job_elapsed_us(&d->job);
@@ -290,7 +290,7 @@ static void on_record_to_fold(void *context, const struct quo_response *response
     }
     d->addition.above = response->record.version.hlc;
     addition.write.digest = d->value.digest;
-    /* Of a void the slot takes only the key, so that a repetition does not count. */
+    /* For a void, the slot stores only the key, so that a repetition does not count. */
     if (d->type == QUO_DEFERRED_VOID)
         addition.raises_slot = choose_owner_replica(d);
     else

@@ -11,7 +11,7 @@
 #define SHARES_AT_ONCE 5u /* Most counters then need one allocation. */
 #define HAS(type) (1u << QUO_DEFERRED_##type)
 
-/* What the scan has shown of one replica. The slots have no rings. */
+/* This holds the scan's records for one replica. Its slots have no rings. */
 struct share {
     uint64_t replica;
     bool has_slot, has_mark;
@@ -19,7 +19,7 @@ struct share {
     struct quo_version noted, last; /* as quo_slot_noted and quo_slot_last return them */
 };
 
-/* What the scan has shown of one operation with deferred records. */
+/* This holds the scan's deferred records for one operation. */
 struct deferral {
     struct summing *summing;
     unsigned types;

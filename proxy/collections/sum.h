@@ -16,7 +16,7 @@ struct quo_sum_request {
     struct quo_opid opid;
 };
 
-/* What a counter knows of one operation. */
+/* This holds everything that a counter has stored about one operation. */
 struct quo_sought {
     bool is_deferred; /* It has an addition or a void, with `digest`. */
     uint64_t digest;

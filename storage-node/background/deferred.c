@@ -86,7 +86,7 @@ static bool load_stored_flag(void *context, struct quo_slice key, struct quo_sli
     return true;
 }
 
-/* What the flags hold up */
+/* Keys and notes that are kept while a flag is up */
 
 uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition)
 {
