@@ -161,6 +161,9 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
               "Partitions in which the node may still lack writes from its downtime. Proxies "
               "prefer other replicas there.",
               quo_server_behind(options->server));
+    add_gauge(text, "quorate_node_partitions_deferring",
+              "Partitions in which additions to counters wait for their replica.",
+              quo_server_count_deferring(options->server));
     quo_metric_head(text, tombstones, "gauge",
                     "Tombstones, and values with an expiry time, on this node.");
     quo_metric_value(text, tombstones, "", quo_server_tombstones(options->server));

@@ -72,4 +72,7 @@ uint64_t quo_server_changes_reach_ms(const struct quo_server *server);
  * are ready. Returns 0 if it has no connections to other nodes (no mesh). */
 uint64_t quo_server_tombstones(const struct quo_server *server);
 
+/* Returns in how many partitions this node may hold additions that wait for their replica. */
+uint32_t quo_server_count_deferring(const struct quo_server *server);
+
 #endif

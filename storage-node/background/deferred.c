@@ -86,6 +86,11 @@ static bool load_stored_flag(void *context, struct quo_slice key, struct quo_sli
     return true;
 }
 
+uint32_t quo_server_count_deferring(const struct quo_server *server)
+{
+    return server->background->deferrals->raised;
+}
+
 /* Keys and notes that are kept while a flag is up */
 
 uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition)

@@ -203,8 +203,7 @@ class AwayTest(CounterTest):
         keys, gone = [new_key() for _ in range(300)], self.prefix + "gone"
         self.cluster.nodes[2].kill()
         try:
-            deferred = add_all(False)
-            self.assertGreater(sum(deferred), 50)
+            self.assertGreater(sum(add_all(False)), 50)
             add_all(True)
             for key in keys[:30]:
                 self.assertEqual(self.client.add(self.prefix, 2, headers=key).status, 422)
@@ -217,13 +216,13 @@ class AwayTest(CounterTest):
                 self.assert_added(self.client.add(self.prefix, 1, "level=quorum&timeout=5s"))
             snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
             self.assert_value(self.prefix, 320, f"snapshot={snapshot}")
-            # Each fold leaves a tombstone. The second counter has the first 30 keys too.
-            folded = self.count_tombstones() + sum(deferred) + sum(deferred[:30])
+            self.assertGreater(self.count_deferring(self.cluster.nodes[0]), 0)
         finally:
             self.cluster.nodes[2].start()
         self.cluster.wait_for_links()
         wait_until(lambda: self.assert_value(self.prefix, 320) and
-                   self.count_tombstones() >= folded, 30, "the replica has folded its additions")
+                   not any(map(self.count_deferring, self.cluster.nodes)),
+                   30, "the replica has folded its additions")
         add_all(True)
         self.assert_value(self.prefix, 320, "level=all&timeout=10s")
         for key in keys[:30]:
@@ -232,9 +231,10 @@ class AwayTest(CounterTest):
         names = self.client.request("GET", f"/v1/counters/social?prefix={self.prefix}").json
         self.assertEqual(names["counters"], [{"name": self.prefix}])
 
-    def count_tombstones(self):
-        page = self.cluster.nodes[0].get("/metrics")[2]
-        return int(re.search(rb"^quorate_node_tombstones (\d+)$", page, re.M)[1])
+    @staticmethod
+    def count_deferring(node):
+        page = node.get("/metrics")[2]
+        return int(re.search(rb"^quorate_node_partitions_deferring (\d+)$", page, re.M)[1])
 
     def test_a_replica_that_stands_still_counts_nothing_twice(self):
         keys = [new_key() for _ in range(12)]
@@ -243,6 +243,8 @@ class AwayTest(CounterTest):
                 self.cluster.client(namespace=self.namespace).add(
                     self.prefix, 1, "level=quorum&timeout=2s", headers=keys[number])), len(keys))
             self.assert_value(self.prefix, 12, "level=quorum&timeout=10s")
+        # After a long pause the proxy has given up on the node, and must connect again.
+        self.cluster.wait_for_links()
         self.assert_value(self.prefix, 12, "level=all&timeout=10s")
 
     def test_retries_through_all_proxies(self):
