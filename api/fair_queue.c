@@ -26,8 +26,8 @@ static void charge_guaranteed_rate(struct quo_fair_queue *queue, const struct qu
         QUO_MAX(lane->guarantee_us, now_us) + item->cost * UINT64_C(1000000) / queue->guaranteed;
 }
 
-bool quo_fair_pass(struct quo_fair_queue *queue, const struct quo_fair_item *item,
-                   bool is_congested, uint64_t now_us)
+bool quo_fair_try_bypass_queue(struct quo_fair_queue *queue, const struct quo_fair_item *item,
+                               bool is_congested, uint64_t now_us)
 {
     if (!is_congested && queue->count == 0)
         return true;
@@ -83,7 +83,7 @@ void quo_fair_remove(struct quo_fair_queue *queue, struct quo_fair_item *item)
 }
 
 /* A flow that was idle starts at the present virtual time: it cannot save up its turns. */
-void quo_fair_charge(struct quo_fair_queue *queue, const struct quo_fair_item *item)
+void quo_fair_charge_namespace(struct quo_fair_queue *queue, const struct quo_fair_item *item)
 {
     struct quo_fair_flow *flow = &queue->flows[item->flow];
     struct quo_fair_lane *lane = lane_of(queue, item);
@@ -100,8 +100,8 @@ static bool is_item_served_before(struct quo_fair_queue *queue, const struct quo
                               : queue->flows[a->flow].start < queue->flows[b->flow].start;
 }
 
-struct quo_fair_item *quo_fair_take(struct quo_fair_queue *queue, bool is_congested,
-                                    uint64_t now_us, quo_fair_test_fn *has_room, void *context)
+struct quo_fair_item *quo_fair_take_next(struct quo_fair_queue *queue, bool is_congested,
+                                         uint64_t now_us, quo_fair_test_fn *has_room, void *context)
 {
     struct quo_fair_item *best = NULL;
 
@@ -123,12 +123,12 @@ struct quo_fair_item *quo_fair_take(struct quo_fair_queue *queue, bool is_conges
     struct quo_fair_flow *flow = &queue->flows[best->flow];
     queue->time = QUO_MAX(queue->time, flow->start);
     flow->lane_time = QUO_MAX(flow->lane_time, lane_of(queue, best)->start);
-    quo_fair_charge(queue, best);
+    quo_fair_charge_namespace(queue, best);
     return best;
 }
 
-struct quo_fair_item *quo_fair_take_all(struct quo_fair_queue *queue, quo_fair_test_fn *matches,
-                                        void *context)
+struct quo_fair_item *quo_fair_take_matching(struct quo_fair_queue *queue,
+                                             quo_fair_test_fn *matches, void *context)
 {
     struct quo_fair_item *taken = NULL, *previous;
 
@@ -183,5 +183,5 @@ struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64
     if (now_us - queue->searched_us < (uint64_t)queue->count * SEARCH_US_PER_ITEM)
         return take_expired_fronts(queue, now_us);
     queue->searched_us = now_us;
-    return quo_fair_take_all(queue, has_item_expired, &now_us);
+    return quo_fair_take_matching(queue, has_item_expired, &now_us);
 }

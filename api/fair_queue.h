@@ -62,8 +62,8 @@ struct quo_fair_queue {
 
 /* Returns whether the item may begin without waiting. If anything waits, or the resource behind the
  * queue `is_congested`, that is allowed only within the guaranteed rate, which is then charged. */
-bool quo_fair_pass(struct quo_fair_queue *queue, const struct quo_fair_item *item,
-                   bool is_congested, uint64_t now_us);
+bool quo_fair_try_bypass_queue(struct quo_fair_queue *queue, const struct quo_fair_item *item,
+                               bool is_congested, uint64_t now_us);
 
 /* Appends the item. Returns false if its namespace would hold more memory than is left to all
  * others. Its first item is always taken while the queue is below its limit. */
@@ -76,17 +76,19 @@ typedef bool quo_fair_test_fn(void *context, const struct quo_fair_item *item);
 /* Removes and returns the item whose turn it is, or NULL if none may begin. During congestion only
  * items within the guaranteed rate may. `has_room`, unless it is NULL, says whether the owner could
  * begin an item now. */
-struct quo_fair_item *quo_fair_take(struct quo_fair_queue *queue, bool is_congested,
-                                    uint64_t now_us, quo_fair_test_fn *has_room, void *context);
+struct quo_fair_item *quo_fair_take_next(struct quo_fair_queue *queue, bool is_congested,
+                                         uint64_t now_us, quo_fair_test_fn *has_room,
+                                         void *context);
 /* Charges a namespace for an item that begins in the turn of another, without having waited. */
-void quo_fair_charge(struct quo_fair_queue *queue, const struct quo_fair_item *item);
+void quo_fair_charge_namespace(struct quo_fair_queue *queue, const struct quo_fair_item *item);
 
 /* Removes the items for which `matches` is true, and returns them linked through `next`. */
-struct quo_fair_item *quo_fair_take_all(struct quo_fair_queue *queue, quo_fair_test_fn *matches,
-                                        void *context);
+struct quo_fair_item *quo_fair_take_matching(struct quo_fair_queue *queue,
+                                             quo_fair_test_fn *matches, void *context);
 /* Does that with the items that have expired. To keep a long queue cheap, it looks only once per
  * QUO_FAIR_SWEEP_US, and less often behind an item that has not expired: every 200 ms among 10,000.
- * The owner calls it, and quo_fair_take(), at least once per QUO_FAIR_SWEEP_US while items wait. */
+ * The owner calls it, and quo_fair_take_next(), at least once per QUO_FAIR_SWEEP_US while items
+ * wait. */
 #define QUO_FAIR_SWEEP_US 10000u
 struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64_t now_us);
 

@@ -37,17 +37,17 @@ static void read_map(const struct quo_program *program)
         if (strcmp(map->proxies[i].name, settings->name) == 0)
             common.own = i;
     }
-    if (quo_proxy_object_to_map(NULL, map, why, sizeof why) != NULL)
-        quo_program_refuse_setting(program, "name", "%s", why);
+    if (quo_proxy_check_name_in_map(NULL, map, why, sizeof why) != NULL)
+        quo_program_fail_on_setting(program, "name", "%s", why);
 }
 
 static void read_session_key(const struct quo_program *program)
 {
     if (quo_token_secret(quo_slice_of(settings->session_key), common.map->map.cluster,
                          &common.secret) != QUO_OK)
-        quo_program_refuse_setting(program, "session_key",
-                                   "must be an even number of hexadecimal digits, %u to %u",
-                                   QUO_TOKEN_SECRET_DIGITS_MIN, QUO_TOKEN_SECRET_DIGITS_MAX);
+        quo_program_fail_on_setting(program, "session_key",
+                                    "must be an even number of hexadecimal digits, %u to %u",
+                                    QUO_TOKEN_SECRET_DIGITS_MIN, QUO_TOKEN_SECRET_DIGITS_MAX);
 }
 
 static void read_origins(const struct quo_program *program)
@@ -55,7 +55,7 @@ static void read_origins(const struct quo_program *program)
     char why[WHY_MAX];
 
     if (quo_origins_parse(settings->cors_origins, &common.origins, why, sizeof why) != QUO_OK)
-        quo_program_refuse_setting(program, "cors_origins", "%s", why);
+        quo_program_fail_on_setting(program, "cors_origins", "%s", why);
 }
 
 static void read_access_again(void)
@@ -63,18 +63,18 @@ static void read_access_again(void)
     struct quo_access *before = common.access, *next;
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 
-    if (quo_access_read(settings->access, &next, why, sizeof why) != QUO_OK) {
+    if (quo_access_read_file(settings->access, &next, why, sizeof why) != QUO_OK) {
         quo_log(QUO_LOG_ERROR, "access.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the file, and send SIGHUP again\"",
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
         return;
     }
-    quo_access_succeed(next, before);
-    quo_workers_set_access(next);
+    quo_access_inherit_rate_meters(next, before);
+    quo_workers_set_access_rules(next);
     quo_access_free(before);
-    struct quo_map_snapshot *snapshot = quo_workers_map();
-    quo_proxy_log_access(next, &snapshot->map);
+    struct quo_map_snapshot *snapshot = quo_workers_acquire_newest_map();
+    quo_proxy_log_access_rules(next, &snapshot->map);
     quo_map_snapshot_release(snapshot);
 }
 
@@ -93,23 +93,24 @@ static void read_certificate(const struct quo_program *program)
     char why[WHY_MAX];
 
     if (options.clients_optional && (settings->tls_client_ca[0] == '\0' || common.access == NULL))
-        quo_program_refuse_setting(
+        quo_program_fail_on_setting(
             program, "tls.clients",
             "is optional, which needs tls.client_ca and access: without them "
             "everybody would be let in");
     if (settings->tls_certificate[0] == '\0') {
         if (settings->tls_key[0] != '\0')
-            quo_program_refuse_setting(program, "tls.key", "has no effect without tls.certificate");
+            quo_program_fail_on_setting(program, "tls.key",
+                                        "has no effect without tls.certificate");
         if (settings->tls_client_ca[0] != '\0')
-            quo_program_refuse_setting(program, "tls.client_ca",
-                                       "has no effect without tls.certificate");
+            quo_program_fail_on_setting(program, "tls.client_ca",
+                                        "has no effect without tls.certificate");
         if (!settings->listen_plain)
-            quo_program_refuse_setting(program, "listen.plain",
-                                       "is false, and without tls.certificate there is no HTTPS");
+            quo_program_fail_on_setting(program, "listen.plain",
+                                        "is false, and without tls.certificate there is no HTTPS");
         return;
     }
     if (settings->tls_key[0] == '\0')
-        quo_program_refuse_setting(program, "tls.certificate", "needs tls.key");
+        quo_program_fail_on_setting(program, "tls.certificate", "needs tls.key");
     if (quo_tls_new(&options, &common.tls, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     common.sources.tls = common.tls;
@@ -124,7 +125,7 @@ static void read_links(const struct quo_program *program)
         .authority = settings->cluster_authority,
     };
 
-    common.links = quo_program_read_links(program, &options, 0);
+    common.links = quo_program_load_link_tls(program, &options, 0);
     common.sources.links = common.links;
 }
 
@@ -145,14 +146,14 @@ static void raise_descriptors(void)
 {
     const struct quo_map *map = &common.map->map;
     const uint32_t loops = common.sources.loops;
-    const uint64_t guests = quo_proxy_is_named(&common) ? map->proxy_count * QUO_LOOPS_MAX : 0;
+    const uint64_t guests = quo_proxy_is_in_map(&common) ? map->proxy_count * QUO_LOOPS_MAX : 0;
     const uint64_t others =
         loops * (map->node_count + map->proxy_count + (uint64_t)OTHER_DESCRIPTORS) + guests;
     const uint64_t allowed = quo_program_raise_descriptors(
-        others + quo_places_wanted(settings->connections_max, loops) + loops);
+        others + quo_places_count_needed_fds(settings->connections_max, loops) + loops);
 
-    common.places =
-        quo_places_share(allowed > others ? allowed - others : 0, settings->connections_max, loops);
+    common.places = quo_places_divide_fds(allowed > others ? allowed - others : 0,
+                                          settings->connections_max, loops);
     if (common.places.connections < settings->connections_max)
         quo_log(QUO_LOG_WARN, "connections.lowered",
                 "connections_max=%" PRIu64 " wanted=%" PRIu64
@@ -165,19 +166,19 @@ static uint32_t choose_loops(void)
 {
     if (settings->loops > 0)
         return (uint32_t)settings->loops;
-    const uint32_t cores = quo_machine_measure("").cores;
+    const uint32_t cores = quo_machine_read_limits("").cores;
     return QUO_MIN(cores, QUO_LOOPS_MAX);
 }
 
 /* What other users of this machine can do. */
 static void look_for_readers(const struct quo_program *program)
 {
-    quo_warn_of_readable(settings->tls_key, "the key of the certificate");
-    quo_warn_of_readable(settings->cluster_key, "the key of the links' certificate");
+    quo_warn_if_world_readable(settings->tls_key, "the key of the certificate");
+    quo_warn_if_world_readable(settings->cluster_key, "the key of the links' certificate");
     if (common.access != NULL)
-        quo_warn_of_readable(settings->access, "who has which rights");
+        quo_warn_if_world_readable(settings->access, "who has which rights");
     if (settings->session_key[0] != '\0' && program->config != NULL)
-        quo_warn_of_readable(program->config, "session_key");
+        quo_warn_if_world_readable(program->config, "session_key");
 }
 
 /* Seconds for which a balancer may see that the proxy stops. If there is none, nobody need wait. */
@@ -197,10 +198,10 @@ static bool stop(const sigset_t *signals, int received)
 
     quo_log(QUO_LOG_INFO, "proxy.stopping", "signal=%d delay=%" PRIu64, received, delay);
     atomic_store(&common.shared.stopping, true);
-    if (delay > 0 && quo_stopping_is_told_again(signals, delay * 1000))
+    if (delay > 0 && quo_stopping_wait_for_signal(signals, delay * 1000))
         return false;
-    quo_workers_drain();
-    return quo_stopping_await(signals, QUO_HTTP_DRAIN_MS, quo_workers_drained);
+    quo_workers_begin_draining();
+    return quo_stopping_poll_until(signals, QUO_HTTP_DRAIN_MS, quo_workers_are_drained);
 }
 
 /* Meanwhile what has changed of the cluster map is kept. */
@@ -210,7 +211,7 @@ static int await_signal(const sigset_t *signals)
     int received = 0;
 
     while (received <= 0) {
-        quo_proxy_keep_map();
+        quo_proxy_save_map();
         received = settings->state[0] != '\0' ? sigtimedwait(signals, NULL, &wait)
                                               : sigwaitinfo(signals, NULL);
     }
@@ -228,7 +229,7 @@ static int await_end(const struct quo_program *program, const sigset_t *signals)
         quo_workers_read_map_file();
         if (common.tls != NULL)
             read_certificate_again();
-        quo_program_read_links_again(common.links);
+        quo_program_reload_link_tls(common.links);
         if (common.access != NULL)
             read_access_again();
         quo_notify_reloaded();
@@ -262,17 +263,17 @@ int main(int argc, char **argv)
     read_map(&program);
     read_session_key(&program);
     read_origins(&program);
-    common.access = quo_proxy_read_access(&program, &common.map->map);
+    common.access = quo_proxy_read_access_file(&program, &common.map->map);
     read_certificate(&program);
     read_links(&program);
-    common.etcd = quo_proxy_read_etcd(&program, common.map->map.cluster);
-    quo_proxy_check_hosts(&program, &common);
+    common.etcd = quo_proxy_open_etcd(&program, common.map->map.cluster);
+    quo_proxy_check_listen_hosts(&program, &common);
     if (program.check) {
         printf("settings and map are valid\n");
         return 0;
     }
     common.sources.build = QUO_BUILD;
-    common.sources.name = quo_proxy_is_named(&common) ? settings->name : "";
+    common.sources.name = quo_proxy_is_in_map(&common) ? settings->name : "";
     common.sources.loops = choose_loops();
     common.sources.clocks = &common.node_clocks;
     common.shared.bodies_max = settings->bodies_max << 20;
@@ -286,7 +287,7 @@ int main(int argc, char **argv)
     quo_log(QUO_LOG_INFO, "proxy.started",
             "host=%s port=%u tls_port=%u loops=%u name=%s release=%s build=%s",
             quo_log_quote(quo_slice_of(settings->listen_host), host, sizeof host), ports.plain,
-            ports.secure, common.sources.loops, quo_proxy_is_named(&common) ? settings->name : "-",
+            ports.secure, common.sources.loops, quo_proxy_is_in_map(&common) ? settings->name : "-",
             QUO_RELEASE, QUO_BUILD);
     quo_notify_ready();
     received = await_end(&program, &signals);

@@ -13,7 +13,8 @@ struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, u
 {
     char why[512];
     struct quo_map_snapshot *file = quo_program_read_map(path);
-    struct quo_map_snapshot *kept = quo_kept_map_read(data, &file->map, why, sizeof why);
+    struct quo_map_snapshot *kept =
+        quo_kept_map_read_if_preferred(data, &file->map, why, sizeof why);
 
     if (kept == NULL || quo_map_node(&kept->map, replica) < 0) {
         quo_map_snapshot_release(kept);
@@ -25,7 +26,7 @@ struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, u
         quo_fail("%s: epoch %u is not above that of the newest map that this node has adopted, %u: "
                  "--new-replicas needs a newer one",
                  path, (unsigned)file->map.epoch, (unsigned)kept->map.epoch);
-    quo_program_log_other_map(path, &file->map, &kept->map, why);
+    quo_program_log_map_file_unused(path, &file->map, &kept->map, why);
     quo_map_snapshot_release(file);
     return kept;
 }
@@ -43,7 +44,7 @@ bool quo_node_was_removed(const char *data)
     return access(path, F_OK) == 0;
 }
 
-void quo_node_note_removal(const char *data, bool is_removed)
+void quo_node_set_removed_marker(const char *data, bool is_removed)
 {
     char path[QUO_CONFIG_TEXT_MAX + 16];
 

@@ -16,6 +16,6 @@ struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, u
  * its data directory. Otherwise a node that is not in the map is waiting to be added. */
 bool quo_node_was_removed(const char *data);
 /* Creates or deletes that file. Errors are ignored, because the file only affects messages. */
-void quo_node_note_removal(const char *data, bool is_removed);
+void quo_node_set_removed_marker(const char *data, bool is_removed);
 
 #endif

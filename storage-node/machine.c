@@ -15,27 +15,28 @@
 #define CORES_PER_COMPACTION 2u
 #define COMPACTIONS_MOST 8u
 
-static uint64_t setting_or(uint64_t setting, uint64_t fitting)
+static uint64_t setting_or_default(uint64_t setting, uint64_t fitting)
 {
     return setting != QUO_CONFIG_AUTO ? setting : fitting;
 }
 
-struct quo_node_sizes quo_machine_share(struct quo_machine machine,
-                                        const struct quo_node_settings *settings)
+struct quo_node_sizes quo_machine_choose_node_sizes(struct quo_machine machine,
+                                                    const struct quo_node_settings *settings)
 {
-    const uint64_t memory = setting_or(settings->memory_bytes, machine.memory_bytes);
+    const uint64_t memory = setting_or_default(settings->memory_bytes, machine.memory_bytes);
     const uint64_t spare = memory - QUO_MIN(memory, MEMORY_LEAST);
     const uint32_t readers = QUO_MAX(machine.cores, READERS_LEAST);
     const uint32_t compactions = QUO_MAX(machine.cores / CORES_PER_COMPACTION, 1u);
 
     return (struct quo_node_sizes){
         .memory_bytes = memory,
-        .record_cache_bytes =
-            setting_or(settings->record_cache_bytes, CACHE_LEAST + spare / RECORD_CACHE_SHARE),
-        .cache_bytes = setting_or(settings->cache_bytes, CACHE_LEAST + spare / BLOCK_CACHE_SHARE),
+        .record_cache_bytes = setting_or_default(settings->record_cache_bytes,
+                                                 CACHE_LEAST + spare / RECORD_CACHE_SHARE),
+        .cache_bytes =
+            setting_or_default(settings->cache_bytes, CACHE_LEAST + spare / BLOCK_CACHE_SHARE),
         .reader_threads =
-            (uint32_t)setting_or(settings->reader_threads, QUO_MIN(readers, READERS_MOST)),
-        .compaction_threads = (uint32_t)setting_or(settings->compaction_threads,
-                                                   QUO_MIN(compactions, COMPACTIONS_MOST)),
+            (uint32_t)setting_or_default(settings->reader_threads, QUO_MIN(readers, READERS_MOST)),
+        .compaction_threads = (uint32_t)setting_or_default(settings->compaction_threads,
+                                                           QUO_MIN(compactions, COMPACTIONS_MOST)),
     };
 }

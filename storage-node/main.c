@@ -121,8 +121,7 @@ static void read_settings(const struct quo_node_arguments *arguments)
 
 static bool fits_grace(const struct quo_map *map)
 {
-    return settings->delete_grace_ms > quo_grace_least_ms(map) ||
-           settings->allow_short_delete_grace;
+    return settings->delete_grace_ms > quo_grace_min_ms(map) || settings->allow_short_delete_grace;
 }
 
 /* Puts the default in its place, and refuses what would bring deleted keys back. */
@@ -132,12 +131,12 @@ static void settle_grace(const struct quo_program *program, const struct quo_map
     if (!node.grace_is_set)
         settings->delete_grace_ms = quo_grace_default_ms(map);
     if (!fits_grace(map))
-        quo_program_refuse_setting(
+        quo_program_fail_on_setting(
             program, "delete_grace_ms",
             "%" PRIu64 " is too short, it must be above %" PRIu64
             ": longer than hints are kept, and than twice the longest idempotency_retention in %s; "
             "leave it out to get a value that fits",
-            settings->delete_grace_ms, quo_grace_least_ms(map), settings->map);
+            settings->delete_grace_ms, quo_grace_min_ms(map), settings->map);
 }
 
 /* A node that the map does not name yet waits to be added, where proxies and nodes will reach it.
@@ -188,8 +187,8 @@ static void read_links(const struct quo_program *program)
         .authority = settings->cluster_authority,
     };
 
-    node.links = quo_program_read_links(program, &links, node.identity.replica);
-    quo_warn_of_readable(settings->cluster_key, "the key of the links' certificate");
+    node.links = quo_program_load_link_tls(program, &links, node.identity.replica);
+    quo_warn_if_world_readable(settings->cluster_key, "the key of the links' certificate");
 }
 
 /* A running node keeps a copy of its map next to the store, and that copy says which replicas the
@@ -200,7 +199,7 @@ static const char *check_running_node(const struct quo_map *map, bool new_replic
     struct quo_map_snapshot *kept;
 
     snprintf(path, sizeof path, "%s/" QUO_KEPT_MAP_NAME, settings->data);
-    if (quo_map_snapshot_read(path, &kept, why, sizeof why) != QUO_OK)
+    if (quo_map_snapshot_read_file(path, &kept, why, sizeof why) != QUO_OK)
         return "settings and map are valid\n"
                "not checked: the store, and whether the map fits it, because the node is running "
                "and has kept no copy of its map; check again once it has stopped";
@@ -222,7 +221,8 @@ static const char *check_store(const struct quo_map *map, bool new_replicas)
     enum quo_status status = QUO_NOT_FOUND;
 
     if (quo_node_uses_rocksdb())
-        status = quo_store_rocksdb_inspect(quo_node_store_path(path), &store, why, sizeof why);
+        status =
+            quo_store_rocksdb_open_read_only(quo_node_store_path(path), &store, why, sizeof why);
     if (status == QUO_NOT_FOUND)
         return valid;
     if (status == QUO_BUSY)
@@ -258,7 +258,7 @@ _Noreturn static void accept_loss(const struct quo_node_arguments *arguments)
     if (quo_identity_read(settings->data, &node.identity, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     quo_map_snapshot_release(read_map(arguments, &node.identity));
-    if (quo_mark_accept_loss(settings->data, why, sizeof why) != QUO_OK)
+    if (quo_mark_create_accept_loss_file(settings->data, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     printf("%s will vote as soon as it is started again, whatever it has forgotten: writes that "
            "only this node and lost nodes acknowledged may be lost\n",
@@ -276,10 +276,10 @@ static void read_mark(void)
 
     if (!quo_node_uses_rocksdb())
         return;
-    if (quo_mark_read(settings->data, &node.mark, why, sizeof why) != QUO_OK)
+    if (quo_mark_read_life_file(settings->data, &node.mark, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     if (!node.mark.is_there &&
-        quo_mark_write(settings->data, QUO_BOOT_NONE, why, sizeof why) != QUO_OK)
+        quo_mark_write_life_file(settings->data, QUO_BOOT_NONE, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_WARN, "mark.failed",
                 "why=%s do=\"free disk space, and check the permissions\"",
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
@@ -301,7 +301,7 @@ static void warn_of_strangers(const char *host, const struct quo_listeners *list
     char quoted[320];
 
     node.open = quo_listeners_are_public(listeners) &&
-                (node.links == NULL || quo_member_tls_takes_plain(node.links));
+                (node.links == NULL || quo_member_tls_allows_plaintext(node.links));
     if (node.open)
         quo_log(
             QUO_LOG_WARN, "cluster.open",
@@ -365,7 +365,7 @@ static void make_server(bool new_replicas)
         .oldest_peer = quo_acceptor_oldest_peer,
         .knows = quo_acceptor_knows,
         .mark = quo_node_uses_rocksdb() ? &node.mark : NULL,
-        .accepts_loss = quo_mark_accepts_loss(settings->data),
+        .accepts_loss = quo_mark_has_accept_loss_file(settings->data),
         .keeps_changes = settings->changes_bytes > 0,
         .forgotten_ms = (uint32_t)settings->vote_wait_ms,
         .delete_grace_ms = settings->delete_grace_ms,
@@ -375,7 +375,7 @@ static void make_server(bool new_replicas)
         .memory_max = QUO_MIN(node.sizes.memory_bytes / 8, QUO_NODE_MEMORY_MAX),
     };
 
-    node.limits = quo_overload_limits_for(node.sizes.reader_threads);
+    node.limits = quo_overload_limits_for_threads(node.sizes.reader_threads);
     const enum quo_status status = quo_server_new(&options, &node.server, why, sizeof why);
     if (status != QUO_OK)
         refuse_start(status, why);
@@ -412,9 +412,9 @@ static void make_admin(void)
         .open = node.open,
         .was_removed = &node.was_removed,
         .links = node.links,
-        .engine_metrics = quo_node_engine_metrics,
-        .engine_failure = quo_node_engine_failure,
-        .engine_advice = quo_node_engine_advice,
+        .engine_metrics = quo_node_write_engine_metrics,
+        .engine_failure = quo_node_engine_last_error,
+        .engine_advice = quo_node_write_engine_advice,
     };
     uint16_t port;
 
@@ -444,20 +444,20 @@ static void write_mark(void)
 
     if (node.marked)
         return;
-    quo_server_voting(node.server, &voting);
+    quo_server_get_voting_status(node.server, &voting);
     if (quo_boot_is_none(voting.boot))
         return;
     node.marked = true;
-    if (quo_mark_write(settings->data, voting.boot, why, sizeof why) != QUO_OK)
+    if (quo_mark_write_life_file(settings->data, voting.boot, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_WARN, "mark.failed",
                 "why=%s do=\"free disk space, and check the permissions\"",
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
-    if (!quo_mark_accepts_loss(settings->data))
+    if (!quo_mark_has_accept_loss_file(settings->data))
         return;
     quo_log(QUO_LOG_WARN, "loss.accepted",
             "why=\"--accept-loss was given: the node votes with what it has\" do=\"nothing: it "
             "applies to this start only\"");
-    if (!quo_mark_loss_accepted(settings->data))
+    if (!quo_mark_remove_accept_loss_file(settings->data))
         quo_log(QUO_LOG_ERROR, "mark.failed",
                 "why=\"cannot delete %s/ACCEPT-LOSS\""
                 " do=\"delete it, or the next start votes with what it has, too\"",
@@ -490,16 +490,17 @@ static void tell_changes(void)
         quo_notify_ready();
     }
     if (failed && !node.told_failed)
-        quo_log(QUO_LOG_ERROR, "storage.failed",
-                "why=%s do=\"free space if the disk is full; otherwise check the disk, and "
-                "restart\"",
-                quo_log_quote(quo_slice_of(quo_node_engine_failure(NULL)), quoted, sizeof quoted));
+        quo_log(
+            QUO_LOG_ERROR, "storage.failed",
+            "why=%s do=\"free space if the disk is full; otherwise check the disk, and "
+            "restart\"",
+            quo_log_quote(quo_slice_of(quo_node_engine_last_error(NULL)), quoted, sizeof quoted));
     if (!failed && node.told_failed && !is_draining())
         quo_log(QUO_LOG_INFO, "storage.recovered", "name=%s", node.info.name);
     node.told_failed = failed;
     write_mark();
-    quo_voting_log_turn(&node.voting_log, node.server, node.map,
-                        quo_mono_us(quo_loop_env(node.loop)));
+    quo_voting_log_changes(&node.voting_log, node.server, node.map,
+                           quo_mono_us(quo_loop_env(node.loop)));
 }
 
 /* Checks once a second, and repeats the warning once a minute. */
@@ -576,7 +577,7 @@ static const char *object_for_grace(void *context, const struct quo_map *newer, 
              "delete_grace_ms of this node is %" PRIu64 " and must be above %" PRIu64
              ", twice the longest idempotency_retention; raise it, or leave it out, and restart "
              "the node",
-             settings->delete_grace_ms, quo_grace_least_ms(newer));
+             settings->delete_grace_ms, quo_grace_min_ms(newer));
     return out;
 }
 
@@ -591,13 +592,13 @@ static void tell_of_address(void)
         return;
     if (info->port == 0) {
         node.waits = node.was_removed = true;
-        quo_node_note_removal(settings->data, true);
+        quo_node_set_removed_marker(settings->data, true);
         quo_log(QUO_LOG_INFO, "node.removed", "name=%s do=\"switch it off\"", node.info.name);
         return;
     }
     if (node.waits) {
         node.waits = node.was_removed = false;
-        quo_node_note_removal(settings->data, false);
+        quo_node_set_removed_marker(settings->data, false);
         node.info = *info;
         quo_log(QUO_LOG_INFO, "node.added", "name=%s", info->name);
         return;
@@ -627,7 +628,7 @@ static void write_map(void)
 static bool needs_writing(const struct quo_map *newer)
 {
     return !node.keeps_map || newer->plan.accept_loss ||
-           !quo_map_is_step(&node.snapshot->map, newer);
+           !quo_map_is_plan_step(&node.snapshot->map, newer);
 }
 
 static void follow_map(void *context, struct quo_map_snapshot *newer)
@@ -638,7 +639,7 @@ static void follow_map(void *context, struct quo_map_snapshot *newer)
     if (!node.grace_is_set)
         settings->delete_grace_ms =
             QUO_MAX(settings->delete_grace_ms, quo_grace_default_ms(&newer->map));
-    quo_map_snapshot_follow(node.map, &node.snapshot, newer);
+    quo_map_snapshot_adopt_newer(node.map, &node.snapshot, newer);
     /* The server must hear that a link is down before another node takes its index. */
     quo_peers_follow_map(node.peers);
     quo_server_follow_map(node.server, node.map, settings->delete_grace_ms);
@@ -670,7 +671,7 @@ static void read_certificates_again(void)
 {
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 
-    if (quo_program_read_links_again(node.links) && node.tls != NULL &&
+    if (quo_program_reload_link_tls(node.links) && node.tls != NULL &&
         quo_tls_reload(node.tls, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_ERROR, "tls.not_reloaded",
                 "why=%s stays=\"what was read before\""
@@ -738,11 +739,11 @@ static void start(struct quo_node_arguments *arguments)
     if (quo_identity_hold(settings->data, &node.identity, &node.lock, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     node.snapshot = read_map(arguments, &node.identity);
-    node.map = quo_map_snapshot_copy(node.snapshot);
+    node.map = quo_map_snapshot_copy_map(node.snapshot);
     if (node.map == NULL)
         quo_fail("out of memory");
     read_links(&arguments->common);
-    node.sizes = quo_machine_share(quo_machine_measure(""), settings);
+    node.sizes = quo_machine_choose_node_sizes(quo_machine_read_limits(""), settings);
     const uint32_t open_tables_max = raise_descriptors();
     node.loop = quo_loop_new();
     if (node.loop == NULL)

@@ -24,26 +24,26 @@ const char *quo_node_store_path(char out[QUO_NODE_STORE_PATH_MAX])
     return out;
 }
 
-const char *quo_node_engine_failure(void *context)
+const char *quo_node_engine_last_error(void *context)
 {
     (void)context;
     if (!quo_node_uses_rocksdb())
         return "";
     /* If no commit has failed, the server refuses writes by itself. */
-    const char *failure = quo_store_rocksdb_failure(engine);
+    const char *failure = quo_store_rocksdb_last_error(engine);
     return failure[0] != '\0'
                ? failure
                : "No space left on device: disk_reserve_bytes and room to compact are kept";
 }
 
-void quo_node_engine_advice(void *context, struct quo_text *text)
+void quo_node_write_engine_advice(void *context, struct quo_text *text)
 {
     char advice[WHY_MAX];
 
     (void)context;
     if (!quo_node_uses_rocksdb())
         return;
-    quo_store_rocksdb_advice(engine, advice, sizeof advice);
+    quo_store_rocksdb_get_advice(engine, advice, sizeof advice);
     if (advice[0] != '\0')
         quo_text_add(text, "but %s\n", advice);
 }
@@ -58,7 +58,7 @@ static void write_record_cache_metrics(struct quo_text *text)
 #include "storage-node/engine/cache/cached.def"
 }
 
-void quo_node_engine_metrics(void *context, struct quo_text *text)
+void quo_node_write_engine_metrics(void *context, struct quo_text *text)
 {
     struct quo_store_figures figures;
 
@@ -67,7 +67,7 @@ void quo_node_engine_metrics(void *context, struct quo_text *text)
         return;
     if (store != engine)
         write_record_cache_metrics(text);
-    quo_store_rocksdb_figures(engine, &figures);
+    quo_store_rocksdb_get_metrics(engine, &figures);
 #include "storage-node/engine/figures.def"
 }
 #undef QUO_FIGURE

@@ -19,8 +19,8 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
                                       const struct quo_node_sizes *sizes, uint32_t open_tables_max);
 
 /* Callbacks for the admin pages, valid once the store is open. They ignore `context`. */
-const char *quo_node_engine_failure(void *context); /* "" if the engine works */
-void quo_node_engine_advice(void *context, struct quo_text *text);
-void quo_node_engine_metrics(void *context, struct quo_text *text);
+const char *quo_node_engine_last_error(void *context); /* "" if the engine works */
+void quo_node_write_engine_advice(void *context, struct quo_text *text);
+void quo_node_write_engine_metrics(void *context, struct quo_text *text);
 
 #endif

@@ -37,9 +37,9 @@ static uint32_t shuffled_partition(const struct quo_balance *b, uint32_t at)
     return at;
 }
 
-/* A node that already has a partition keeps its position in the list (quo_map_target). So with
- * zones it must not be given another position: it could upset the spread of the first replicas,
- * which are all that the smaller namespaces use. */
+/* A node that already has a partition keeps its position in the list (quo_map_get_target_entry). So
+ * with zones it must not be given another position: it could upset the spread of the first
+ * replicas, which are all that the smaller namespaces use. */
 static bool node_may_take_place(const struct quo_balance *b, uint32_t partition, uint8_t place,
                                 uint32_t number)
 {
@@ -150,7 +150,7 @@ static uint32_t count_zone_faults(const struct quo_balance *b, uint32_t partitio
 
     for (uint8_t i = 0; i < b->spread.replicas; i++)
         zones[i] = load_of(b, b->holders[partition][i])->zone;
-    return quo_spread_faults(&b->spread, zones);
+    return quo_spread_count_faults(&b->spread, zones);
 }
 
 /* Returns how many faults the list would have with the node in this position. */
@@ -505,7 +505,7 @@ static void fix_all_zone_spreads(struct quo_balance *balance)
     }
 }
 
-void quo_balance(struct quo_balance *balance, bool evenly)
+void quo_balance_replicas(struct quo_balance *balance, bool evenly)
 {
     QUO_REQUIRE(balance->spread.replicas >= 1 && balance->spread.replicas <= QUO_REPLICAS_MAX);
     count_held_replicas(balance);

@@ -18,8 +18,8 @@ struct quo_node_load {
     uint16_t zone;   /* The number of its zone (spread.h). */
     uint64_t replica;
     bool is_vacancy; /* This is not a real node: it stands in for a new position in the lists. */
-    /* The rest is for quo_balance. It sets `held` to the number of replicas that the node should
-     * have, and `least` and `most` to the range that counts as its share. */
+    /* The rest is for quo_balance_replicas. It sets `held` to the number of replicas that the node
+     * should have, and `least` and `most` to the range that counts as its share. */
     uint64_t share; /* Its unit is a fraction of a partition (PARTS in shares.c). */
     uint64_t size;  /* Proportional to the share; used to compare nodes. */
     uint32_t held, least, most;
@@ -65,10 +65,10 @@ static inline bool quo_balance_has_zones(const struct quo_balance *balance)
  * is spread over the zones and each node has its share, within 5 % or to the next whole number; an
  * empty node gets its full share. Shares follow the weights, as far as zones allow. No node holds a
  * partition twice. */
-void quo_balance(struct quo_balance *balance, bool evenly);
+void quo_balance_replicas(struct quo_balance *balance, bool evenly);
 
-/* A step of quo_balance: sets `share`, `least` and `most` of each staying node. Requires that
- * `held` is up to date. */
+/* A step of quo_balance_replicas: sets `share`, `least` and `most` of each staying node. Requires
+ * that `held` is up to date. */
 void quo_balance_set_shares(const struct quo_balance *balance);
 
 #endif

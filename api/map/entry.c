@@ -13,7 +13,7 @@ static bool has_growth(const struct quo_entry *entry)
     return (entry->growth.ns | entry->growth.needs_map) != 0;
 }
 
-size_t quo_entry_size(const struct quo_entry *entry)
+size_t quo_entry_encoded_size(const struct quo_entry *entry)
 {
     QUO_REQUIRE(entry->n <= QUO_REPLICAS_MAX && entry->n_next <= QUO_REPLICAS_MAX);
     return AT_REPLICAS + 8u * entry->n + 8u * entry->n_next + (has_growth(entry) ? GROWTH_SIZE : 0);
@@ -83,14 +83,14 @@ enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret)
         return QUO_MALFORMED;
     if ((entry.state != QUO_ENTRY_NORMAL) != (entry.n_next > 0) || entry.n_next > QUO_REPLICAS_MAX)
         return QUO_MALFORMED;
-    if (bytes.len == quo_entry_size(&entry) + GROWTH_SIZE) {
+    if (bytes.len == quo_entry_encoded_size(&entry) + GROWTH_SIZE) {
         const uint8_t *in = bytes.data + bytes.len - GROWTH_SIZE;
         entry.growth = (struct quo_growth){.ns = quo_get_u32(in + AT_NS),
                                            .needs_map = quo_get_u32(in + AT_NEEDS_MAP),
                                            .from = in[AT_FROM],
                                            .to = in[AT_TO]};
     }
-    if (bytes.len != quo_entry_size(&entry))
+    if (bytes.len != quo_entry_encoded_size(&entry))
         return QUO_MALFORMED;
     if (!decode_replica_list(bytes.data + AT_REPLICAS, entry.n, entry.replicas) ||
         !decode_replica_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next) ||
@@ -124,19 +124,19 @@ static bool list_has_replica(const uint64_t *list, uint8_t count, uint64_t repli
     return false;
 }
 
-bool quo_entry_has(const struct quo_entry *entry, uint64_t replica)
+bool quo_entry_has_replica(const struct quo_entry *entry, uint64_t replica)
 {
     return list_has_replica(entry->replicas, entry->n, replica) ||
            list_has_replica(entry->next, entry->n_next, replica);
 }
 
-bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n)
+bool quo_entry_has_in_first_n(const struct quo_entry *entry, uint64_t replica, uint8_t n)
 {
     return list_has_replica(entry->replicas, QUO_MIN(entry->n, n), replica) ||
            list_has_replica(entry->next, QUO_MIN(entry->n_next, n), replica);
 }
 
-bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica)
+bool quo_entry_is_growth_replica(const struct quo_entry *entry, uint64_t replica)
 {
     const struct quo_growth *growth = &entry->growth;
 
@@ -144,7 +144,7 @@ bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica)
            list_has_replica(entry->replicas + growth->from, growth->to - growth->from, replica);
 }
 
-uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX])
+uint8_t quo_entry_list_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX])
 {
     uint8_t count = entry->n;
 
@@ -156,14 +156,15 @@ uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_
     return count;
 }
 
-bool quo_entry_votes(const struct quo_entry *entry, uint64_t replica)
+bool quo_entry_is_voter(const struct quo_entry *entry, uint64_t replica)
 {
     return entry->state == QUO_ENTRY_GONE ? list_has_replica(entry->next, entry->n_next, replica)
-                                          : quo_entry_has(entry, replica);
+                                          : quo_entry_has_replica(entry, replica);
 }
 
-struct quo_slice quo_entry_bytes(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX])
+struct quo_slice quo_entry_encode_to_slice(const struct quo_entry *entry,
+                                           uint8_t out[QUO_ENTRY_SIZE_MAX])
 {
     quo_entry_encode(entry, out);
-    return quo_slice(out, quo_entry_size(entry));
+    return quo_slice(out, quo_entry_encoded_size(entry));
 }

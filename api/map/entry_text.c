@@ -55,7 +55,7 @@ static bool read_growth(struct quo_slice *text, struct quo_growth *ret)
     return true;
 }
 
-bool quo_entry_read(struct quo_slice text, struct quo_entry *ret)
+bool quo_entry_parse(struct quo_slice text, struct quo_entry *ret)
 {
     struct quo_entry entry = {.state = QUO_ENTRY_NORMAL};
     uint64_t epoch;
@@ -92,7 +92,7 @@ static bool resolve_replica_ids(uint64_t *places, uint8_t count, const struct qu
     return true;
 }
 
-bool quo_entry_name_replicas(struct quo_entry *entry, const struct quo_map *map)
+bool quo_entry_resolve_replica_ids(struct quo_entry *entry, const struct quo_map *map)
 {
     return entry->epoch <= map->epoch && entry->n >= map->replicas &&
            (entry->state == QUO_ENTRY_NORMAL || entry->n_next >= map->replicas) &&
@@ -111,8 +111,8 @@ static void write_node_list(struct quo_sentence *text, const uint64_t *replicas,
     }
 }
 
-void quo_entry_write(const struct quo_entry *entry, const struct quo_map *map,
-                     char out[QUO_ENTRY_TEXT_MAX])
+void quo_entry_format(const struct quo_entry *entry, const struct quo_map *map,
+                      char out[QUO_ENTRY_TEXT_MAX])
 {
     struct quo_sentence text = quo_sentence(out, QUO_ENTRY_TEXT_MAX);
     const struct quo_growth *growth = &entry->growth;
@@ -131,13 +131,14 @@ void quo_entry_write(const struct quo_entry *entry, const struct quo_map *map,
     }
 }
 
-bool quo_wanted_write(const struct quo_map *map, uint32_t partition, char out[QUO_ENTRY_TEXT_MAX])
+bool quo_map_format_target(const struct quo_map *map, uint32_t partition,
+                           char out[QUO_ENTRY_TEXT_MAX])
 {
     const struct quo_entry *entry = &map->entries[partition];
     struct quo_sentence text = quo_sentence(out, QUO_ENTRY_TEXT_MAX);
     struct quo_entry target;
 
-    quo_map_target(map, partition, &target);
+    quo_map_get_target_entry(map, partition, &target);
     if (entry->state == QUO_ENTRY_NORMAL && quo_entry_same_replicas(&target, entry))
         return false;
     quo_sentence_number(&text, partition);
@@ -146,7 +147,7 @@ bool quo_wanted_write(const struct quo_map *map, uint32_t partition, char out[QU
     return true;
 }
 
-bool quo_wanted_read(struct quo_slice text, struct quo_map *map)
+bool quo_map_parse_target(struct quo_slice text, struct quo_map *map)
 {
     uint64_t partition, places[QUO_REPLICAS_MAX];
     uint8_t count;
@@ -159,7 +160,7 @@ bool quo_wanted_read(struct quo_slice text, struct quo_map *map)
     return true;
 }
 
-bool quo_wanted_check(const struct quo_map *map, uint32_t partition)
+bool quo_map_is_target_valid(const struct quo_map *map, uint32_t partition)
 {
     const uint16_t *numbers = map->wanted[partition];
     const uint8_t replicas = quo_map_planned_replicas(map);
@@ -175,7 +176,7 @@ bool quo_wanted_check(const struct quo_map *map, uint32_t partition)
                 return false;
         }
     }
-    quo_map_target(map, partition, &target);
+    quo_map_get_target_entry(map, partition, &target);
     for (uint8_t i = 0; i < target.n; i++) {
         if (map->nodes[quo_map_node(map, target.replicas[i])].leaving)
             return false;

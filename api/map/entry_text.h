@@ -11,24 +11,25 @@
 #define QUO_ENTRY_TEXT_MAX (11u + 2u * QUO_REPLICAS_MAX * 4u + QUO_GROWTH_TEXT_MAX + 1u)
 
 /* Parses an entry, and returns false if it is malformed. The result has node indices plus 1 in
- * place of replica ids, until quo_entry_name_replicas is called. */
-bool quo_entry_read(struct quo_slice text, struct quo_entry *ret);
+ * place of replica ids, until quo_entry_resolve_replica_ids is called. */
+bool quo_entry_parse(struct quo_slice text, struct quo_entry *ret);
 /* Replaces the node numbers by replica ids. Returns false, with the entry undefined, if a node does
  * not exist or is in a list twice, if a list is shorter than the map's number of replicas, or if
  * the epoch is above the map's. */
-bool quo_entry_name_replicas(struct quo_entry *entry, const struct quo_map *map);
+bool quo_entry_resolve_replica_ids(struct quo_entry *entry, const struct quo_map *map);
 /* Writes the text. Requires that all replicas are nodes of the map. */
-void quo_entry_write(const struct quo_entry *entry, const struct quo_map *map,
-                     char out[QUO_ENTRY_TEXT_MAX]);
+void quo_entry_format(const struct quo_entry *entry, const struct quo_map *map,
+                      char out[QUO_ENTRY_TEXT_MAX]);
 
 /* Writes a plan's target for a partition as in a map file: "17:0,1,3" gives the partition and the
  * indices of its nodes. Writes nothing and returns false if the partition is at its target and not
  * moving. Requires a map with a plan. */
-bool quo_wanted_write(const struct quo_map *map, uint32_t partition, char out[QUO_ENTRY_TEXT_MAX]);
+bool quo_map_format_target(const struct quo_map *map, uint32_t partition,
+                           char out[QUO_ENTRY_TEXT_MAX]);
 /* Parses such a text into `wanted`. Returns false if it is malformed or repeats a partition. */
-bool quo_wanted_read(struct quo_slice text, struct quo_map *map);
+bool quo_map_parse_target(struct quo_slice text, struct quo_map *map);
 /* Returns whether the partition's target has the planned number of distinct nodes, none of them
  * leaving. Requires a map whose entries name its nodes. */
-bool quo_wanted_check(const struct quo_map *map, uint32_t partition);
+bool quo_map_is_target_valid(const struct quo_map *map, uint32_t partition);
 
 #endif

@@ -112,7 +112,7 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
     return QUO_OK;
 }
 
-static bool same_replicas(const struct quo_entry *a, const struct quo_entry *b)
+static bool have_same_state_and_replicas(const struct quo_entry *a, const struct quo_entry *b)
 {
     return a->state == b->state && quo_entry_same_replicas(a, b) && a->n_next == b->n_next &&
            memcmp(a->next, b->next, a->n_next * sizeof *a->next) == 0;
@@ -125,7 +125,7 @@ static const char *name_missing_node(const struct quo_map *map, const struct quo
 {
     for (uint8_t i = 0; i < with->n; i++) {
         const int node = quo_map_node(map, with->replicas[i]);
-        if (!quo_entry_has(without, with->replicas[i]) && node >= 0)
+        if (!quo_entry_has_replica(without, with->replicas[i]) && node >= 0)
             return map->nodes[node].name;
     }
     return "none";
@@ -133,8 +133,8 @@ static const char *name_missing_node(const struct quo_map *map, const struct quo
 
 /* For each partition, the entry with the higher epoch counts [C7]. Otherwise a copy of an older map
  * with a raised epoch would bring back replicas that have given their data away. */
-enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_map *newer,
-                                    char *why, size_t why_size)
+enum quo_status quo_map_check_no_moves_lost(const struct quo_map *map, const struct quo_map *newer,
+                                            char *why, size_t why_size)
 {
     if (!quo_map_has_entries(newer))
         return quo_map_has_entries(map)
@@ -143,7 +143,7 @@ enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_
                    : QUO_OK;
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i], *next = &newer->entries[i];
-        if (next->epoch <= entry->epoch && !same_replicas(entry, next))
+        if (next->epoch <= entry->epoch && !have_same_state_and_replicas(entry, next))
             return REFUSE("entries: partitions have moved since this map was made; take the "
                           "newest, GET /v1/cluster/map, and change that one");
     }
@@ -171,7 +171,7 @@ static enum quo_status check_same_replicas(const struct quo_map *map, const stru
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i], *next = &newer->entries[i];
-        if (!same_replicas(entry, next))
+        if (!have_same_state_and_replicas(entry, next))
             return REFUSE("nodes: the map gives partitions to other replicas (without: ",
                           name_missing_node(map, entry, next),
                           "; new: ", name_missing_node(newer, next, entry),
@@ -190,12 +190,12 @@ static enum quo_status check_same_replicas(const struct quo_map *map, const stru
 
 /* Some refusals advise a restart with this map. So the errors that a restart cannot fix are checked
  * first. */
-enum quo_status quo_map_may_follow(const struct quo_map *map, const struct quo_map *newer,
-                                   bool in_force, char *why, size_t why_size)
+enum quo_status quo_map_check_successor(const struct quo_map *map, const struct quo_map *newer,
+                                        bool in_force, char *why, size_t why_size)
 {
     enum quo_status status = check_map_header(map, newer, why, why_size);
     if (status == QUO_OK)
-        status = quo_map_knows_moves(map, newer, why, why_size);
+        status = quo_map_check_no_moves_lost(map, newer, why, why_size);
     if (status == QUO_OK && !in_force && !quo_map_has_entries(newer))
         status = check_same_replicas(map, newer, why, why_size);
     else if (status == QUO_OK && !in_force && newer->epoch == map->epoch + 1)
@@ -250,7 +250,7 @@ static void adopt_newer_namespaces(struct quo_map *map, const struct quo_map *ne
     }
 }
 
-void quo_map_follow(struct quo_map *map, const struct quo_map *newer)
+void quo_map_adopt_newer(struct quo_map *map, const struct quo_map *newer)
 {
     map->epoch = newer->epoch;
     map->replicas = newer->replicas;
@@ -260,13 +260,14 @@ void quo_map_follow(struct quo_map *map, const struct quo_map *newer)
     map->cancelled = newer->cancelled;
     map->entries_digest = newer->entries_digest;
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        if (quo_map_has_entries(newer) ? newer->entries[i].epoch > map->entries[i].epoch
-                                       : !same_replicas(&map->entries[i], &newer->entries[i]))
+        if (quo_map_has_entries(newer)
+                ? newer->entries[i].epoch > map->entries[i].epoch
+                : !have_same_state_and_replicas(&map->entries[i], &newer->entries[i]))
             map->entries[i] = newer->entries[i];
     }
 }
 
-bool quo_map_is_step(const struct quo_map *map, const struct quo_map *newer)
+bool quo_map_is_plan_step(const struct quo_map *map, const struct quo_map *newer)
 {
     const size_t from = offsetof(struct quo_map, node_count);
     const size_t to = offsetof(struct quo_map, entries_digest);
@@ -289,7 +290,7 @@ static bool entry_has_known_node(const struct quo_map *map, const struct quo_ent
     return false;
 }
 
-void quo_map_defer_moves(struct quo_map *map)
+void quo_map_defer_unconfirmed_moves(struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry *entry = &map->entries[i];

@@ -23,7 +23,7 @@ static uint64_t parse_replica_id(struct quo_slice name)
     return replica;
 }
 
-void quo_member_add_name(struct quo_member_names *names, struct quo_slice dns_name)
+void quo_member_add_dns_name(struct quo_member_names *names, struct quo_slice dns_name)
 {
     const uint64_t replica = parse_replica_id(dns_name);
 
@@ -33,7 +33,7 @@ void quo_member_add_name(struct quo_member_names *names, struct quo_slice dns_na
         names->replicas[names->replica_count++] = replica;
 }
 
-bool quo_member_is_named(const struct quo_member_names *names, uint64_t replica)
+bool quo_member_is_in_certificate(const struct quo_member_names *names, uint64_t replica)
 {
     if (QUO_MUTANT(CERTIFICATE_OF_ANYBODY))
         return true;
@@ -46,7 +46,7 @@ bool quo_member_is_named(const struct quo_member_names *names, uint64_t replica)
     return false;
 }
 
-const char *quo_member_name(uint64_t replica, char out[QUO_MEMBER_TEXT])
+const char *quo_member_format_dns_name(uint64_t replica, char out[QUO_MEMBER_TEXT])
 {
     if (replica == 0)
         snprintf(out, QUO_MEMBER_TEXT, "proxy");

@@ -83,7 +83,7 @@ static const struct quo_map_member removed_fields[] = {
     {"zone", QUO_TAKES_TEXT, true, AT(quo_removed_node, zone), 0, 0},
 };
 
-struct quo_map_members quo_map_members(enum quo_map_place place)
+struct quo_map_members quo_map_json_members_at(enum quo_map_place place)
 {
     switch (place) {
     case QUO_PLACE_ROOT:
@@ -139,8 +139,9 @@ static const char *format_level_choices(const struct quo_map_member *member, cha
     return out;
 }
 
-const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_member *member,
-                                 char *out, size_t size)
+const char *quo_map_describe_allowed_values(enum quo_map_place place,
+                                            const struct quo_map_member *member, char *out,
+                                            size_t size)
 {
     if (place == QUO_PLACE_ENTRIES)
         return "like \"7:0,1,2\", an epoch and numbers of nodes";
@@ -174,14 +175,15 @@ const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_
     QUO_UNREACHABLE();
 }
 
-struct quo_map_members quo_namespace_settings(void)
+struct quo_map_members quo_namespace_setting_members(void)
 {
     /* The first two members, id and name, are not settings. */
     return (struct quo_map_members){namespace_fields + 2, QUO_COUNT(namespace_fields) - 2};
 }
 
-bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo_map_member *member,
-                                char out[QUO_SETTING_TEXT_MAX])
+bool quo_namespace_format_setting(const struct quo_namespace *ns,
+                                  const struct quo_map_member *member,
+                                  char out[QUO_SETTING_TEXT_MAX])
 {
     const char *field = (const char *)ns + member->offset;
     uint64_t value = 0;

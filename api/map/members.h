@@ -47,19 +47,21 @@ struct quo_map_members {
     size_t count;
 };
 /* Returns the members of the object at this place. Requires a place within an object. */
-struct quo_map_members quo_map_members(enum quo_map_place place);
+struct quo_map_members quo_map_json_members_at(enum quo_map_place place);
 
 /* Returns a namespace's members except id and name. Plans set them; /v1/namespaces shows them. */
-struct quo_map_members quo_namespace_settings(void);
+struct quo_map_members quo_namespace_setting_members(void);
 /* Writes a setting's value as JSON. Returns false if it is unset: it must then be omitted, because
  * older releases refuse a map with a member that they do not know. */
 #define QUO_SETTING_TEXT_MAX 24u
-bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo_map_member *member,
-                                char out[QUO_SETTING_TEXT_MAX]);
+bool quo_namespace_format_setting(const struct quo_namespace *ns,
+                                  const struct quo_map_member *member,
+                                  char out[QUO_SETTING_TEXT_MAX]);
 
 /* Describes the accepted values for people, as in "text of 1 to 63 bytes". `member` is the one
  * whose value comes at this place, or NULL if there is none. May write to `out`. */
-const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_member *member,
-                                 char *out, size_t size);
+const char *quo_map_describe_allowed_values(enum quo_map_place place,
+                                            const struct quo_map_member *member, char *out,
+                                            size_t size);
 
 #endif

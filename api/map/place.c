@@ -143,7 +143,7 @@ void quo_map_place(struct quo_map *map)
     QUO_REQUIRE(map->replicas >= 1 && map->replicas <= QUO_REPLICAS_MAX);
     QUO_REQUIRE(map->node_count >= map->replicas && map->node_count <= QUO_NODES_MAX);
     QUO_REQUIRE(map->partition_count >= 1 && map->partition_count <= QUO_PARTITIONS_MAX);
-    quo_map_number_zones(map, places.zones);
+    quo_map_assign_zone_numbers(map, places.zones);
     for (uint32_t i = 0; i < map->node_count; i++)
         places.candidates[i] = !map->nodes[i].leaving;
     for (uint32_t i = 0; i < map->partition_count; i++)

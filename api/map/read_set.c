@@ -9,13 +9,14 @@ _Static_assert(QUO_READ_SET_ROW_MAX *QUO_PARTITIONS_MAX <= QUO_RECORD_MAX,
 size_t quo_read_set_row_encode(const struct quo_read_set_row *row, uint8_t *out)
 {
     quo_put_u16(out + AT_COUNTED, row->counted);
-    out[AT_SIZE] = row->counted != 0 ? (uint8_t)quo_entry_size(&row->entry) : 0;
+    out[AT_SIZE] = row->counted != 0 ? (uint8_t)quo_entry_encoded_size(&row->entry) : 0;
     if (row->counted != 0)
         quo_entry_encode(&row->entry, out + AT_ENTRY);
     return AT_ENTRY + (size_t)out[AT_SIZE];
 }
 
-bool quo_read_set_row_next(struct quo_slice read_set, size_t *at, struct quo_read_set_row *ret)
+bool quo_read_set_row_decode_next(struct quo_slice read_set, size_t *at,
+                                  struct quo_read_set_row *ret)
 {
     const size_t left = read_set.len - *at;
 
@@ -31,10 +32,10 @@ bool quo_read_set_row_next(struct quo_slice read_set, size_t *at, struct quo_rea
     return true;
 }
 
-uint16_t quo_read_set_bit(const struct quo_entry *entry, uint64_t replica)
+uint16_t quo_read_set_replica_bit(const struct quo_entry *entry, uint64_t replica)
 {
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_members(entry, members);
+    const uint8_t count = quo_entry_list_members(entry, members);
 
     for (uint8_t i = 0; i < count; i++) {
         if (members[i] == replica)
@@ -43,8 +44,8 @@ uint16_t quo_read_set_bit(const struct quo_entry *entry, uint64_t replica)
     return 0;
 }
 
-bool quo_read_set_counts(const struct quo_read_set_row *row, uint64_t replica, uint8_t n)
+bool quo_read_set_has_replica(const struct quo_read_set_row *row, uint64_t replica, uint8_t n)
 {
-    return (row->counted & quo_read_set_bit(&row->entry, replica)) != 0 &&
-           quo_entry_holds(&row->entry, replica, n);
+    return (row->counted & quo_read_set_replica_bit(&row->entry, replica)) != 0 &&
+           quo_entry_has_in_first_n(&row->entry, replica, n);
 }

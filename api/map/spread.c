@@ -1,6 +1,6 @@
 #include "api/map/spread.h"
 
-uint32_t quo_map_number_zones(const struct quo_map *map, uint16_t ret[QUO_NODES_MAX])
+uint32_t quo_map_assign_zone_numbers(const struct quo_map *map, uint16_t ret[QUO_NODES_MAX])
 {
     uint32_t count = 0;
 
@@ -13,8 +13,8 @@ uint32_t quo_map_number_zones(const struct quo_map *map, uint16_t ret[QUO_NODES_
     return count;
 }
 
-struct quo_spread quo_spread_of(const struct quo_map *map, uint8_t replicas,
-                                const uint16_t *numbers, struct quo_zone *zones)
+struct quo_spread quo_spread_for_replica_count(const struct quo_map *map, uint8_t replicas,
+                                               const uint16_t *numbers, struct quo_zone *zones)
 {
     struct quo_spread spread = {
         .zones = zones, .replicas = replicas, .sizes = (uint8_t)(1u << replicas)};
@@ -26,7 +26,7 @@ struct quo_spread quo_spread_of(const struct quo_map *map, uint8_t replicas,
     }
     for (uint32_t i = 0; i < map->namespace_count; i++)
         spread.sizes |= (uint8_t)(1u << map->namespaces[i].n);
-    quo_spread_deal(&spread);
+    quo_spread_set_zone_bounds(&spread);
     return spread;
 }
 
@@ -51,7 +51,7 @@ static void set_zone_replica_bounds(struct quo_spread *spread, uint8_t n)
         spread->least[n] += spread->zones[i].least[n];
 }
 
-void quo_spread_deal(struct quo_spread *spread)
+void quo_spread_set_zone_bounds(struct quo_spread *spread)
 {
     memset(spread->least, 0, sizeof spread->least);
     for (uint32_t i = 0; i < spread->zone_count; i++) {
@@ -62,7 +62,7 @@ void quo_spread_deal(struct quo_spread *spread)
         set_zone_replica_bounds(spread, n);
 }
 
-uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zones)
+uint32_t quo_spread_count_faults(const struct quo_spread *spread, const uint16_t *zones)
 {
     uint32_t faults = 0;
 
@@ -94,7 +94,7 @@ static bool is_spread_over_zones(const struct quo_map *map, const struct quo_spr
             return false;
         zones[i] = numbers[node];
     }
-    return quo_spread_faults(spread, zones) == 0;
+    return quo_spread_count_faults(spread, zones) == 0;
 }
 
 uint32_t quo_map_count_not_spread(const struct quo_map *map)
@@ -103,8 +103,8 @@ uint32_t quo_map_count_not_spread(const struct quo_map *map)
     struct quo_zone zones[QUO_NODES_MAX];
     uint32_t count = 0;
 
-    quo_map_number_zones(map, numbers);
-    struct quo_spread spread = quo_spread_of(map, map->replicas, numbers, zones);
+    quo_map_assign_zone_numbers(map, numbers);
+    struct quo_spread spread = quo_spread_for_replica_count(map, map->replicas, numbers, zones);
     /* Replicas keep their list positions, so with few zones no plan can spread the first ones. */
     spread.sizes = (uint8_t)(1u << map->replicas);
     for (uint32_t i = 0; i < map->partition_count; i++)

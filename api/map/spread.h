@@ -11,7 +11,7 @@ struct quo_zone {
     uint32_t nodes; /* The number of staying nodes. */
     /* By n, how many of a key's first n replicas the zone must have, and may have. */
     uint8_t least[QUO_REPLICAS_MAX + 1], most[QUO_REPLICAS_MAX + 1];
-    /* The rest is for quo_balance, and counts the replicas of all partitions together. */
+    /* The rest is for quo_balance_replicas, and counts the replicas of all partitions together. */
     uint32_t held, held_least, held_most;
     uint64_t share;
     bool is_settled; /* Its share is fixed at `held_least` or `held_most`. */
@@ -28,21 +28,21 @@ struct quo_spread {
 
 /* Writes the number of each node's zone; a node without one is alone in its own. Returns how many
  * zones there are. */
-uint32_t quo_map_number_zones(const struct quo_map *map, uint16_t ret[QUO_NODES_MAX]);
+uint32_t quo_map_assign_zone_numbers(const struct quo_map *map, uint16_t ret[QUO_NODES_MAX]);
 
 /* Returns the spread for this number of replicas, and fills in `zones`. The caller owns `zones`,
- * which needs one element per node. `numbers` comes from quo_map_number_zones. */
-struct quo_spread quo_spread_of(const struct quo_map *map, uint8_t replicas,
-                                const uint16_t *numbers, struct quo_zone *zones);
+ * which needs one element per node. `numbers` comes from quo_map_assign_zone_numbers. */
+struct quo_spread quo_spread_for_replica_count(const struct quo_map *map, uint8_t replicas,
+                                               const uint16_t *numbers, struct quo_zone *zones);
 
 /* Counts the partitions whose replicas are not spread as well as the map's zones allow. */
 uint32_t quo_map_count_not_spread(const struct quo_map *map);
 
 /* Sets `least` and `most` of all zones. Requires each zone's `nodes` and the rest of *spread. */
-void quo_spread_deal(struct quo_spread *spread);
+void quo_spread_set_zone_bounds(struct quo_spread *spread);
 
 /* Returns how many replicas of a key are surplus in one zone or missing from another; 0 means the
  * best possible spread. `zones` has the number of each replica's zone. */
-uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zones);
+uint32_t quo_spread_count_faults(const struct quo_spread *spread, const uint16_t *zones);
 
 #endif

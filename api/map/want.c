@@ -46,8 +46,8 @@ static void init_targets_from_entries(struct quo_map *map)
     }
 }
 
-/* Each new position is presented to quo_balance as a leaving node in a zone of its own, so that it
- * finds real nodes to fill it. */
+/* Each new position is presented to quo_balance_replicas as a leaving node in a zone of its own, so
+ * that it finds real nodes to fill it. */
 static void add_placeholder_nodes(struct quo_balance *balance, uint8_t count)
 {
     for (; count > 0; count--) {
@@ -57,7 +57,7 @@ static void add_placeholder_nodes(struct quo_balance *balance, uint8_t count)
     }
 }
 
-void quo_map_want(struct quo_map *map, bool evenly)
+void quo_map_compute_targets(struct quo_map *map, bool evenly)
 {
     const uint8_t replicas = quo_map_planned_replicas(map);
     struct quo_node_load nodes[QUO_NODES_MAX + QUO_REPLICAS_MAX] = {0};
@@ -72,8 +72,8 @@ void quo_map_want(struct quo_map *map, bool evenly)
     };
 
     init_targets_from_entries(map);
-    quo_map_number_zones(map, numbers);
-    balance.spread = quo_spread_of(map, replicas, numbers, zones);
+    quo_map_assign_zone_numbers(map, numbers);
+    balance.spread = quo_spread_for_replica_count(map, replicas, numbers, zones);
     for (uint32_t i = 0; i < map->node_count; i++) {
         const struct quo_node_info *node = &map->nodes[i];
         nodes[i].replica = node->replica;
@@ -85,10 +85,10 @@ void quo_map_want(struct quo_map *map, bool evenly)
         balance.seed += placement_id_of(node);
     }
     add_placeholder_nodes(&balance, (uint8_t)(replicas - map->replicas));
-    quo_balance(&balance, evenly);
+    quo_balance_replicas(&balance, evenly);
 }
 
-void quo_map_target(const struct quo_map *map, uint32_t partition, struct quo_entry *ret)
+void quo_map_get_target_entry(const struct quo_map *map, uint32_t partition, struct quo_entry *ret)
 {
     const struct quo_entry *entry = &map->entries[partition];
     const uint16_t *numbers = map->wanted[partition];
@@ -101,11 +101,11 @@ void quo_map_target(const struct quo_map *map, uint32_t partition, struct quo_en
             numbers[0] != 0 ? map->nodes[numbers[i] - 1].replica : entry->replicas[i];
     *ret = (struct quo_entry){.state = QUO_ENTRY_NORMAL, .n = wanted.n};
     for (uint8_t i = 0; i < entry->n && i < wanted.n; i++) {
-        if (quo_entry_has(&wanted, entry->replicas[i]))
+        if (quo_entry_has_replica(&wanted, entry->replicas[i]))
             ret->replicas[i] = entry->replicas[i];
     }
     for (uint8_t i = 0; i < wanted.n; i++) {
-        if (quo_entry_has(ret, wanted.replicas[i]))
+        if (quo_entry_has_replica(ret, wanted.replicas[i]))
             continue;
         while (ret->replicas[place] != 0)
             place++;

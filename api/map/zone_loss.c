@@ -70,19 +70,20 @@ static void tally_partition_losses(struct weighing *w, const struct quo_entry *e
     }
 }
 
-struct quo_zone_loss quo_map_weigh_zones(const struct quo_map *map, bool planned, const bool *away)
+struct quo_zone_loss quo_map_find_worst_zone_loss(const struct quo_map *map, bool planned,
+                                                  const bool *away)
 {
     struct weighing w = {.map = map, .away = away};
     struct quo_zone_loss worst = {.zone = ""};
 
     if (!quo_map_has_zones(map))
         return worst;
-    quo_map_number_zones(map, w.zones);
+    quo_map_assign_zone_numbers(map, w.zones);
     collect_quorum_sizes(&w);
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry target;
         if (planned)
-            quo_map_target(map, i, &target);
+            quo_map_get_target_entry(map, i, &target);
         tally_partition_losses(&w, planned ? &target : &map->entries[i]);
     }
     for (uint32_t i = 0; i < map->node_count; i++) {

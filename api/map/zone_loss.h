@@ -15,6 +15,7 @@ struct quo_zone_loss {
 /* Returns the effect for the zone whose loss is worst. If `planned` is set, it uses the running
  * plan's target instead of the current entries. `away` marks nodes that are already missing, by
  * index in the map, and may be NULL. */
-struct quo_zone_loss quo_map_weigh_zones(const struct quo_map *map, bool planned, const bool *away);
+struct quo_zone_loss quo_map_find_worst_zone_loss(const struct quo_map *map, bool planned,
+                                                  const bool *away);
 
 #endif

@@ -16,8 +16,8 @@ bool quo_deferred_is_pending(uint32_t id, struct quo_slice key, struct quo_slice
            (flags & QUO_RECORD_TOMBSTONE) == 0;
 }
 
-struct quo_slice quo_deferred_key(struct quo_slice name, const struct quo_opid *opid,
-                                  enum quo_deferred_type type, uint8_t *out)
+struct quo_slice quo_deferred_encode_key(struct quo_slice name, const struct quo_opid *opid,
+                                         enum quo_deferred_type type, uint8_t *out)
 {
     const size_t len = quo_collection_prefix(name, out);
 
@@ -27,7 +27,7 @@ struct quo_slice quo_deferred_key(struct quo_slice name, const struct quo_opid *
     return quo_slice(out, len + QUO_DEFERRED_KEY_SUFFIX);
 }
 
-struct quo_opid quo_deferred_opid(struct quo_slice key)
+struct quo_opid quo_deferred_opid_of_key(struct quo_slice key)
 {
     struct quo_opid opid;
 

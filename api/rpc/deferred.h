@@ -50,10 +50,10 @@ static inline enum quo_deferred_type quo_deferred_type_of(uint32_t id, struct qu
 bool quo_deferred_is_pending(uint32_t id, struct quo_slice key, struct quo_slice record);
 
 /* Writes a key to `out`, which has room for QUO_DEFERRED_KEY_MAX bytes, and returns it. */
-struct quo_slice quo_deferred_key(struct quo_slice name, const struct quo_opid *opid,
-                                  enum quo_deferred_type type, uint8_t *out);
+struct quo_slice quo_deferred_encode_key(struct quo_slice name, const struct quo_opid *opid,
+                                         enum quo_deferred_type type, uint8_t *out);
 /* Requires a key that has a type. */
-struct quo_opid quo_deferred_opid(struct quo_slice key);
+struct quo_opid quo_deferred_opid_of_key(struct quo_slice key);
 
 /* Writes a value to `out`, and returns it. */
 struct quo_slice quo_deferred_encode(const struct quo_deferred_value *deferred,

@@ -102,7 +102,7 @@ static void log_plain(struct quo_acceptor *acceptor, const struct connection *co
     quo_log(QUO_LOG_WARN, "connection.plain",
             "from=%s member=%s why=\"it connected without TLS\" suppressed=%" PRIu64
             " do=\"set cluster.tls to both or only there, then to only everywhere\"",
-            connection->from, quo_member_name(connection->replica, name),
+            connection->from, quo_member_format_dns_name(connection->replica, name),
             acceptor->plain_gate.suppressed);
     acceptor->plain_gate.suppressed = 0;
 }
@@ -113,7 +113,7 @@ static void log_older(const struct connection *connection)
     char name[QUO_MEMBER_TEXT];
     if (connection->newest < QUO_PROTOCOL_NEWEST)
         quo_log(QUO_LOG_INFO, "connection.older", "from=%s member=%s protocol=%u newest=%u",
-                connection->from, quo_member_name(connection->replica, name),
+                connection->from, quo_member_format_dns_name(connection->replica, name),
                 (unsigned)connection->newest, QUO_PROTOCOL_NEWEST);
 }
 

@@ -4,8 +4,8 @@
 
 #include "api/runtime/tls_internal.h"
 
-enum quo_status quo_tls_check_client(const struct quo_tls_client_files *files, char *why,
-                                     size_t why_size)
+enum quo_status quo_tls_check_client_files(const struct quo_tls_client_files *files, char *why,
+                                           size_t why_size)
 {
     const struct quo_tls_complaint complaint = {.text = why, .size = why_size};
     SSL_CTX *context;
@@ -21,7 +21,7 @@ enum quo_status quo_tls_check_client(const struct quo_tls_client_files *files, c
         is_good = quo_tls_use_files(context, files->certificate, files->key, &complaint);
         if (is_good)
             quo_tls_log_certificate(files->certificate, SSL_CTX_get0_certificate(context),
-                                    quo_tls_find_first_end(context));
+                                    quo_tls_find_first_to_expire(context));
     }
     if (is_good && files->authority[0] != '\0' &&
         SSL_CTX_load_verify_locations(context, files->authority, NULL) != 1)

@@ -9,26 +9,26 @@
 #define DAY_S 86400
 #define REMIND_DAYS 30
 
-const char *quo_tls_state(const X509 *certificate)
+const char *quo_tls_validity_name(const X509 *certificate)
 {
     if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
         return "not-yet-valid";
     return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0 ? "expired" : "valid";
 }
 
-int64_t quo_tls_end(const X509 *certificate)
+int64_t quo_tls_certificate_expiry(const X509 *certificate)
 {
     struct tm utc = {0};
 
     return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &utc) == 1 ? (int64_t)timegm(&utc) : 0;
 }
 
-int64_t quo_tls_first_end(const STACK_OF(X509) * chain)
+int64_t quo_tls_earliest_expiry(const STACK_OF(X509) * chain)
 {
     int64_t first = INT64_MAX;
 
     for (int i = 0; i < sk_X509_num(chain); i++)
-        first = QUO_MIN(first, quo_tls_end(sk_X509_value(chain, i)));
+        first = QUO_MIN(first, quo_tls_certificate_expiry(sk_X509_value(chain, i)));
     return first;
 }
 
@@ -46,13 +46,13 @@ static const X509 *find_issuer(const STACK_OF(X509) * among, const X509 *certifi
         /* The library takes no const pointer and changes nothing but its own caches. */
         if (one != certificate &&
             X509_check_issued(one, (X509 *)(uintptr_t)certificate) == X509_V_OK &&
-            (found == NULL || quo_tls_end(one) > quo_tls_end(found)))
+            (found == NULL || quo_tls_certificate_expiry(one) > quo_tls_certificate_expiry(found)))
             found = one;
     }
     return found;
 }
 
-const X509 *quo_tls_find_first_end(SSL_CTX *context)
+const X509 *quo_tls_find_first_to_expire(SSL_CTX *context)
 {
     const X509 *at = SSL_CTX_get0_certificate(context), *first = at;
     STACK_OF(X509) *others = NULL;
@@ -60,7 +60,7 @@ const X509 *quo_tls_find_first_end(SSL_CTX *context)
     SSL_CTX_get0_chain_certs(context, &others);
     for (int i = 0; i < sk_X509_num(others) && at != NULL; i++) {
         at = find_issuer(others, at);
-        if (at != NULL && quo_tls_end(at) < quo_tls_end(first))
+        if (at != NULL && quo_tls_certificate_expiry(at) < quo_tls_certificate_expiry(first))
             first = at;
     }
     return first;
@@ -77,14 +77,14 @@ static const char *quote_subject(const X509 *certificate, char out[600])
 
 void quo_tls_log_certificate(const char *file, const X509 *certificate, const X509 *first)
 {
-    const char *state = quo_tls_state(certificate);
+    const char *state = quo_tls_validity_name(certificate);
     char subject[600], path[300], ending[600], date[32];
-    const time_t end = quo_tls_end(first);
+    const time_t end = quo_tls_certificate_expiry(first);
     const bool is_other = X509_cmp(first, certificate) != 0;
     struct tm utc;
 
     if (strcmp(state, "valid") == 0)
-        state = quo_tls_state(first);
+        state = quo_tls_validity_name(first);
     gmtime_r(&end, &utc);
     strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &utc);
     const bool is_valid = strcmp(state, "valid") == 0;
@@ -96,8 +96,8 @@ void quo_tls_log_certificate(const char *file, const X509 *certificate, const X5
             is_valid ? "" : " do=\"correct the clock, or renew the certificate, and send SIGHUP\"");
 }
 
-void quo_tls_remind_of_end(_Atomic int64_t *due, const struct quo_tls_ending *ending,
-                           uint64_t wall_ms)
+void quo_tls_warn_of_expiry(_Atomic int64_t *due, const struct quo_tls_ending *ending,
+                            uint64_t wall_ms)
 {
     const int64_t now = (int64_t)(wall_ms / 1000), left = ending->at - now;
     int64_t before = atomic_load_explicit(due, memory_order_relaxed);

@@ -36,7 +36,7 @@ bool quo_listeners_are_public(const struct quo_listeners *listeners)
     return false;
 }
 
-void quo_warn_of_readable(const char *path, const char *what)
+void quo_warn_if_world_readable(const char *path, const char *what)
 {
     char quoted[1024];
     struct stat info;

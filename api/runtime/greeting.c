@@ -97,7 +97,7 @@ static void on_gauges_reply(struct quo_link *link, const struct quo_frame *frame
 static void on_link_end(struct quo_link *link, const struct quo_link_end *end, bool was_up)
 {
     struct guest *guest = guest_of(link);
-    const bool may_be_plain = link->secure && !was_up && quo_member_tls_takes_plain(link->tls);
+    const bool may_be_plain = link->secure && !was_up && quo_member_tls_allows_plaintext(link->tls);
 
     if (guest->is_over)
         return;
@@ -169,7 +169,7 @@ static void on_greeting_tick(struct quo_timed *timed, uint64_t mono_us)
         report_and_end_greeting(guest);
 }
 
-bool quo_greet(const struct quo_greeting *greeting, quo_greeted_fn *done, void *context)
+bool quo_greet_node(const struct quo_greeting *greeting, quo_greeted_fn *done, void *context)
 {
     static const struct quo_link_ops ops = {.on_hello = on_hello,
                                             .on_up = on_link_up,

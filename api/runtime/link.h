@@ -167,16 +167,16 @@ const char *quo_link_fate_name(enum quo_link_fate fate);
 /* TLS: link_tls_h2o.c. */
 
 /* Begins a handshake; a server has read the first bytes of it. The link may be gone afterwards. */
-void quo_link_shake(struct quo_link *link,
-                    void (*done)(struct st_h2o_socket_t *socket, const char *err));
+void quo_link_begin_tls_handshake(struct quo_link *link,
+                                  void (*done)(struct st_h2o_socket_t *socket, const char *err));
 /* Writes why a link that speaks TLS ends, given what the socket library says. Returns out. */
 #define QUO_LINK_TLS_FAILURE 160u
-const char *quo_link_tls_failure(const struct quo_link *link, const char *err,
-                                 char out[QUO_LINK_TLS_FAILURE]);
+const char *quo_link_describe_tls_failure(const struct quo_link *link, const char *err,
+                                          char out[QUO_LINK_TLS_FAILURE]);
 /* Called by TLS; `transport` is the socket of a link. The names in the peer's certificate, which is
  * good otherwise; and an alert with which the peer ends the connection, as static text. */
-void quo_link_certify(void *transport, const struct quo_member_names *names);
-void quo_link_take_alert(void *transport, const char *what);
+void quo_link_store_peer_names(void *transport, const struct quo_member_names *names);
+void quo_link_store_tls_alert(void *transport, const char *what);
 
 /* Lets one event a second through; the others are counted. */
 struct quo_link_gate {

@@ -182,7 +182,7 @@ static bool turn_down_stranger(struct quo_link *link, uint64_t replica)
 {
     char name[QUO_MEMBER_TEXT], text[128];
     snprintf(text, sizeof text, "the certificate lacks the DNS name \"%s\" of who shows it",
-             quo_member_name(replica, name));
+             quo_member_format_dns_name(replica, name));
     return turn_down(link, QUO_WRONG_CLUSTER, text);
 }
 
@@ -196,7 +196,7 @@ static bool take_hello(struct quo_link *link, struct quo_slice body)
         status = link->ops->on_hello(link, &hello);
     if (status != QUO_OK)
         return turn_down(link, status, quo_status_text(status));
-    if (link->secure && !quo_member_is_named(&link->names, hello.replica))
+    if (link->secure && !quo_member_is_in_certificate(&link->names, hello.replica))
         return turn_down_stranger(link, hello.replica);
     if (!link->secure)
         atomic_fetch_add_explicit(&plain_links, 1, memory_order_relaxed);
@@ -329,7 +329,7 @@ static void on_read(h2o_socket_t *socket, const char *err)
     if (err != NULL) {
         char failure[QUO_LINK_TLS_FAILURE];
         if (link->secure && (link->refusal != NULL || err == h2o_socket_error_ssl_decode))
-            err = quo_link_tls_failure(link, err, failure);
+            err = quo_link_describe_tls_failure(link, err, failure);
         end(link, QUO_LINK_LOST, QUO_UNAVAILABLE, err);
         return;
     }
@@ -409,7 +409,8 @@ static void on_shaken(h2o_socket_t *socket, const char *err)
         end(link, QUO_LINK_LOST, QUO_UNAVAILABLE, err);
     } else {
         quo_stat_add(&link->stats->refused, 1);
-        end(link, QUO_LINK_REFUSED, QUO_UNAVAILABLE, quo_link_tls_failure(link, err, failure));
+        end(link, QUO_LINK_REFUSED, QUO_UNAVAILABLE,
+            quo_link_describe_tls_failure(link, err, failure));
     }
 }
 
@@ -433,8 +434,8 @@ static void on_first_bytes(h2o_socket_t *socket, const char *err)
         return;
     h2o_socket_read_stop(socket);
     if (socket->input->bytes[0] == TLS_FIRST_BYTE)
-        quo_link_shake(link, on_shaken);
-    else if (quo_member_tls_takes_plain(link->tls))
+        quo_link_begin_tls_handshake(link, on_shaken);
+    else if (quo_member_tls_allows_plaintext(link->tls))
         greet_and_take(link);
     else
         turn_down_plain(link);
@@ -478,7 +479,7 @@ static void on_connected(h2o_socket_t *socket, const char *err)
     } else {
         link->state = QUO_LINK_SHAKING;
         link->opened_us = now_us(link);
-        quo_link_shake(link, on_shaken);
+        quo_link_begin_tls_handshake(link, on_shaken);
     }
 }
 

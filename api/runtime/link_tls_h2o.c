@@ -6,9 +6,10 @@
 #include "quorate/member_tls.h"
 #include "quorate/tls.h"
 
-void quo_link_shake(struct quo_link *link, void (*done)(h2o_socket_t *socket, const char *err))
+void quo_link_begin_tls_handshake(struct quo_link *link,
+                                  void (*done)(h2o_socket_t *socket, const char *err))
 {
-    struct ssl_ctx_st *context = quo_member_tls_acquire(link->tls, link->is_server);
+    struct ssl_ctx_st *context = quo_member_tls_acquire_context(link->tls, link->is_server);
 
     link->secure = true;
     link->names = (struct quo_member_names){0};
@@ -22,8 +23,8 @@ void quo_link_shake(struct quo_link *link, void (*done)(h2o_socket_t *socket, co
     quo_tls_release(context);
 }
 
-const char *quo_link_tls_failure(const struct quo_link *link, const char *err,
-                                 char out[QUO_LINK_TLS_FAILURE])
+const char *quo_link_describe_tls_failure(const struct quo_link *link, const char *err,
+                                          char out[QUO_LINK_TLS_FAILURE])
 {
     /* h2o's messages say less than OpenSSL's, except about the peer's certificate. */
     const bool is_general =
@@ -36,14 +37,14 @@ const char *quo_link_tls_failure(const struct quo_link *link, const char *err,
     return out;
 }
 
-void quo_link_certify(void *transport, const struct quo_member_names *names)
+void quo_link_store_peer_names(void *transport, const struct quo_member_names *names)
 {
     struct quo_link *link = ((h2o_socket_t *)transport)->data;
 
     link->names = *names;
 }
 
-void quo_link_take_alert(void *transport, const char *what)
+void quo_link_store_tls_alert(void *transport, const char *what)
 {
     struct quo_link *link = ((h2o_socket_t *)transport)->data;
 

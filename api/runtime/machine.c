@@ -112,7 +112,7 @@ static uint64_t read_memory_total(const char *root)
     return total;
 }
 
-struct quo_machine quo_machine_measure(const char *root)
+struct quo_machine quo_machine_read_limits(const char *root)
 {
     const uint64_t memory = read_memory_total(root);
     const uint64_t memory_limit = read_cgroup_limit(root, read_memory_limit);

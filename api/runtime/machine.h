@@ -14,6 +14,6 @@ struct quo_machine {
 
 /* Returns what the machine has, or what a container or a cgroup allows if that is less. A fraction
  * of a core is rounded up. `root` is put before the paths of /proc and /sys: "" except in tests. */
-struct quo_machine quo_machine_measure(const char *root);
+struct quo_machine quo_machine_read_limits(const char *root);
 
 #endif

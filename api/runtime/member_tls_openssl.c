@@ -46,8 +46,8 @@ static void read_certificate_names(const X509 *certificate, struct quo_member_na
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(all, i);
 
         if (name->type == GEN_DNS)
-            quo_member_add_name(names, quo_slice(ASN1_STRING_get0_data(name->d.dNSName),
-                                                 (size_t)ASN1_STRING_length(name->d.dNSName)));
+            quo_member_add_dns_name(names, quo_slice(ASN1_STRING_get0_data(name->d.dNSName),
+                                                     (size_t)ASN1_STRING_length(name->d.dNSName)));
     }
     GENERAL_NAMES_free(all);
 }
@@ -58,11 +58,12 @@ static void on_tls_state_change(const SSL *ssl, int where, int alert)
 
     quo_tls_pass_refusal(ssl, where, quo_tls_send_alert);
     if ((where & SSL_CB_READ_ALERT) == SSL_CB_READ_ALERT && alert >> 8 == SSL3_AL_FATAL)
-        quo_link_take_alert(BIO_get_data(SSL_get_wbio(ssl)), SSL_alert_desc_string_long(alert));
+        quo_link_store_tls_alert(BIO_get_data(SSL_get_wbio(ssl)),
+                                 SSL_alert_desc_string_long(alert));
     if ((where & SSL_CB_HANDSHAKE_DONE) == 0)
         return;
     read_certificate_names(SSL_get0_peer_certificate(ssl), &names);
-    quo_link_certify(BIO_get_data(SSL_get_wbio(ssl)), &names);
+    quo_link_store_peer_names(BIO_get_data(SSL_get_wbio(ssl)), &names);
 }
 
 /* Contexts */
@@ -86,7 +87,8 @@ static void find_first_to_expire(X509_STORE_CTX *verification, struct first *ret
     int first = 0;
 
     for (int i = 1; i < sk_X509_num(chain); i++) {
-        if (quo_tls_end(sk_X509_value(chain, i)) < quo_tls_end(sk_X509_value(chain, first)))
+        if (quo_tls_certificate_expiry(sk_X509_value(chain, i)) <
+            quo_tls_certificate_expiry(sk_X509_value(chain, first)))
             first = i;
     }
     X509_free(ret->certificate);
@@ -133,10 +135,10 @@ static bool check_own_identity(SSL_CTX *context, const struct quo_member_tls_opt
     if (reason != NULL)
         return quo_tls_complain(complaint, "certificate", options->certificate, reason);
     read_certificate_names(SSL_CTX_get0_certificate(context), &names);
-    if (quo_member_is_named(&names, options->replica))
+    if (quo_member_is_in_certificate(&names, options->replica))
         return true;
     snprintf(why, sizeof why, "it lacks the DNS name \"%s\", which this program has in the cluster",
-             quo_member_name(options->replica, name));
+             quo_member_format_dns_name(options->replica, name));
     return quo_tls_complain(complaint, "certificate", options->certificate, why);
 }
 
@@ -200,7 +202,7 @@ static void install_contexts(struct quo_member_tls *tls, const struct contexts *
 {
     struct contexts before;
 
-    atomic_store(&tls->expires, quo_tls_end(contexts->first.certificate));
+    atomic_store(&tls->expires, quo_tls_certificate_expiry(contexts->first.certificate));
     atomic_store(&tls->ends_with_authority, contexts->first.is_authority);
     atomic_store(&tls->remind_at, 0);
     pthread_mutex_lock(&tls->mutex);
@@ -248,7 +250,7 @@ enum quo_status quo_member_tls_reload(struct quo_member_tls *tls, char *why, siz
 
     if (status != QUO_OK)
         return status;
-    state = quo_tls_state(SSL_CTX_get0_certificate(contexts.server));
+    state = quo_tls_validity_name(SSL_CTX_get0_certificate(contexts.server));
     if (strcmp(state, "valid") != 0) {
         free_contexts(&contexts);
         quo_tls_complain(&complaint, "certificate", tls->options.certificate, state);
@@ -258,17 +260,17 @@ enum quo_status quo_member_tls_reload(struct quo_member_tls *tls, char *why, siz
     return QUO_OK;
 }
 
-bool quo_member_tls_takes_plain(const struct quo_member_tls *tls)
+bool quo_member_tls_allows_plaintext(const struct quo_member_tls *tls)
 {
     return tls->options.takes_plain;
 }
 
-int64_t quo_member_tls_expires(const struct quo_member_tls *tls)
+int64_t quo_member_tls_earliest_expiry(const struct quo_member_tls *tls)
 {
     return atomic_load(&tls->expires);
 }
 
-void quo_member_tls_remind(struct quo_member_tls *tls, uint64_t wall_ms)
+void quo_member_tls_warn_of_expiry(struct quo_member_tls *tls, uint64_t wall_ms)
 {
     const struct quo_tls_ending ending = {
         .at = atomic_load(&tls->expires),
@@ -277,10 +279,10 @@ void quo_member_tls_remind(struct quo_member_tls *tls, uint64_t wall_ms)
         .why = "no link of this program can begin after that",
     };
 
-    quo_tls_remind_of_end(&tls->remind_at, &ending, wall_ms);
+    quo_tls_warn_of_expiry(&tls->remind_at, &ending, wall_ms);
 }
 
-struct ssl_ctx_st *quo_member_tls_acquire(struct quo_member_tls *tls, bool is_server)
+struct ssl_ctx_st *quo_member_tls_acquire_context(struct quo_member_tls *tls, bool is_server)
 {
     SSL_CTX *context;
 

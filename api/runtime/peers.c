@@ -267,7 +267,7 @@ static bool falls_back(struct peer *peer, const struct quo_link_end *end, bool w
 {
     struct quo_link *link = &peer->link;
     link->plain = link->secure && !was_up && end->fate != QUO_LINK_SILENT &&
-                  quo_member_tls_takes_plain(link->tls);
+                  quo_member_tls_allows_plaintext(link->tls);
     if (!link->plain)
         return false;
     char why[256];
@@ -325,7 +325,7 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
     if (tick)
         peers->tick_us = mono_us + QUO_LINK_TICK_US;
     if (tick && peers->options.tls != NULL)
-        quo_member_tls_remind(peers->options.tls, quo_wall_ms(quo_loop_env(peers->loop)));
+        quo_member_tls_warn_of_expiry(peers->options.tls, quo_wall_ms(quo_loop_env(peers->loop)));
     peers->next_us = peers->tick_us;
     for (uint32_t i = 0; i < peers->count; i++) {
         struct peer *peer = &peers->at[i];

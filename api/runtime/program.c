@@ -95,7 +95,7 @@ void quo_program_check_host(const struct quo_program *program, const char *name,
     char why[512];
 
     if (quo_listen_try(host, why, sizeof why) != QUO_OK)
-        quo_program_refuse_setting(program, name, "%s", why);
+        quo_program_fail_on_setting(program, name, "%s", why);
 }
 
 /* The system */

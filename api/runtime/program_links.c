@@ -15,17 +15,17 @@ static void check_tls_file_setting(const struct quo_program *program,
     const bool is_off = strcmp(links->tls, "off") == 0;
 
     if (is_off && path[0] != '\0')
-        quo_program_refuse_setting(program, name,
-                                   "has no effect while cluster.tls is off: make that both or "
-                                   "only");
+        quo_program_fail_on_setting(program, name,
+                                    "has no effect while cluster.tls is off: make that both or "
+                                    "only");
     if (!is_off && path[0] == '\0')
-        quo_program_refuse_setting(program, "cluster.tls", "is \"%s\", which needs %s", links->tls,
-                                   name);
+        quo_program_fail_on_setting(program, "cluster.tls", "is \"%s\", which needs %s", links->tls,
+                                    name);
 }
 
-struct quo_member_tls *quo_program_read_links(const struct quo_program *program,
-                                              const struct quo_program_links *links,
-                                              uint64_t replica)
+struct quo_member_tls *quo_program_load_link_tls(const struct quo_program *program,
+                                                 const struct quo_program_links *links,
+                                                 uint64_t replica)
 {
     const struct quo_member_tls_options options = {
         .certificate = links->certificate,
@@ -47,7 +47,7 @@ struct quo_member_tls *quo_program_read_links(const struct quo_program *program,
     return tls;
 }
 
-bool quo_program_read_links_again(struct quo_member_tls *tls)
+bool quo_program_reload_link_tls(struct quo_member_tls *tls)
 {
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 

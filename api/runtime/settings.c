@@ -79,11 +79,11 @@ void quo_program_read_settings(const struct quo_program *program, char *map, con
         quo_fail("%s", why);
     quo_program_override(map, program->map);
     set_log_level(log_level);
-    quo_config_strangers(program->keys, program->key_count, warn_of_unknown_variable);
+    quo_config_find_unknown_env_vars(program->keys, program->key_count, warn_of_unknown_variable);
 }
 
-void quo_program_refuse_setting(const struct quo_program *program, const char *name,
-                                const char *format, ...)
+void quo_program_fail_on_setting(const struct quo_program *program, const char *name,
+                                 const char *format, ...)
 {
     char source[QUO_CONFIG_TEXT_MAX + 64], why[WHY_MAX];
     va_list arguments;
@@ -94,7 +94,7 @@ void quo_program_refuse_setting(const struct quo_program *program, const char *n
     for (size_t i = 0; i < program->key_count; i++) {
         if (strcmp(program->keys[i].name, name) != 0)
             continue;
-        quo_config_source(&program->keys[i], program->config, source, sizeof source);
+        quo_config_describe_source(&program->keys[i], program->config, source, sizeof source);
         quo_fail("%s: %s", source, why);
     }
     QUO_UNREACHABLE();

@@ -18,19 +18,19 @@ static int64_t read_ticket_expiry(SSL_SESSION *session)
     return ret;
 }
 
-int64_t quo_tls_client_until(const SSL *ssl)
+int64_t quo_tls_client_cert_expiry(const SSL *ssl)
 {
     if (SSL_session_reused(ssl))
         return read_ticket_expiry(SSL_get_session(ssl));
     /* A rejected certificate may be fixed or become valid, so it must be verified again. */
     if (SSL_get_verify_result(ssl) != X509_V_OK)
         return 0;
-    return quo_tls_first_end(SSL_get0_verified_chain(ssl));
+    return quo_tls_earliest_expiry(SSL_get0_verified_chain(ssl));
 }
 
 static int store_expiry_in_ticket(SSL *ssl, void *unused)
 {
-    const int64_t until = quo_tls_client_until(ssl);
+    const int64_t until = quo_tls_client_cert_expiry(ssl);
 
     (void)unused;
     return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &until, sizeof until);
@@ -50,7 +50,7 @@ static SSL_TICKET_RETURN check_ticket_expiry(SSL *ssl, SSL_SESSION *session,
     return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
-bool quo_tls_limit_tickets(SSL_CTX *context)
+bool quo_tls_limit_ticket_lifetime(SSL_CTX *context)
 {
     return SSL_CTX_set_session_ticket_cb(context, store_expiry_in_ticket, check_ticket_expiry,
                                          NULL) == 1;

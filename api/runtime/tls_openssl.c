@@ -172,7 +172,7 @@ static void warn_of_ended(SSL_CTX *context, const char *path)
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         const X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
 
-        if (authority != NULL && strcmp(quo_tls_state(authority), "valid") != 0)
+        if (authority != NULL && strcmp(quo_tls_validity_name(authority), "valid") != 0)
             quo_tls_log_certificate(path, authority, authority);
     }
 }
@@ -251,7 +251,7 @@ static void pass_certificate(const struct quo_tls *tls, const SSL *ssl)
     if (certificate != NULL)
         tls->options.on_client(BIO_get_data(SSL_get_wbio(ssl)), certificate,
                                result == X509_V_OK ? NULL : X509_verify_cert_error_string(result),
-                               quo_tls_client_until(ssl));
+                               quo_tls_client_cert_expiry(ssl));
 }
 
 /* Alerts that tell of a refusal are encrypted in TLS 1.3, so they are taken as they leave. */
@@ -311,7 +311,8 @@ static bool set_rules(SSL_CTX *context)
     SSL_CTX_set_info_callback(context, on_info);
     return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
            SSL_CTX_set_cipher_list(context, SUITES_12) == 1 &&
-           SSL_CTX_set_ciphersuites(context, SUITES_13) == 1 && quo_tls_limit_tickets(context) &&
+           SSL_CTX_set_ciphersuites(context, SUITES_13) == 1 &&
+           quo_tls_limit_ticket_lifetime(context) &&
            SSL_CTX_set_session_id_context(context, session_context, sizeof session_context - 1) ==
                1;
 }
@@ -345,10 +346,10 @@ static enum quo_status build(struct quo_tls *tls, SSL_CTX **ret,
 
 static void install(struct quo_tls *tls, SSL_CTX *context)
 {
-    const X509 *first = quo_tls_find_first_end(context);
+    const X509 *first = quo_tls_find_first_to_expire(context);
     SSL_CTX *before;
 
-    atomic_store(&tls->expires, quo_tls_end(first));
+    atomic_store(&tls->expires, quo_tls_certificate_expiry(first));
     atomic_store(&tls->remind_at, 0);
     pthread_mutex_lock(&tls->mutex);
     before = tls->current;
@@ -422,7 +423,7 @@ void quo_tls_remind(struct quo_tls *tls, uint64_t wall_ms)
         .why = "clients will refuse it after that",
     };
 
-    quo_tls_remind_of_end(&tls->remind_at, &ending, wall_ms);
+    quo_tls_warn_of_expiry(&tls->remind_at, &ending, wall_ms);
 }
 
 void quo_tls_free(struct quo_tls *tls)

@@ -104,22 +104,23 @@ struct quo_entry {
 
 #define QUO_ENTRY_SIZE_MAX (7u + 2u * QUO_REPLICAS_MAX * 8u + 10u)
 
-size_t quo_entry_size(const struct quo_entry *entry);
-/* Writes quo_entry_size bytes: be32 epoch, u8 state, u8 n, u8 n_next, be64 each. Once a
+size_t quo_entry_encoded_size(const struct quo_entry *entry);
+/* Writes quo_entry_encoded_size bytes: be32 epoch, u8 state, u8 n, u8 n_next, be64 each. Once a
  * namespace has begun to grow, be32 ns, be32 needs_map, u8 from and u8 to follow. */
 void quo_entry_encode(const struct quo_entry *entry, uint8_t *out);
 /* Encodes it, and returns the bytes in `out`. */
-struct quo_slice quo_entry_bytes(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX]);
+struct quo_slice quo_entry_encode_to_slice(const struct quo_entry *entry,
+                                           uint8_t out[QUO_ENTRY_SIZE_MAX]);
 /* Requires nothing of `bytes`. Returns QUO_OK or QUO_MALFORMED (sizes, state, epoch 0, a replica 0
  * or named twice in one list). */
 enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret);
 bool quo_entry_equal(const struct quo_entry *a, const struct quo_entry *b);
 /* Whether `replicas` is the same list, whatever else differs. */
 bool quo_entry_same_replicas(const struct quo_entry *a, const struct quo_entry *b);
-bool quo_entry_has(const struct quo_entry *entry, uint64_t replica);
+bool quo_entry_has_replica(const struct quo_entry *entry, uint64_t replica);
 /* Whether it is one of the first `n` of either list: those hold the keys of a namespace of so many
  * replicas. */
-bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n);
+bool quo_entry_has_in_first_n(const struct quo_entry *entry, uint64_t replica, uint8_t n);
 /* Returns whether the growth fits the entry's state and lists. */
 bool quo_entry_is_growth_valid(const struct quo_entry *entry);
 /* Returns how many replicas hold the namespace's keys under this entry. */
@@ -137,23 +138,24 @@ static inline uint8_t quo_entry_count_adders(const struct quo_entry *entry,
                : quo_entry_count_holders(entry, ns);
 }
 /* Returns whether this is one of the new replicas of a growth that has not ended. */
-bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica);
+bool quo_entry_is_growth_replica(const struct quo_entry *entry, uint64_t replica);
 /* Returns a copy of the namespace with `n` replicas, and with majorities if that is a change. */
 struct quo_namespace quo_namespace_resized(const struct quo_namespace *ns, uint8_t n);
 /* The members of an entry: `replicas`, then those of `next` that are not among them. */
 #define QUO_ENTRY_MEMBERS_MAX (2u * QUO_REPLICAS_MAX)
 /* Writes their ids; returns how many. */
-uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX]);
+uint8_t quo_entry_list_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX]);
 /* Whether the replica is asked and counted: a member that is not gone. */
-bool quo_entry_votes(const struct quo_entry *entry, uint64_t replica);
+bool quo_entry_is_voter(const struct quo_entry *entry, uint64_t replica);
 /* Takes the entry of one more partition into a digest of several; 0 is that of none. */
-uint64_t quo_entry_digest(uint64_t digest, uint16_t partition, const struct quo_entry *entry);
+uint64_t quo_entry_add_to_digest(uint64_t digest, uint16_t partition,
+                                 const struct quo_entry *entry);
 
 struct quo_node_info {
     uint64_t replica; /* the id in its data directory, never 0 */
     char name[QUO_NAME_MAX + 1];
     char host[QUO_HOST_MAX + 1];
-    uint16_t port;   /* 0: it has left the map that this one followed (quo_map_follow) */
+    uint16_t port;   /* 0: it has left the map that this one followed (quo_map_adopt_newer) */
     uint32_t weight; /* 1 to QUO_WEIGHT_MAX; share of the partitions */
     /* What decides which partitions it gets, in place of its replica id: that of the first node
      * whose place it has taken, so that a replacement moves nothing else. 0: its own id. */
@@ -186,7 +188,8 @@ struct quo_removed_node {
     uint64_t time_s;             /* since 1970 */
 };
 
-/* A change of the cluster under way: entries are being brought to what quo_map_target says. */
+/* A change of the cluster under way: entries are being brought to what quo_map_get_target_entry
+ * says. */
 struct quo_map_plan {
     uint32_t id;      /* 0: there is none, and entries stay what they are */
     bool destroyed;   /* the nodes that are gone will never run again */
@@ -250,7 +253,7 @@ enum quo_status quo_map_check(const struct quo_map *map, char *why, size_t why_s
  * highest weighted rendezvous score -weight / ln(h), h in (0,1) from XXH3 of (seat, partition)
  * (Thaler & Ravishankar 1998; weights as in Schindelhauer & Schomaker 2005). Deterministic on every
  * machine: the logarithm is computed in integers. For clusters that begin: what moves later is
- * decided by quo_map_want. Requires a map that passes quo_map_check. */
+ * decided by quo_map_compute_targets. Requires a map that passes quo_map_check. */
 void quo_map_place(struct quo_map *map);
 
 /* Begins a plan: fills `wanted` from where partitions are. Who leaves is followed by the node that
@@ -261,12 +264,12 @@ void quo_map_place(struct quo_map *map);
  * one zone while another could have one, and for each node to have the share of its weight, within
  * 5 % or one partition. Every process makes the same of the same map. Requires a map that passes
  * quo_map_check, with entries that name its nodes. */
-void quo_map_want(struct quo_map *map, bool evenly);
+void quo_map_compute_targets(struct quo_map *map, bool evenly);
 
 /* The replicas that a partition should have by the plan that is under way, in a NORMAL entry of
  * epoch 0: who holds it already keeps its position, who comes takes that of one who leaves, or one
  * that nobody had. */
-void quo_map_target(const struct quo_map *map, uint32_t partition, struct quo_entry *ret);
+void quo_map_get_target_entry(const struct quo_map *map, uint32_t partition, struct quo_entry *ret);
 
 /* What entries_digest has to be for the entries that are there; never 0. */
 uint64_t quo_map_digest_entries(const struct quo_map *map);
@@ -297,31 +300,31 @@ void quo_map_copy(struct quo_map *to, const struct quo_map *from);
  * placed: every change that would be unsafe while others still have the old map is refused.
  * `in_force`: the nodes have it already, as a proxy hears from them; then partitions may have other
  * replicas. QUO_OK, or QUO_INVALID with a sentence in `why` that says what to do. */
-enum quo_status quo_map_may_follow(const struct quo_map *map, const struct quo_map *newer,
-                                   bool in_force, char *why, size_t why_size);
+enum quo_status quo_map_check_successor(const struct quo_map *map, const struct quo_map *newer,
+                                        bool in_force, char *why, size_t why_size);
 
 /* Whether a map of a higher epoch can have come after `map`: a copy of an older one, whose epoch
  * was raised by hand, does not know where partitions are by now. No process may begin or go on with
  * such a map. Requires the same `partition_count`. QUO_OK, or QUO_INVALID with a sentence in `why`
  * that says what to do. */
-enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_map *newer,
-                                    char *why, size_t why_size);
+enum quo_status quo_map_check_no_moves_lost(const struct quo_map *map, const struct quo_map *newer,
+                                            char *why, size_t why_size);
 
 /* Makes a process's own map what `newer` says, in place and between operations: nodes and
  * namespaces keep their indices, new ones come behind them. If there is no room, a new node takes
  * the index of the one that left first. A partition whose replicas stay keeps its entry, epoch
  * included, so that nothing that is under way notices. Of a map that names its entries those of a
  * higher epoch are taken over. The list of proxies stays.
- * Requires that quo_map_may_follow has allowed it. */
-void quo_map_follow(struct quo_map *map, const struct quo_map *newer);
+ * Requires that quo_map_check_successor has allowed it. */
+void quo_map_adopt_newer(struct quo_map *map, const struct quo_map *newer);
 
 /* Whether `newer`, of the same cluster, is a step of the plan that `map` has, and changes entries
  * alone. Both were parsed into zeroed memory. */
-bool quo_map_is_step(const struct quo_map *map, const struct quo_map *newer);
+bool quo_map_is_plan_step(const struct quo_map *map, const struct quo_map *newer);
 
 /* For a proxy, right afterwards. Partitions that move from replicas of which it knew none rest as
  * they did before, since nobody could say yet whether one has let in who comes. Those replicas tell
  * of the move when they have it on disk. */
-void quo_map_defer_moves(struct quo_map *map);
+void quo_map_defer_unconfirmed_moves(struct quo_map *map);
 
 #endif

@@ -47,12 +47,13 @@ enum quo_status quo_config_read(const struct quo_config_key *keys, size_t count,
 /* Where the value of a key comes from, as errors name it: "VARIABLE", "FILE: key", or the key
  * alone.
  */
-void quo_config_source(const struct quo_config_key *key, const char *path, char *out, size_t size);
+void quo_config_describe_source(const struct quo_config_key *key, const char *path, char *out,
+                                size_t size);
 
 /* Calls `found` for each environment variable that begins as those of the keys do and is none of
  * them, with the nearest one. Not for those that Kubernetes makes of its Services. */
-void quo_config_strangers(const struct quo_config_key *keys, size_t count,
-                          void (*found)(const char *variable, const char *nearest));
+void quo_config_find_unknown_env_vars(const struct quo_config_key *keys, size_t count,
+                                      void (*found)(const char *variable, const char *nearest));
 
 /* Prints on stdout a file with every setting at its default, which quo_config_read accepts, with
  * meaning, range and environment variable as comments. Requires the keys of a group to stand

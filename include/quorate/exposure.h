@@ -13,6 +13,6 @@ bool quo_listeners_are_public(const struct quo_listeners *listeners);
 
 /* Logs a warning (file.readable) if every user of this machine can read the file, which holds
  * `what`. No-op for "", and for a file that is not there. */
-void quo_warn_of_readable(const char *path, const char *what);
+void quo_warn_if_world_readable(const char *path, const char *what);
 
 #endif

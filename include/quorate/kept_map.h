@@ -20,7 +20,8 @@ enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text,
  * release it. That is the case if it is a newer map of the same cluster (`why` is then empty), or
  * if `file` cannot be its successor, whatever the epochs say (`why` then explains this). Otherwise
  * returns NULL. If the saved map is unusable, logs the reason. */
-struct quo_map_snapshot *quo_kept_map_read(const char *directory, const struct quo_map *file,
-                                           char *why, size_t why_size);
+struct quo_map_snapshot *quo_kept_map_read_if_preferred(const char *directory,
+                                                        const struct quo_map *file, char *why,
+                                                        size_t why_size);
 
 #endif

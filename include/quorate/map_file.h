@@ -43,8 +43,8 @@ enum quo_status quo_map_parse(struct quo_slice json, struct quo_map *map, char *
                               size_t why_size);
 /* Reads the text of a map file, to be freed by the caller. Returns QUO_OK; QUO_TOO_LARGE,
  * QUO_NOT_FOUND or QUO_IO_ERROR with a sentence in `why`. */
-enum quo_status quo_map_read(const char *path, char **ret_text, size_t *ret_len, char *why,
-                             size_t why_size);
+enum quo_status quo_map_read_file_text(const char *path, char **ret_text, size_t *ret_len,
+                                       char *why, size_t why_size);
 /* Appends the map as a text that quo_map_parse takes. */
 void quo_map_write(const struct quo_map *map, struct quo_text *text);
 

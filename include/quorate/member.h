@@ -22,10 +22,10 @@ struct quo_member_names {
 
 /* Adds one of the certificate's DNS names. Replica ids beyond QUO_MEMBER_REPLICAS_MAX are
  * ignored. */
-void quo_member_add_name(struct quo_member_names *names, struct quo_slice dns_name);
+void quo_member_add_dns_name(struct quo_member_names *names, struct quo_slice dns_name);
 /* Returns whether the certificate names this replica, or a proxy if `replica` is 0. */
-bool quo_member_is_named(const struct quo_member_names *names, uint64_t replica);
+bool quo_member_is_in_certificate(const struct quo_member_names *names, uint64_t replica);
 /* Writes the DNS name that identifies the replica, or a proxy if `replica` is 0. Returns `out`. */
-const char *quo_member_name(uint64_t replica, char out[QUO_MEMBER_TEXT]);
+const char *quo_member_format_dns_name(uint64_t replica, char out[QUO_MEMBER_TEXT]);
 
 #endif

@@ -36,17 +36,17 @@ enum quo_status quo_member_tls_new(const struct quo_member_tls_options *options,
  * certificate is not valid now; nothing changes then. Threads: any, one at a time. */
 enum quo_status quo_member_tls_reload(struct quo_member_tls *tls, char *why, size_t why_size);
 
-bool quo_member_tls_takes_plain(const struct quo_member_tls *tls);
+bool quo_member_tls_allows_plaintext(const struct quo_member_tls *tls);
 /* Returns the earliest expiry of the certificate in use, its chain and the CA's certificate, in
  * seconds since 1970 (UTC). Threads: any. */
-int64_t quo_member_tls_expires(const struct quo_member_tls *tls);
+int64_t quo_member_tls_earliest_expiry(const struct quo_member_tls *tls);
 /* Logs a warning once a day, starting 30 days before the certificate expires. Call it periodically.
  * Threads: any. */
-void quo_member_tls_remind(struct quo_member_tls *tls, uint64_t wall_ms);
+void quo_member_tls_warn_of_expiry(struct quo_member_tls *tls, uint64_t wall_ms);
 
 /* Returns the context for one end of a new connection over the socket of a quo_link. Release it
  * with quo_tls_release. Threads: any. */
-struct ssl_ctx_st *quo_member_tls_acquire(struct quo_member_tls *tls, bool is_server);
+struct ssl_ctx_st *quo_member_tls_acquire_context(struct quo_member_tls *tls, bool is_server);
 
 /* Requires that nobody uses the object any more. No-op for NULL. */
 void quo_member_tls_free(struct quo_member_tls *tls);

@@ -21,7 +21,7 @@ struct quo_moving {
     uint32_t epoch; /* the epoch of the entry on disk */
     uint8_t stage;  /* enum quo_moving_stage */
     /* One bit for each replica that this node has not been found equal with under this entry, in
-     * the order of quo_entry_members. The node itself and replicas that are gone have no bit
+     * the order of quo_entry_list_members. The node itself and replicas that are gone have no bit
      * set. */
     uint16_t waits;
     uint64_t records; /* how many records the new replica has copied so far */
@@ -33,6 +33,6 @@ struct quo_moving {
 void quo_moving_encode(const struct quo_moving *item, uint8_t *out);
 /* Reads the item at *at, which starts at 0, and advances *at. Returns false and changes nothing at
  * the end, where *at equals items.len, or if the bytes are malformed. */
-bool quo_moving_next(struct quo_slice items, size_t *at, struct quo_moving *ret);
+bool quo_moving_decode_next(struct quo_slice items, size_t *at, struct quo_moving *ret);
 
 #endif

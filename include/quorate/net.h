@@ -64,9 +64,9 @@ uint32_t quo_peers_way_us(const struct quo_peers *peers, uint32_t index);
 /* Probes all connected peers. Returns whether the round trips to most of them take `delay_us`
  * longer than at best, and in *ret_best_us their average at best. */
 bool quo_peers_probe(struct quo_peers *peers, uint32_t delay_us, uint32_t *ret_best_us);
-/* Call when the map has changed in place, as quo_map_follow does it: attempts go to the nodes' new
- * addresses, new nodes are connected, those that left are not tried again. What is connected stays
- * so, unless another node has taken its index. Requires peers that are nodes. */
+/* Call when the map has changed in place, as quo_map_adopt_newer does it: attempts go to the nodes'
+ * new addresses, new nodes are connected, those that left are not tried again. What is connected
+ * stays so, unless another node has taken its index. Requires peers that are nodes. */
 void quo_peers_follow_map(struct quo_peers *peers);
 /* Closes everything. No events come any more. */
 void quo_peers_free(struct quo_peers *peers);

@@ -36,8 +36,8 @@ extern const struct argp quo_program_argp;
 void quo_program_read_settings(const struct quo_program *program, char *map, const char *log_level);
 /* Fails the program for the value of a setting, after the name of the file or variable that it
  * comes from. */
-_Noreturn void quo_program_refuse_setting(const struct quo_program *program, const char *name,
-                                          const char *format, ...)
+_Noreturn void quo_program_fail_on_setting(const struct quo_program *program, const char *name,
+                                           const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* At SIGHUP: reads the settings again and puts the log level in force; a log line says so, and
  * which other settings have changed and want a restart. What is wrong is logged and changes
@@ -55,12 +55,12 @@ struct quo_program_links {
 };
 /* Returns how links of the member begin whose replica id this is (0: a proxy); NULL: without TLS.
  * Fails the program for settings or files that are no good. */
-struct quo_member_tls *quo_program_read_links(const struct quo_program *program,
-                                              const struct quo_program_links *links,
-                                              uint64_t replica);
+struct quo_member_tls *quo_program_load_link_tls(const struct quo_program *program,
+                                                 const struct quo_program_links *links,
+                                                 uint64_t replica);
 /* At SIGHUP: reads the files again. Returns false, after a log line, when they are no good, and
  * nothing changes. No-op for NULL. Any one thread. */
-bool quo_program_read_links_again(struct quo_member_tls *tls);
+bool quo_program_reload_link_tls(struct quo_member_tls *tls);
 
 /* Ignores SIGPIPE, and blocks SIGTERM, SIGINT and SIGHUP in this thread and those it starts, so
  * that one of them can wait for the set. */

@@ -41,7 +41,7 @@ enum quo_snapshot_step {
 /* The read set's row for one partition. */
 struct quo_read_set_row {
     struct quo_entry entry; /* the partition's entry at the snapshot's moment */
-    uint16_t counted;       /* a bit for each member that is read, in quo_entry_members order */
+    uint16_t counted; /* a bit for each member that is read, in quo_entry_list_members order */
 };
 #define QUO_READ_SET_ROW_MAX (3u + QUO_ENTRY_SIZE_MAX)
 
@@ -49,10 +49,11 @@ struct quo_read_set_row {
 size_t quo_read_set_row_encode(const struct quo_read_set_row *row, uint8_t *out);
 /* Reads the row at *at, which starts at 0, and advances *at. Returns false at the end, or if the
  * bytes are malformed. */
-bool quo_read_set_row_next(struct quo_slice read_set, size_t *at, struct quo_read_set_row *ret);
+bool quo_read_set_row_decode_next(struct quo_slice read_set, size_t *at,
+                                  struct quo_read_set_row *ret);
 /* Returns the replica's bit in `counted`, or 0 if it is not in the entry. */
-uint16_t quo_read_set_bit(const struct quo_entry *entry, uint64_t replica);
+uint16_t quo_read_set_replica_bit(const struct quo_entry *entry, uint64_t replica);
 /* Whether the replica is read for a namespace of `n` replicas. */
-bool quo_read_set_counts(const struct quo_read_set_row *row, uint64_t replica, uint8_t n);
+bool quo_read_set_has_replica(const struct quo_read_set_row *row, uint64_t replica, uint8_t n);
 
 #endif

@@ -93,8 +93,8 @@ struct quo_tls_client_files {
 };
 /* Reads the files, to see whether they will do. Logs and returns what quo_tls_new does. Threads:
  * start-up only. */
-enum quo_status quo_tls_check_client(const struct quo_tls_client_files *files, char *why,
-                                     size_t why_size);
+enum quo_status quo_tls_check_client_files(const struct quo_tls_client_files *files, char *why,
+                                           size_t why_size);
 
 /* Requires that nobody uses the object any more; contexts that were acquired stay until they are
  * released. No-op for NULL. */

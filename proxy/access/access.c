@@ -44,8 +44,9 @@ find_identity_by_certificate(const struct quo_access *access, const struct quo_s
     return NULL;
 }
 
-enum quo_refusal quo_access_identify(const struct quo_access *access, const struct quo_shown *shown,
-                                     const struct quo_access_identity **ret)
+enum quo_refusal quo_access_identify_client(const struct quo_access *access,
+                                            const struct quo_shown *shown,
+                                            const struct quo_access_identity **ret)
 {
     const struct quo_access_identity *who = NULL;
 
@@ -103,8 +104,8 @@ static bool grant_covers_key(const struct quo_grant *grant, struct quo_slice ns,
     return !has_key || key_has_prefix(key, grant->prefix) || QUO_MUTANT(ACCESS_ANY_KEY);
 }
 
-bool quo_identity_may(const struct quo_access_identity *who, enum quo_right right,
-                      struct quo_slice ns, bool has_key, struct quo_slice key)
+bool quo_identity_may_access(const struct quo_access_identity *who, enum quo_right right,
+                             struct quo_slice ns, bool has_key, struct quo_slice key)
 {
     for (uint32_t i = 0; i < who->grant_count; i++) {
         const struct quo_grant *grant = &who->grants[i];

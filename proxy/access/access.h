@@ -31,7 +31,7 @@ struct quo_grant {
 /* An identity's counters. They outlive the table if the next table has the same identity. */
 struct quo_identity_meter {
     _Atomic uint64_t requests;
-    _Atomic uint64_t due_ns, bytes_due_ns; /* see quo_rate_take */
+    _Atomic uint64_t due_ns, bytes_due_ns; /* see quo_rate_try_consume */
 };
 
 struct quo_access_identity {
@@ -92,27 +92,30 @@ const char *quo_refusal_name(enum quo_refusal refusal);
  * an untrusted certificate is refused, never treated as anonymous. A trusted certificate without an
  * identity is anonymous, because clients send theirs to any server that asks. Returns NONE with
  * *ret set, or NOTHING_SHOWN, TOKEN or CERTIFICATE. */
-enum quo_refusal quo_access_identify(const struct quo_access *access, const struct quo_shown *shown,
-                                     const struct quo_access_identity **ret);
+enum quo_refusal quo_access_identify_client(const struct quo_access *access,
+                                            const struct quo_shown *shown,
+                                            const struct quo_access_identity **ret);
 
 /* Returns whether the identity may read or write the key, and so all keys with that prefix. Without
  * `has_key`, a right to any key in the namespace is enough. */
-bool quo_identity_may(const struct quo_access_identity *who, enum quo_right right,
-                      struct quo_slice ns, bool has_key, struct quo_slice key);
+bool quo_identity_may_access(const struct quo_access_identity *who, enum quo_right right,
+                             struct quo_slice ns, bool has_key, struct quo_slice key);
 
 /* Returns whether the identity has the right, which is WATCH or OPERATE. */
-static inline bool quo_identity_has(const struct quo_access_identity *who, enum quo_right right)
+static inline bool quo_identity_has_right(const struct quo_access_identity *who,
+                                          enum quo_right right)
 {
     return (who->rights & right) != 0;
 }
 
 /* Describes all rights in printable ASCII, cut to fit: "write bank, default/shop/; read social;
  * watch". Returns `out`. */
-const char *quo_identity_describe(const struct quo_access_identity *who, char *out, size_t size);
+const char *quo_identity_describe_rights(const struct quo_access_identity *who, char *out,
+                                         size_t size);
 
 /* Returns whether `count` more requests or bytes fit within `rate` per second, and if so counts
  * them. Bursts of `rate` are allowed. A larger count passes after a quiet second, and is paid off
  * afterwards. *due_ns starts at 0. Requires a rate above 0. */
-bool quo_rate_take(_Atomic uint64_t *due_ns, uint32_t rate, uint32_t count, uint64_t now_us);
+bool quo_rate_try_consume(_Atomic uint64_t *due_ns, uint32_t rate, uint32_t count, uint64_t now_us);
 
 #endif

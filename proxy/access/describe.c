@@ -48,13 +48,14 @@ static void append_grants(struct out *out, const struct quo_access_identity *who
 static void append_right_if_held(struct out *out, const struct quo_access_identity *who,
                                  enum quo_right right, const char *name)
 {
-    if (!quo_identity_has(who, right))
+    if (!quo_identity_has_right(who, right))
         return;
     append_text(out, out->len > 0 ? "; " : "");
     append_text(out, name);
 }
 
-const char *quo_identity_describe(const struct quo_access_identity *who, char *text, size_t size)
+const char *quo_identity_describe_rights(const struct quo_access_identity *who, char *text,
+                                         size_t size)
 {
     struct out out = {.text = text, .size = size};
 

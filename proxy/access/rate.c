@@ -4,7 +4,7 @@
 
 /* A token bucket in one word (the generic cell rate algorithm of ITU-T I.371): each request is due
  * a step after the one before, and may come a second early. */
-bool quo_rate_take(_Atomic uint64_t *due_ns, uint32_t rate, uint32_t count, uint64_t now_us)
+bool quo_rate_try_consume(_Atomic uint64_t *due_ns, uint32_t rate, uint32_t count, uint64_t now_us)
 {
     const uint64_t now_ns = now_us * 1000, step_ns = (uint64_t)count * SECOND_NS / rate;
     uint64_t due = atomic_load_explicit(due_ns, memory_order_relaxed), next;

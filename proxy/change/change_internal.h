@@ -32,9 +32,9 @@ struct quo_changing {
 /* value.c */
 
 /* Makes the record that results from the change. Unless it returns DONE, the value is unchanged. */
-enum quo_change_code quo_changing_value(const struct quo_changing *a, struct quo_record *made);
+enum quo_change_code quo_changing_make_value(const struct quo_changing *a, struct quo_record *made);
 /* Returns the ttl for a value written at version `changed`. Requires a change with a ttl. */
-uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version changed);
+uint64_t quo_changing_ttl_ms(const struct quo_changing *a, struct quo_version changed);
 
 /* change.c */
 
@@ -59,9 +59,9 @@ enum quo_decision quo_changing_admit_ignorance(const struct quo_changing *a);
 /* convoy.c */
 
 /* Applies a step of a convoy. */
-enum quo_decision quo_convoy_step(const struct quo_changing *a, struct quo_record *made);
+enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo_record *made);
 /* For other changes. Returns whether a convoy's intent makes them wait. */
-bool quo_convoy_blocks(const struct quo_changing *a);
+bool quo_convoy_blocks_change(const struct quo_changing *a);
 
 /* part.c */
 
@@ -69,26 +69,28 @@ bool quo_convoy_blocks(const struct quo_changing *a);
 enum quo_change_code quo_part_set_intent(const struct quo_changing *a,
                                          const struct quo_intent *intent, struct quo_record *made);
 
-static inline bool quo_changing_is(const struct quo_changing *a, enum quo_part_type type)
+static inline bool quo_changing_has_part_type(const struct quo_changing *a, enum quo_part_type type)
 {
     return a->change->part != NULL && a->change->part->type == type;
 }
 /* Whether the key has an intent that must be settled before anything else is done. */
-bool quo_part_waits(const struct quo_changing *a);
+bool quo_part_is_blocked_by_intent(const struct quo_changing *a);
 /* For DECIDE, REFUSE, and a RESOLVE without a part. Returns whether a decision made since the first
  * intent was set would still be visible. */
-bool quo_part_sees_decision(const struct quo_changing *a);
+bool quo_part_would_see_decision(const struct quo_changing *a);
 /* For DECIDE. Returns whether one of the attempt's intents may have been removed. */
 bool quo_part_is_cut_off(const struct quo_changing *a);
 /* For DECIDE and REFUSE. Ensures that the ring has a cutoff, and puts its version in the result. */
-enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made);
+enum quo_decision quo_part_ensure_cutoff(const struct quo_changing *a, struct quo_record *made);
 /* For HOLD. Turns the changed record into an intent on the unchanged one [X21]. */
-enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record *made);
+enum quo_decision quo_part_turn_change_into_intent(const struct quo_changing *a,
+                                                   struct quo_record *made);
 /* For HOLD. The first returns whether the key already has this operation's intent; the second then
  * shares it with the attempt that set it. */
-bool quo_part_is_held(const struct quo_changing *a);
-enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made);
+bool quo_part_has_own_intent(const struct quo_changing *a);
+enum quo_decision quo_part_share_intent(const struct quo_changing *a, struct quo_record *made);
 /* For CARRY and DROP. Carries out or removes the intent [X24]. */
-enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_record *made);
+enum quo_decision quo_part_apply_or_drop_intent(const struct quo_changing *a,
+                                                struct quo_record *made);
 
 #endif

@@ -40,10 +40,11 @@ static void move_value_to_passage(struct quo_passage *passage, struct quo_change
         passage->record.value = quo_slice_copy((uint8_t *)passage->counter, made->value);
 }
 
-struct quo_change_result quo_passage_run(struct quo_passage *passage, struct quo_changer *changer,
-                                         const struct quo_intent *intent,
-                                         const struct quo_intent_line *line, uint8_t place,
-                                         bool applies)
+struct quo_change_result quo_passage_run_line(struct quo_passage *passage,
+                                              struct quo_changer *changer,
+                                              const struct quo_intent *intent,
+                                              const struct quo_intent_line *line, uint8_t place,
+                                              bool applies)
 {
     const struct quo_change_context context = {.ballot = version_of_line(intent, place),
                                                .now_ms = intent->begun_ms,
@@ -61,7 +62,7 @@ struct quo_change_result quo_passage_run(struct quo_passage *passage, struct quo
     struct quo_record made = found;
     free(changer->document);
     changer->document = NULL;
-    result.code = quo_changing_value(&a, &made);
+    result.code = quo_changing_make_value(&a, &made);
     result.has_counter = result.code == QUO_CHANGE_DONE || result.code == QUO_CHANGE_BOUND;
     result.counter = result.has_counter ? result.counter : 0;
     if (result.code != QUO_CHANGE_DONE)
@@ -77,28 +78,28 @@ static bool is_line_of_members(uint64_t members, const struct quo_intent_line *l
     return (members >> line->member & 1) != 0;
 }
 
-bool quo_passage_run_all(struct quo_passage *passage, struct quo_changer *changer,
-                         const struct quo_intent *intent, struct quo_verdicts verdicts)
+bool quo_passage_apply_lines(struct quo_passage *passage, struct quo_changer *changer,
+                             const struct quo_intent *intent, struct quo_verdicts verdicts)
 {
     struct quo_intent_line line;
     size_t at = 0;
 
     for (uint8_t place = 0; place < intent->count; place++) {
-        at = quo_intent_line_at(intent, at, &line);
+        at = quo_intent_line_decode(intent, at, &line);
         if (is_line_of_members(verdicts.applied, &line) &&
-            quo_passage_run(passage, changer, intent, &line, place, true).code ==
+            quo_passage_run_line(passage, changer, intent, &line, place, true).code ==
                 QUO_CHANGE_NO_MEMORY)
             return false;
     }
     return true;
 }
 
-bool quo_convoy_has_line(const struct quo_intent *intent, uint64_t members)
+bool quo_convoy_has_line_of_members(const struct quo_intent *intent, uint64_t members)
 {
     struct quo_intent_line line;
 
     for (size_t at = 0; at < intent->lines.len;) {
-        at = quo_intent_line_at(intent, at, &line);
+        at = quo_intent_line_decode(intent, at, &line);
         if (is_line_of_members(members, &line))
             return true;
     }
@@ -110,7 +111,7 @@ static bool intent_has_opid(const struct quo_intent *intent, const struct quo_op
     struct quo_intent_line line;
 
     for (size_t at = 0; at < intent->lines.len;) {
-        at = quo_intent_line_at(intent, at, &line);
+        at = quo_intent_line_decode(intent, at, &line);
         if (quo_opid_equal(&line.write.opid, opid))
             return true;
     }
@@ -119,7 +120,7 @@ static bool intent_has_opid(const struct quo_intent *intent, const struct quo_op
 
 /* What may be needed to settle another intent waits only if this one names its operation. Otherwise
  * two intents could wait for each other's decision. */
-bool quo_convoy_blocks(const struct quo_changing *a)
+bool quo_convoy_blocks_change(const struct quo_changing *a)
 {
     const struct quo_write *change = a->change;
     struct quo_intent intent;
@@ -130,7 +131,7 @@ bool quo_convoy_blocks(const struct quo_changing *a)
         return !QUO_MUTANT(INTENT_IGNORED);
     if (QUO_MUTANT(RESOLVE_IGNORES_INTENT))
         return false;
-    return (change->part == NULL && change->by == 0) || !quo_intent_of(a->identity, &intent) ||
+    return (change->part == NULL && change->by == 0) || !quo_intent_decode(a->identity, &intent) ||
            quo_opid_equal(&intent.opid, &change->opid) || intent_has_opid(&intent, &change->opid);
 }
 
@@ -138,7 +139,7 @@ bool quo_convoy_blocks(const struct quo_changing *a)
 
 /* The masks are stored inverted. So the entry of an operator who states that the convoy took
  * effect, which has neither, applies every line whose conditions hold. */
-struct quo_verdicts quo_verdicts_of(const struct quo_ring_entry *entry)
+struct quo_verdicts quo_verdicts_from_ring_entry(const struct quo_ring_entry *entry)
 {
     if (entry->code != QUO_CHANGE_DONE)
         return (struct quo_verdicts){0, 0};
@@ -234,13 +235,13 @@ static enum quo_change_code apply_intent_lines(const struct quo_changing *a,
         intent.next.version = quo_version_in_bundle(a->context->ballot, 1);
     quo_passage_begin(passage, made);
     for (uint8_t place = 0; place < intent.count; place++) {
-        at = quo_intent_line_at(&intent, at, &line);
+        at = quo_intent_line_decode(&intent, at, &line);
         if (!is_line_of_members(verdicts.judged, &line))
             continue;
         const bool applies =
             is_line_of_members(verdicts.applied, &line) || QUO_MUTANT(CARRY_ALL_LINES);
         const struct quo_change_result result =
-            quo_passage_run(passage, a->changer, &intent, &line, place, applies);
+            quo_passage_run_line(passage, a->changer, &intent, &line, place, applies);
         const struct quo_ring_entry entry = {line.write.opid, version_of_line(&intent, place),
                                              result.code, line.write.digest, result.counter};
         if (result.code == QUO_CHANGE_NO_MEMORY)
@@ -271,7 +272,7 @@ static enum quo_decision decide_convoy(const struct quo_changing *a, const struc
                                        struct quo_record *made)
 {
     const bool wants_empty = a->change->part->code != QUO_CHANGE_DONE;
-    const bool is_shown = quo_part_sees_decision(a) || QUO_MUTANT(DECISION_UNRECALLED);
+    const bool is_shown = quo_part_would_see_decision(a) || QUO_MUTANT(DECISION_UNRECALLED);
     struct quo_ring_entry entry;
     const bool is_found = find_decision(a, &entry);
 
@@ -284,7 +285,7 @@ static enum quo_decision decide_convoy(const struct quo_changing *a, const struc
     if (is_found && !wants_empty && QUO_MUTANT(DECISION_REPLACED))
         entry = make_decision_entry(a, false);
     a->result->code = entry.code == QUO_CHANGE_DONE ? QUO_CHANGE_DONE : QUO_CHANGE_FENCED;
-    a->result->verdicts = quo_verdicts_of(&entry);
+    a->result->verdicts = quo_verdicts_from_ring_entry(&entry);
     if (own == NULL && is_found)
         return QUO_DECISION_FOUND;
     const enum quo_decision first = own == NULL ? quo_changing_make_room(a) : QUO_DECISION_WRITE;
@@ -316,16 +317,16 @@ static enum quo_decision apply_decision(const struct quo_changing *a, const stru
     return own != NULL || drops ? QUO_DECISION_WRITE : QUO_DECISION_KEEP;
 }
 
-enum quo_decision quo_convoy_step(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_intent intent;
-    const bool is_carry = quo_changing_is(a, QUO_PART_CONVOY_CARRY);
-    const bool is_own = quo_intent_of(made, &intent) && intent.is_convoy &&
+    const bool is_carry = quo_changing_has_part_type(a, QUO_PART_CONVOY_CARRY);
+    const bool is_own = quo_intent_decode(made, &intent) && intent.is_convoy &&
                         (quo_opid_equal(&intent.opid, &a->change->opid) ||
                          (is_carry && QUO_MUTANT(CARRY_ANY_INTENT)));
 
     a->result->code = QUO_CHANGE_DONE;
-    if (quo_changing_is(a, QUO_PART_CONVOY_HOLD))
+    if (quo_changing_has_part_type(a, QUO_PART_CONVOY_HOLD))
         return is_own ? QUO_DECISION_FOUND : set_intent_on_key(a, made);
     return (is_carry ? apply_decision : decide_convoy)(a, is_own ? &intent : NULL, made);
 }

@@ -22,19 +22,20 @@ void quo_passage_end(struct quo_passage *passage);
 
 /* Judges the line at `place` of the intent, from 0. With `applies`, a line whose conditions hold
  * changes the value. The result's code may be NO_MEMORY. */
-struct quo_change_result quo_passage_run(struct quo_passage *passage, struct quo_changer *changer,
-                                         const struct quo_intent *intent,
-                                         const struct quo_intent_line *line, uint8_t place,
-                                         bool applies);
+struct quo_change_result quo_passage_run_line(struct quo_passage *passage,
+                                              struct quo_changer *changer,
+                                              const struct quo_intent *intent,
+                                              const struct quo_intent_line *line, uint8_t place,
+                                              bool applies);
 
 /* Applies the lines of all applied members. Returns false when out of memory. */
-bool quo_passage_run_all(struct quo_passage *passage, struct quo_changer *changer,
-                         const struct quo_intent *intent, struct quo_verdicts verdicts);
+bool quo_passage_apply_lines(struct quo_passage *passage, struct quo_changer *changer,
+                             const struct quo_intent *intent, struct quo_verdicts verdicts);
 
 /* Reads a convoy's decision from its entry or note. */
-struct quo_verdicts quo_verdicts_of(const struct quo_ring_entry *entry);
+struct quo_verdicts quo_verdicts_from_ring_entry(const struct quo_ring_entry *entry);
 
 /* Returns whether the intent has a line of one of these members, given as bits. */
-bool quo_convoy_has_line(const struct quo_intent *intent, uint64_t members);
+bool quo_convoy_has_line_of_members(const struct quo_intent *intent, uint64_t members);
 
 #endif

@@ -81,7 +81,8 @@ static size_t encoded_line_size(const uint8_t *in)
            quo_get_u32(in + LINE_VALUE_LEN);
 }
 
-size_t quo_intent_line_at(const struct quo_intent *intent, size_t at, struct quo_intent_line *ret)
+size_t quo_intent_line_decode(const struct quo_intent *intent, size_t at,
+                              struct quo_intent_line *ret)
 {
     const uint8_t *in = intent->lines.data + at, *rest = in + LINE_TAGS;
     struct quo_write *write = &ret->write;
@@ -183,7 +184,7 @@ void quo_intent_encode(const struct quo_intent *intent, uint8_t *out)
     quo_record_encode(&intent->next, out + RESULT_SIZE);
 }
 
-bool quo_intent_of(const struct quo_record *record, struct quo_intent *ret)
+bool quo_intent_decode(const struct quo_record *record, struct quo_intent *ret)
 {
     const struct quo_slice bytes = record->intent;
     struct quo_intent intent = {.is_convoy = false};
@@ -209,21 +210,21 @@ bool quo_intent_of(const struct quo_record *record, struct quo_intent *ret)
     return true;
 }
 
-bool quo_intent_find(const struct quo_record *record, const struct quo_opid *opid,
-                     struct quo_intent *ret)
+bool quo_intent_decode_if_opid(const struct quo_record *record, const struct quo_opid *opid,
+                               struct quo_intent *ret)
 {
     struct quo_intent intent;
 
-    if (!quo_intent_of(record, &intent) || !quo_opid_equal(&intent.opid, opid))
+    if (!quo_intent_decode(record, &intent) || !quo_opid_equal(&intent.opid, opid))
         return false;
     *ret = intent;
     return true;
 }
 
 /* An operator who states the outcome does not know the request's digest. */
-bool quo_intent_counts(const struct quo_intent *intent, const struct quo_ring_entry *decision)
+bool quo_intent_is_committed(const struct quo_intent *intent, const struct quo_ring_entry *decision)
 {
     return decision->code == QUO_CHANGE_DONE &&
            (decision->digest == 0 || decision->digest == intent->digest) &&
-           quo_part_counts(intent->next.version, decision->at);
+           quo_part_is_set_before_commit(intent->next.version, decision->at);
 }

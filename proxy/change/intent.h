@@ -60,7 +60,8 @@ struct quo_intent_line {
 size_t quo_intent_line_size(const struct quo_write *write);
 void quo_intent_line_encode(const struct quo_intent_line *line, uint8_t *out);
 /* Decodes the line at offset `at` of an intent's lines, and returns the offset of the next one. */
-size_t quo_intent_line_at(const struct quo_intent *intent, size_t at, struct quo_intent_line *ret);
+size_t quo_intent_line_decode(const struct quo_intent *intent, size_t at,
+                              struct quo_intent_line *ret);
 
 #define QUO_ATTEMPT_HEEDS_CUTOFF 0x80u
 
@@ -77,7 +78,8 @@ static inline bool quo_intent_is_check(const struct quo_intent *intent)
 }
 
 /* Returns whether the intent must be carried out, given its entry in the deciding key's ring. */
-bool quo_intent_counts(const struct quo_intent *intent, const struct quo_ring_entry *decision);
+bool quo_intent_is_committed(const struct quo_intent *intent,
+                             const struct quo_ring_entry *decision);
 
 /* Returns the number of bytes that quo_intent_encode writes. */
 size_t quo_intent_size(const struct quo_intent *intent);
@@ -85,9 +87,9 @@ void quo_intent_encode(const struct quo_intent *intent, uint8_t *out);
 
 /* Decodes a record's intent. Returns false, with *ret untouched, if it has none or a malformed one.
  * *ret borrows from the record. */
-bool quo_intent_of(const struct quo_record *record, struct quo_intent *ret);
+bool quo_intent_decode(const struct quo_record *record, struct quo_intent *ret);
 /* The same, but only an intent of this operation. */
-bool quo_intent_find(const struct quo_record *record, const struct quo_opid *opid,
-                     struct quo_intent *ret);
+bool quo_intent_decode_if_opid(const struct quo_record *record, const struct quo_opid *opid,
+                               struct quo_intent *ret);
 
 #endif

@@ -4,16 +4,16 @@
 #include "proxy/change/intent.h"
 #include "quorate/testpoints.h"
 
-bool quo_part_is_held(const struct quo_changing *a)
+bool quo_part_has_own_intent(const struct quo_changing *a)
 {
     struct quo_intent intent;
 
-    return quo_changing_is(a, QUO_PART_HOLD) &&
-           quo_intent_find(a->identity, &a->change->opid, &intent);
+    return quo_changing_has_part_type(a, QUO_PART_HOLD) &&
+           quo_intent_decode_if_opid(a->identity, &a->change->opid, &intent);
 }
 
 /* An intent blocks writes, but other operations may still be resolved in the key's ring [X22]. */
-bool quo_part_waits(const struct quo_changing *a)
+bool quo_part_is_blocked_by_intent(const struct quo_changing *a)
 {
     struct quo_intent intent;
 
@@ -21,13 +21,14 @@ bool quo_part_waits(const struct quo_changing *a)
         QUO_MUTANT(INTENT_IGNORED))
         return false;
     if (a->change->type == QUO_CHANGE_RESOLVE)
-        return a->change->part == NULL && quo_intent_find(a->identity, &a->change->opid, &intent);
-    return !quo_part_is_held(a);
+        return a->change->part == NULL &&
+               quo_intent_decode_if_opid(a->identity, &a->change->opid, &intent);
+    return !quo_part_has_own_intent(a);
 }
 
 /* The decision's entry can have left the ring only as a note, and notes are looked up. When a
  * client resolves the operation, the operation's id gives the time at which it was submitted. */
-bool quo_part_sees_decision(const struct quo_changing *a)
+bool quo_part_would_see_decision(const struct quo_changing *a)
 {
     const struct quo_change_context *context = a->context;
     const uint64_t from = a->change->part != NULL ? a->change->part->from : a->change->since;
@@ -55,7 +56,7 @@ bool quo_part_is_cut_off(const struct quo_changing *a)
            quo_version_ms(a->context->ballot) > from_ms + QUO_RING_FENCE_MS;
 }
 
-enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_part_ensure_cutoff(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_ring_entry cutoff = {.opid = QUO_OPID_CUTOFF, .code = QUO_CHANGE_FENCED};
     const bool is_there = find_cutoff_in_ring(a, &cutoff);
@@ -91,19 +92,19 @@ enum quo_change_code quo_part_set_intent(const struct quo_changing *a,
 /* Another attempt, perhaps through another proxy, has already set this intent. From now on both may
  * rely on it, and neither may remove it [X25]. If that attempt has lost its first intent, the value
  * gets the same expiry as the other values of this attempt. */
-enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_part_share_intent(const struct quo_changing *a, struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
     struct quo_intent intent;
 
-    QUO_INVARIANT(quo_intent_find(a->identity, &a->change->opid, &intent));
+    QUO_INVARIANT(quo_intent_decode_if_opid(a->identity, &a->change->opid, &intent));
     if (intent.digest != a->change->digest)
         return quo_changing_decline(a, QUO_CHANGE_KEY_REUSED);
     a->result->code = QUO_CHANGE_DONE;
     const struct quo_opid nobody = {{intent.attempt.bytes[0] & QUO_ATTEMPT_HEEDS_CUTOFF}};
     const uint64_t ttl_ms = intent.next.ttl_ms;
     if (ttl_ms != 0 && a->change->ttl_ms != 0)
-        intent.next.ttl_ms = quo_changing_life_ms(a, intent.next.version);
+        intent.next.ttl_ms = quo_changing_ttl_ms(a, intent.next.version);
     if (intent.next.ttl_ms == ttl_ms && (quo_opid_equal(&intent.attempt, &part->attempt) ||
                                          quo_opid_equal(&intent.attempt, &nobody)))
         return QUO_DECISION_FOUND;
@@ -112,7 +113,8 @@ enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record
     return code == QUO_CHANGE_DONE ? QUO_DECISION_WRITE : quo_changing_decline(a, code);
 }
 
-enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_part_turn_change_into_intent(const struct quo_changing *a,
+                                                   struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
     const struct quo_record next = *made;
@@ -224,17 +226,18 @@ static enum quo_decision replay_applied_intent(const struct quo_changing *a)
     return QUO_DECISION_KEEP;
 }
 
-enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_part_apply_or_drop_intent(const struct quo_changing *a,
+                                                struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
     struct quo_intent intent;
-    const bool has_intent = quo_intent_find(a->identity, &a->change->opid, &intent);
+    const bool has_intent = quo_intent_decode_if_opid(a->identity, &a->change->opid, &intent);
 
     a->result->code = QUO_CHANGE_DONE;
     if (part->type == QUO_PART_DROP)
         return has_intent && may_drop_intent(a->change, &intent) ? drop_intent(made)
                                                                  : QUO_DECISION_KEEP;
-    if (has_intent && quo_part_counts(intent.next.version, part->decided))
+    if (has_intent && quo_part_is_set_before_commit(intent.next.version, part->decided))
         return carry_out_intent(a, &intent, made);
     const enum quo_decision found = replay_applied_intent(a);
     return has_intent && found != QUO_DECISION_RECALL ? drop_intent(made) : found;

@@ -6,7 +6,7 @@
 
 /* The ttl counts from the operation, not from the ballot. A ballot promised in advance may be older
  * than the ttl, and the value would then expire at once. */
-uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version changed)
+uint64_t quo_changing_ttl_ms(const struct quo_changing *a, struct quo_version changed)
 {
     const struct quo_part *part = a->change->part;
     const uint64_t changed_ms = quo_version_ms(changed);
@@ -27,7 +27,7 @@ static void set_expiry(const struct quo_changing *a, struct quo_record *made)
     uint64_t until_ms = UINT64_MAX;
 
     if (change->ttl_ms != 0)
-        until_ms = ballot_ms + quo_changing_life_ms(a, a->context->ballot);
+        until_ms = ballot_ms + quo_changing_ttl_ms(a, a->context->ballot);
     else if (change->type != QUO_CHANGE_PUT && !is_new)
         until_ms = quo_record_expires_ms(a->identity);
     else if (change->type != QUO_CHANGE_PUT && a->context->ttl_s != 0)
@@ -118,7 +118,7 @@ static enum quo_change_code change_value(const struct quo_changing *a, struct qu
     QUO_UNREACHABLE();
 }
 
-enum quo_change_code quo_changing_value(const struct quo_changing *a, struct quo_record *made)
+enum quo_change_code quo_changing_make_value(const struct quo_changing *a, struct quo_record *made)
 {
     enum quo_change_code code = QUO_CHANGE_CONDITION;
 

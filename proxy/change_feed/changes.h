@@ -53,16 +53,16 @@ struct quo_changes_answer {
 typedef void quo_changes_fn(void *context, const struct quo_changes_answer *answer);
 
 /* Starts a job, under the same contract as quo_service_submit. */
-enum quo_status quo_service_changes(struct quo_service *service,
-                                    const struct quo_changes_request *request,
-                                    quo_changes_fn *answer, void *context,
-                                    struct quo_job **ret_job);
-
-/* Like quo_service_changes, but waits up to `wait_ms` as quo_service_wait does: for a page that has
- * items or is not complete or, in the modes that settle, for one that is complete. */
-enum quo_status quo_service_changes_wait(struct quo_service *service,
+enum quo_status quo_service_list_changes(struct quo_service *service,
                                          const struct quo_changes_request *request,
-                                         uint32_t wait_ms, quo_changes_fn *answer, void *context,
-                                         quo_ticket *ret_ticket);
+                                         quo_changes_fn *answer, void *context,
+                                         struct quo_job **ret_job);
+
+/* Like quo_service_list_changes, but waits up to `wait_ms` as quo_service_wait_for_key does: for a
+ * page that has items or is not complete or, in the modes that settle, for one that is complete. */
+enum quo_status quo_service_wait_for_changes(struct quo_service *service,
+                                             const struct quo_changes_request *request,
+                                             uint32_t wait_ms, quo_changes_fn *answer,
+                                             void *context, quo_ticket *ret_ticket);
 
 #endif

@@ -5,13 +5,13 @@
 #include "proxy/change_feed/changes.h"
 
 /* Reads the sent line at *at and moves past it. Returns false at the end, or if it is malformed. */
-bool quo_sent_line_next(struct quo_slice lines, size_t *at, struct quo_line *ret,
-                        struct quo_line_cursor *ret_cursor);
+bool quo_sent_line_decode_next(struct quo_slice lines, size_t *at, struct quo_line *ret,
+                               struct quo_line_cursor *ret_cursor);
 
 /* Sets what the line names: the members of *ret up to `entry`. Returns false if it names nothing
  * that a client can read, like the line that ends a node's answer. */
-bool quo_line_name(const struct quo_line *line, struct quo_changed *ret);
-bool quo_changed_is_same(const struct quo_changed *a, const struct quo_changed *b);
+bool quo_line_parse_changed_item(const struct quo_line *line, struct quo_changed *ret);
+bool quo_changed_is_same_item(const struct quo_changed *a, const struct quo_changed *b);
 
 enum quo_line_verdict {
     QUO_LINE_PASSES = 1,
@@ -22,7 +22,7 @@ enum quo_line_verdict {
 /* [Y4] Judges a line by a strong read that began after the line was received, and that has shown
  * this version. `is_node_covered` says that the line's node took part, or is no longer a replica.
  */
-enum quo_line_verdict quo_line_judge(const struct quo_line *line, struct quo_version shown,
-                                     bool is_node_covered);
+enum quo_line_verdict quo_line_judge_by_read(const struct quo_line *line, struct quo_version shown,
+                                             bool is_node_covered);
 
 #endif

@@ -18,7 +18,7 @@ static void release_page(struct quo_job *job)
 {
     struct quo_changes_page *page = QUO_CONTAINER_OF(job, struct quo_changes_page, job);
 
-    quo_changes_forget_records(page);
+    quo_changes_free_records(page);
     free(page->lines);
     free(page->records);
     free(page->slots);
@@ -31,7 +31,8 @@ static void finish_page(struct quo_changes_page *page, struct quo_changes_answer
 {
     struct quo_service_stats *stats = page->job.stats;
 
-    answer->receipt.level = quo_changes_is_tail(page) ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG;
+    answer->receipt.level =
+        quo_changes_is_snapshot_tail(page) ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG;
     answer->receipt.n = page->request.ns->n;
     answer->receipt.need = QUO_MAX(answer->receipt.need, page->request.ns->rs);
     answer->receipt.round_trips = page->rounds;
@@ -50,7 +51,7 @@ static struct quo_receipt make_page_receipt(const struct quo_changes_page *page)
     const bool *has_answered = page->has_answered;
     struct quo_receipt receipt = {.epoch = page->job.map->epoch};
     const uint8_t least =
-        quo_cover_count_least(page->job.service, page->request.ns, 1, has_answered);
+        quo_cover_min_replicas(page->job.service, page->request.ns, 1, has_answered);
     for (uint32_t i = 0; receipt.replies < least; i++) {
         if (!has_answered[i])
             continue;
@@ -99,8 +100,8 @@ static uint32_t find_node_with_status(const struct quo_changes_page *page, enum 
 
 static bool needs_all_nodes(const struct quo_changes_page *page)
 {
-    return quo_changes_is_tail(page) ? !QUO_MUTANT(TAIL_OF_ANY_QUORUM)
-                                     : page->request.mode >= QUO_CHANGES_NOW_OF_ALL;
+    return quo_changes_is_snapshot_tail(page) ? !QUO_MUTANT(TAIL_OF_ANY_QUORUM)
+                                              : page->request.mode >= QUO_CHANGES_NOW_OF_ALL;
 }
 
 /* Returns the first node that is needed and is not one of these, or node_count. */
@@ -120,7 +121,7 @@ static uint64_t sum_partition_epochs(const struct quo_job *job)
     uint64_t sum = 0;
 
     for (uint32_t p = 0; p < job->map->partition_count; p++)
-        sum += quo_service_replicas(job->service, (uint16_t)p)->epoch;
+        sum += quo_service_get_partition_entry(job->service, (uint16_t)p)->epoch;
     return sum;
 }
 
@@ -133,20 +134,21 @@ static bool are_nodes_enough(const struct quo_changes_page *page, const bool *no
 
     if (needs_all_nodes(page) && find_missing_node(page, nodes) < page->node_count)
         return false;
-    if (needs_all_nodes(page) && quo_changes_is_tail(page))
+    if (needs_all_nodes(page) && quo_changes_is_snapshot_tail(page))
         return true;
     return page->epochs == sum_partition_epochs(&page->job) &&
-           quo_cover_count_least(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
-                                 nodes) > 0;
+           quo_cover_min_replicas(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
+                                  nodes) > 0;
 }
 
 /* [Y10] Returns how many partitions lack a read quorum among these nodes, if a follower can go on
  * with the others. Otherwise returns 0. */
 static uint32_t count_skipped_partitions(const struct quo_changes_page *page, const bool *nodes)
 {
-    if (page->request.mode != QUO_CHANGES_FOLLOW || quo_changes_is_tail(page))
+    if (page->request.mode != QUO_CHANGES_FOLLOW || quo_changes_is_snapshot_tail(page))
         return 0;
-    const uint32_t lacking = quo_cover_count_lacking(page->job.service, page->request.ns, nodes);
+    const uint32_t lacking =
+        quo_cover_count_without_quorum(page->job.service, page->request.ns, nodes);
     return lacking < page->job.map->partition_count ? lacking : 0;
 }
 
@@ -170,9 +172,9 @@ static void note_too_few_nodes(struct quo_changes_page *page, const bool *nodes,
     if (failure->refusal == QUO_OK && needs_all_nodes(page) && missing < page->node_count)
         *failure = (struct quo_changes_answer){
             .verdict = QUO_VERDICT_REFUSED, .refusal = QUO_UNAVAILABLE, .node = missing};
-    else if (quo_cover_count_least(page->job.service, ns, ns->rs, nodes) == 0)
-        quo_cover_note_shortage(page->job.service, ns, ns->rs, nodes, have_answered,
-                                &failure->receipt);
+    else if (quo_cover_min_replicas(page->job.service, ns, ns->rs, nodes) == 0)
+        quo_cover_describe_shortage(page->job.service, ns, ns->rs, nodes, have_answered,
+                                    &failure->receipt);
 }
 
 /* ---- between rounds ---- */
@@ -201,27 +203,28 @@ static void retry_round_or_give_up(struct quo_changes_page *page, bool pauses)
         start_round(page);
 }
 
-void quo_changes_on_read(struct quo_changes_page *page)
+void quo_changes_on_records_read(struct quo_changes_page *page)
 {
     const enum quo_changes_mode mode = page->request.mode;
     bool is_at_end[QUO_NODES_MAX] = {false}, has_more = false;
 
     for (uint32_t i = 0; i < page->node_count; i++) {
-        const bool is_passed = page->sources[i].status == QUO_OK && quo_changes_pass(page, i);
+        const bool is_passed =
+            page->sources[i].status == QUO_OK && quo_changes_advance_cursor(page, i);
         is_at_end[i] = is_passed && !page->sources[i].more;
         has_more |= is_passed && page->sources[i].more;
     }
     const bool is_complete = are_nodes_enough(page, is_at_end);
-    const uint32_t count = quo_changes_collect(page);
-    if (mode == QUO_CHANGES_FOLLOW ? is_complete && !quo_changes_is_tail(page)
+    const uint32_t count = quo_changes_collect_items(page);
+    if (mode == QUO_CHANGES_FOLLOW ? is_complete && !quo_changes_is_snapshot_tail(page)
                                    : mode != QUO_CHANGES_SETTLE)
         page->position.complete_ms = page->now_ms;
-    if (is_complete && quo_changes_is_tail(page))
+    if (is_complete && quo_changes_is_snapshot_tail(page))
         QUO_PROBE(TAIL_COMPLETE);
     /* Only a complete page drops the cursors of unknown nodes, which this proxy may otherwise have
      * yet to hear of. A snapshot's tail keeps all, since it needs the snapshot's nodes. */
-    if (is_complete && !quo_changes_is_tail(page))
-        quo_position_prune(&page->position, page->job.map);
+    if (is_complete && !quo_changes_is_snapshot_tail(page))
+        quo_position_drop_removed_nodes(&page->position, page->job.map);
     if (is_complete || count > 0 || mode != QUO_CHANGES_FOLLOW)
         answer_with_items(page, count, is_complete);
     else
@@ -236,10 +239,10 @@ static bool lines_are_valid(const struct quo_changes_request *request, struct qu
     struct quo_line_cursor cursor;
     struct quo_line line;
 
-    for (size_t at = 0; quo_sent_line_next(lines, &at, &line, &cursor);) {
+    for (size_t at = 0; quo_sent_line_decode_next(lines, &at, &line, &cursor);) {
         if (line.key.len == 0)
             return at == lines.len && line.ns == 0;
-        if (!quo_changes_cover(request->ns->id, request->prefix, line.ns, line.key) ||
+        if (!quo_changes_is_record_followed(request->ns->id, request->prefix, line.ns, line.key) ||
             !quo_collection_fits(line.ns, request->ns->kind))
             break;
     }
@@ -251,7 +254,7 @@ static bool has_void_cursor(struct quo_slice lines)
     struct quo_line_cursor cursor;
     struct quo_line line;
 
-    return quo_sent_line_next(lines, &(size_t){0}, &line, &cursor) &&
+    return quo_sent_line_decode_next(lines, &(size_t){0}, &line, &cursor) &&
            (line.flags & QUO_LINE_FORGOT) != 0;
 }
 
@@ -270,7 +273,8 @@ static size_t store_node_answer(struct quo_changes_page *page,
         return 0;
     source->status = (enum quo_status)message.status;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_cover_align_entries(page->job.service, page->request.ns, answer->node, message.entries);
+        quo_cover_reconcile_entries(page->job.service, page->request.ns, answer->node,
+                                    message.entries);
     if (message.status != QUO_OK)
         return 0;
     source->more = message.more != 0;
@@ -290,7 +294,7 @@ static bool store_node_answers(struct quo_changes_page *page,
     if (size > page->held_bytes && !quo_job_hold(&page->job, size - page->held_bytes))
         return false;
     page->held_bytes = QUO_MAX(page->held_bytes, size);
-    quo_changes_forget_records(page);
+    quo_changes_free_records(page);
     free(page->lines);
     page->lines = malloc(size);
     page->now_ms = UINT64_MAX;
@@ -360,13 +364,13 @@ static void on_node_lines(void *context, const struct quo_survey_answer *answers
     } else if (are_nodes_enough(page, has_answered)) {
         page->failure =
             (struct quo_changes_answer){.verdict = QUO_VERDICT_TIMEOUT, .refusal = QUO_NACK};
-        quo_changes_read(page);
+        quo_changes_read_records(page);
     } else {
         if (!is_left_out)
             note_too_few_nodes(page, has_answered, true);
         page->lacking = count_skipped_partitions(page, will_answer);
         if (page->lacking > 0)
-            quo_changes_read(page);
+            quo_changes_read_records(page);
         else
             retry_round_or_give_up(page, true);
     }
@@ -420,7 +424,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
         nodes[question.node_count++] = i;
         quo_put_u64(out, replica);
         quo_put_u64(out + 8, digests[i]);
-        quo_line_cursor_put(out + 16, quo_position_find(&page->position, replica));
+        quo_line_cursor_encode(out + 16, quo_position_get_cursor(&page->position, replica));
         out += QUO_CHANGES_NODE_SIZE;
     }
     const struct quo_msg_changes message = {
@@ -443,17 +447,18 @@ static void on_snapshot_opened(void *context, const struct quo_survey_answer *an
 {
     struct quo_changes_page *page = context;
     const enum quo_status status =
-        quo_snapshot_learn(page->job.service, page->request.snapshot, answers, count);
+        quo_snapshot_learn_read_set(page->job.service, page->request.snapshot, answers, count);
 
     if (status == QUO_OK)
         start_round(page);
     else
         finish_page(page, &(struct quo_changes_answer){
-                              .verdict = quo_snapshot_verdict(status),
+                              .verdict = quo_snapshot_verdict_of_status(status),
                               .refusal = status == QUO_UNAVAILABLE ? QUO_OK : status});
 }
 
-/* Marks the nodes whose lists are read: all, or those of the read set. Fails as quo_snapshot_plan.
+/* Marks the nodes whose lists are read: all, or those of the read set. Fails as
+ * quo_snapshot_make_read_plan.
  */
 static enum quo_status choose_nodes(struct quo_changes_page *page,
                                     const struct quo_read_set_row *read_set)
@@ -468,8 +473,8 @@ static enum quo_status choose_nodes(struct quo_changes_page *page,
             .status =
                 read_set == NULL && map->nodes[i].port != 0 ? QUO_UNAVAILABLE : QUO_NOT_FOUND};
     for (uint32_t p = 0; read_set != NULL && p < map->partition_count; p++) {
-        const enum quo_status status = quo_snapshot_plan(page->job.service, (uint16_t)p,
-                                                         &read_set[p], page->request.ns, &plan);
+        const enum quo_status status = quo_snapshot_make_read_plan(
+            page->job.service, (uint16_t)p, &read_set[p], page->request.ns, &plan);
         if (status != QUO_OK)
             return status;
         for (uint8_t i = 0; i < plan.count; i++)
@@ -484,7 +489,8 @@ static enum quo_status ask_nodes_if_enough(struct quo_changes_page *page)
 
     for (uint32_t i = 0; i < page->node_count; i++) {
         if (page->sources[i].status == QUO_NOT_FOUND || !page->job.liveness->peers[i].up ||
-            (QUO_MUTANT(TAIL_OF_ANY_QUORUM) && quo_changes_is_tail(page) && i == page->first_node))
+            (QUO_MUTANT(TAIL_OF_ANY_QUORUM) && quo_changes_is_snapshot_tail(page) &&
+             i == page->first_node))
             continue;
         is_asked[i] = quo_service_node_knows(page->job.service, i, QUO_PROTOCOL_CHANGES);
         if (!is_asked[i])
@@ -505,14 +511,15 @@ static enum quo_status ask_nodes_if_enough(struct quo_changes_page *page)
 static void start_round(struct quo_changes_page *page)
 {
     struct quo_service *service = page->job.service;
-    const bool is_tail = quo_changes_is_tail(page);
+    const bool is_tail = quo_changes_is_snapshot_tail(page);
     const struct quo_read_set_row *read_set =
-        is_tail ? quo_snapshot_find(service, page->request.snapshot) : NULL;
+        is_tail ? quo_snapshot_find_read_set(service, page->request.snapshot) : NULL;
     enum quo_status status;
 
     if (is_tail && read_set == NULL)
-        status = quo_snapshot_open(service, page->request.snapshot, quo_job_left_ms(&page->job),
-                                   on_snapshot_opened, page, NULL);
+        status = quo_snapshot_request_read_set(service, page->request.snapshot,
+                                               quo_job_left_ms(&page->job), on_snapshot_opened,
+                                               page, NULL);
     else if ((status = choose_nodes(page, read_set)) == QUO_OK)
         status = ask_nodes_if_enough(page);
     if (status != QUO_OK)
@@ -535,9 +542,10 @@ static void start_first_round(struct quo_changes_page *page)
         start_round(page);
 }
 
-enum quo_status quo_service_changes(struct quo_service *service,
-                                    const struct quo_changes_request *request,
-                                    quo_changes_fn *answer, void *context, struct quo_job **ret_job)
+enum quo_status quo_service_list_changes(struct quo_service *service,
+                                         const struct quo_changes_request *request,
+                                         quo_changes_fn *answer, void *context,
+                                         struct quo_job **ret_job)
 {
     const size_t size = sizeof(struct quo_changes_page) + request->prefix.len;
     const size_t each = sizeof(struct quo_changes_record) + sizeof(struct quo_changed);

@@ -58,26 +58,26 @@ struct quo_changes_page {
     uint8_t prefix[];
 };
 
-static inline bool quo_changes_is_tail(const struct quo_changes_page *page)
+static inline bool quo_changes_is_snapshot_tail(const struct quo_changes_page *page)
 {
     return !quo_version_is_none(page->request.snapshot);
 }
 
 /* reads.c */
 
-/* Takes records from the sources in turn, and reads them [Y3]. Then it calls quo_changes_on_read,
- * perhaps before it returns. */
-void quo_changes_read(struct quo_changes_page *page);
+/* Takes records from the sources in turn, and reads them [Y3]. Then it calls
+ * quo_changes_on_records_read, perhaps before it returns. */
+void quo_changes_read_records(struct quo_changes_page *page);
 /* Moves the node's cursor past as many of its lines as the reads allow [Y4]. Returns whether that
  * was all of them. */
-bool quo_changes_pass(struct quo_changes_page *page, uint32_t node);
+bool quo_changes_advance_cursor(struct quo_changes_page *page, uint32_t node);
 /* Fills `items` with what the cursors have passed, and returns how many there are. */
-uint32_t quo_changes_collect(struct quo_changes_page *page);
+uint32_t quo_changes_collect_items(struct quo_changes_page *page);
 /* Frees what the round's records hold. */
-void quo_changes_forget_records(struct quo_changes_page *page);
+void quo_changes_free_records(struct quo_changes_page *page);
 
 /* page.c */
 
-void quo_changes_on_read(struct quo_changes_page *page);
+void quo_changes_on_records_read(struct quo_changes_page *page);
 
 #endif

@@ -67,8 +67,8 @@ bool quo_position_parse(struct quo_slice text, const struct quo_position_scope *
     ret->complete_ms = get_u48(bytes + HASH_SIZE + 1);
     ret->count = 0;
     for (const uint8_t *at = bytes + HEAD; at < bytes + len; at += NODE_SIZE)
-        quo_position_move(ret, quo_get_u64(at),
-                          (struct quo_line_cursor){get_u48(at + 8), quo_get_u32(at + 14)});
+        quo_position_set_cursor(ret, quo_get_u64(at),
+                                (struct quo_line_cursor){get_u48(at + 8), quo_get_u32(at + 14)});
     return true;
 }
 
@@ -81,17 +81,18 @@ static uint32_t find_cursor_index(const struct quo_position *position, uint64_t 
     return i;
 }
 
-struct quo_line_cursor quo_position_find(const struct quo_position *position, uint64_t replica)
+struct quo_line_cursor quo_position_get_cursor(const struct quo_position *position,
+                                               uint64_t replica)
 {
     const uint32_t i = find_cursor_index(position, replica);
 
     return i < position->count ? position->nodes[i].cursor : (struct quo_line_cursor){0};
 }
 
-bool quo_position_move(struct quo_position *position, uint64_t replica,
-                       struct quo_line_cursor cursor)
+bool quo_position_set_cursor(struct quo_position *position, uint64_t replica,
+                             struct quo_line_cursor cursor)
 {
-    const struct quo_line_cursor old = quo_position_find(position, replica);
+    const struct quo_line_cursor old = quo_position_get_cursor(position, replica);
     const uint32_t i = find_cursor_index(position, replica);
 
     if (i == QUO_NODES_MAX || (old.number == cursor.number && old.boot == cursor.boot))
@@ -102,7 +103,7 @@ bool quo_position_move(struct quo_position *position, uint64_t replica,
     return true;
 }
 
-void quo_position_prune(struct quo_position *position, const struct quo_map *map)
+void quo_position_drop_removed_nodes(struct quo_position *position, const struct quo_map *map)
 {
     uint32_t kept = 0;
 

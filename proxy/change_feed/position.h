@@ -40,12 +40,13 @@ bool quo_position_parse(struct quo_slice text, const struct quo_position_scope *
                         struct quo_position *ret);
 
 /* Returns the node's cursor. If there is none, that is the place before its first line [Y2]. */
-struct quo_line_cursor quo_position_find(const struct quo_position *position, uint64_t replica);
+struct quo_line_cursor quo_position_get_cursor(const struct quo_position *position,
+                                               uint64_t replica);
 /* Sets the node's cursor, and returns whether that has changed it. If the position is full, the
  * node gets none. */
-bool quo_position_move(struct quo_position *position, uint64_t replica,
-                       struct quo_line_cursor cursor);
+bool quo_position_set_cursor(struct quo_position *position, uint64_t replica,
+                             struct quo_line_cursor cursor);
 /* Drops the cursors of the nodes that are not in the map. */
-void quo_position_prune(struct quo_position *position, const struct quo_map *map);
+void quo_position_drop_removed_nodes(struct quo_position *position, const struct quo_map *map);
 
 #endif

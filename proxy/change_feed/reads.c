@@ -22,7 +22,7 @@ static uint16_t *find_record_slot(const struct quo_changes_page *page, const str
     for (; page->slots[at] != 0; at = (at + 1) % count) {
         const struct quo_changes_record *record = &page->records[page->slots[at] - 1];
         if (quo_slice_equal(record->line.key, line->key) &&
-            quo_changed_is_same(&record->item, item))
+            quo_changed_is_same_item(&record->item, item))
             break;
     }
     return &page->slots[at];
@@ -34,17 +34,18 @@ static struct quo_changes_record *find_record_of_line(const struct quo_changes_p
 {
     struct quo_changed item;
 
-    return quo_line_name(line, &item) ? &page->records[*find_record_slot(page, line, &item) - 1]
-                                      : NULL;
+    return quo_line_parse_changed_item(line, &item)
+               ? &page->records[*find_record_slot(page, line, &item) - 1]
+               : NULL;
 }
 
 /* [Y10] Returns whether the line's record cannot be read, so that its cursor has to stop. */
 static bool line_lacks_quorum(const struct quo_changes_page *page, const struct quo_line *line)
 {
     return page->lacking > 0 &&
-           !quo_cover_has_quorum(page->job.service, page->request.ns,
-                                 quo_map_partition(page->job.map, line->ns, line->key),
-                                 page->has_answered);
+           !quo_cover_has_read_quorum(page->job.service, page->request.ns,
+                                      quo_map_partition(page->job.map, line->ns, line->key),
+                                      page->has_answered);
 }
 
 /* Takes the source's next line. Returns false if there is none, if it is left out, or if there is
@@ -56,14 +57,18 @@ static bool queue_next_line(struct quo_changes_page *page, struct quo_changes_so
     struct quo_line line;
     size_t at = source->taken;
 
-    if (!quo_sent_line_next(source->lines, &at, &line, &cursor))
+    if (!quo_sent_line_decode_next(source->lines, &at, &line, &cursor))
         return false;
-    uint16_t *slot = quo_line_name(&line, &item) ? find_record_slot(page, &line, &item) : NULL;
+    uint16_t *slot =
+        quo_line_parse_changed_item(&line, &item) ? find_record_slot(page, &line, &item) : NULL;
     if (slot != NULL && *slot == 0) {
         if (page->record_count == page->request.limit || line_lacks_quorum(page, &line))
             return false;
-        page->records[page->record_count++] = (struct quo_changes_record){
-            .page = page, .line = line, .item = item, .is_due = !quo_changes_is_tail(page)};
+        page->records[page->record_count++] =
+            (struct quo_changes_record){.page = page,
+                                        .line = line,
+                                        .item = item,
+                                        .is_due = !quo_changes_is_snapshot_tail(page)};
         *slot = (uint16_t)page->record_count;
     }
     source->taken = at;
@@ -76,7 +81,7 @@ static void free_record_value(struct quo_changes_record *record)
     record->item.record = quo_slice(NULL, 0);
 }
 
-void quo_changes_forget_records(struct quo_changes_page *page)
+void quo_changes_free_records(struct quo_changes_page *page)
 {
     for (uint32_t i = 0; i < page->record_count; i++)
         free_record_value(&page->records[i]);
@@ -90,8 +95,8 @@ static const struct quo_entry *find_partition_entry(const struct quo_changes_rec
 {
     const struct quo_job *job = &record->page->job;
 
-    return quo_service_replicas(job->service,
-                                quo_map_partition(job->map, record->line.ns, record->line.key));
+    return quo_service_get_partition_entry(
+        job->service, quo_map_partition(job->map, record->line.ns, record->line.key));
 }
 
 /* Decides whether the node's cursor may pass a line. Requires that the line's record was read. */
@@ -100,16 +105,17 @@ static enum quo_line_verdict may_cursor_pass_line(const struct quo_changes_recor
 {
     const uint64_t replica = record->page->job.map->nodes[node].replica;
     const struct quo_entry *entry = find_partition_entry(record);
-    bool is_covered = !quo_entry_holds(entry, replica,
-                                       quo_entry_count_holders(entry, record->page->request.ns)) ||
-                      !quo_entry_votes(entry, replica);
+    bool is_covered =
+        !quo_entry_has_in_first_n(entry, replica,
+                                  quo_entry_count_holders(entry, record->page->request.ns)) ||
+        !quo_entry_is_voter(entry, replica);
 
     for (uint8_t i = 0; i < record->answered_count; i++)
         is_covered |= record->answered[i] == replica;
-    return quo_line_judge(line, record->item.version, is_covered);
+    return quo_line_judge_by_read(line, record->item.version, is_covered);
 }
 
-bool quo_changes_pass(struct quo_changes_page *page, uint32_t node)
+bool quo_changes_advance_cursor(struct quo_changes_page *page, uint32_t node)
 {
     const struct quo_changes_source *source = &page->sources[node];
     struct quo_line_cursor cursor, passed = {0};
@@ -117,9 +123,10 @@ bool quo_changes_pass(struct quo_changes_page *page, uint32_t node)
     size_t end = 0;
 
     for (size_t at = 0;
-         at < source->taken && quo_sent_line_next(source->lines, &at, &line, &cursor); end = at) {
+         at < source->taken && quo_sent_line_decode_next(source->lines, &at, &line, &cursor);
+         end = at) {
         struct quo_changes_record *record = find_record_of_line(page, &line);
-        if (record != NULL && !quo_changes_is_tail(page) &&
+        if (record != NULL && !quo_changes_is_snapshot_tail(page) &&
             (!record->is_read || may_cursor_pass_line(record, &line, node) != QUO_LINE_PASSES))
             break;
         if (record != NULL)
@@ -128,11 +135,11 @@ bool quo_changes_pass(struct quo_changes_page *page, uint32_t node)
     }
     if (end > 0)
         page->has_moved |=
-            quo_position_move(&page->position, page->job.map->nodes[node].replica, passed);
+            quo_position_set_cursor(&page->position, page->job.map->nodes[node].replica, passed);
     return end == source->lines.len;
 }
 
-uint32_t quo_changes_collect(struct quo_changes_page *page)
+uint32_t quo_changes_collect_items(struct quo_changes_page *page)
 {
     uint32_t count = 0;
 
@@ -141,7 +148,7 @@ uint32_t quo_changes_collect(struct quo_changes_page *page)
         bool is_new = page->records[i].is_passed;
         /* Several records of a collection can stand for one item. */
         for (uint32_t k = 0; is_new && item->collection != QUO_COLLECTION_NONE && k < count; k++)
-            is_new = !quo_changed_is_same(&page->items[k], item);
+            is_new = !quo_changed_is_same_item(&page->items[k], item);
         if (is_new)
             page->items[count++] = *item;
     }
@@ -271,7 +278,7 @@ static void mark_stale_for_reread(struct quo_changes_page *page)
     for (uint32_t node = 0; node < page->node_count; node++) {
         const struct quo_changes_source *source = &page->sources[node];
         for (size_t at = 0;
-             at < source->taken && quo_sent_line_next(source->lines, &at, &line, &cursor);) {
+             at < source->taken && quo_sent_line_decode_next(source->lines, &at, &line, &cursor);) {
             struct quo_changes_record *record = find_record_of_line(page, &line);
             if (record != NULL)
                 record->is_due = record->is_read &&
@@ -316,10 +323,10 @@ static void continue_reads(struct quo_changes_page *page)
     }
     page->is_starting = false;
     if (page->reads_pending == 0)
-        quo_changes_on_read(page);
+        quo_changes_on_records_read(page);
 }
 
-void quo_changes_read(struct quo_changes_page *page)
+void quo_changes_read_records(struct quo_changes_page *page)
 {
     memset(page->slots, 0, 2 * page->request.limit * sizeof *page->slots);
     for (bool has_taken = true; has_taken;) {

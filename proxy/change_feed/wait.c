@@ -26,7 +26,7 @@ static void answer_or_keep_waiting(void *context, const struct quo_changes_answe
         w->request.mode = settles ? QUO_CHANGES_SETTLE : QUO_CHANGES_FOLLOW;
     }
     /* Nodes do not report that they have settled, so they are asked again as soon as possible. */
-    if (!quo_wait_ends(&w->wait, is_found || is_final, is_news, settles ? 1 : 0))
+    if (!quo_wait_end_or_reschedule(&w->wait, is_found || is_final, is_news, settles ? 1 : 0))
         return;
     w->answer(w->wait.context, page);
     free(w);
@@ -36,13 +36,14 @@ static enum quo_status read_changes_page(struct quo_wait *wait, struct quo_begun
 {
     struct changes_wait *w = QUO_CONTAINER_OF(wait, struct changes_wait, wait);
 
-    return quo_service_changes(wait->service, &w->request, answer_or_keep_waiting, w, &ret->job);
+    return quo_service_list_changes(wait->service, &w->request, answer_or_keep_waiting, w,
+                                    &ret->job);
 }
 
-enum quo_status quo_service_changes_wait(struct quo_service *service,
-                                         const struct quo_changes_request *request,
-                                         uint32_t wait_ms, quo_changes_fn *answer, void *context,
-                                         quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_changes(struct quo_service *service,
+                                             const struct quo_changes_request *request,
+                                             uint32_t wait_ms, quo_changes_fn *answer,
+                                             void *context, quo_ticket *ret_ticket)
 {
     QUO_REQUIRE(request->mode != QUO_CHANGES_NOW && quo_version_is_none(request->snapshot));
     struct changes_wait *w = malloc(sizeof *w + request->prefix.len);

@@ -103,8 +103,9 @@ static void ask_nodes_for_moves(struct quo_inquiry *inquiry)
         finish_inquiry(inquiry);
 }
 
-void quo_inquiry_begin(struct quo_inquiry *inquiry, struct quo_service *service,
-                       const struct quo_map *map, void (*done)(void *context), void *context)
+void quo_inquiry_ask_about_moves(struct quo_inquiry *inquiry, struct quo_service *service,
+                                 const struct quo_map *map, void (*done)(void *context),
+                                 void *context)
 {
     quo_inquiry_free(inquiry);
     inquiry->service = service;
@@ -118,7 +119,7 @@ void quo_inquiry_begin(struct quo_inquiry *inquiry, struct quo_service *service,
 void quo_inquiry_free(struct quo_inquiry *inquiry)
 {
     if (inquiry->ticket != 0)
-        quo_service_survey_abandon(inquiry->service, inquiry->ticket);
+        quo_service_abandon_survey(inquiry->service, inquiry->ticket);
     inquiry->ticket = 0;
     for (uint32_t i = 0; i < QUO_NODES_MAX; i++) {
         free(inquiry->nodes[i].items);
@@ -136,8 +137,8 @@ static uint32_t trusted_epoch_of_node(const struct quo_inquiry_node *node,
     return node->epoch == newest->epoch && node->digest != newest->entries_digest ? 0 : node->epoch;
 }
 
-void quo_inquiry_report(const struct quo_inquiry *inquiry, const struct quo_map *newest,
-                        struct quo_move_reports *reports)
+void quo_inquiry_make_move_reports(const struct quo_inquiry *inquiry, const struct quo_map *newest,
+                                   struct quo_move_reports *reports)
 {
     for (uint32_t i = 0; i < newest->node_count; i++) {
         const uint64_t replica = newest->nodes[i].replica;
@@ -149,7 +150,8 @@ void quo_inquiry_report(const struct quo_inquiry *inquiry, const struct quo_map 
         reports->nodes[i].answers = node->answers;
         reports->nodes[i].owes = node->owes;
         /* If a reply is malformed, the part before the fault is still used. */
-        (void)quo_move_hear(reports, newest, replica, trusted_epoch_of_node(node, newest),
-                            quo_slice(node->items, node->len));
+        (void)quo_move_store_node_reports(reports, newest, replica,
+                                          trusted_epoch_of_node(node, newest),
+                                          quo_slice(node->items, node->len));
     }
 }

@@ -34,14 +34,15 @@ struct quo_inquiry {
 };
 
 /* Discards earlier replies and asks again. Calls `done` once, perhaps before it returns. */
-void quo_inquiry_begin(struct quo_inquiry *inquiry, struct quo_service *service,
-                       const struct quo_map *map, void (*done)(void *context), void *context);
+void quo_inquiry_ask_about_moves(struct quo_inquiry *inquiry, struct quo_service *service,
+                                 const struct quo_map *map, void (*done)(void *context),
+                                 void *context);
 /* Frees the replies and cancels a running inquiry, whose `done` is then not called. */
 void quo_inquiry_free(struct quo_inquiry *inquiry);
 
 /* Turns the replies into reports for a step from `newest`. The caller must set `silent`. */
-void quo_inquiry_report(const struct quo_inquiry *inquiry, const struct quo_map *newest,
-                        struct quo_move_reports *reports);
+void quo_inquiry_make_move_reports(const struct quo_inquiry *inquiry, const struct quo_map *newest,
+                                   struct quo_move_reports *reports);
 
 /*
  * For partitions that have lost their quorum, finds the time before which each surviving node is
@@ -68,11 +69,13 @@ struct quo_safety {
 };
 
 /* Calls `done` once, perhaps before it returns. */
-void quo_safety_begin(struct quo_safety *safety, struct quo_service *service,
-                      const struct quo_map *map, void (*done)(void *context), void *context);
+void quo_safety_assess_data_loss(struct quo_safety *safety, struct quo_service *service,
+                                 const struct quo_map *map, void (*done)(void *context),
+                                 void *context);
 
 /* Appends the result, in sentences, to the text in `out`, cut to fit. */
-void quo_safety_describe(const struct quo_safety *safety, uint64_t now_ms, char *out, size_t size);
+void quo_safety_describe_data_loss(const struct quo_safety *safety, uint64_t now_ms, char *out,
+                                   size_t size);
 
 /*
  * Estimates how many bytes a plan moves, by measuring a few partitions at one replica each.
@@ -93,12 +96,12 @@ struct quo_sample {
 
 /* Samples the partitions that must move to get from `map`, the service's, to the target in `next`.
  * Calls `done` once, perhaps before it returns. */
-void quo_sample_begin(struct quo_sample *sample, struct quo_service *service,
-                      const struct quo_map *map, const struct quo_map *next,
-                      void (*done)(void *context), void *context);
+void quo_sample_ask_partition_sizes(struct quo_sample *sample, struct quo_service *service,
+                                    const struct quo_map *map, const struct quo_map *next,
+                                    void (*done)(void *context), void *context);
 
 /* Fills in a plan's bytes and seconds, from the sample and the nodes' reported disk usage. */
-void quo_sample_estimate(const struct quo_sample *sample, uint32_t nodes,
-                         struct quo_plan_size *size);
+void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nodes,
+                                   struct quo_plan_size *size);
 
 #endif

@@ -47,7 +47,7 @@ static void mark_silent_nodes(struct quo_mover *mover, const struct quo_map *new
 static bool holds_any_partition(const struct quo_map *map, uint64_t replica)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        if (quo_entry_has(&map->entries[i], replica))
+        if (quo_entry_has_replica(&map->entries[i], replica))
             return true;
     }
     return false;
@@ -61,7 +61,7 @@ static bool remove_empty_leaving_nodes(const struct quo_mover *mover, const stru
 
     quo_map_copy(next, map);
     for (uint32_t i = 0; i < map->node_count; i++) {
-        if (!quo_move_may_leave(map, &mover->reports, i) ||
+        if (!quo_move_may_node_leave(map, &mover->reports, i) ||
             holds_any_partition(map, map->nodes[i].replica))
             next->nodes[count++] = map->nodes[i];
     }
@@ -74,15 +74,15 @@ static bool decide_next_map(void *context, const struct quo_map *map, struct quo
 {
     struct quo_mover *mover = context;
 
-    quo_inquiry_report(&mover->inquiry, map, &mover->reports);
+    quo_inquiry_make_move_reports(&mover->inquiry, map, &mover->reports);
     mark_silent_nodes(mover, map);
-    switch (quo_move_step(map, &mover->reports, next)) {
+    switch (quo_move_compute_next_map(map, &mover->reports, next)) {
     case QUO_MOVE_PUBLISH:
         /* The next growth would stop proxies that have not heard of this one's end [K10]. */
         if (map->entries[0].growth.from != 0 && next->entries[0].growth.ns != 0 &&
             next->entries[0].growth.from == 0)
             mover->began_us = monotonic_us(mover);
-        return quo_move_is_due(map, next, monotonic_us(mover) - mover->stepped_us);
+        return quo_move_is_step_due(map, next, monotonic_us(mover) - mover->stepped_us);
     case QUO_MOVE_WAIT:
         return false;
     case QUO_MOVE_DONE:
@@ -118,8 +118,8 @@ static void on_nodes_reported(void *context)
 
 static void ask_nodes_for_progress(struct quo_mover *mover)
 {
-    quo_inquiry_begin(&mover->inquiry, mover->updates->service, mover->updates->map,
-                      on_nodes_reported, mover);
+    quo_inquiry_ask_about_moves(&mover->inquiry, mover->updates->service, mover->updates->map,
+                                on_nodes_reported, mover);
 }
 
 /* Choosing the proxy that drives the plan */
@@ -275,9 +275,10 @@ void quo_mover_expire(struct quo_mover *mover, uint64_t mono_us)
         drive_plan_or_check_lease(mover, mono_us);
     } else if (mover->drives) {
         write_mover_lease(mover, NOBODY, on_lease_released);
-    } else if (quo_updates_keep_map(mover->updates) && mono_us - mover->looked_us >= KEPT_US) {
+    } else if (quo_updates_is_map_in_state(mover->updates) &&
+               mono_us - mover->looked_us >= KEPT_US) {
         mover->looked_us = mono_us;
-        quo_update_begin(mover->updates, quo_update_nothing, on_stored_map_checked, mover);
+        quo_update_begin(mover->updates, quo_update_decide_no_change, on_stored_map_checked, mover);
     } else {
         pause_mover(mover, IDLE_US);
     }

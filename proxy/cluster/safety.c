@@ -26,13 +26,13 @@ static bool ask_replica_ages(struct quo_safety *safety)
     const struct quo_map *map = safety->map;
     const struct quo_namespace *ns = &map->namespaces[safety->ns];
     const struct quo_entry *held =
-        quo_service_replicas(safety->service, (uint16_t)safety->partition);
+        quo_service_get_partition_entry(safety->service, (uint16_t)safety->partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     uint32_t nodes[QUO_REPLICAS_MAX];
     const struct quo_msg_fresh message = {
         .partition = (uint16_t)safety->partition,
-        .entry = quo_entry_bytes(held, entry),
+        .entry = quo_entry_encode_to_slice(held, entry),
         .ns = ns->id,
     };
     struct quo_survey_question question = {
@@ -58,7 +58,8 @@ static bool ask_replica_ages(struct quo_safety *safety)
 
 static bool are_all_replicas_down(const struct quo_safety *safety, uint32_t partition)
 {
-    const struct quo_entry *held = quo_service_replicas(safety->service, (uint16_t)partition);
+    const struct quo_entry *held =
+        quo_service_get_partition_entry(safety->service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
 
     for (uint8_t i = 0; i < held->n; i++) {
@@ -103,8 +104,9 @@ static void on_replica_ages(void *context, const struct quo_survey_answer *answe
         check_next_partitions(safety);
 }
 
-void quo_safety_begin(struct quo_safety *safety, struct quo_service *service,
-                      const struct quo_map *map, void (*done)(void *context), void *context)
+void quo_safety_assess_data_loss(struct quo_safety *safety, struct quo_service *service,
+                                 const struct quo_map *map, void (*done)(void *context),
+                                 void *context)
 {
     *safety = (struct quo_safety){.service = service, .map = map, .done = done, .context = context};
     for (uint32_t i = 0; i < map->partition_count; i++)
@@ -112,7 +114,8 @@ void quo_safety_begin(struct quo_safety *safety, struct quo_service *service,
     check_next_partitions(safety);
 }
 
-void quo_safety_describe(const struct quo_safety *safety, uint64_t now_ms, char *out, size_t size)
+void quo_safety_describe_data_loss(const struct quo_safety *safety, uint64_t now_ms, char *out,
+                                   size_t size)
 {
     size_t at = strlen(out);
 
@@ -121,7 +124,7 @@ void quo_safety_describe(const struct quo_safety *safety, uint64_t now_ms, char 
         char text[QUO_PLAN_TIME_SIZE];
         if (!node->counts)
             continue;
-        quo_plan_write_time((now_ms - node->age_ms) / 1000, text);
+        quo_plan_format_time((now_ms - node->age_ms) / 1000, text);
         if (node->age_ms == QUO_SAFETY_UNKNOWN)
             at += (size_t)snprintf(out + at, size - at, " %s cannot tell how much it has.",
                                    safety->map->nodes[i].name);

@@ -29,12 +29,12 @@ static void on_size_reply(void *context, const struct quo_survey_answer *answers
 static void ask_partition_size(struct quo_sample *sample, struct quo_service *service,
                                const struct quo_map *map, uint32_t partition)
 {
-    const struct quo_entry *held = quo_service_replicas(service, (uint16_t)partition);
+    const struct quo_entry *held = quo_service_get_partition_entry(service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(service);
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_digest message = {
         .partition = (uint16_t)partition,
-        .entry = quo_entry_bytes(held, entry),
+        .entry = quo_entry_encode_to_slice(held, entry),
         .replicas = held->n,
     };
     uint32_t node = 0;
@@ -62,17 +62,17 @@ static bool plan_copies_partition(const struct quo_map *next, uint32_t partition
     const struct quo_entry *entry = &next->entries[partition];
     struct quo_entry target;
 
-    quo_map_target(next, partition, &target);
+    quo_map_get_target_entry(next, partition, &target);
     return next->plan.ns != 0 ||
            memcmp(entry->replicas, target.replicas, used * sizeof *entry->replicas) != 0;
 }
 
-void quo_sample_begin(struct quo_sample *sample, struct quo_service *service,
-                      const struct quo_map *map, const struct quo_map *next,
-                      void (*done)(void *context), void *context)
+void quo_sample_ask_partition_sizes(struct quo_sample *sample, struct quo_service *service,
+                                    const struct quo_map *map, const struct quo_map *next,
+                                    void (*done)(void *context), void *context)
 {
     const uint32_t stride = QUO_MAX(next->partition_count / QUO_SAMPLES_MAX, 1u);
-    const uint8_t used = quo_plan_used_replicas(next);
+    const uint8_t used = quo_plan_max_data_replicas(next);
 
     *sample = (struct quo_sample){.done = done, .context = context, .waiting = 1};
     for (uint32_t from = 0; from < next->partition_count; from += stride) {
@@ -85,8 +85,8 @@ void quo_sample_begin(struct quo_sample *sample, struct quo_service *service,
     finish_one_request(sample);
 }
 
-void quo_sample_estimate(const struct quo_sample *sample, uint32_t nodes,
-                         struct quo_plan_size *size)
+void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nodes,
+                                   struct quo_plan_size *size)
 {
     /* Nodes do not count the latest writes, and the sample may miss a few large values. */
     const uint64_t each =

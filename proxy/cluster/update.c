@@ -94,8 +94,8 @@ static enum quo_status send_map_to_nodes(struct quo_update *update, struct quo_s
     return quo_survey_map(update->updates->service, question, &message, done, update, NULL);
 }
 
-static void publish_and_end(struct quo_update *update, enum quo_update_result result,
-                            struct quo_slice text)
+static void publish_map_and_finish(struct quo_update *update, enum quo_update_result result,
+                                   struct quo_slice text)
 {
     update->result = result;
     if (send_map_to_nodes(update, text, on_map_published) != QUO_OK)
@@ -184,7 +184,7 @@ void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us)
     updates->waiting = NULL;
     while (update != NULL) {
         struct quo_update *next = update->next_waiting;
-        if (quo_updates_keep_map(updates))
+        if (quo_updates_is_map_in_state(updates))
             read_stored_map(update);
         else if (++update->looks == LOOK_MAX)
             fail_update(update);
@@ -203,7 +203,8 @@ static void on_map_write_result(void *context, const struct quo_state_answer *an
     /* The refusal of a later attempt says nothing about an earlier one still in flight. */
     update->is_unsure = update->is_unsure || answer->result == QUO_STATE_UNKNOWN;
     if (answer->result == QUO_STATE_DONE)
-        publish_and_end(update, QUO_UPDATE_DONE, quo_slice(update->text.data, update->text.size));
+        publish_map_and_finish(update, QUO_UPDATE_DONE,
+                               quo_slice(update->text.data, update->text.size));
     else if (answer->result == QUO_STATE_AWAY || ++update->attempts == ATTEMPTS_MAX)
         fail_update(update);
     else
@@ -255,7 +256,8 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
         return;
     update->epoch = map->epoch;
     if (update->decide == NULL) {
-        publish_and_end(update, QUO_UPDATE_NOTHING, map == own ? (*updates->newest)->text : text);
+        publish_map_and_finish(update, QUO_UPDATE_NOTHING,
+                               map == own ? (*updates->newest)->text : text);
         return;
     }
     struct quo_map *next = quo_map_new();
@@ -266,14 +268,14 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
     if (!update->decide(update->context, map, next)) {
         quo_map_free(next);
         if (map->epoch > own->epoch) /* The proxy that changed it may not have told the nodes. */
-            publish_and_end(update, QUO_UPDATE_NOTHING, text);
+            publish_map_and_finish(update, QUO_UPDATE_NOTHING, text);
         else
             finish_update(update, QUO_UPDATE_NOTHING);
         return;
     }
     if (update->is_alone)
         skip_epochs_after_loss(next);
-    quo_plan_note_removed(map, next, quo_wall_ms(updates->env));
+    quo_plan_record_removed_nodes(map, next, quo_wall_ms(updates->env));
     quo_text_free(&update->text);
     update->text = (struct quo_text){0};
     quo_map_write(next, &update->text);
@@ -303,7 +305,7 @@ static struct quo_map_snapshot *parse_stored_map(const struct quo_update *update
     char why[256];
 
     if (quo_slice_equal(text, newest->text))
-        return quo_map_snapshot_hold(newest);
+        return quo_map_snapshot_acquire(newest);
     return quo_map_snapshot_parse(text, &kept, why, sizeof why) == QUO_OK ? kept : NULL;
 }
 
@@ -321,7 +323,7 @@ static void on_stored_map_read(void *context, const struct quo_state_answer *ans
         return;
     }
     if (is_stored_map_ours(update, answer->bytes)) {
-        publish_and_end(update, QUO_UPDATE_DONE, answer->bytes);
+        publish_map_and_finish(update, QUO_UPDATE_DONE, answer->bytes);
         return;
     }
     update->version = answer->version;
@@ -338,7 +340,7 @@ static void read_stored_map(struct quo_update *update)
     update->state->ops->get(update->state, QUO_STATE_MAP, on_stored_map_read, update);
 }
 
-bool quo_updates_keep_map(const struct quo_updates *updates)
+bool quo_updates_is_map_in_state(const struct quo_updates *updates)
 {
     return updates->state->service != NULL || quo_map_cluster_namespace(updates->map) != NULL;
 }
@@ -363,13 +365,13 @@ static void begin_map_update(struct quo_updates *updates, bool is_alone,
         .context = context,
     };
     updates->running = update;
-    if (is_alone || quo_updates_keep_map(updates))
+    if (is_alone || quo_updates_is_map_in_state(updates))
         read_stored_map(update);
     else
         publish_cluster_namespace(update);
 }
 
-bool quo_update_nothing(void *context, const struct quo_map *map, struct quo_map *next)
+bool quo_update_decide_no_change(void *context, const struct quo_map *map, struct quo_map *next)
 {
     (void)context, (void)map, (void)next;
     return false;
@@ -381,13 +383,13 @@ void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide_
     begin_map_update(updates, false, decide_fn, done, context);
 }
 
-void quo_update_announce(struct quo_updates *updates, quo_updated_fn *done, void *context)
+void quo_update_send_map_to_nodes(struct quo_updates *updates, quo_updated_fn *done, void *context)
 {
     begin_map_update(updates, false, NULL, done, context);
 }
 
-void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide_fn,
-                            quo_updated_fn *done, void *context)
+void quo_update_begin_without_quorum(struct quo_updates *updates, quo_update_decide_fn *decide_fn,
+                                     quo_updated_fn *done, void *context)
 {
     begin_map_update(updates, true, decide_fn, done, context);
 }

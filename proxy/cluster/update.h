@@ -41,7 +41,7 @@ enum quo_update_result {
  * map. */
 typedef bool quo_update_decide_fn(void *context, const struct quo_map *map, struct quo_map *next);
 /* This decision changes nothing, so that the update only finds the newest map. */
-quo_update_decide_fn quo_update_nothing;
+quo_update_decide_fn quo_update_decide_no_change;
 /* `epoch` is that of the newest map known at the end. */
 typedef void quo_updated_fn(void *context, enum quo_update_result result, uint32_t epoch);
 
@@ -50,16 +50,16 @@ void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide,
                       quo_updated_fn *done, void *context);
 
 /* Changes nothing, and sends the newest map to all nodes, so that `node_epochs` is up to date. */
-void quo_update_announce(struct quo_updates *updates, quo_updated_fn *done, void *context);
+void quo_update_send_map_to_nodes(struct quo_updates *updates, quo_updated_fn *done, void *context);
 
 /* Returns whether the state holds the newest map. Without an external service, that is so only
  * after the first change. */
-bool quo_updates_keep_map(const struct quo_updates *updates);
+bool quo_updates_is_map_in_state(const struct quo_updates *updates);
 
 /* Like quo_update_begin, but bypasses the state, which has lost its quorum. This starts a plan with
  * accept_loss. Requires `survivors`. */
-void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide,
-                            quo_updated_fn *done, void *context);
+void quo_update_begin_without_quorum(struct quo_updates *updates, quo_update_decide_fn *decide,
+                                     quo_updated_fn *done, void *context);
 
 /* Drops all updates without calling back. Neither the state nor the service may answer afterwards.
  */

@@ -313,7 +313,7 @@ static void take_claim(struct append *a, const struct quo_response *response)
 {
     struct quo_claim claim;
 
-    if (!quo_claim_read(response, &claim)) {
+    if (!quo_claim_from_response(response, &claim)) {
         give_up(a, QUO_UNKNOWN, QUO_CORRUPT);
         return;
     }

@@ -11,7 +11,7 @@
 #include "proxy/service/scan/scans.h"
 #include "quorate/testpoints.h"
 
-bool quo_claim_read(const struct quo_response *response, struct quo_claim *ret)
+bool quo_claim_from_response(const struct quo_response *response, struct quo_claim *ret)
 {
     const struct quo_record *record = &response->record;
 
@@ -172,8 +172,8 @@ static void delete_entry_if_unclaimed(void *context, const struct quo_response *
     struct leftover *l = context;
     struct quo_claim claim;
 
-    (void)quo_claim_read(response, &claim);
-    const struct quo_version shown = quo_claim_shown(&claim);
+    (void)quo_claim_from_response(response, &claim);
+    const struct quo_version shown = quo_claim_visible_version(&claim);
     /* The entry stays if the read failed or the claim names it. It also stays while the claim is
      * above the seal: the claimed entry may then be missing, and readers show this one instead. */
     if ((response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) ||
@@ -193,9 +193,9 @@ static void delete_entry_if_unclaimed(void *context, const struct quo_response *
     submit_to_all_replicas(l, &request, on_leftover_deleted);
 }
 
-void quo_leftover_delete(struct quo_service *service, const struct quo_namespace *ns,
-                         struct quo_slice name, const struct quo_entry_id *id,
-                         struct quo_version sealed)
+void quo_delete_leftover_entry(struct quo_service *service, const struct quo_namespace *ns,
+                               struct quo_slice name, const struct quo_entry_id *id,
+                               struct quo_version sealed)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request read = {.type = QUO_REQUEST_GET,

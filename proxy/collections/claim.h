@@ -15,10 +15,10 @@ struct quo_claim {
 
 /* Reads the answer to a GET of a claim, which is FOUND or ABSENT. Returns false if the record's
  * value is no digest; everything else in *ret is set even then. */
-bool quo_claim_read(const struct quo_response *response, struct quo_claim *ret);
+bool quo_claim_from_response(const struct quo_response *response, struct quo_claim *ret);
 
 /* Returns the version of the entry that readers may show, or none if they must show no entry. */
-static inline struct quo_version quo_claim_shown(const struct quo_claim *claim)
+static inline struct quo_version quo_claim_visible_version(const struct quo_claim *claim)
 {
     return claim->is_closed ? QUO_VERSION_NONE : claim->entry;
 }
@@ -47,8 +47,8 @@ void quo_claim_close(struct quo_claim_closing *closing);
 /* Deletes an entry that a failed attempt has left behind, in the background, if all replicas
  * confirm that no claim names it. `sealed` is that of the scan that found it, and not below the
  * entry's version. Does nothing while the loop has no room for repairs. */
-void quo_leftover_delete(struct quo_service *service, const struct quo_namespace *ns,
-                         struct quo_slice name, const struct quo_entry_id *id,
-                         struct quo_version sealed);
+void quo_delete_leftover_entry(struct quo_service *service, const struct quo_namespace *ns,
+                               struct quo_slice name, const struct quo_entry_id *id,
+                               struct quo_version sealed);
 
 #endif

@@ -26,7 +26,7 @@ struct deferring {
     uint8_t key[QUO_DEFERRED_KEY_MAX];
 };
 
-static void end_deferring(void *context, const struct quo_response *last)
+static void finish_deferral_job(void *context, const struct quo_response *last)
 {
     struct deferring *d = context;
     struct quo_response response = *last;
@@ -68,7 +68,8 @@ static void submit_record_step(struct deferring *d, enum quo_request_type type,
     struct quo_consistency *want = &request.consistency;
 
     request.type = type;
-    request.key = quo_deferred_key(quo_collection_name(request.key), &request.write.opid, of, key);
+    request.key =
+        quo_deferred_encode_key(quo_collection_name(request.key), &request.write.opid, of, key);
     request.write = (struct quo_write){.value = quo_deferred_encode(&d->value, value)};
     want->w = want->dw = QUO_MAX(want->w, d->ws);
     want->sloppy = false;
@@ -82,7 +83,7 @@ static uint64_t choose_owner_replica(struct deferring *d)
     const struct quo_request *of = &d->addition;
     const uint32_t id = quo_collection_ns(of->ns->id, QUO_COLLECTION_COUNTER);
     const struct quo_entry *entry =
-        quo_service_replicas(d->job.service, quo_map_partition(d->job.map, id, of->key));
+        quo_service_get_partition_entry(d->job.service, quo_map_partition(d->job.map, id, of->key));
 
     d->value.epoch = entry->epoch;
     d->value.at.node = quo_slot_choose(quo_get_u64(of->write.opid.bytes), entry->replicas,
@@ -90,7 +91,7 @@ static uint64_t choose_owner_replica(struct deferring *d)
     return d->value.at.node;
 }
 
-static void seek_operation(struct deferring *d, quo_sum_fn *answer)
+static void look_up_addition(struct deferring *d, quo_sum_fn *answer)
 {
     const struct quo_namespace *ns = d->addition.ns;
     const struct quo_sum_request request = {
@@ -105,7 +106,7 @@ static void seek_operation(struct deferring *d, quo_sum_fn *answer)
     };
     struct quo_job *job;
     const struct quo_response refusal =
-        make_refusal(quo_service_sum(d->job.service, &request, answer, d, &job));
+        make_refusal(quo_service_sum_counter(d->job.service, &request, answer, d, &job));
 
     if (refusal.refusal != QUO_OK)
         answer(d, &(struct quo_sum_answer){.response = &refusal});
@@ -117,9 +118,10 @@ static bool is_successful_read(const struct quo_response *response)
 }
 
 /* Returns NULL at a limit. */
-static struct deferring *make_deferring(struct quo_service *service,
-                                        const struct quo_request *addition, uint32_t timeout_ms,
-                                        quo_answer_fn *answer, void *context)
+static struct deferring *create_deferral_job(struct quo_service *service,
+                                             const struct quo_request *addition,
+                                             uint32_t timeout_ms, quo_answer_fn *answer,
+                                             void *context)
 {
     const uint8_t n = addition->consistency.n;
     struct quo_job *job = NULL;
@@ -144,9 +146,9 @@ static void on_addition_stored(void *context, const struct quo_response *respons
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict == QUO_VERDICT_WRITTEN)
-        end_deferring(d, response);
+        finish_deferral_job(d, response);
     else
-        submit_step(d, d->addition, end_deferring);
+        submit_step(d, d->addition, finish_deferral_job);
 }
 
 /* Returns whether the key's replica would take a new addition, and there is room for it to wait. */
@@ -174,25 +176,25 @@ static bool owner_has_old_release(const struct deferring *d)
 }
 
 /* A repetition is stored too, because what it has found may be on too few replicas. */
-static void on_addition_sought(void *context, const struct quo_sum_answer *found)
+static void on_addition_looked_up(void *context, const struct quo_sum_answer *found)
 {
     struct deferring *d = context;
     const struct quo_sought *sought = found->sought;
 
     if (!is_successful_read(found->response) || owner_has_old_release(d)) {
-        submit_step(d, d->addition, end_deferring);
+        submit_step(d, d->addition, finish_deferral_job);
         return;
     }
     const bool is_in_slot = !quo_version_is_none(sought->entry.at);
     const uint64_t began_ms =
         quo_wall_ms(d->job.env) - (d->first_us + quo_job_elapsed_us(&d->job)) / 1000;
     if (!is_in_slot && !sought->is_deferred && !may_defer_addition(d, sought)) {
-        submit_step(d, d->addition, end_deferring);
+        submit_step(d, d->addition, finish_deferral_job);
     } else if ((is_in_slot || sought->is_deferred) &&
                (is_in_slot ? sought->entry.digest : sought->digest) != d->value.digest) {
         struct quo_response refusal = make_refusal(QUO_KEY_REUSED);
         refusal.receipt = found->response->receipt;
-        end_deferring(d, &refusal);
+        finish_deferral_job(d, &refusal);
     } else {
         d->is_replayed =
             sought->is_deferred ||
@@ -216,9 +218,9 @@ bool quo_request_can_be_deferred(const struct quo_request *request)
            !QUO_MUTANT(NEVER_DEFERRED);
 }
 
-bool quo_service_defer(struct quo_service *service, const struct quo_request *request,
-                       const struct quo_response *first, quo_answer_fn *answer, void *context,
-                       struct quo_job **ret_job)
+bool quo_service_try_defer_addition(struct quo_service *service, const struct quo_request *request,
+                                    const struct quo_response *first, quo_answer_fn *answer,
+                                    void *context, struct quo_job **ret_job)
 {
     const uint64_t spent_ms = first->elapsed_us / 1000 + QUO_TIMEOUT_MIN_MS;
     const uint32_t timeout_ms = request->consistency.timeout_ms;
@@ -228,7 +230,7 @@ bool quo_service_defer(struct quo_service *service, const struct quo_request *re
         (first->verdict == QUO_VERDICT_REFUSED && first->refusal != QUO_BUSY))
         return false;
     struct deferring *d =
-        make_deferring(service, request, timeout_ms - (uint32_t)spent_ms, answer, context);
+        create_deferral_job(service, request, timeout_ms - (uint32_t)spent_ms, answer, context);
     if (d == NULL)
         return false;
     d->value =
@@ -236,46 +238,46 @@ bool quo_service_defer(struct quo_service *service, const struct quo_request *re
     d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
     d->first_us = first->elapsed_us;
     quo_job_begin(&d->job, ret_job);
-    seek_operation(d, on_addition_sought);
+    look_up_addition(d, on_addition_looked_up);
     return quo_job_begun(ret_job, QUO_OK) == QUO_OK;
 }
 
 /* Folding [Q7] */
 
-static void delete_folded(void *context, const struct quo_response *response)
+static void delete_record_if_folded(void *context, const struct quo_response *response)
 {
     struct deferring *d = context;
 
     if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED ||
         is_successful_read(response))
-        submit_record_step(d, QUO_REQUEST_DELETE, d->type, end_deferring);
+        submit_record_step(d, QUO_REQUEST_DELETE, d->type, finish_deferral_job);
     else
-        end_deferring(d, response);
+        finish_deferral_job(d, response);
 }
 
-static void on_void_sought(void *context, const struct quo_sum_answer *found)
+static void on_void_looked_up(void *context, const struct quo_sum_answer *found)
 {
     struct deferring *d = context;
 
     if (!is_successful_read(found->response) || quo_version_is_none(found->sought->entry.at)) {
-        end_deferring(d, found->response);
+        finish_deferral_job(d, found->response);
     } else if (found->sought->entry.result == 0 || QUO_MUTANT(VOID_NOT_CORRECTED)) {
-        delete_folded(d, found->response);
+        delete_record_if_folded(d, found->response);
     } else {
         QUO_PROBE(VOID_CORRECTED);
         d->value.by = found->sought->entry.result;
         d->value.at = found->sought->entry.at;
         d->addition.above = QUO_MAX(d->addition.above, found->newest);
-        submit_record_step(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION, delete_folded);
+        submit_record_step(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION, delete_record_if_folded);
     }
 }
 
 static void on_void_added(void *context, const struct quo_response *response)
 {
     if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED)
-        seek_operation(context, on_void_sought);
+        look_up_addition(context, on_void_looked_up);
     else
-        end_deferring(context, response);
+        finish_deferral_job(context, response);
 }
 
 static void on_record_to_fold(void *context, const struct quo_response *response)
@@ -285,7 +287,7 @@ static void on_record_to_fold(void *context, const struct quo_response *response
 
     if (response->verdict != QUO_VERDICT_FOUND ||
         quo_deferred_decode(response->record.value, &d->value) != QUO_OK) {
-        end_deferring(d, response);
+        finish_deferral_job(d, response);
         return;
     }
     d->addition.above = response->record.version.hlc;
@@ -295,11 +297,12 @@ static void on_record_to_fold(void *context, const struct quo_response *response
         addition.raises_slot = choose_owner_replica(d);
     else
         addition.write.by = d->value.by;
-    submit_step(d, addition, d->type == QUO_DEFERRED_VOID ? on_void_added : delete_folded);
+    submit_step(d, addition,
+                d->type == QUO_DEFERRED_VOID ? on_void_added : delete_record_if_folded);
 }
 
-bool quo_service_fold(struct quo_service *service, const struct quo_namespace *ns,
-                      struct quo_slice key, quo_answer_fn *answer, void *context)
+bool quo_service_fold_deferred(struct quo_service *service, const struct quo_namespace *ns,
+                               struct quo_slice key, quo_answer_fn *answer, void *context)
 {
     const struct quo_request addition = {
         .type = QUO_REQUEST_ADD,
@@ -307,7 +310,7 @@ bool quo_service_fold(struct quo_service *service, const struct quo_namespace *n
         .collection = QUO_COLLECTION_COUNTER,
         .key = quo_slice(key.data, key.len - QUO_DEFERRED_KEY_SUFFIX),
         .consistency = {.level = QUO_LEVEL_ALL, .n = ns->n, .r = ns->n, .w = ns->n, .dw = ns->n},
-        .write = {.has_opid = true, .opid = quo_deferred_opid(key)},
+        .write = {.has_opid = true, .opid = quo_deferred_opid_of_key(key)},
     };
     const enum quo_deferred_type type = (enum quo_deferred_type)key.data[key.len - 1];
 
@@ -315,7 +318,7 @@ bool quo_service_fold(struct quo_service *service, const struct quo_namespace *n
         !quo_opid_is_keyed(&addition.write.opid) || type == QUO_DEFERRED_CORRECTION)
         return false;
     struct deferring *d =
-        make_deferring(service, &addition, QUO_EXCHANGE_TIMEOUT_MS, answer, context);
+        create_deferral_job(service, &addition, QUO_EXCHANGE_TIMEOUT_MS, answer, context);
     if (d == NULL)
         return false;
     d->type = type;

@@ -201,8 +201,8 @@ static void on_claim_read(void *context, const struct quo_response *response)
 
     if (!check_lookup_response(e, response))
         return;
-    (void)quo_claim_read(response, claim);
-    e->claimed = e->is_delete ? claim->entry : quo_claim_shown(claim);
+    (void)quo_claim_from_response(response, claim);
+    e->claimed = e->is_delete ? claim->entry : quo_claim_visible_version(claim);
     e->must_close = !claim->is_closed || !response->receipt.stable;
     if (quo_version_equal(e->claimed, e->id.version) ||
         (e->is_delete && quo_version_is_none(e->claimed))) {
@@ -227,9 +227,10 @@ static enum quo_status read_claim(struct entry *e)
     return submit_timeline_request(e, &request, on_claim_read);
 }
 
-enum quo_status quo_service_entry(struct quo_service *service,
-                                  const struct quo_entry_request *request, quo_answer_fn *answer,
-                                  void *context, struct quo_job **ret_job)
+enum quo_status quo_service_get_or_delete_entry(struct quo_service *service,
+                                                const struct quo_entry_request *request,
+                                                quo_answer_fn *answer, void *context,
+                                                struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status =

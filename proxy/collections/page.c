@@ -229,7 +229,7 @@ static void keep_shown(struct page *p)
             continue;
         }
         if (quo_version_compare(id->version, p->sealed) <= 0)
-            quo_leftover_delete(p->job.service, p->ns, name_of(p), id, p->sealed);
+            quo_delete_leftover_entry(p->job.service, p->ns, name_of(p), id, p->sealed);
         drop(&p->list[i]);
     }
     p->kept = p->count = kept;
@@ -302,8 +302,8 @@ static void on_claim(void *context, const struct quo_response *response)
     struct candidate *candidate = context;
     struct quo_claim claim;
 
-    (void)quo_claim_read(response, &claim);
-    candidate->claimed = quo_claim_shown(&claim);
+    (void)quo_claim_from_response(response, &claim);
+    candidate->claimed = quo_claim_visible_version(&claim);
     end_asking(candidate->page, response);
 }
 

@@ -203,8 +203,8 @@ static void look_up_note(struct summing *s, struct deferral *d)
     };
     quo_ticket ticket;
 
-    quo_note_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
-                 quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
+    quo_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
+                        quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
     request.consistency.timeout_ms = quo_job_left_ms(&s->job);
     s->pending++;
     const enum quo_status status =
@@ -254,7 +254,7 @@ static struct deferral *append_deferral(struct summing *s, const struct quo_opid
 
 static enum quo_status collect_deferred(struct summing *s, const struct quo_scan_item *item)
 {
-    const struct quo_opid opid = quo_deferred_opid(item->key);
+    const struct quo_opid opid = quo_deferred_opid_of_key(item->key);
     const uint8_t type = item->key.data[item->key.len - 1];
     struct deferral *d = s->deferral_count > 0 ? &s->deferrals[s->deferral_count - 1] : NULL;
     struct quo_record record;
@@ -398,8 +398,9 @@ static enum quo_status scan_next_page(struct summing *s)
     return quo_service_scan(s->job.service, &request, on_scan_page, s);
 }
 
-enum quo_status quo_service_sum(struct quo_service *service, const struct quo_sum_request *request,
-                                quo_sum_fn *answer, void *context, struct quo_job **ret_job)
+enum quo_status quo_service_sum_counter(struct quo_service *service,
+                                        const struct quo_sum_request *request, quo_sum_fn *answer,
+                                        void *context, struct quo_job **ret_job)
 {
     const uint32_t id = quo_collection_ns(request->ns->id, QUO_COLLECTION_COUNTER);
     struct quo_job *job = NULL;
@@ -419,7 +420,7 @@ enum quo_status quo_service_sum(struct quo_service *service, const struct quo_su
     s->partition = quo_map_partition(job->map, id, quo_slice(s->prefix, s->prefix_len));
     quo_job_begin(job, ret_job);
     if (s->owner != 0) {
-        quo_deferred_key(request->name, &request->opid, QUO_DEFERRED_NONE, s->prefix);
+        quo_deferred_encode_key(request->name, &request->opid, QUO_DEFERRED_NONE, s->prefix);
         s->scope_len += QUO_DEFERRED_AT_OPID + 1;
         if (append_deferral(s, &request->opid) == NULL)
             return quo_job_begun(ret_job, QUO_NO_MEMORY);

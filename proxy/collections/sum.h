@@ -37,17 +37,19 @@ struct quo_sum_answer {
 typedef void quo_sum_fn(void *context, const struct quo_sum_answer *answer);
 
 /* Starts a job, under the same contract as quo_service_submit. */
-enum quo_status quo_service_sum(struct quo_service *service, const struct quo_sum_request *request,
-                                quo_sum_fn *answer, void *context, struct quo_job **ret_job);
+enum quo_status quo_service_sum_counter(struct quo_service *service,
+                                        const struct quo_sum_request *request, quo_sum_fn *answer,
+                                        void *context, struct quo_job **ret_job);
 
 /* Returns whether a sum, FOUND or ABSENT, differs from the one that the client knows. */
 typedef bool quo_sum_news_fn(void *context, const struct quo_sum_answer *answer);
 
-/* Like quo_service_sum, but waits as quo_service_wait does: it answers when `is_news` returns true,
- * or after `wait_ms`. */
-enum quo_status quo_service_sum_wait(struct quo_service *service,
-                                     const struct quo_sum_request *request, uint32_t wait_ms,
-                                     quo_sum_news_fn *is_news, quo_sum_fn *answer, void *context,
-                                     quo_ticket *ret_ticket);
+/* Like quo_service_sum_counter, but waits as quo_service_wait_for_key does: it answers when
+ * `is_news` returns true, or after `wait_ms`. */
+enum quo_status quo_service_wait_for_counter(struct quo_service *service,
+                                             const struct quo_sum_request *request,
+                                             uint32_t wait_ms, quo_sum_news_fn *is_news,
+                                             quo_sum_fn *answer, void *context,
+                                             quo_ticket *ret_ticket);
 
 #endif

@@ -79,11 +79,13 @@ enum quo_status quo_service_page(struct quo_service *service,
 /* Whether a page, FOUND, is another one than the requester knows. */
 typedef bool quo_page_news_fn(void *context, const struct quo_page_answer *page);
 
-/* Likewise, but answers as quo_service_wait does: when that is news, or when the time is over. */
-enum quo_status quo_service_page_wait(struct quo_service *service,
-                                      const struct quo_page_request *request, uint32_t wait_ms,
-                                      quo_page_news_fn *is_news, quo_page_fn *answer, void *context,
-                                      quo_ticket *ret_ticket);
+/* Likewise, but answers as quo_service_wait_for_key does: when that is news, or when the time is
+ * over. */
+enum quo_status quo_service_wait_for_timeline(struct quo_service *service,
+                                              const struct quo_page_request *request,
+                                              uint32_t wait_ms, quo_page_news_fn *is_news,
+                                              quo_page_fn *answer, void *context,
+                                              quo_ticket *ret_ticket);
 
 /* One entry */
 
@@ -97,8 +99,9 @@ struct quo_entry_request {
 };
 
 /* Answered as GET and as DELETE are. */
-enum quo_status quo_service_entry(struct quo_service *service,
-                                  const struct quo_entry_request *request, quo_answer_fn *answer,
-                                  void *context, struct quo_job **ret_job);
+enum quo_status quo_service_get_or_delete_entry(struct quo_service *service,
+                                                const struct quo_entry_request *request,
+                                                quo_answer_fn *answer, void *context,
+                                                struct quo_job **ret_job);
 
 #endif

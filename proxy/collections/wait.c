@@ -36,8 +36,9 @@ static void on_timeline_page_read(void *context, const struct quo_page_answer *p
 
     for (uint32_t i = 0; has_seen && i < page->count; i++)
         expires_ms = QUO_MIN(expires_ms, page->entries[i].expires_ms);
-    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, page),
-                       quo_wait_left_ms(&w->wait, expires_ms)))
+    if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
+                                    has_seen && w->is_news(w->wait.context, page),
+                                    quo_wait_ms_until_expiry(&w->wait, expires_ms)))
         return;
     w->answer(w->wait.context, page);
     free(w);
@@ -50,10 +51,11 @@ static enum quo_status read_timeline_page(struct quo_wait *wait, struct quo_begu
     return quo_service_page(wait->service, &w->request, on_timeline_page_read, w, &ret->job);
 }
 
-enum quo_status quo_service_page_wait(struct quo_service *service,
-                                      const struct quo_page_request *request, uint32_t wait_ms,
-                                      quo_page_news_fn *is_news, quo_page_fn *answer, void *context,
-                                      quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_timeline(struct quo_service *service,
+                                              const struct quo_page_request *request,
+                                              uint32_t wait_ms, quo_page_news_fn *is_news,
+                                              quo_page_fn *answer, void *context,
+                                              quo_ticket *ret_ticket)
 {
     struct page_wait *w = malloc(sizeof *w + 2 + request->name.len);
 
@@ -83,7 +85,8 @@ static void on_set_read(void *context, const struct quo_set_list *list)
     struct set_wait *w = context;
     const bool has_seen = list->verdict == QUO_VERDICT_FOUND;
 
-    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, list), 0))
+    if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
+                                    has_seen && w->is_news(w->wait.context, list), 0))
         return;
     w->answer(w->wait.context, list);
     free(w);
@@ -96,10 +99,11 @@ static enum quo_status read_set(struct quo_wait *wait, struct quo_begun *ret)
     return quo_service_set_list(wait->service, &w->request, on_set_read, w, &ret->job);
 }
 
-enum quo_status quo_service_set_wait(struct quo_service *service,
-                                     const struct quo_set_list_request *request, uint32_t wait_ms,
-                                     quo_set_news_fn *is_news, quo_set_list_fn *answer,
-                                     void *context, quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_set(struct quo_service *service,
+                                         const struct quo_set_list_request *request,
+                                         uint32_t wait_ms, quo_set_news_fn *is_news,
+                                         quo_set_list_fn *answer, void *context,
+                                         quo_ticket *ret_ticket)
 {
     const size_t prefix_len = 2 + request->name.len;
     struct set_wait *w = malloc(sizeof *w + prefix_len + request->element.len + request->after.len);
@@ -132,7 +136,8 @@ static void on_counter_read(void *context, const struct quo_sum_answer *answer)
     const enum quo_verdict verdict = answer->response->verdict;
     const bool has_seen = verdict == QUO_VERDICT_FOUND || verdict == QUO_VERDICT_ABSENT;
 
-    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, answer), 0))
+    if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
+                                    has_seen && w->is_news(w->wait.context, answer), 0))
         return;
     w->answer(w->wait.context, answer);
     free(w);
@@ -142,13 +147,14 @@ static enum quo_status read_counter_sum(struct quo_wait *wait, struct quo_begun 
 {
     struct sum_wait *w = QUO_CONTAINER_OF(wait, struct sum_wait, wait);
 
-    return quo_service_sum(wait->service, &w->request, on_counter_read, w, &ret->job);
+    return quo_service_sum_counter(wait->service, &w->request, on_counter_read, w, &ret->job);
 }
 
-enum quo_status quo_service_sum_wait(struct quo_service *service,
-                                     const struct quo_sum_request *request, uint32_t wait_ms,
-                                     quo_sum_news_fn *is_news, quo_sum_fn *answer, void *context,
-                                     quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_counter(struct quo_service *service,
+                                             const struct quo_sum_request *request,
+                                             uint32_t wait_ms, quo_sum_news_fn *is_news,
+                                             quo_sum_fn *answer, void *context,
+                                             quo_ticket *ret_ticket)
 {
     struct sum_wait *w = malloc(sizeof *w + 2 + request->name.len);
 

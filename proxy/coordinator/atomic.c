@@ -281,8 +281,8 @@ static void on_intent_applied(struct quo_atomic *several, const struct quo_atomi
             apply_intent_of_key(several, key, effects);
 }
 
-void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint8_t ttls, uint64_t since,
-                      struct quo_atomic_effects *effects)
+void quo_atomic_start_attempt(struct quo_atomic *several, uint8_t count, uint8_t ttls,
+                              uint64_t since, struct quo_atomic_effects *effects)
 {
     QUO_REQUIRE(count >= 2 && count <= QUO_ATOMIC_MAX);
     *several = (struct quo_atomic){.count = count, .from = since};
@@ -291,7 +291,7 @@ void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint8_t ttls, u
     set_intents(several, ttls > 1 && !QUO_MUTANT(TTL_WITHOUT_ORIGIN), effects);
 }
 
-bool quo_atomic_is_too_late(uint64_t waited_us, uint64_t left_us, uint64_t phase_us)
+bool quo_atomic_is_too_late_to_start(uint64_t waited_us, uint64_t left_us, uint64_t phase_us)
 {
     /* A batch that has hardly waited is always tried, however short its timeout is. */
     return left_us < QUO_MIN(waited_us, PHASES_NEEDED * phase_us) && !QUO_MUTANT(LATE_BATCH_BEGUN);

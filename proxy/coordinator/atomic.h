@@ -114,11 +114,11 @@ struct quo_atomic_effects {
 
 /* Starts an attempt on `count` ordered keys, 2 to QUO_ATOMIC_MAX, of which `ttls` have a ttl.
  * `since` is the current hlc. */
-void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint8_t ttls, uint64_t since,
-                      struct quo_atomic_effects *effects);
+void quo_atomic_start_attempt(struct quo_atomic *several, uint8_t count, uint8_t ttls,
+                              uint64_t since, struct quo_atomic_effects *effects);
 /* Returns whether a batch whose turn has come should fail at once. It would hardly end in time, and
  * would make those behind it late too. `phase_us` is a typical phase of consensus. */
-bool quo_atomic_is_too_late(uint64_t waited_us, uint64_t left_us, uint64_t phase_us);
+bool quo_atomic_is_too_late_to_start(uint64_t waited_us, uint64_t left_us, uint64_t phase_us);
 /* Requires that `event` is the result of a step in progress. */
 void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *event,
                      struct quo_atomic_effects *effects);

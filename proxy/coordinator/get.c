@@ -33,7 +33,7 @@ static bool lacks_session(const struct quo_get *get)
     const struct quo_consistency *want = &get->options.want;
     const bool is_held = want->fallback == QUO_LEVEL_SESSION && !QUO_MUTANT(ELSE_SESSION_UNHELD);
 
-    return (want->level == QUO_LEVEL_SESSION || is_held) && !quo_get_is_fresh(get);
+    return (want->level == QUO_LEVEL_SESSION || is_held) && !quo_get_is_fresh_for_session(get);
 }
 
 /* Whether a weaker answer will do, and nobody has asked for it yet. */
@@ -61,12 +61,12 @@ static bool may_prove(struct quo_get *get)
     for (uint8_t i = 0; i < plan->count; i++) {
         const uint8_t member = plan->order[i];
         if (!quo_members_has(plan->prompt, member) ||
-            !quo_get_is_within(get, proofs->member_us[member]))
+            !quo_get_is_within_stale_bound(get, proofs->member_us[member]))
             continue;
         memmove(plan->order + first + 1, plan->order + first, i - first);
         plan->order[first++] = member;
     }
-    return first > 0 || quo_get_is_within(get, proofs->key_us);
+    return first > 0 || quo_get_is_within_stale_bound(get, proofs->key_us);
 }
 
 /* Replies that this read needs. */
@@ -114,7 +114,7 @@ static void fill_receipt(struct quo_get *get)
 /* Whole milliseconds, none of them left out. */
 static void state_bound(struct quo_get *get)
 {
-    const uint64_t age_us = get->options.now_us - quo_get_proven_us(get);
+    const uint64_t age_us = get->options.now_us - quo_get_proven_fresh_at_us(get);
 
     receipt_of(get)->is_bounded = true;
     receipt_of(get)->bound_ms = (uint32_t)QUO_MIN((age_us + 999) / 1000, QUO_STALE_MAX_MS);
@@ -380,7 +380,7 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         return;
     }
     /* Somebody who was asked at first may yet prove the bound. */
-    if (get->widened && is_bounded(get) && quo_get_keeps_bound(get))
+    if (get->widened && is_bounded(get) && quo_get_meets_stale_bound(get))
         vote = QUO_VOTE_WON;
     if (vote == QUO_VOTE_LOST && may_fall_back(get))
         hurry(get, now_us, effects);
@@ -399,7 +399,7 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         widen(get, now_us, effects);
         return;
     }
-    if (is_bounded(get) && !quo_get_keeps_bound(get)) {
+    if (is_bounded(get) && !quo_get_meets_stale_bound(get)) {
         ask_quorum(get, effects);
         return;
     }
@@ -408,13 +408,14 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         answer(get, QUO_VERDICT_ABSENT, effects);
         return;
     }
-    bool done = !get->options.want.strong || quo_get_is_settled(get) || QUO_MUTANT(NO_WRITE_BACK);
+    bool done =
+        !get->options.want.strong || quo_get_may_skip_write_back(get) || QUO_MUTANT(NO_WRITE_BACK);
     if (!done && may_yet_agree(get, now_us, effects))
         return;
     if (!has_bytes(get, now_us, effects))
         return;
     /* Where Ws < Rs, what a write-back aims at may be there already. */
-    if (done || quo_get_is_held_by(get, get->options.want.w))
+    if (done || quo_get_has_durable_quorum(get, get->options.want.w))
         answer_kept(get, effects);
     else
         begin_write_back(get, effects);

@@ -2,7 +2,7 @@
 #include "proxy/coordinator/get_internal.h"
 #include "quorate/testpoints.h"
 
-bool quo_get_is_within(const struct quo_get *get, uint64_t moment_us)
+bool quo_get_is_within_stale_bound(const struct quo_get *get, uint64_t moment_us)
 {
     const uint64_t bound_us = get->options.want.stale_ms * UINT64_C(1000);
 
@@ -16,7 +16,7 @@ static bool has_read_quorum(const struct quo_get *get)
            QUO_VOTE_WON;
 }
 
-uint64_t quo_get_proven_us(const struct quo_get *get)
+uint64_t quo_get_proven_fresh_at_us(const struct quo_get *get)
 {
     const struct quo_proofs *proofs = &get->options.proofs;
     const quo_members replied = get->query.replies.yes;
@@ -34,9 +34,10 @@ uint64_t quo_get_proven_us(const struct quo_get *get)
     return QUO_MIN(moment_us, get->options.now_us);
 }
 
-bool quo_get_keeps_bound(const struct quo_get *get)
+bool quo_get_meets_stale_bound(const struct quo_get *get)
 {
-    return quo_get_is_within(get, quo_get_proven_us(get)) || QUO_MUTANT(BOUND_NOT_PROVEN);
+    return quo_get_is_within_stale_bound(get, quo_get_proven_fresh_at_us(get)) ||
+           QUO_MUTANT(BOUND_NOT_PROVEN);
 }
 
 quo_members quo_get_durable_holders(const struct quo_get *get)
@@ -46,7 +47,7 @@ quo_members quo_get_durable_holders(const struct quo_get *get)
     return QUO_MUTANT(NON_DURABLE_COUNTS) ? holders : holders & get->query.durable;
 }
 
-bool quo_get_is_held_by(const struct quo_get *get, uint8_t need)
+bool quo_get_has_durable_quorum(const struct quo_get *get, uint8_t need)
 {
     return quo_tally_would_win(get->plan.sets, quo_get_durable_holders(get), need) == QUO_VOTE_WON;
 }
@@ -64,9 +65,9 @@ static uint8_t agreeing_replies_needed(const struct quo_get *get)
     return need;
 }
 
-bool quo_get_is_settled(const struct quo_get *get)
+bool quo_get_may_skip_write_back(const struct quo_get *get)
 {
-    return quo_get_is_held_by(get, agreeing_replies_needed(get));
+    return quo_get_has_durable_quorum(get, agreeing_replies_needed(get));
 }
 
 /* Returns the version by which a session knows the newest value: that of its last change, if the
@@ -109,7 +110,7 @@ static bool was_seen_version_collected(const struct quo_get *get)
            (fresh->is_firm ? has_read_quorum(get) : have_all_replied(get));
 }
 
-bool quo_get_is_fresh(const struct quo_get *get)
+bool quo_get_is_fresh_for_session(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
     const uint64_t low = QUO_MAX(fresh->low_firm, fresh->low_weak);
@@ -145,7 +146,7 @@ static bool replies_prove_level(const struct quo_get *get, enum quo_level level)
     const struct quo_consistency *want = &get->options.want;
 
     /* With fallback session, no answer at any level may show less than the session has seen. */
-    if (want->fallback == QUO_LEVEL_SESSION && !quo_get_is_fresh(get))
+    if (want->fallback == QUO_LEVEL_SESSION && !quo_get_is_fresh_for_session(get))
         return false;
     switch (level) {
     case QUO_LEVEL_EVENTUAL:
@@ -153,7 +154,7 @@ static bool replies_prove_level(const struct quo_get *get, enum quo_level level)
     case QUO_LEVEL_SESSION:
         return want->fallback == QUO_LEVEL_SESSION;
     case QUO_LEVEL_BOUNDED:
-        return want->stale_ms != 0 && quo_get_keeps_bound(get);
+        return want->stale_ms != 0 && quo_get_meets_stale_bound(get);
     case QUO_LEVEL_QUORUM:
         return has_read_quorum(get);
     case QUO_LEVEL_STRONG:

@@ -18,7 +18,7 @@ static quo_members add_set(struct quo_plan *plan, const struct quo_entry *entry,
     quo_members set = 0;
 
     for (uint8_t i = 0; i < count; i++) {
-        if (quo_entry_votes(entry, replicas[i]) || QUO_MUTANT(SILENT_VOTES))
+        if (quo_entry_is_voter(entry, replicas[i]) || QUO_MUTANT(SILENT_VOTES))
             set |= QUO_MEMBER(member_of(plan, replicas[i]));
     }
     return set;

@@ -61,7 +61,7 @@ static void judge_query(struct quo_put *put, struct quo_effects *effects)
         if ((quo_query_waiting(&put->query) & put->plan.up) == 0)
             hurry(put, effects);
     } else if (vote == QUO_VOTE_LOST) {
-        quo_put_fail(put, &put->query.replies, effects);
+        quo_put_fail_without_quorum(put, &put->query.replies, effects);
     } else if (vote == QUO_VOTE_WON) {
         put->seen = quo_version_max(put->seen, put->query.seen);
         put->promised |= !quo_version_is_none(put->query.promised);
@@ -140,7 +140,7 @@ void quo_put_begin_store(struct quo_put *put, struct quo_effects *effects)
     if (is_done(put)) {
         /* The others get it too, but nobody waits for them. */
         quo_put_receipt(put)->round_trips--;
-        quo_put_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
+        quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
     }
 }
 
@@ -157,7 +157,7 @@ static bool is_hopeless(struct quo_put *put, struct quo_effects *effects)
         tally.unreachable = quo_put_homeless(put, tally.unreachable);
     if (quo_tally_vote(&tally) != QUO_VOTE_LOST)
         return false;
-    quo_put_fail(put, &tally, effects);
+    quo_put_fail_without_quorum(put, &tally, effects);
     return true;
 }
 
@@ -220,7 +220,7 @@ static void judge_store(struct quo_put *put, struct quo_effects *effects)
     if (awaits_home(put))
         return;
     if (acks == QUO_VOTE_WON && disk == QUO_VOTE_WON) {
-        quo_put_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
+        quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
         return;
     }
     if ((acks != QUO_VOTE_LOST && disk != QUO_VOTE_LOST) || may_yet_be_certain(put))
@@ -236,7 +236,7 @@ static void judge_store(struct quo_put *put, struct quo_effects *effects)
             ask_for_tag(put, effects);
         return;
     }
-    quo_put_fail(put, acks == QUO_VOTE_LOST ? &put->acks : &put->disk, effects);
+    quo_put_fail_without_quorum(put, acks == QUO_VOTE_LOST ? &put->acks : &put->disk, effects);
 }
 
 /* The version that was sent stays the only one: with another one the write could take effect twice
@@ -313,7 +313,7 @@ static bool is_leavers_slot(const struct quo_put *put, const struct quo_plan *ne
 static void resend(struct quo_put *put, const struct quo_plan *newer, struct quo_effects *effects)
 {
     if (is_leavers_slot(put, newer)) {
-        quo_put_answer(put, QUO_VERDICT_TIMEOUT, QUO_UNKNOWN, effects);
+        quo_put_send_answer(put, QUO_VERDICT_TIMEOUT, QUO_UNKNOWN, effects);
         return;
     }
     if (!quo_put_may_try_again(put, effects))
@@ -461,7 +461,7 @@ static void on_timer(struct quo_put *put, const struct quo_event *event,
                      struct quo_effects *effects)
 {
     if (awaits_home(put) && event->now_us >= put->options.home_until_us) {
-        quo_put_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
+        quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
         return;
     }
     if (event->now_us >= patience_us(put) && event->now_us < put->deadline_us) {

@@ -57,8 +57,8 @@ static void fill_receipt(struct quo_put *put)
         receipt->replies = receipt->acks = receipt->disk = put->plan.n;
 }
 
-void quo_put_answer(struct quo_put *put, enum quo_verdict verdict, enum quo_effectuality effect,
-                    struct quo_effects *effects)
+void quo_put_send_answer(struct quo_put *put, enum quo_verdict verdict,
+                         enum quo_effectuality effect, struct quo_effects *effects)
 {
     QUO_INVARIANT(!put->answered);
     put->outcome.verdict = verdict;
@@ -72,26 +72,27 @@ void quo_put_answer(struct quo_put *put, enum quo_verdict verdict, enum quo_effe
     quo_effects_add(effects, QUO_EFFECT_ANSWER);
 }
 
-void quo_put_fail(struct quo_put *put, const struct quo_tally *tally, struct quo_effects *effects)
+void quo_put_fail_without_quorum(struct quo_put *put, const struct quo_tally *tally,
+                                 struct quo_effects *effects)
 {
     enum quo_verdict verdict = quo_tally_blame(tally);
 
     if (verdict == QUO_VERDICT_REFUSED)
         put->outcome.refusal = tally->refusal;
     if (quo_put_may_have_effect(put))
-        quo_put_answer(put, QUO_VERDICT_TIMEOUT, QUO_UNKNOWN, effects);
+        quo_put_send_answer(put, QUO_VERDICT_TIMEOUT, QUO_UNKNOWN, effects);
     else
-        quo_put_answer(put, verdict, QUO_NOT_APPLIED, effects);
+        quo_put_send_answer(put, verdict, QUO_NOT_APPLIED, effects);
 }
 
 void quo_put_refuse(struct quo_put *put, enum quo_status why, struct quo_effects *effects)
 {
     put->outcome.refusal = why;
-    quo_put_answer(put, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, effects);
+    quo_put_send_answer(put, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, effects);
 }
 
 void quo_put_time_out(struct quo_put *put, struct quo_effects *effects)
 {
-    quo_put_answer(put, QUO_VERDICT_TIMEOUT,
-                   quo_put_may_have_effect(put) ? QUO_UNKNOWN : QUO_NOT_APPLIED, effects);
+    quo_put_send_answer(put, QUO_VERDICT_TIMEOUT,
+                        quo_put_may_have_effect(put) ? QUO_UNKNOWN : QUO_NOT_APPLIED, effects);
 }

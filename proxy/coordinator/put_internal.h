@@ -15,10 +15,11 @@ static inline struct quo_receipt *quo_put_receipt(struct quo_put *put)
 /* Whether the version may be, or may yet come, on some replica. */
 bool quo_put_may_have_effect(const struct quo_put *put);
 /* Ends it, once. */
-void quo_put_answer(struct quo_put *put, enum quo_verdict verdict, enum quo_effectuality effect,
-                    struct quo_effects *effects);
+void quo_put_send_answer(struct quo_put *put, enum quo_verdict verdict,
+                         enum quo_effectuality effect, struct quo_effects *effects);
 /* Likewise: the quorum of `tally` is out of reach; the deadline is. */
-void quo_put_fail(struct quo_put *put, const struct quo_tally *tally, struct quo_effects *effects);
+void quo_put_fail_without_quorum(struct quo_put *put, const struct quo_tally *tally,
+                                 struct quo_effects *effects);
 void quo_put_time_out(struct quo_put *put, struct quo_effects *effects);
 /* Ends a write that has had no effect, for this reason. */
 void quo_put_refuse(struct quo_put *put, enum quo_status why, struct quo_effects *effects);

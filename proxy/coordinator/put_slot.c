@@ -59,8 +59,8 @@ static void give_up(struct quo_put *put, struct quo_effects *effects)
         return;
     if (refusal != QUO_OK)
         put->outcome.refusal = refusal;
-    quo_put_answer(put, refusal != QUO_OK ? QUO_VERDICT_REFUSED : QUO_VERDICT_UNAVAILABLE,
-                   put->touched ? QUO_UNKNOWN : QUO_NOT_APPLIED, effects);
+    quo_put_send_answer(put, refusal != QUO_OK ? QUO_VERDICT_REFUSED : QUO_VERDICT_UNAVAILABLE,
+                        put->touched ? QUO_UNKNOWN : QUO_NOT_APPLIED, effects);
 }
 
 static void ask(struct quo_put *put, struct quo_effects *effects)
@@ -107,7 +107,7 @@ static bool is_final(enum quo_status refusal)
 
 static void end_unknown(struct quo_put *put, struct quo_effects *effects)
 {
-    quo_put_answer(put, QUO_VERDICT_TIMEOUT, QUO_UNKNOWN, effects);
+    quo_put_send_answer(put, QUO_VERDICT_TIMEOUT, QUO_UNKNOWN, effects);
 }
 
 /* Nobody takes it now, such as right after the start of a node or a move, when replicas have to

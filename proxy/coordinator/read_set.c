@@ -9,8 +9,8 @@ static uint8_t count_voters(const struct quo_read_set_row *row, const uint64_t *
     uint8_t voters = 0;
 
     for (uint8_t i = 0; i < count; i++)
-        voters += quo_entry_votes(&row->entry, list[i]) &&
-                  (row->counted & quo_read_set_bit(&row->entry, list[i])) != 0;
+        voters += quo_entry_is_voter(&row->entry, list[i]) &&
+                  (row->counted & quo_read_set_replica_bit(&row->entry, list[i])) != 0;
     return voters;
 }
 
@@ -19,7 +19,7 @@ static quo_quorums majority_quorum_bit(uint8_t n)
     return n == 0 ? 0 : UINT64_C(1) << (n * 8 + n / 2 + 1);
 }
 
-bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums)
+bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums)
 {
     const struct quo_entry *entry = &row->entry;
 
@@ -47,8 +47,8 @@ static bool are_entries_equivalent(const struct quo_entry *a, const struct quo_e
             a->growth.to == b->growth.to);
 }
 
-void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_row *own,
-                      quo_quorums quorums)
+void quo_read_set_merge_row(struct quo_read_set_row *row, const struct quo_read_set_row *own,
+                            quo_quorums quorums)
 {
     if (own->counted == 0)
         return;
@@ -57,7 +57,7 @@ void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_ro
             *row = *own;
     } else {
         row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
-        if (!quo_read_set_has(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
+        if (!quo_read_set_has_quorums(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
             row->counted |= own->counted;
     }
 }

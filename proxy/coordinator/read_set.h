@@ -7,17 +7,17 @@
 /* A set of read quorums: a bit for each pair of N and Rs. */
 typedef uint64_t quo_quorums;
 
-static inline quo_quorums quo_quorums_of(const struct quo_namespace *ns)
+static inline quo_quorums quo_quorums_of_namespace(const struct quo_namespace *ns)
 {
     return UINT64_C(1) << (ns->n * 8 + ns->rs);
 }
 
 /* Whether the counted replicas are enough for a strong read with each of these quorums. */
-bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums);
+bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums);
 
 /* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest
  * entry count, and no more are added once they satisfy all `quorums` [I3]. */
-void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_row *own,
-                      quo_quorums quorums);
+void quo_read_set_merge_row(struct quo_read_set_row *row, const struct quo_read_set_row *own,
+                            quo_quorums quorums);
 
 #endif

@@ -234,9 +234,9 @@ static void on_claim_read(void *context, const struct quo_response *response)
         end_target(d);
         return;
     }
-    (void)quo_claim_read(response, &claim);
+    (void)quo_claim_from_response(response, &claim);
     if (!quo_entry_key_parse(target->key, &id) ||
-        !quo_version_equal(quo_claim_shown(&claim), id.version)) {
+        !quo_version_equal(quo_claim_visible_version(&claim), id.version)) {
         write_tombstone_or_mark(target);
         return;
     }
@@ -254,13 +254,14 @@ static void on_claim_read(void *context, const struct quo_response *response)
 }
 
 /* [Q6] A tombstone alone would not do, because the silent replica may have the addition too. */
-static void write_void(struct doomed_record *target)
+static void void_deferred_addition(struct doomed_record *target)
 {
-    const struct quo_opid opid = quo_deferred_opid(target->key);
+    const struct quo_opid opid = quo_deferred_opid_of_key(target->key);
     uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
     struct quo_request request = {
         .type = QUO_REQUEST_PUT,
-        .key = quo_deferred_key(target->deletion->request.name, &opid, QUO_DEFERRED_VOID, key),
+        .key =
+            quo_deferred_encode_key(target->deletion->request.name, &opid, QUO_DEFERRED_VOID, key),
         .write.value = quo_deferred_encode(&target->deferred, value),
         .is_for_delete = true,
     };
@@ -276,7 +277,7 @@ static void begin_deleting_target(struct doomed_record *target)
     struct quo_entry_id id;
 
     if (target->is_deferred) {
-        write_void(target);
+        void_deferred_addition(target);
     } else if (of->collection == QUO_COLLECTION_COUNTER && target->counts) {
         submit_step(target, &read, on_slot_read);
     } else if (of->collection == QUO_COLLECTION_TIMELINE && quo_entry_key_parse(target->key, &id) &&
@@ -482,7 +483,7 @@ static void on_single_key_read(void *context, const struct quo_response *respons
     delete_next_targets(d);
 }
 
-static void on_page_to_keep(void *context, const struct quo_page_answer *page)
+static void on_retained_entries_page(void *context, const struct quo_page_answer *page)
 {
     struct deletion *d = context;
 
@@ -555,7 +556,7 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
                                               .before = of->before,
                                               .limit = QUO_MIN(of->keep, QUO_SCAN_COUNT_MAX),
                                               .consistency = *want};
-        return quo_service_page(service, &page, on_page_to_keep, d, &job);
+        return quo_service_page(service, &page, on_retained_entries_page, d, &job);
     }
     if (of->collection == QUO_COLLECTION_COUNTER && !quo_service_knows_deletions(service))
         return QUO_BAD_KIND;
@@ -603,7 +604,7 @@ static void on_slot_raised(void *context, const struct quo_response *response)
     end_slot_raise(d);
 }
 
-static void raise_slot(struct deletion *d, struct quo_slice prefix, uint64_t replica)
+static void raise_slot_version(struct deletion *d, struct quo_slice prefix, uint64_t replica)
 {
     struct quo_request request = {
         .type = QUO_REQUEST_ADD,
@@ -628,13 +629,13 @@ static void raise_slot(struct deletion *d, struct quo_slice prefix, uint64_t rep
 
 /* [W8] Afterwards no slot takes an addition of an earlier period, and a write quorum has all that
  * they took before. Replicas that are down come first, so that nothing is written in vain. */
-static void raise_slots(struct deletion *d)
+static void raise_slot_versions(struct deletion *d)
 {
     const uint32_t id = quo_collection_ns(d->request.ns->id, QUO_COLLECTION_COUNTER);
     uint8_t bytes[2 + QUO_COLLECTION_NAME_MAX];
     const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(d->request.name, bytes));
     const struct quo_entry entry =
-        *quo_service_replicas(d->job.service, quo_map_partition(d->job.map, id, prefix));
+        *quo_service_get_partition_entry(d->job.service, quo_map_partition(d->job.map, id, prefix));
 
     d->pending++;
     for (int is_up = 0; is_up <= 1; is_up++) {
@@ -642,15 +643,16 @@ static void raise_slots(struct deletion *d)
              i++) {
             const int node = quo_liveness_find(d->job.liveness, entry.replicas[i]);
             if ((node >= 0 && d->job.liveness->peers[node].up) == is_up)
-                raise_slot(d, prefix, entry.replicas[i]);
+                raise_slot_version(d, prefix, entry.replicas[i]);
         }
     }
     end_slot_raise(d);
 }
 
-enum quo_status quo_service_delete(struct quo_service *service,
-                                   const struct quo_deletion_request *request,
-                                   quo_deletion_fn *answer, void *context, struct quo_job **ret_job)
+enum quo_status quo_service_delete_records(struct quo_service *service,
+                                           const struct quo_deletion_request *request,
+                                           quo_deletion_fn *answer, void *context,
+                                           struct quo_job **ret_job)
 {
     const struct quo_consistency *asked = &request->consistency;
     const uint8_t w = QUO_MAX(asked->w, request->ns->ws);
@@ -681,7 +683,7 @@ enum quo_status quo_service_delete(struct quo_service *service,
     quo_job_begin(job, ret_job);
     if (request->collection == QUO_COLLECTION_COUNTER && asked->period.not_before_ms != 0 &&
         !QUO_MUTANT(SLOTS_NOT_RAISED))
-        raise_slots(d);
+        raise_slot_versions(d);
     else
         find_targets(d);
     return quo_job_begun(ret_job, QUO_OK);

@@ -28,9 +28,9 @@ struct quo_deletion_answer {
 typedef void quo_deletion_fn(void *context, const struct quo_deletion_answer *answer);
 
 /* Starts a job, under the same contract as quo_service_submit. */
-enum quo_status quo_service_delete(struct quo_service *service,
-                                   const struct quo_deletion_request *request,
-                                   quo_deletion_fn *answer, void *context,
-                                   struct quo_job **ret_job);
+enum quo_status quo_service_delete_records(struct quo_service *service,
+                                           const struct quo_deletion_request *request,
+                                           quo_deletion_fn *answer, void *context,
+                                           struct quo_job **ret_job);
 
 #endif

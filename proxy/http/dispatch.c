@@ -112,7 +112,7 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
     ret->allowed = quo_route_methods(ret->route) | QUO_METHOD_OPTIONS;
     if (!check_headers_size(request, problem))
         return false;
-    if (ret->method == QUO_METHOD_OPTIONS && quo_slice_is(ret->target.path, "*")) {
+    if (ret->method == QUO_METHOD_OPTIONS && quo_slice_equals_string(ret->target.path, "*")) {
         ret->allowed = QUO_METHOD_OTHER - 1;
         return true;
     }
@@ -138,23 +138,25 @@ static bool parse_and_authorize(struct quo_http_exchange *exchange,
     const struct quo_http *http = exchange->http;
     const bool is_understood =
         quo_request_parse(request, http->options.map, ret, problem) &&
-        quo_request_date(ret, quo_service_now_ms(http->options.service), problem);
+        quo_request_resolve_times(ret, quo_service_now_ms(http->options.service), problem);
 
-    if (quo_http_logs_requests(http) && !exchange->reads_lines &&
+    if (quo_http_may_log_requests(http) && !exchange->reads_lines &&
         (!is_understood || !quo_route_reads_query(ret->route)))
-        quo_http_exchange_forget_query(exchange);
+        quo_http_omit_query_from_log(exchange);
     if (http->access != NULL && (is_understood || problem->type != QUO_PROBLEM_HEADERS_TOO_LARGE) &&
-        !quo_access_admits(exchange, request, is_understood ? ret : NULL, problem)) {
-        quo_http_traffic_note(exchange, ret, false);
+        !quo_access_check_request(exchange, request, is_understood ? ret : NULL, problem)) {
+        quo_http_traffic_note_request(exchange, ret, false);
         return false;
     }
-    quo_http_traffic_note(exchange, ret, is_understood);
+    quo_http_traffic_note_request(exchange, ret, is_understood);
     if (!is_understood)
-        quo_http_doubt_namespace(http, problem);
+        quo_http_blame_unconfirmed_map(http, problem);
     return is_understood &&
            (ret->ns == NULL || ret->ns->bytes_max == 0 ||
             quo_request_check_quota(
-                ret, quo_usages_bytes(&http->options.shared->usages, ret->map, ret->ns), problem));
+                ret,
+                quo_usages_get_namespace_size(&http->options.shared->usages, ret->map, ret->ns),
+                problem));
 }
 
 /* Returns whether the request reads a range of records, if perhaps a short one. */
@@ -191,8 +193,8 @@ static bool admit_or_queue(struct quo_http_exchange *exchange, struct quo_parsed
 
     if (timeout_ms == 0)
         return true;
-    if (!quo_http_exchange_may_begin(exchange, parsed->ns, estimate_cost(parsed),
-                                     &want->timeout_ms))
+    if (!quo_admission_admit_or_queue(exchange, parsed->ns, estimate_cost(parsed),
+                                      &want->timeout_ms))
         return false;
     if (want->within_ms != 0)
         want->within_ms -= QUO_MIN(timeout_ms - want->timeout_ms, want->within_ms - 1);
@@ -211,7 +213,8 @@ static void serve_request(struct quo_http_exchange *exchange,
     if (!is_accepted) {
         quo_http_refuse(exchange, &problem);
     } else if (parsed->method == QUO_METHOD_OPTIONS) {
-        quo_answer_options(parsed->allowed, quo_http_exchange_facts(exchange), &http->answer);
+        quo_answer_for_http_options(parsed->allowed, quo_http_get_answer_facts(exchange),
+                                    &http->answer);
         quo_http_reply(exchange, 0);
     } else if (admit_or_queue(exchange, parsed)) {
         exchange->takes_its_time = parsed->wait_ms > 0;
@@ -225,5 +228,5 @@ struct quo_http *quo_http_new(const struct quo_http_options *options)
 {
     static const struct quo_http_ops ops = {parse_and_authorize, serve_request};
 
-    return quo_http_serve(options, &ops);
+    return quo_http_new_with_ops(options, &ops);
 }

@@ -121,7 +121,7 @@ static bool is_short_value_missing(const struct quo_list_ending *ending,
     return key->record.len == 0 && key->value_len + QUO_RECORD_OVERHEAD_MAX <= ending->value_max;
 }
 
-void quo_list_end(const struct quo_list_ending *ending)
+void quo_list_resolve_held_and_answer(const struct quo_list_ending *ending)
 {
     struct quo_job *job = NULL;
     uint32_t count = 0;

@@ -178,7 +178,7 @@ static void check_name_exists(struct name_candidate *candidate)
     request.consistency.timeout_ms = quo_job_left_ms(&n->job);
     n->pending++;
     const enum quo_status status =
-        quo_service_presence(n->job.service, &request, on_name_checked, candidate, &job);
+        quo_service_check_presence(n->job.service, &request, on_name_checked, candidate, &job);
     if (status != QUO_OK) {
         n->pending--;
         candidate->verdict = QUO_VERDICT_REFUSED;
@@ -273,9 +273,9 @@ static enum quo_status list_next_page(struct names *n)
                                    &job);
 }
 
-enum quo_status quo_service_names(struct quo_service *service,
-                                  const struct quo_list_request *request, quo_list_fn *answer,
-                                  void *context, struct quo_job **ret_job)
+enum quo_status quo_service_list_names(struct quo_service *service,
+                                       const struct quo_list_request *request, quo_list_fn *answer,
+                                       void *context, struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof(struct names),

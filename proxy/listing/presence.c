@@ -127,7 +127,7 @@ static enum quo_status read_next_page(struct presence *p)
     if (of->collection == QUO_COLLECTION_COUNTER) {
         const struct quo_sum_request sum = {.ns = of->ns, .name = of->name, .consistency = want};
         struct quo_job *job;
-        return quo_service_sum(p->job.service, &sum, on_counter_sum, p, &job);
+        return quo_service_sum_counter(p->job.service, &sum, on_counter_sum, p, &job);
     }
     const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(of->name, bytes));
     const struct quo_scan_request request = {
@@ -143,10 +143,10 @@ static enum quo_status read_next_page(struct presence *p)
     return quo_service_scan(p->job.service, &request, on_set_scan_page, p);
 }
 
-enum quo_status quo_service_presence(struct quo_service *service,
-                                     const struct quo_presence_request *request,
-                                     quo_presence_fn *answer, void *context,
-                                     struct quo_job **ret_job)
+enum quo_status quo_service_check_presence(struct quo_service *service,
+                                           const struct quo_presence_request *request,
+                                           quo_presence_fn *answer, void *context,
+                                           struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status =

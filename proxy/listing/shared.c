@@ -23,7 +23,7 @@ static void add_listener(struct quo_listener **group, struct quo_listener *liste
     *group = listener;
 }
 
-void quo_listener_leave(struct quo_listener *listener)
+void quo_listener_cancel(struct quo_listener *listener)
 {
     if (listener->link == NULL)
         return;
@@ -40,7 +40,7 @@ static void answer_listeners(struct quo_shared_list *s, const struct quo_list_an
     struct quo_listener *listener;
 
     while ((listener = s->now) != NULL) {
-        quo_listener_leave(listener);
+        quo_listener_cancel(listener);
         listener->answer(listener->context, list);
     }
 }
@@ -158,7 +158,7 @@ enum quo_status quo_service_list_shared(struct quo_service *service,
     add_listener(&s->now, listener);
     status = start_listing(s);
     if (status != QUO_OK) {
-        quo_listener_leave(listener);
+        quo_listener_cancel(listener);
         quo_job_end(&s->job);
         return status;
     }

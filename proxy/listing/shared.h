@@ -21,6 +21,6 @@ enum quo_status quo_service_list_shared(struct quo_service *service,
                                         struct quo_listener *listener);
 
 /* Cancels the listener's answer. Does nothing if it has already been answered. */
-void quo_listener_leave(struct quo_listener *listener);
+void quo_listener_cancel(struct quo_listener *listener);
 
 #endif

@@ -49,8 +49,8 @@ static void finish_listing(struct quo_sorted_list *l, enum quo_verdict verdict,
         .after = quo_slice(l->now.after, l->now.after_len),
     };
 
-    quo_list_end(&(struct quo_list_ending){&l->job, l->ns, &l->want, l->value_max, l->keys, answer,
-                                           l->answer, l->context});
+    quo_list_resolve_held_and_answer(&(struct quo_list_ending){
+        &l->job, l->ns, &l->want, l->value_max, l->keys, answer, l->answer, l->context});
 }
 
 /* Ends the listing because too few nodes are available. Keys found earlier are still returned. */
@@ -65,8 +65,8 @@ static void fail_listing(struct quo_sorted_list *l, const bool *nodes, bool have
         .epoch = l->now.receipt.epoch,
     };
 
-    quo_cover_note_shortage(l->job.service, l->ns, quo_sorted_count_needed(l), nodes, have_answered,
-                            &failed);
+    quo_cover_describe_shortage(l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes,
+                                have_answered, &failed);
     if (l->now.has_moved)
         quo_receipt_miss(&l->now.receipt, &failed);
     else
@@ -119,23 +119,24 @@ static void on_snapshot_opened(void *context, const struct quo_survey_answer *an
 {
     struct quo_sorted_list *l = context;
     const enum quo_status status =
-        quo_snapshot_learn(l->job.service, l->want.snapshot, answers, count);
+        quo_snapshot_learn_read_set(l->job.service, l->want.snapshot, answers, count);
 
     if (status == QUO_OK)
         begin_next_round(l);
     else
-        finish_listing(l, quo_snapshot_verdict(status),
+        finish_listing(l, quo_snapshot_verdict_of_status(status),
                        status == QUO_UNAVAILABLE ? QUO_OK : status);
 }
 
-/* Marks the nodes that the snapshot's read set counts. Fails as quo_snapshot_plan does. */
+/* Marks the nodes that the snapshot's read set counts. Fails as quo_snapshot_make_read_plan does.
+ */
 static enum quo_status choose_read_set_nodes(struct quo_sorted_list *l, bool *nodes)
 {
     struct quo_plan plan;
 
     for (uint32_t p = 0; p < l->job.map->partition_count; p++) {
         const enum quo_status status =
-            quo_snapshot_plan(l->job.service, (uint16_t)p, &l->read_set[p], l->ns, &plan);
+            quo_snapshot_make_read_plan(l->job.service, (uint16_t)p, &l->read_set[p], l->ns, &plan);
         if (status != QUO_OK)
             return status;
         for (uint8_t i = 0; i < plan.count; i++)
@@ -153,19 +154,20 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
 
     l->more = true; /* This holds if the round fails. */
     if (quo_sorted_is_snapshot(l)) {
-        l->read_set = quo_snapshot_find(l->job.service, l->want.snapshot);
+        l->read_set = quo_snapshot_find_read_set(l->job.service, l->want.snapshot);
         if (l->read_set == NULL)
-            return quo_snapshot_open(l->job.service, l->want.snapshot, quo_job_left_ms(&l->job),
-                                     on_snapshot_opened, l, NULL);
+            return quo_snapshot_request_read_set(l->job.service, l->want.snapshot,
+                                                 quo_job_left_ms(&l->job), on_snapshot_opened, l,
+                                                 NULL);
         const enum quo_status status = choose_read_set_nodes(l, is_asked);
         if (status != QUO_OK) {
             finish_listing(l, QUO_VERDICT_REFUSED, status);
             return QUO_OK;
         }
-    } else if (!quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_count_needed(l),
+    } else if (!quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_replicas_needed(l),
                                        l->is_wide, is_asked) &&
                (!fall_back_to_eventual(l) ||
-                !quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_count_needed(l),
+                !quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_replicas_needed(l),
                                         l->is_wide, is_asked))) {
         fail_listing(l, is_asked, false);
         return QUO_OK;
@@ -174,7 +176,7 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
         if (is_asked[i])
             nodes[count++] = i;
     }
-    return quo_sorted_survey(l, nodes, count, round_timeout_ms(l), on_node_pages);
+    return quo_sorted_request_pages(l, nodes, count, round_timeout_ms(l), on_node_pages);
 }
 
 static void begin_next_round(struct quo_sorted_list *l)
@@ -238,7 +240,7 @@ static bool tally_round_answers(struct quo_sorted_list *l, const struct quo_surv
         there += nodes[i] = l->pages[i].is_there;
     const uint8_t least =
         !quo_sorted_is_snapshot(l)
-            ? quo_cover_count_least(l->job.service, l->ns, quo_sorted_count_needed(l), nodes)
+            ? quo_cover_min_replicas(l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes)
         : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
                          : 0;
     quo_receipt_count(&receipt->round_trips, 1);
@@ -409,7 +411,7 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
     bool nodes[QUO_NODES_MAX] = {false};
 
     if (quo_sorted_is_snapshot(l) &&
-        (l->read_set = quo_snapshot_find(l->job.service, l->want.snapshot)) == NULL) {
+        (l->read_set = quo_snapshot_find_read_set(l->job.service, l->want.snapshot)) == NULL) {
         begin_next_round(l);
         return;
     }
@@ -421,7 +423,7 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
         return;
     }
     for (uint32_t i = 0; i < count; i++)
-        quo_sorted_take_page(l, &answers[i]);
+        quo_sorted_store_node_page(l, &answers[i]);
     bool is_enough = tally_round_answers(l, answers, count, nodes);
     if (!is_enough && (l->is_wide || ms_until_fallback(l) == 0) && fall_back_to_eventual(l)) {
         l->now.receipt.round_trips--; /* The round was already counted. */
@@ -431,7 +433,7 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
         retry_round(l, nodes);
         return;
     }
-    if (!quo_sorted_merge(l)) {
+    if (!quo_sorted_merge_pages(l)) {
         l->more = true;
         finish_listing(l, QUO_VERDICT_REFUSED, QUO_BUSY);
         return;

@@ -70,19 +70,20 @@ static inline bool quo_sorted_is_snapshot(const struct quo_sorted_list *l)
 }
 
 /* Returns how many replicas of each partition must answer; the namespace may have grown. */
-static inline uint8_t quo_sorted_count_needed(const struct quo_sorted_list *l)
+static inline uint8_t quo_sorted_replicas_needed(const struct quo_sorted_list *l)
 {
     return quo_consistency_fitted(l->want, l->ns).r;
 }
 
-/* Asks these nodes for their next pages. Fails as quo_service_survey does. */
-enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
-                                  uint32_t timeout_ms, quo_survey_fn *on_survey);
+/* Asks these nodes for their next pages. Fails as quo_service_start_survey does. */
+enum quo_status quo_sorted_request_pages(struct quo_sorted_list *l, const uint32_t *nodes,
+                                         uint32_t count, uint32_t timeout_ms,
+                                         quo_survey_fn *on_survey);
 
 /* Keeps a node's page for the merge, or notes its refusal. The page points into the answer. */
-void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_answer *answer);
+void quo_sorted_store_node_page(struct quo_sorted_list *l, const struct quo_survey_answer *answer);
 
 /* Adds the keys of this round's pages to the listing. Returns false if there is no memory. */
-bool quo_sorted_merge(struct quo_sorted_list *l);
+bool quo_sorted_merge_pages(struct quo_sorted_list *l);
 
 #endif

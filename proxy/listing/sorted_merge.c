@@ -3,7 +3,7 @@
 #include "proxy/service/nodes/cover.h"
 #include "quorate/testpoints.h"
 
-static void advance_page(struct quo_sorted_page *page)
+static void load_next_page_item(struct quo_sorted_page *page)
 {
     page->has_item = quo_scan_item_next(page->items, &page->at, &page->item);
 }
@@ -18,7 +18,7 @@ static struct quo_slice last_key(struct quo_slice items)
     return item.key;
 }
 
-void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_answer *answer)
+void quo_sorted_store_node_page(struct quo_sorted_list *l, const struct quo_survey_answer *answer)
 {
     struct quo_sorted_page *page = &l->pages[answer->node];
     struct quo_msg_listed message;
@@ -28,7 +28,7 @@ void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_ans
         return;
     l->has_new_entries |= message.status == QUO_WRONG_EPOCH;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_cover_align_entries(l->job.service, l->ns, answer->node, message.entries);
+        quo_cover_reconcile_entries(l->job.service, l->ns, answer->node, message.entries);
     else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
         l->refusal = (enum quo_status)message.status;
     if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
@@ -38,7 +38,7 @@ void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_ans
     page->is_there = true;
     page->items = message.items;
     page->more = message.more != 0;
-    advance_page(page);
+    load_next_page_item(page);
     if (page->more)
         page->last = last_key(message.items);
 }
@@ -102,9 +102,9 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
 
     ret->partition = partition_of(l, item->key);
     if (l->read_set == NULL ||
-        quo_snapshot_plan(service, ret->partition, &l->read_set[ret->partition], l->ns,
-                          &ret->plan) != QUO_OK)
-        quo_plan_init(&ret->plan, quo_service_replicas(service, ret->partition), l->ns);
+        quo_snapshot_make_read_plan(service, ret->partition, &l->read_set[ret->partition], l->ns,
+                                    &ret->plan) != QUO_OK)
+        quo_plan_init(&ret->plan, quo_service_get_partition_entry(service, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
         const int node = quo_liveness_find(l->job.liveness, ret->plan.replica[i]);
@@ -121,7 +121,7 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
     const struct quo_slice key = item->key;
     for (uint32_t i = 0; i < l->job.map->node_count; i++) {
         if (l->pages[i].has_item && quo_slice_equal(l->pages[i].item.key, key))
-            advance_page(&l->pages[i]);
+            load_next_page_item(&l->pages[i]);
     }
 }
 
@@ -224,7 +224,7 @@ static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
         l->is_sparse = differing < QUO_LIST_READS_MAX && deleted > differing;
 }
 
-bool quo_sorted_merge(struct quo_sorted_list *l)
+bool quo_sorted_merge_pages(struct quo_sorted_list *l)
 {
     size_t size = 0;
 

@@ -11,7 +11,8 @@
 /* Pages may be filled by deleted keys, so each further round asks for twice as many. */
 static uint16_t keys_to_ask_per_node(const struct quo_sorted_list *l)
 {
-    const uint32_t share = quo_cover_share(l->job.service, l->ns, l->limit - l->now.count);
+    const uint32_t share =
+        quo_cover_max_keys_per_node(l->job.service, l->ns, l->limit - l->now.count);
 
     return (uint16_t)QUO_MIN(share << QUO_MIN(l->rounds, 10u), QUO_SCAN_COUNT_MAX);
 }
@@ -82,11 +83,12 @@ static bool answers_cover_partitions(void *context, const struct quo_survey_answ
         nodes[answers[i].node] = answers[i].is_there &&
                                  quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
                                  message.status == QUO_OK;
-    return quo_cover_count_least(l->job.service, l->ns, quo_sorted_count_needed(l), nodes) > 0;
+    return quo_cover_min_replicas(l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes) > 0;
 }
 
-enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
-                                  uint32_t timeout_ms, quo_survey_fn *on_survey)
+enum quo_status quo_sorted_request_pages(struct quo_sorted_list *l, const uint32_t *nodes,
+                                         uint32_t count, uint32_t timeout_ms,
+                                         quo_survey_fn *on_survey)
 {
     const bool is_of_keys = l->collection == QUO_COLLECTION_NONE;
     uint8_t digests[QUO_NODES_MAX * DIGEST_SIZE], field[2 * DIGEST_SIZE + 4] = {0};
@@ -119,8 +121,9 @@ enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nod
     };
     const enum quo_status status =
         quo_sorted_is_snapshot(l)
-            ? quo_snapshot_survey(l->job.service, l->want.snapshot, &question, on_survey, l, NULL)
-            : quo_service_survey(l->job.service, &question, on_survey, l, NULL);
+            ? quo_snapshot_start_survey_as_of(l->job.service, l->want.snapshot, &question,
+                                              on_survey, l, NULL)
+            : quo_service_start_survey(l->job.service, &question, on_survey, l, NULL);
     free(body);
     return status;
 }

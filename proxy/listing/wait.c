@@ -28,12 +28,13 @@ static void answer_or_keep_waiting(void *context, const struct quo_list_answer *
     struct list_wait *w = context;
 
     if (list == NULL) { /* There was no room for the listing, so it is retried later. */
-        quo_wait_retry(&w->wait);
+        quo_wait_retry_read(&w->wait);
         return;
     }
     const bool has_seen = list->verdict == QUO_VERDICT_FOUND;
-    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, list),
-                       quo_wait_left_ms(&w->wait, earliest_expiry_ms(list))))
+    if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
+                                    has_seen && w->is_news(w->wait.context, list),
+                                    quo_wait_ms_until_expiry(&w->wait, earliest_expiry_ms(list))))
         return;
     w->answer(w->wait.context, list);
     free(w);
@@ -49,13 +50,14 @@ static enum quo_status request_shared_listing(struct quo_wait *wait, struct quo_
 
 static void leave_shared_listing(struct quo_wait *wait)
 {
-    quo_listener_leave(&QUO_CONTAINER_OF(wait, struct list_wait, wait)->listener);
+    quo_listener_cancel(&QUO_CONTAINER_OF(wait, struct list_wait, wait)->listener);
 }
 
-enum quo_status quo_service_list_wait(struct quo_service *service,
-                                      const struct quo_list_request *request, uint32_t value_max,
-                                      uint32_t wait_ms, quo_list_news_fn *news, quo_list_fn *answer,
-                                      void *context, quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_listing(struct quo_service *service,
+                                             const struct quo_list_request *request,
+                                             uint32_t value_max, uint32_t wait_ms,
+                                             quo_list_news_fn *news, quo_list_fn *answer,
+                                             void *context, quo_ticket *ret_ticket)
 {
     struct list_wait *w = malloc(sizeof *w + request->prefix.len + request->after.len);
 

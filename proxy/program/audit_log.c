@@ -34,7 +34,7 @@ static const char *format_answering_replicas(const struct quo_receipt *receipt,
     return out;
 }
 
-void quo_audit_log(void *context, const struct quo_audit_finding *finding)
+void quo_audit_log_finding(void *context, const struct quo_audit_finding *finding)
 {
     struct quo_audit_log *log = context;
     const struct quo_namespace *ns = quo_map_namespace_by_id(log->map, finding->ns);

@@ -16,6 +16,6 @@ struct quo_audit_log {
 };
 
 /* A quo_audit_fn whose `context` is a struct quo_audit_log. */
-void quo_audit_log(void *context, const struct quo_audit_finding *finding);
+void quo_audit_log_finding(void *context, const struct quo_audit_finding *finding);
 
 #endif

@@ -18,19 +18,19 @@ struct quo_map_snapshot *quo_proxy_read_map(const struct quo_program *program)
     char why[512] = "";
 
     if (settings->state[0] != '\0')
-        kept = quo_kept_map_read(settings->state, &file->map, why, sizeof why);
+        kept = quo_kept_map_read_if_preferred(settings->state, &file->map, why, sizeof why);
     if (kept == NULL)
         return file;
     if (program->check && why[0] != '\0')
         quo_fail("%s: %s", settings->map, why);
-    quo_program_log_other_map(settings->map, &file->map, &kept->map, why);
+    quo_program_log_map_file_unused(settings->map, &file->map, &kept->map, why);
     quo_map_snapshot_release(file);
     kept_epoch = kept->map.epoch;
     return kept;
 }
 
-const char *quo_proxy_object_to_map(void *context, const struct quo_map *map, char *out,
-                                    size_t size)
+const char *quo_proxy_check_name_in_map(void *context, const struct quo_map *map, char *out,
+                                        size_t size)
 {
     (void)context;
     if (settings->name[0] == '\0')
@@ -46,12 +46,12 @@ const char *quo_proxy_object_to_map(void *context, const struct quo_map *map, ch
     return out;
 }
 
-void quo_proxy_keep_map(void)
+void quo_proxy_save_map(void)
 {
     struct quo_map_snapshot *newest;
     char why[512], quoted[512];
 
-    if (settings->state[0] == '\0' || (newest = quo_workers_map_in_force()) == NULL)
+    if (settings->state[0] == '\0' || (newest = quo_workers_acquire_map_in_force()) == NULL)
         return;
     if (newest->map.epoch != kept_epoch) {
         kept_epoch = newest->map.epoch;

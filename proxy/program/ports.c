@@ -9,12 +9,12 @@
 
 #define BESIDE_MAX (QUO_HTTP_EXTRA_MAX + QUO_HTTP_LINGERING_MAX)
 
-uint64_t quo_places_wanted(uint64_t connections, uint32_t loops)
+uint64_t quo_places_count_needed_fds(uint64_t connections, uint32_t loops)
 {
     return connections + (uint64_t)loops * BESIDE_MAX;
 }
 
-struct quo_places quo_places_share(uint64_t descriptors, uint64_t connections, uint32_t loops)
+struct quo_places quo_places_divide_fds(uint64_t descriptors, uint64_t connections, uint32_t loops)
 {
     const uint64_t of_loop = QUO_MAX(descriptors / loops, 3);
     const uint64_t wanted = (connections + loops - 1) / loops;
@@ -95,7 +95,7 @@ static void check_for_unprotected_ports(struct quo_proxy_common *common,
         common->access == NULL && (plain || (secure && settings->tls_client_ca[0] == '\0'));
     open->access_readable = common->access != NULL && plain;
     open->cluster_open = quo_listeners_are_public(&common->peers_listeners[0]) &&
-                         (common->links == NULL || quo_member_tls_takes_plain(common->links));
+                         (common->links == NULL || quo_member_tls_allows_plaintext(common->links));
     if (open->access_open)
         warn_of_open_port("access.open", plain ? settings->listen_host : tls_listen_host(),
                           plain ? ports->plain : ports->secure,
@@ -111,13 +111,14 @@ static void check_for_unprotected_ports(struct quo_proxy_common *common,
                           "do=\"set cluster.tls to only, or let only proxies reach the port\"");
 }
 
-void quo_proxy_check_hosts(const struct quo_program *program, const struct quo_proxy_common *common)
+void quo_proxy_check_listen_hosts(const struct quo_program *program,
+                                  const struct quo_proxy_common *common)
 {
     if (settings->listen_plain || (common->tls != NULL && settings->tls_host[0] == '\0'))
         quo_program_check_host(program, "listen.host", settings->listen_host);
     if (common->tls != NULL && settings->tls_host[0] != '\0')
         quo_program_check_host(program, "tls.host", settings->tls_host);
-    if (quo_proxy_is_named(common) && settings->peers_host[0] != '\0')
+    if (quo_proxy_is_in_map(common) && settings->peers_host[0] != '\0')
         quo_program_check_host(program, "peers.host", settings->peers_host);
 }
 
@@ -131,7 +132,7 @@ struct quo_proxy_ports quo_proxy_listen(struct quo_proxy_common *common)
                                      loops, common->tls_listeners),
     };
 
-    if (quo_proxy_is_named(common))
+    if (quo_proxy_is_in_map(common))
         ports.peers = listen_for_proxies(common);
     check_for_unprotected_ports(common, &ports);
     return ports;

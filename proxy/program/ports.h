@@ -17,10 +17,10 @@ struct quo_places {
 };
 
 /* Returns how many descriptors all loops may need for this number of connections. */
-uint64_t quo_places_wanted(uint64_t connections, uint32_t loops);
+uint64_t quo_places_count_needed_fds(uint64_t connections, uint32_t loops);
 /* Divides up `descriptors`, and lowers `connections` only if there are too few. Each loop always
  * gets at least one place of every kind. */
-struct quo_places quo_places_share(uint64_t descriptors, uint64_t connections, uint32_t loops);
+struct quo_places quo_places_divide_fds(uint64_t descriptors, uint64_t connections, uint32_t loops);
 
 /* Listening for clients and other proxies. Threads: start-up only. */
 
@@ -34,7 +34,7 @@ struct quo_proxy_ports {
 struct quo_proxy_ports quo_proxy_listen(struct quo_proxy_common *common);
 
 /* Ends the program if a setting names a host on which it cannot listen. */
-void quo_proxy_check_hosts(const struct quo_program *program,
-                           const struct quo_proxy_common *common);
+void quo_proxy_check_listen_hosts(const struct quo_program *program,
+                                  const struct quo_proxy_common *common);
 
 #endif

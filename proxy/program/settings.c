@@ -73,7 +73,7 @@ static void warn_of_unknown_namespaces(const struct quo_access_identity *identit
     }
 }
 
-void quo_proxy_log_access(const struct quo_access *access, const struct quo_map *map)
+void quo_proxy_log_access_rules(const struct quo_access *access, const struct quo_map *map)
 {
     for (uint32_t i = 0; i < access->identity_count; i++)
         warn_of_unknown_namespaces(&access->identities[i], map);
@@ -88,8 +88,8 @@ static bool is_blank(const char *text)
 
 /* Elsewhere a blank variable counts as unset. Here it is an error: the operator probably meant to
  * name a file, and without one all clients would be let in. */
-struct quo_access *quo_proxy_read_access(const struct quo_program *program,
-                                         const struct quo_map *map)
+struct quo_access *quo_proxy_read_access_file(const struct quo_program *program,
+                                              const struct quo_map *map)
 {
     const char *setting = quo_proxy_settings.access;
     const char *variable = getenv("QUORATE_PROXY_ACCESS");
@@ -98,15 +98,15 @@ struct quo_access *quo_proxy_read_access(const struct quo_program *program,
     char why[WHY_MAX];
 
     if (is_blank(setting))
-        quo_program_refuse_setting(program, "access",
-                                   "is blank: name a file, or say \"none\" to let everybody in");
+        quo_program_fail_on_setting(program, "access",
+                                    "is blank: name a file, or say \"none\" to let everybody in");
     if (is_open && variable != NULL && is_blank(variable))
         quo_fail("QUORATE_PROXY_ACCESS: is blank: name a file, or say none to let everybody in");
     if (is_open)
         return NULL;
-    if (quo_access_read(setting, &access, why, sizeof why) != QUO_OK)
+    if (quo_access_read_file(setting, &access, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
-    quo_proxy_log_access(access, map);
+    quo_proxy_log_access_rules(access, map);
     return access;
 }
 
@@ -116,16 +116,17 @@ static void refuse_without_etcd(const struct quo_program *program, const char *n
                                 const char *value)
 {
     if (value[0] != '\0')
-        quo_program_refuse_setting(program, name, "has no effect without etcd.endpoints");
+        quo_program_fail_on_setting(program, name, "has no effect without etcd.endpoints");
 }
 
-static void require_together(const struct quo_program *program, const char *name, const char *value,
-                             const char *other_name, const char *other)
+static void require_both_settings_or_none(const struct quo_program *program, const char *name,
+                                          const char *value, const char *other_name,
+                                          const char *other)
 {
     if (value[0] != '\0' && other[0] == '\0')
-        quo_program_refuse_setting(program, name, "needs %s", other_name);
+        quo_program_fail_on_setting(program, name, "needs %s", other_name);
     if (value[0] == '\0' && other[0] != '\0')
-        quo_program_refuse_setting(program, other_name, "needs %s", name);
+        quo_program_fail_on_setting(program, other_name, "needs %s", name);
 }
 
 static void check_etcd_files(const struct quo_program *program,
@@ -136,14 +137,14 @@ static void check_etcd_files(const struct quo_program *program,
     char why[WHY_MAX];
 
     if (options->password_file[0] != '\0' && access(options->password_file, R_OK) != 0)
-        quo_program_refuse_setting(program, "etcd.password_file", "%s: %s", options->password_file,
-                                   strerror(errno));
+        quo_program_fail_on_setting(program, "etcd.password_file", "%s: %s", options->password_file,
+                                    strerror(errno));
     if ((files.certificate[0] != '\0' || files.authority[0] != '\0') &&
-        quo_tls_check_client(&files, why, sizeof why) != QUO_OK)
+        quo_tls_check_client_files(&files, why, sizeof why) != QUO_OK)
         quo_fail("etcd: %s", why);
 }
 
-struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t cluster)
+struct quo_etcd *quo_proxy_open_etcd(const struct quo_program *program, uint64_t cluster)
 {
     const struct quo_etcd_options options = {
         .endpoints = settings->etcd_endpoints,
@@ -165,14 +166,15 @@ struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t
         refuse_without_etcd(program, "etcd.key", options.key);
         return NULL;
     }
-    require_together(program, "etcd.user", options.user, "etcd.password_file",
-                     options.password_file);
-    require_together(program, "etcd.certificate", options.certificate, "etcd.key", options.key);
+    require_both_settings_or_none(program, "etcd.user", options.user, "etcd.password_file",
+                                  options.password_file);
+    require_both_settings_or_none(program, "etcd.certificate", options.certificate, "etcd.key",
+                                  options.key);
     check_etcd_files(program, &options);
     if (quo_etcd_new(&options, &etcd, why, sizeof why) != QUO_OK)
-        quo_program_refuse_setting(program, "etcd.endpoints", "%s", why);
-    quo_warn_of_readable(options.password_file, "the password for etcd");
-    quo_warn_of_readable(options.key, "the key of the certificate for etcd");
+        quo_program_fail_on_setting(program, "etcd.endpoints", "%s", why);
+    quo_warn_if_world_readable(options.password_file, "the password for etcd");
+    quo_warn_if_world_readable(options.key, "the key of the certificate for etcd");
     return etcd;
 }
 
@@ -203,7 +205,7 @@ static void format_zone_names(const struct quo_map *map, char out[NAMES_MAX])
     }
 }
 
-void quo_proxy_check_zone(const struct quo_map *map)
+void quo_proxy_warn_if_zone_missing(const struct quo_map *map)
 {
     static bool is_told;
     const char *zone = quo_proxy_settings.zone;

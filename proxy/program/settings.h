@@ -29,20 +29,20 @@ void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret);
 
 /* Reads the access file at startup. Returns NULL if all clients may do everything. Ends the program
  * if the file or the setting is invalid. */
-struct quo_access *quo_proxy_read_access(const struct quo_program *program,
-                                         const struct quo_map *map);
+struct quo_access *quo_proxy_read_access_file(const struct quo_program *program,
+                                              const struct quo_map *map);
 /* Logs that the table is in use, and warns of rights to namespaces that the map lacks. */
-void quo_proxy_log_access(const struct quo_access *access, const struct quo_map *map);
+void quo_proxy_log_access_rules(const struct quo_access *access, const struct quo_map *map);
 
 /* The settings etcd.*. Threads: start-up only. */
 
 /* Returns the etcd that keeps this cluster's state, or NULL if none is configured. Ends the program
  * if the settings or their files are invalid. */
-struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t cluster);
+struct quo_etcd *quo_proxy_open_etcd(const struct quo_program *program, uint64_t cluster);
 
 /* The setting `zone`: where the proxy runs. */
 
 /* Warns if the map lacks this zone, once each time it goes missing. Threads: the first loop's. */
-void quo_proxy_check_zone(const struct quo_map *map);
+void quo_proxy_warn_if_zone_missing(const struct quo_map *map);
 
 #endif

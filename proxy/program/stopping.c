@@ -10,7 +10,7 @@ uint64_t quo_stopping_now_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-bool quo_stopping_is_told_again(const sigset_t *signals, uint64_t ms)
+bool quo_stopping_wait_for_signal(const sigset_t *signals, uint64_t ms)
 {
     uint64_t now_us = quo_stopping_now_us();
     const uint64_t until_us = now_us + ms * 1000;
@@ -28,12 +28,12 @@ bool quo_stopping_is_told_again(const sigset_t *signals, uint64_t ms)
     return received > 0;
 }
 
-bool quo_stopping_await(const sigset_t *signals, uint32_t ms, bool (*is_over)(void))
+bool quo_stopping_poll_until(const sigset_t *signals, uint32_t ms, bool (*is_over)(void))
 {
     uint32_t checks = ms / QUO_STOPPING_CHECK_MS;
 
     while (!is_over()) {
-        if (checks-- == 0 || quo_stopping_is_told_again(signals, QUO_STOPPING_CHECK_MS))
+        if (checks-- == 0 || quo_stopping_wait_for_signal(signals, QUO_STOPPING_CHECK_MS))
             return false;
     }
     return true;

@@ -147,7 +147,7 @@ static uint64_t drain_deadline(struct quo_timed *timed)
 
 static bool is_drained(const struct worker *worker)
 {
-    return quo_http_drained(worker->http) && quo_service_in_flight(worker->service) == 0 &&
+    return quo_http_is_drained(worker->http) && quo_service_in_flight(worker->service) == 0 &&
            (worker->acceptor == NULL || !quo_acceptor_busy(worker->acceptor));
 }
 
@@ -234,12 +234,12 @@ static bool build_proxy_peers(struct worker *worker)
         .epoch = worker->map->epoch,
     };
 
-    if (worker->map->proxy_count > (quo_proxy_is_named(common) ? 1 : 0)) {
+    if (worker->map->proxy_count > (quo_proxy_is_in_map(common) ? 1 : 0)) {
         worker->proxies = quo_peers_new(&proxies);
         if (worker->proxies == NULL)
             return false;
     }
-    if (quo_proxy_is_named(common)) {
+    if (quo_proxy_is_in_map(common)) {
         worker->acceptor = quo_acceptor_new(&acceptor);
         if (worker->acceptor == NULL)
             return false;
@@ -284,9 +284,9 @@ static bool build_service(struct worker *worker, uint32_t index)
         .node_clocks = &common->node_clocks,
         .zone = settings->zone,
         .asks_behind = true,
-        .fold = quo_service_fold,
+        .fold = quo_service_fold_deferred,
         .seats = {.loops = common->sources.loops, .loop = index, .proxy = common->own},
-        .audit = {.report = quo_audit_log, .context = &worker->audit_log},
+        .audit = {.report = quo_audit_log_finding, .context = &worker->audit_log},
     };
 
     worker->audit_log = (struct quo_audit_log){.map = worker->map, .env = options.env};
@@ -372,14 +372,14 @@ static void build_map_updates(struct worker *worker)
 /* Runs between two events of this loop. Only the list of proxies stays as it was at startup. */
 static void follow_map(struct worker *worker, struct quo_map_snapshot *newer)
 {
-    quo_map_snapshot_follow(worker->map, &worker->snapshot, newer);
-    quo_map_defer_moves(worker->map);
+    quo_map_snapshot_adopt_newer(worker->map, &worker->snapshot, newer);
+    quo_map_defer_unconfirmed_moves(worker->map);
     quo_peers_follow_map(worker->nodes);
     quo_service_follow_map(worker->service);
     if (worker->acceptor != NULL)
         quo_acceptor_set_epoch(worker->acceptor, worker->map->epoch);
     if (worker == &workers[0])
-        quo_proxy_check_zone(worker->map);
+        quo_proxy_warn_if_zone_missing(worker->map);
 }
 
 static void adopt_map_from_inbox(struct quo_task *task)
@@ -397,11 +397,11 @@ static void hand_out_map(void *context, struct quo_map_snapshot *newer)
     (void)context;
     pthread_mutex_lock(&progress.mutex);
     quo_map_snapshot_release(newest_map);
-    newest_map = quo_map_snapshot_hold(newer);
+    newest_map = quo_map_snapshot_acquire(newer);
     pthread_mutex_unlock(&progress.mutex);
     follow_map(&workers[0], newer);
     for (uint32_t i = 1; i < common->sources.loops; i++)
-        quo_map_inbox_post(&workers[i].maps, quo_map_snapshot_hold(newer));
+        quo_map_inbox_post(&workers[i].maps, quo_map_snapshot_acquire(newer));
 }
 
 static void on_map_file_judged(void *context)
@@ -419,7 +419,7 @@ static void on_nodes_have_map(void *context)
     pthread_mutex_lock(&progress.mutex);
     if (map_in_force != map) {
         quo_map_snapshot_release(map_in_force);
-        map_in_force = quo_map_snapshot_hold(map);
+        map_in_force = quo_map_snapshot_acquire(map);
     }
     pthread_mutex_unlock(&progress.mutex);
 }
@@ -443,7 +443,7 @@ static void open_map_keeper(void)
         .map = worker->map,
         .newest = &worker->snapshot,
         .follow = hand_out_map,
-        .object = quo_proxy_object_to_map,
+        .object = quo_proxy_check_name_in_map,
         .on_file_judged = on_map_file_judged,
         .on_shared = on_nodes_have_map,
         .on_current = on_map_known_current,
@@ -456,8 +456,8 @@ static bool build_worker(struct worker *worker)
 {
     const uint32_t index = (uint32_t)(worker - workers);
 
-    worker->snapshot = quo_map_snapshot_hold(newest_map);
-    worker->map = quo_map_snapshot_copy(newest_map);
+    worker->snapshot = quo_map_snapshot_acquire(newest_map);
+    worker->map = quo_map_snapshot_copy_map(newest_map);
     worker->maps.task.run = adopt_map_from_inbox;
     worker->maps.mailbox = quo_loop_mailbox(worker->loop);
     if (worker->map == NULL)
@@ -468,7 +468,7 @@ static bool build_worker(struct worker *worker)
     if (!build_http(worker))
         return false;
     if (index == 0) {
-        quo_proxy_check_zone(worker->map);
+        quo_proxy_warn_if_zone_missing(worker->map);
         open_map_keeper();
     }
     worker->drain.run = begin_draining;
@@ -512,7 +512,7 @@ static void make_lanes(void)
 void quo_workers_start(struct quo_proxy_common *of_all)
 {
     common = of_all;
-    newest_map = quo_map_snapshot_hold(common->map);
+    newest_map = quo_map_snapshot_acquire(common->map);
     for (uint32_t i = 0; i < common->sources.loops; i++) {
         if (pthread_create(&workers[i].thread, NULL, run_worker, &workers[i]) != 0)
             quo_fail("cannot start a thread");
@@ -526,11 +526,12 @@ void quo_workers_start(struct quo_proxy_common *of_all)
 
 static void adopt_access_rules(struct quo_task *task)
 {
-    quo_http_set_access(QUO_CONTAINER_OF(task, struct worker, take_access)->http, common->access);
+    quo_http_set_access_table(QUO_CONTAINER_OF(task, struct worker, take_access)->http,
+                              common->access);
     count_progress(&progress.judging);
 }
 
-void quo_workers_set_access(struct quo_access *access)
+void quo_workers_set_access_rules(struct quo_access *access)
 {
     common->access = access;
     progress.judging = 0;
@@ -559,7 +560,7 @@ void quo_workers_read_map_file(void)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-bool quo_workers_drained(void)
+bool quo_workers_are_drained(void)
 {
     bool all;
 
@@ -569,7 +570,7 @@ bool quo_workers_drained(void)
     return all;
 }
 
-void quo_workers_drain(void)
+void quo_workers_begin_draining(void)
 {
     for (uint32_t i = 0; i < common->sources.loops; i++) {
         struct quo_mailbox *mailbox = quo_loop_mailbox(workers[i].loop);
@@ -578,23 +579,23 @@ void quo_workers_drain(void)
     }
 }
 
-struct quo_map_snapshot *quo_workers_map(void)
+struct quo_map_snapshot *quo_workers_acquire_newest_map(void)
 {
     struct quo_map_snapshot *snapshot;
 
     pthread_mutex_lock(&progress.mutex);
-    snapshot = quo_map_snapshot_hold(newest_map);
+    snapshot = quo_map_snapshot_acquire(newest_map);
     pthread_mutex_unlock(&progress.mutex);
     return snapshot;
 }
 
-struct quo_map_snapshot *quo_workers_map_in_force(void)
+struct quo_map_snapshot *quo_workers_acquire_map_in_force(void)
 {
     struct quo_map_snapshot *snapshot = NULL;
 
     pthread_mutex_lock(&progress.mutex);
     if (map_in_force != NULL)
-        snapshot = quo_map_snapshot_hold(map_in_force);
+        snapshot = quo_map_snapshot_acquire(map_in_force);
     pthread_mutex_unlock(&progress.mutex);
     return snapshot;
 }

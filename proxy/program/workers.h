@@ -9,18 +9,18 @@
 void quo_workers_start(struct quo_proxy_common *common);
 
 /* Returns the newest map that the loops have adopted. The caller releases it. */
-struct quo_map_snapshot *quo_workers_map(void);
+struct quo_map_snapshot *quo_workers_acquire_newest_map(void);
 /* Returns the last of those that the nodes are known to have, or NULL. The caller releases it. */
-struct quo_map_snapshot *quo_workers_map_in_force(void);
+struct quo_map_snapshot *quo_workers_acquire_map_in_force(void);
 /* Reads the map file again. Returns once the map is accepted or refused, so that files read
  * afterwards can refer to its namespaces. */
 void quo_workers_read_map_file(void);
 /* Returns once all loops use `access`, so that the previous table can be freed. */
-void quo_workers_set_access(struct quo_access *access);
+void quo_workers_set_access_rules(struct quo_access *access);
 
 /* Stops accepting connections, and lets running requests finish. */
-void quo_workers_drain(void);
+void quo_workers_begin_draining(void);
 /* Returns whether all requests have finished. */
-bool quo_workers_drained(void);
+bool quo_workers_are_drained(void);
 
 #endif

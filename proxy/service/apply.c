@@ -50,10 +50,10 @@ static enum quo_decision meet_intent(struct quo_service *service, struct quo_op 
 {
     const struct quo_version before = op->held;
 
-    quo_settle_met(service, op, record);
+    quo_settle_on_intent_found(service, op, record);
     if (quo_version_is_none(before) || quo_version_equal(before, op->held))
         return QUO_DECISION_HELD;
-    quo_convoys_meet(service, op->name.hash, record);
+    quo_convoys_mark_if_rival_intent(service, op->name.hash, record);
     return quo_proposer_follows_convoys(service, op) ? QUO_DECISION_ELSEWHERE : QUO_DECISION_HELD;
 }
 
@@ -84,6 +84,6 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
     if (decision == QUO_DECISION_WRITE)
         quo_own_clocks_add(&op->own, effect->version);
     if (decision == QUO_DECISION_WRITE && op->is_part && op->several.type == QUO_PART_CONVOY_HOLD)
-        quo_convoys_on_proposal(op, &made, effect->floor);
+        quo_convoys_on_intent_proposed(op, &made, effect->floor);
     return decision == QUO_DECISION_HELD ? meet_intent(service, op, &made) : decision;
 }

@@ -36,12 +36,12 @@ static void ask(struct quo_service *service, const struct quo_op *op, const stru
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_fresh message = {
         .partition = op->partition,
-        .entry = quo_entry_bytes(&plan->entry, entry),
+        .entry = quo_entry_encode_to_slice(&plan->entry, entry),
         .ns = op->ns,
     };
 
     if (quo_send_fresh(service->transport, plan->peer[member],
-                       quo_asker_id(QUO_ASKER_BOUNDS, now_us), &message) != QUO_OK)
+                       quo_asker_make_id(QUO_ASKER_BOUNDS, now_us), &message) != QUO_OK)
         return;
     quo_count(&service->stats.fresh_asked, 1);
 }
@@ -153,10 +153,10 @@ static int place_of(const struct quo_entry *entry, uint64_t replica)
 
 void quo_bounds_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
-    const uint64_t asked_us = quo_asker_number(frame->id); /* when it left */
+    const uint64_t asked_us = quo_asker_number_of_id(frame->id); /* when it left */
     struct quo_msg_freshness message;
 
-    if (quo_asker_of(frame->id) != QUO_ASKER_BOUNDS || asked_us > quo_mono_us(service->env) ||
+    if (quo_asker_of_id(frame->id) != QUO_ASKER_BOUNDS || asked_us > quo_mono_us(service->env) ||
         quo_msg_freshness_decode(frame->body, &message) != QUO_OK || message.status != QUO_OK ||
         message.age_ms == UINT32_MAX || message.partition >= service->map->partition_count)
         return;

@@ -30,7 +30,7 @@ static struct quo_version lowest_foreign_ballot(const struct quo_op *write)
     return has_idempotency_key(write) ? write->origin.first : QUO_VERSION_NONE;
 }
 
-struct quo_version quo_bundle_first_of(const struct quo_op *write)
+struct quo_version quo_bundle_first_ballot_of(const struct quo_op *write)
 {
     return write->bundled.sent && quo_version_is_none(lowest_foreign_ballot(write))
                ? write->bundled.first
@@ -110,7 +110,7 @@ static void add_write_to_bundle(struct quo_service *service, struct quo_op *bund
     quo_deadlines_set(&service->deadlines, write, UINT64_MAX);
 }
 
-struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *first)
+struct quo_op *quo_bundle_gather_writes(struct quo_service *service, struct quo_op *first)
 {
     struct quo_plan plan = {.far_us = 0};
 
@@ -132,7 +132,7 @@ struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *fir
 
 /* Deciding */
 
-/* The state of one call of quo_bundle_apply. */
+/* The state of one call of quo_bundle_apply_writes. */
 struct deciding {
     struct quo_service *service;
     struct quo_op *bundle;
@@ -301,8 +301,8 @@ static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *re
     return QUO_DECISION_WRITE;
 }
 
-enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *bundle,
-                                   const struct quo_effect *effect, struct quo_slice base)
+enum quo_decision quo_bundle_apply_writes(struct quo_service *service, struct quo_op *bundle,
+                                          const struct quo_effect *effect, struct quo_slice base)
 {
     struct deciding d = {
         .service = service,
@@ -382,7 +382,7 @@ static void note_contention(struct quo_service *service, const struct quo_op *bu
         quo_contended_mark(&service->contended, bundle->name.hash, quo_mono_us(service->env));
 }
 
-void quo_bundle_end(struct quo_service *service, struct quo_op *bundle)
+void quo_bundle_answer_or_requeue(struct quo_service *service, struct quo_op *bundle)
 {
     const struct quo_outcome *outcome = &bundle->coordinator.rmw.outcome;
     const uint8_t decided = outcome->verdict == QUO_VERDICT_WRITTEN ? bundle->bundle.decided : 0;
@@ -392,7 +392,7 @@ void quo_bundle_end(struct quo_service *service, struct quo_op *bundle)
 
     bundle->is_answered = true;
     note_contention(service, bundle);
-    quo_audit_answer(service, bundle, outcome, &unseen);
+    quo_audit_check_answer(service, bundle, outcome, &unseen);
     for (uint8_t i = 0; i < bundle->bundle.count; i++, write = write->turn.next) {
         if (i >= decided)
             requeue_undecided_write(service, bundle, write);

@@ -12,17 +12,17 @@
 
 /* Returns the operation to start now: a new bundle that begins with `first` [Z1], or `first` itself
  * if it has to go alone. */
-struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *first);
+struct quo_op *quo_bundle_gather_writes(struct quo_service *service, struct quo_op *first);
 
 /* As quo_apply_change, for a bundle. Each write that is decided gets its result and its record. */
-enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *bundle,
-                                   const struct quo_effect *effect, struct quo_slice base);
+enum quo_decision quo_bundle_apply_writes(struct quo_service *service, struct quo_op *bundle,
+                                          const struct quo_effect *effect, struct quo_slice base);
 
 /* Call when the bundle's coordinator has answered. Answers the writes that it has decided; the
  * others wait for their turn again. */
-void quo_bundle_end(struct quo_service *service, struct quo_op *bundle);
+void quo_bundle_answer_or_requeue(struct quo_service *service, struct quo_op *bundle);
 
 /* Returns `first` of struct quo_rmw_options, for a write that may have been in a bundle. */
-struct quo_version quo_bundle_first_of(const struct quo_op *write);
+struct quo_version quo_bundle_first_ballot_of(const struct quo_op *write);
 
 #endif

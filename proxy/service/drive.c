@@ -83,7 +83,7 @@ void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan
         distances[i] = service->liveness.peers[plan->peer[i]].distance;
         local |= service->liveness.near[plan->peer[i]] ? QUO_MEMBER(i) : 0;
     }
-    quo_distance_plan(plan, distances, local & plan->up);
+    quo_distance_fill_plan(plan, distances, local & plan->up);
     if (plan->early != 0 &&
         !quo_send_takes_early(service, plan->peer[quo_members_at(plan->early, 0)]))
         plan->early = 0;
@@ -279,14 +279,14 @@ static void apply(struct quo_service *service, struct quo_op *op, const struct q
     const struct quo_slice base = agenda->fresh.len > 0 ? agenda->fresh : op->part[QUO_OP_BASE];
 
     agenda->has_decision = true;
-    agenda->decision = op->bundle.count > 0 ? quo_bundle_apply(service, op, effect, base)
+    agenda->decision = op->bundle.count > 0 ? quo_bundle_apply_writes(service, op, effect, base)
                                             : quo_apply_change(service, op, effect, base);
     /* A promise that this write has left unused is older than its entry. A repeated request that
      * started with it would take that entry for its own, and not be marked as replayed. */
     if (op->is_consensus && (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op)))
         quo_warm_drop(&service->warm, &op->name);
     agenda->notes =
-        agenda->decision == QUO_DECISION_NOTE ? quo_notes_count(service, op) : (uint16_t)0;
+        agenda->decision == QUO_DECISION_NOTE ? quo_notes_count_to_store(service, op) : (uint16_t)0;
     if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL ||
         effect->is_early)
         return;
@@ -487,7 +487,7 @@ static void settle(struct quo_service *service, struct quo_op *op, uint64_t now_
 {
     if (agenda->answer) {
         if (op->bundle.count > 0)
-            quo_bundle_end(service, op);
+            quo_bundle_answer_or_requeue(service, op);
         else
             quo_deliver(service, op, quo_coordinator_outcome(&op->coordinator),
                         record_of(op, agenda));
@@ -497,7 +497,7 @@ static void settle(struct quo_service *service, struct quo_op *op, uint64_t now_
     if (agenda->repair)
         repair(service, op, now_us, agenda);
     if (op->is_answered && op->coordinator.type == QUO_COORDINATOR_PUT)
-        quo_windows_pace(service, op);
+        quo_windows_pace_blind_write(service, op);
     retain(service, op, agenda->fresh);
     if (quo_coordinator_finished(&op->coordinator)) {
         quo_drive_end(service, op);
@@ -513,7 +513,7 @@ static void drive(struct quo_service *service, struct quo_op *op, const struct q
 {
     pump(service, op, event, agenda);
     settle(service, op, event->now_us, agenda);
-    quo_settle_begin(service);
+    quo_settle_start_scheduled(service);
     quo_start_ready(service);
 }
 
@@ -547,7 +547,7 @@ void quo_drive_end(struct quo_service *service, struct quo_op *op)
 {
     QUO_REQUIRE(op->is_answered);
     if (op->is_started)
-        quo_audit_end(service, op);
+        quo_audit_record_read_staleness(service, op);
     quo_send_blame_silent(service, op);
     quo_repair_end(service, op);
     quo_windows_end_pacing(service, op);

@@ -48,7 +48,7 @@ void quo_job_sleep(struct quo_job *job, uint64_t until_us,
 
 void quo_job_cancel_sleep(struct quo_job *job)
 {
-    quo_sleep_end(&job->service->sleepers, &job->sleeper);
+    quo_sleeper_cancel(&job->service->sleepers, &job->sleeper);
 }
 
 enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t bytes,

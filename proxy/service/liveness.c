@@ -45,7 +45,7 @@ static uint64_t digest_placement(const struct quo_liveness *liveness)
             entry.epoch |= (uint32_t)is_near(liveness, entry.replicas[i]) << i;
         has_near |= entry.epoch != 0;
         entry.epoch = QUO_MUTANT(HOME_OF_ANY_ZONE) ? 0 : entry.epoch;
-        digest = quo_entry_digest(digest, (uint16_t)p, &entry);
+        digest = quo_entry_add_to_digest(digest, (uint16_t)p, &entry);
     }
     return has_near ? digest | 1 : 0;
 }
@@ -154,7 +154,7 @@ void quo_liveness_observe(struct quo_liveness *liveness, uint64_t peer, uint64_t
     *latency =
         *latency == 0 ? (uint32_t)sample : (uint32_t)((*latency * (parts - 1) + sample) / parts);
     *latency = QUO_MAX(*latency, 1u);
-    quo_distance_observe(&liveness->peers[peer].distance, us);
+    quo_distance_record_round_trip(&liveness->peers[peer].distance, us);
 }
 
 void quo_liveness_observe_none(struct quo_liveness *liveness, uint64_t peer, uint64_t us)

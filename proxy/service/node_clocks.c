@@ -3,8 +3,8 @@
 /* Replies are frequent and all loops read these values, so small changes are not written. */
 #define SAME_MS 20u
 
-void quo_node_clocks_hear(struct quo_node_clocks *clocks, uint64_t node, uint64_t node_ms,
-                          uint64_t mono_us)
+void quo_node_clocks_record_time(struct quo_node_clocks *clocks, uint64_t node, uint64_t node_ms,
+                                 uint64_t mono_us)
 {
     const uint64_t zero_ms = node_ms - mono_us / 1000;
     QUO_REQUIRE(node < QUO_NODES_MAX);
@@ -14,8 +14,8 @@ void quo_node_clocks_hear(struct quo_node_clocks *clocks, uint64_t node, uint64_
         atomic_store_explicit(&clocks->zero_ms[node], zero_ms, memory_order_relaxed);
 }
 
-bool quo_node_clocks_ahead(const struct quo_node_clocks *clocks, uint32_t node, uint64_t wall_ms,
-                           uint64_t mono_us, int64_t *ret_ms)
+bool quo_node_clocks_get_offset(const struct quo_node_clocks *clocks, uint32_t node,
+                                uint64_t wall_ms, uint64_t mono_us, int64_t *ret_ms)
 {
     uint64_t zero_ms = atomic_load_explicit(&clocks->zero_ms[node], memory_order_relaxed);
 
@@ -25,8 +25,8 @@ bool quo_node_clocks_ahead(const struct quo_node_clocks *clocks, uint32_t node, 
     return true;
 }
 
-uint64_t quo_node_clocks_zero(const struct quo_node_clocks *clocks, uint32_t count,
-                              uint64_t wall_ms, uint64_t mono_us)
+uint64_t quo_node_clocks_base_if_behind(const struct quo_node_clocks *clocks, uint32_t count,
+                                        uint64_t wall_ms, uint64_t mono_us)
 {
     uint32_t heard = 0, ahead = 0;
     int64_t least_ms = INT64_MAX;
@@ -34,7 +34,7 @@ uint64_t quo_node_clocks_zero(const struct quo_node_clocks *clocks, uint32_t cou
     for (uint32_t node = 0; node < count; node++) {
         int64_t ms;
 
-        if (!quo_node_clocks_ahead(clocks, node, wall_ms, mono_us, &ms))
+        if (!quo_node_clocks_get_offset(clocks, node, wall_ms, mono_us, &ms))
             continue;
         heard++;
         if (ms <= QUO_SKEW_MAX_MS)

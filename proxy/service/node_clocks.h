@@ -19,16 +19,16 @@ struct quo_node_clocks {
 };
 
 /* The node's clock read `node_ms` at `mono_us`. */
-void quo_node_clocks_hear(struct quo_node_clocks *clocks, uint64_t node, uint64_t node_ms,
-                          uint64_t mono_us);
+void quo_node_clocks_record_time(struct quo_node_clocks *clocks, uint64_t node, uint64_t node_ms,
+                                 uint64_t mono_us);
 /* Sets *ret_ms to how far the node's clock is ahead of ours, which reads wall_ms at mono_us.
  * Returns false if the node's clock is unknown. */
-bool quo_node_clocks_ahead(const struct quo_node_clocks *clocks, uint32_t node, uint64_t wall_ms,
-                           uint64_t mono_us, int64_t *ret_ms);
+bool quo_node_clocks_get_offset(const struct quo_node_clocks *clocks, uint32_t node,
+                                uint64_t wall_ms, uint64_t mono_us, int64_t *ret_ms);
 /* Finds a clock to use if ours, which reads wall_ms at mono_us, is behind. It is behind if more
  * than half of the known clocks of the first `count` nodes are over QUO_SKEW_MAX_MS ahead. Returns
  * what the earliest of those read when our monotonic clock read 0, or 0 if ours is not behind. */
-uint64_t quo_node_clocks_zero(const struct quo_node_clocks *clocks, uint32_t count,
-                              uint64_t wall_ms, uint64_t mono_us);
+uint64_t quo_node_clocks_base_if_behind(const struct quo_node_clocks *clocks, uint32_t count,
+                                        uint64_t wall_ms, uint64_t mono_us);
 
 #endif

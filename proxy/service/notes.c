@@ -19,14 +19,14 @@ static void fill_note_address(const struct quo_op *op, const struct quo_effect *
 
     ret->peer = plan->peer[effect->member];
     ret->ns = quo_collection_ns(op->ns, QUO_COLLECTION_NOTES);
-    ret->entry_len = quo_entry_size(&plan->entry);
+    ret->entry_len = quo_entry_encoded_size(&plan->entry);
     quo_entry_encode(&plan->entry, ret->entry);
 }
 
 static bool send_note_query(struct quo_service *service, const struct quo_op *op, uint16_t round,
                             struct note_address *place, const struct quo_opid *opid)
 {
-    quo_note_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
+    quo_note_encode_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
     const struct quo_msg_query query = {
         .partition = op->partition,
         .ns = place->ns,
@@ -38,8 +38,8 @@ static bool send_note_query(struct quo_service *service, const struct quo_op *op
     return quo_send_query(service->transport, place->peer, quo_op_id(op, round), &query) == QUO_OK;
 }
 
-bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
-                   const struct quo_effect *effect)
+bool quo_notes_send_recall(struct quo_service *service, const struct quo_op *op,
+                           const struct quo_effect *effect)
 {
     const struct quo_op *write = op->turn.first;
     uint16_t round = effect->round;
@@ -62,7 +62,7 @@ static bool send_note(struct quo_service *service, const struct quo_op *op,
 {
     uint8_t record[QUO_NOTE_RECORD_SIZE];
 
-    quo_note_key(op->ns, op->part[QUO_OP_KEY], &entry->opid, place->key);
+    quo_note_encode_key(op->ns, op->part[QUO_OP_KEY], &entry->opid, place->key);
     quo_note_encode(entry, record);
     const struct quo_msg_store store = {
         .partition = op->partition,
@@ -106,7 +106,7 @@ static bool next_entry_to_note(struct leaving *leaving, struct quo_ring_entry *r
                               &leaving->at, ret);
 }
 
-uint16_t quo_notes_count(const struct quo_service *service, const struct quo_op *op)
+uint16_t quo_notes_count_to_store(const struct quo_service *service, const struct quo_op *op)
 {
     struct leaving leaving = iterate_entries_to_note(service, op);
     struct quo_ring_entry entry;
@@ -117,8 +117,8 @@ uint16_t quo_notes_count(const struct quo_service *service, const struct quo_op 
     return count;
 }
 
-uint16_t quo_notes_find(const struct quo_service *service, const struct quo_op *op,
-                        struct quo_version at)
+uint16_t quo_notes_find_ring_index(const struct quo_service *service, const struct quo_op *op,
+                                   struct quo_version at)
 {
     struct leaving leaving = iterate_entries_to_note(service, op);
     struct quo_ring_entry entry;
@@ -129,8 +129,8 @@ uint16_t quo_notes_find(const struct quo_service *service, const struct quo_op *
     return QUO_RING_MAX;
 }
 
-bool quo_notes_send(struct quo_service *service, const struct quo_op *op,
-                    const struct quo_effect *effect)
+bool quo_notes_send_to_store(struct quo_service *service, const struct quo_op *op,
+                             const struct quo_effect *effect)
 {
     struct leaving leaving = iterate_entries_to_note(service, op);
     struct quo_ring_entry entry;

@@ -22,10 +22,10 @@ static void compare_clocks(struct quo_service *service, uint64_t peer, uint64_t 
 {
     const uint64_t mono_us = quo_mono_us(service->env);
 
-    quo_node_clocks_hear(service->node_clocks, peer, node_ms, mono_us);
+    quo_node_clocks_record_time(service->node_clocks, peer, node_ms, mono_us);
     if (node_ms > wall_ms + QUO_SKEW_MAX_MS || service->nodes_zero_ms != 0)
-        service->nodes_zero_ms =
-            quo_node_clocks_zero(service->node_clocks, service->map->node_count, wall_ms, mono_us);
+        service->nodes_zero_ms = quo_node_clocks_base_if_behind(
+            service->node_clocks, service->map->node_count, wall_ms, mono_us);
 }
 
 /* Causality: what we make after seeing a version is above it. */
@@ -67,7 +67,8 @@ static void observe_promise(struct quo_service *service, struct quo_op *op, uint
 {
     if (op->prep_us != 0 && op->prep_round == event->round &&
         event->reply->record.len <= QUO_INLINE_VALUE_MAX)
-        quo_distance_observe(&service->liveness.peers[peer].distance, event->now_us - op->prep_us);
+        quo_distance_record_round_trip(&service->liveness.peers[peer].distance,
+                                       event->now_us - op->prep_us);
     /* The operation may have begun before any distance was known. */
     if (event->reply->status == QUO_NACK && op->coordinator.type == QUO_COORDINATOR_RMW &&
         op->coordinator.rmw.plan.far_us == 0)
@@ -109,11 +110,11 @@ static void on_reply(struct quo_service *service, struct quo_op *op, uint64_t pe
     if (reply->status == QUO_SKEW)
         quo_count(&service->stats.skews, 1);
     if (reply->status == QUO_DISK_FULL || reply->status == QUO_READ_ONLY)
-        quo_behind_on_refusal(service, peer);
+        quo_behind_on_write_refused(service, peer);
     if (reply->status == QUO_WRONG_EPOCH)
         event->newer = learn_epoch(service, op, reply, &plan);
     if (quo_coordinator_is_noting(&op->coordinator))
-        event->note = quo_notes_find(service, op, reply->version);
+        event->note = quo_notes_find_ring_index(service, op, reply->version);
     observe_latency(service, op, event->member, event->round, reply);
     observe_promise(service, op, peer, event);
     observe_phase(service, op, event->round);
@@ -149,7 +150,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     struct quo_msg_reply reply;
 
     if (frame->type == QUO_MESSAGE_MEND) {
-        quo_mend_take(service, peer, frame);
+        quo_mend_on_request(service, peer, frame);
         return;
     }
     if (frame->type == QUO_MESSAGE_CONGESTED) {
@@ -160,7 +161,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         quo_bounds_on_frame(service, peer, frame);
     if (frame->type == QUO_MESSAGE_WOKEN)
         quo_waits_on_frame(service, frame);
-    if (quo_surveys_own(frame)) {
+    if (quo_surveys_is_reply_frame(frame)) {
         quo_surveys_on_frame(service, peer, frame);
         return;
     }
@@ -173,8 +174,8 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         return;
     }
     /* A node that knows no WATCH refuses it. */
-    if (frame->type != QUO_MESSAGE_REPLY || quo_waits_own(frame->id) ||
-        quo_asker_of(frame->id) == QUO_ASKER_COVER)
+    if (frame->type != QUO_MESSAGE_REPLY || quo_waits_is_wait_ticket(frame->id) ||
+        quo_asker_of_id(frame->id) == QUO_ASKER_COVER)
         return;
     struct quo_op *op = quo_ops_find(&service->ops, frame->id, &event.round);
     if (op == NULL || !op->is_started) {
@@ -200,7 +201,7 @@ static void on_up(void *receiver, uint64_t peer)
     struct quo_service *service = receiver;
 
     quo_liveness_up(&service->liveness, peer);
-    quo_behind_on_up(service);
+    quo_behind_on_node_up(service);
     atomic_store_explicit(&service->stats.node_up[peer], 1, memory_order_relaxed);
     quo_hinter_on_up_or_down(service, peer);
 }
@@ -230,7 +231,7 @@ static void on_down(void *receiver, uint64_t peer)
     atomic_store_explicit(&service->stats.node_up[peer], 0, memory_order_relaxed);
     quo_hinter_on_up_or_down(service, peer);
     quo_scans_on_down(service, peer);
-    quo_surveys_on_down(service, peer);
+    quo_surveys_on_node_down(service, peer);
     for (uint32_t slot = 0; slot < service->ops.made; slot++) {
         struct quo_op *op = quo_ops_at(&service->ops, slot);
         bool is_open = op->in_use && op->is_started;
@@ -295,7 +296,7 @@ static void on_seat_down(void *receiver, uint64_t peer)
         return;
     service->seat_up[peer] = false;
     quo_forward_on_down(service, peer);
-    quo_convoys_on_down(service, peer);
+    quo_convoys_on_seat_down(service, peer);
 }
 
 const struct quo_transport_events quo_receive_seat_events = {

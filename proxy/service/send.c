@@ -7,7 +7,7 @@
 #define ADDRESS_OF(service, op, plan, peer, entry_)                                                \
     .partition = (op)->partition, .ns = (op)->ns,                                                  \
     .kind = quo_send_kind(service, op, peer, (plan)->kind),                                        \
-    .entry = quo_entry_bytes(&(plan)->entry, entry_)
+    .entry = quo_entry_encode_to_slice(&(plan)->entry, entry_)
 
 bool quo_service_node_knows(const struct quo_service *service, uint32_t node, uint32_t version)
 {
@@ -192,9 +192,9 @@ bool quo_send(struct quo_service *service, struct quo_op *op, const struct quo_e
     case QUO_EFFECT_SLOT:
         return send_slot(service, op, effect);
     case QUO_EFFECT_RECALL:
-        return quo_notes_ask(service, op, effect);
+        return quo_notes_send_recall(service, op, effect);
     case QUO_EFFECT_NOTE:
-        return quo_notes_send(service, op, effect);
+        return quo_notes_send_to_store(service, op, effect);
     case QUO_EFFECT_STORE:
         /* Without memory the record was not kept. */
         return record.len > 0 && send_store(service, op, effect, record);

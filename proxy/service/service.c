@@ -83,7 +83,7 @@ void quo_service_free(struct quo_service *service)
     quo_scans_free(service);
     quo_jobs_free(&service->jobs);
     quo_convoys_free(&service->convoys);
-    quo_snapshots_forget(service);
+    quo_snapshots_free_read_sets(service);
     quo_settles_free(&service->settles);
     quo_mends_free(&service->mends);
     quo_ops_free(&service->ops);
@@ -100,7 +100,7 @@ void quo_service_follow_map(struct quo_service *service)
 {
     quo_liveness_follow_map(&service->liveness);
     quo_routes_follow_map(&service->routes);
-    quo_audit_follow_map(service);
+    quo_audit_on_map_change(service);
     service->hints.generation++;
     atomic_store_explicit(&service->stats.map_refused, 0, memory_order_relaxed);
 }
@@ -109,7 +109,7 @@ enum quo_status quo_service_submit(struct quo_service *service, const struct quo
                                    quo_answer_fn *answer, void *context, quo_ticket *ret_ticket)
 {
     if (!quo_version_is_none(request->consistency.snapshot))
-        return quo_reading_submit(service, request, answer, context, ret_ticket);
+        return quo_reading_submit_snapshot_get(service, request, answer, context, ret_ticket);
     return quo_submit(service, request, NULL, answer, context, ret_ticket);
 }
 
@@ -117,12 +117,12 @@ void quo_service_abandon(struct quo_service *service, quo_ticket ticket)
 {
     uint16_t round;
 
-    if (quo_waits_own(ticket)) {
+    if (quo_waits_is_wait_ticket(ticket)) {
         quo_waits_abandon(service, ticket);
         return;
     }
-    if (quo_asker_of(ticket) == QUO_ASKER_SURVEY) {
-        quo_service_survey_abandon(service, ticket);
+    if (quo_asker_of_id(ticket) == QUO_ASKER_SURVEY) {
+        quo_service_abandon_survey(service, ticket);
         return;
     }
     struct quo_op *op = quo_ops_find(&service->ops, ticket, &round);
@@ -156,10 +156,10 @@ void quo_service_expire(struct quo_service *service, uint64_t mono_us)
 
     quo_surveys_expire(service, mono_us);
     quo_scans_expire(service, mono_us);
-    quo_waits_expire(service, mono_us);
-    quo_sleep_expire(&service->sleepers, mono_us);
-    quo_behind_expire(service, mono_us);
-    quo_audit_expire(service, mono_us);
+    quo_waits_start_due_reads(service, mono_us);
+    quo_sleep_wake_due(&service->sleepers, mono_us);
+    quo_behind_poll_nodes_if_due(service, mono_us);
+    quo_audit_send_versions_if_due(service, mono_us);
     for (;;) {
         struct quo_op *op = quo_deadlines_first(&service->deadlines);
         if (op == NULL || op->deadline_us > mono_us)
@@ -177,7 +177,7 @@ void quo_service_expire(struct quo_service *service, uint64_t mono_us)
 
 bool quo_service_ready(const struct quo_service *service, struct quo_shortage *ret)
 {
-    quo_ready_measure(&service->routes, &service->liveness, ret);
+    quo_ready_count_quorum_shortage(&service->routes, &service->liveness, ret);
     return ret->partitions == 0;
 }
 

@@ -196,7 +196,8 @@ struct quo_service *quo_service_new(const struct quo_service_options *options);
 /* Unanswered requests are dropped without a call. */
 void quo_service_free(struct quo_service *service);
 
-/* Call when the map has changed in place, as quo_map_follow does it. Operations under way go on. */
+/* Call when the map has changed in place, as quo_map_adopt_newer does it. Operations under way go
+ * on. */
 void quo_service_follow_map(struct quo_service *service);
 
 /* Starts an operation. Requires what struct quo_request says.
@@ -212,11 +213,12 @@ typedef bool quo_news_fn(void *context, const struct quo_response *response);
 
 /* Like quo_service_submit of a GET, but answers only when that is news, or when `wait_ms`, at most
  * QUO_WAIT_MAX_MS, are over. If not even the first read succeeds, that is the answer. */
-enum quo_status quo_service_wait(struct quo_service *service, const struct quo_request *request,
-                                 uint32_t wait_ms, quo_news_fn *is_news, quo_answer_fn *answer,
-                                 void *context, quo_ticket *ret_ticket);
+enum quo_status quo_service_wait_for_key(struct quo_service *service,
+                                         const struct quo_request *request, uint32_t wait_ms,
+                                         quo_news_fn *is_news, quo_answer_fn *answer, void *context,
+                                         quo_ticket *ret_ticket);
 /* Ends a wait: it is answered with what one more read finds. Does nothing to other tickets. */
-void quo_service_hurry(struct quo_service *service, quo_ticket ticket);
+void quo_service_end_wait(struct quo_service *service, quo_ticket ticket);
 /* Ends all that are under way likewise. */
 void quo_service_end_waits(struct quo_service *service);
 

@@ -42,7 +42,7 @@ static void init_get(struct quo_service *service, struct quo_op *op, const struc
     /* No weak read leaves the zone, not even to be checked. */
     const bool is_all_near = plan->near == 0 || plan->near == quo_plan_all(plan);
     options.look_at_all =
-        is_all_near && options.look_further && quo_audit_looks_at_all(service, seed);
+        is_all_near && options.look_further && quo_audit_should_read_all(service, seed);
 
     if (op->want.stale_ms != 0)
         quo_bounds_find(service, op, plan, &options.proofs);
@@ -154,11 +154,11 @@ static bool may_forward(const struct quo_service *service, const struct quo_op *
     /* A contended hold gives up in the same way, so that its batches can be forwarded [X9]. */
     if (quo_op_is_of_convoy(op))
         return op->several.type == QUO_PART_CONVOY_HOLD && service->seats.transport != NULL &&
-               quo_proposer_first(service, QUO_RIVAL_PROXY) != UINT32_MAX;
+               quo_proposer_convoy_seat(service, QUO_RIVAL_PROXY) != UINT32_MAX;
     if (op->bundle.count == 0)
-        return quo_proposer_may_change(service, op);
-    return plan->far_us != 0 && quo_proposer_may_change(service, op->turn.first) &&
-           quo_proposer_affine(service, op) != UINT32_MAX;
+        return quo_proposer_may_forward(service, op);
+    return plan->far_us != 0 && quo_proposer_may_forward(service, op->turn.first) &&
+           quo_proposer_preferred_seat(service, op) != UINT32_MAX;
 }
 
 static void init_rmw(struct quo_service *service, struct quo_op *op, const struct quo_plan *plan)
@@ -172,7 +172,7 @@ static void init_rmw(struct quo_service *service, struct quo_op *op, const struc
         .seed = quo_random(service->env),
         .seen = quo_op_above(op),
         .dated = quo_opid_is_keyed(&op->write.opid) || op->bundle.keyed > 0,
-        .first = quo_bundle_first_of(op),
+        .first = quo_bundle_first_ballot_of(op),
         .sent = quo_op_was_sent(op),
         .is_bundle = op->bundle.count > 0,
         .keyed = op->bundle.keyed,
@@ -215,7 +215,7 @@ static uint64_t held_until_us(struct quo_service *service, const struct quo_op *
 
     if (!op->is_consensus || op->is_urgent || quo_op_is_of_convoy(op))
         return 0;
-    const uint64_t held_us = quo_convoys_held_us(service, &op->name);
+    const uint64_t held_us = quo_convoys_key_held_since_us(service, &op->name);
     if (held_us != 0)
         return held_us + quo_settle_patience_us(service);
     if (op->type == QUO_REQUEST_RESOLVE)
@@ -247,7 +247,7 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
     const uint64_t until_us = op->turn.state == QUO_TURN_HAS ? held_until_us(service, op) : 0;
 
     if (until_us <= quo_mono_us(service->env)) {
-        start(service, quo_bundle_gather(service, op));
+        start(service, quo_bundle_gather_writes(service, op));
         return;
     }
     QUO_PROBE(WRITE_PUT_OFF);
@@ -259,7 +259,7 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
  * waiting for another batch [X27]. Returns whether it was refused for that. */
 static bool give_way(struct quo_service *service, struct quo_op *op)
 {
-    if (!quo_part_gives_way(op->write.part) ||
+    if (!quo_part_must_not_wait(op->write.part) ||
         (!quo_queue_is_busy(&service->queue, &op->name) &&
          held_until_us(service, op) <= quo_mono_us(service->env)))
         return false;

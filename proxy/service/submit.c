@@ -203,7 +203,8 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->naming = request->naming;
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;
-    op->decides = op->is_part && quo_part_decides(request->write.part, op->ns, request->key);
+    op->decides =
+        op->is_part && quo_part_is_own_decision(request->write.part, op->ns, request->key);
     op->is_urgent = op->is_part && !op->decides && request->type == QUO_REQUEST_RESOLVE &&
                     request->write.part->type != QUO_PART_CONVOY_HOLD;
     op->uses_reserve &= !op->is_part || !request->write.part->brings_data;

@@ -3,7 +3,7 @@
 
 #include "proxy/text/amount.h"
 
-const char *quo_duration_text(uint64_t seconds, char out[QUO_AMOUNT_TEXT_MAX])
+const char *quo_format_duration(uint64_t seconds, char out[QUO_AMOUNT_TEXT_MAX])
 {
     if (seconds < 120)
         snprintf(out, QUO_AMOUNT_TEXT_MAX, "%" PRIu64 " s", seconds);
@@ -16,7 +16,7 @@ const char *quo_duration_text(uint64_t seconds, char out[QUO_AMOUNT_TEXT_MAX])
     return out;
 }
 
-const char *quo_bytes_text(uint64_t bytes, char out[QUO_AMOUNT_TEXT_MAX])
+const char *quo_format_byte_size(uint64_t bytes, char out[QUO_AMOUNT_TEXT_MAX])
 {
     static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
     double count = (double)bytes;

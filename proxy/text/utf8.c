@@ -21,7 +21,7 @@ static bool classify_lead_byte(uint8_t first, struct form *ret)
     return true;
 }
 
-size_t quo_utf8_first(struct quo_slice bytes)
+size_t quo_utf8_first_char_length(struct quo_slice bytes)
 {
     struct form form;
 
@@ -41,7 +41,7 @@ bool quo_utf8_is_valid(struct quo_slice bytes)
     size_t at = 0;
 
     while (at < bytes.len) {
-        const size_t len = quo_utf8_first(quo_slice(bytes.data + at, bytes.len - at));
+        const size_t len = quo_utf8_first_char_length(quo_slice(bytes.data + at, bytes.len - at));
 
         if (len == 0)
             return false;
@@ -50,7 +50,7 @@ bool quo_utf8_is_valid(struct quo_slice bytes)
     return true;
 }
 
-size_t quo_utf8_of_any(struct quo_slice bytes, char *out)
+size_t quo_utf8_from_utf8_or_latin1(struct quo_slice bytes, char *out)
 {
     size_t len = 0;
 

@@ -4,7 +4,7 @@
 
 #include "quorate/base.h"
 
-static inline bool quo_slice_is(struct quo_slice text, const char *word)
+static inline bool quo_slice_equals_string(struct quo_slice text, const char *word)
 {
     return quo_slice_equal(text, quo_slice_of(word));
 }
@@ -22,7 +22,7 @@ static inline struct quo_slice quo_slice_trim(struct quo_slice text, const char 
 
 /* Removes and returns the part of *rest before the first `separator`, and drops the separator. If
  * there is none, it returns everything, and rest->data becomes NULL. */
-static inline struct quo_slice quo_slice_cut(struct quo_slice *rest, char separator)
+static inline struct quo_slice quo_slice_split_first(struct quo_slice *rest, char separator)
 {
     const struct quo_slice all = *rest;
     const uint8_t *end = all.len > 0 ? memchr(all.data, separator, all.len) : NULL;

@@ -61,9 +61,9 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
 
 /* Adds a clause that says why the node does not vote. Returns false, with nothing added, if it does
  * everywhere. */
-bool quo_voting_text(const struct quo_server_voting *voting, const struct quo_map *map,
-                     struct quo_text *text);
-void quo_voting_metrics(const struct quo_server *server, struct quo_text *text);
+bool quo_voting_explain_not_voting(const struct quo_server_voting *voting,
+                                   const struct quo_map *map, struct quo_text *text);
+void quo_voting_write_metrics(const struct quo_server *server, struct quo_text *text);
 
 /* What was logged last. Zero-initialise. */
 struct quo_voting_log {
@@ -72,7 +72,7 @@ struct quo_voting_log {
     uint64_t missing, met_twin, twins, last_twin;
 };
 /* Logs what has changed. Call in every turn. */
-void quo_voting_log_turn(struct quo_voting_log *log, const struct quo_server *server,
-                         const struct quo_map *map, uint64_t now_us);
+void quo_voting_log_changes(struct quo_voting_log *log, const struct quo_server *server,
+                            const struct quo_map *map, uint64_t now_us);
 
 #endif

@@ -117,7 +117,7 @@ static bool refuse_stranger(h2o_req_t *req, const struct quo_admin *admin)
     const struct connection *connection = socket->on_close.data;
     const struct quo_member_tls *links = admin->options.links;
 
-    if (links == NULL || quo_member_tls_takes_plain(links) || is_health(req))
+    if (links == NULL || quo_member_tls_allows_plaintext(links) || is_health(req))
         return false;
     if (connection->is_plain) {
         answer_text(req, 400, "Bad Request",

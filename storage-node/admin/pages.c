@@ -14,7 +14,7 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
     struct quo_server_voting voting;
     struct quo_text clause = {0};
 
-    quo_server_voting(options->server, &voting);
+    quo_server_get_voting_status(options->server, &voting);
     *ret_awaits = NULL;
     if (draining) {
         quo_text_add(text, "not ready: stopping\n");
@@ -31,7 +31,7 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
                      "not ready: was removed from the cluster; switch it off, unless it waits "
                      "to be added again (quorate add)\n");
         *ret_awaits = "add";
-    } else if (quo_voting_text(&voting, options->map, &clause)) {
+    } else if (quo_voting_explain_not_voting(&voting, options->map, &clause)) {
         quo_text_add(text, "not ready: %s\n", clause.failed ? "does not vote" : clause.data);
         quo_text_free(&clause);
         *ret_awaits = voting.met_twin == 0 && voting.partitions > 0 ? "catch-up" : NULL;
@@ -160,13 +160,13 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
     add_gauge(text, "quorate_node_partitions_behind",
               "Partitions in which the node may still lack writes from its downtime. Proxies "
               "prefer other replicas there.",
-              quo_server_behind(options->server));
+              quo_server_count_partitions_behind(options->server));
     add_gauge(text, "quorate_node_partitions_deferring",
               "Partitions in which additions to counters wait for their replica.",
               quo_server_count_deferring(options->server));
     quo_metric_head(text, tombstones, "gauge",
                     "Tombstones, and values with an expiry time, on this node.");
-    quo_metric_value(text, tombstones, "", quo_server_tombstones(options->server));
+    quo_metric_value(text, tombstones, "", quo_server_count_tombstones(options->server));
     add_gauge(text, "quorate_node_snapshots", "Snapshots that this node keeps.",
               quo_counted(&server->snapshots));
     add_gauge(text, "quorate_node_disk_slow",
@@ -174,8 +174,8 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
               quo_server_slow_commit_ms(options->server) > 0);
     add_gauge(text, "quorate_node_changes_reach_seconds",
               "How far the list of changes reaches back: the age of its oldest line.",
-              quo_server_changes_reach_ms(options->server) / 1000);
-    quo_voting_metrics(options->server, text);
+              quo_server_oldest_change_age_ms(options->server) / 1000);
+    quo_voting_write_metrics(options->server, text);
     add_gauge(
         text, "quorate_node_links_plain",
         "Open connections with proxies and other nodes, in either direction, that do not use TLS.",
@@ -183,7 +183,7 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
     if (options->links != NULL)
         add_gauge(text, "quorate_node_certificate_expires_seconds",
                   "When this node's certificate expires, in seconds since 1970.",
-                  (uint64_t)quo_member_tls_expires(options->links));
+                  (uint64_t)quo_member_tls_earliest_expiry(options->links));
     add_gauge(text, "quorate_node_open",
               "Whether anybody who reaches this node's port from another machine can read and "
               "change everything; the log says what to do (cluster.open).",

@@ -33,8 +33,8 @@ static void describe_catch_up(struct quo_text *text, const struct quo_server_vot
         quo_text_add(text, "it compares its data with the other nodes");
 }
 
-bool quo_voting_text(const struct quo_server_voting *voting, const struct quo_map *map,
-                     struct quo_text *text)
+bool quo_voting_explain_not_voting(const struct quo_server_voting *voting,
+                                   const struct quo_map *map, struct quo_text *text)
 {
     if (voting->met_twin != 0)
         quo_text_add(text,
@@ -65,14 +65,14 @@ static void log_duplicate_node(struct quo_voting_log *log, const struct quo_serv
     log->last_twin = voting->last_twin;
 }
 
-void quo_voting_log_turn(struct quo_voting_log *log, const struct quo_server *server,
-                         const struct quo_map *map, uint64_t now_us)
+void quo_voting_log_changes(struct quo_voting_log *log, const struct quo_server *server,
+                            const struct quo_map *map, uint64_t now_us)
 {
     struct quo_server_voting voting;
     if (now_us < log->look_us)
         return;
     log->look_us = now_us + LOOK_US;
-    quo_server_voting(server, &voting);
+    quo_server_get_voting_status(server, &voting);
     log_duplicate_node(log, &voting, map);
     if (voting.met_twin != log->met_twin && voting.met_twin != 0)
         quo_log(QUO_LOG_ERROR, "identity.twice",
@@ -96,12 +96,12 @@ void quo_voting_log_turn(struct quo_voting_log *log, const struct quo_server *se
     log->loss = voting.partitions > 0 ? voting.loss : QUO_LOSS_NONE;
 }
 
-void quo_voting_metrics(const struct quo_server *server, struct quo_text *text)
+void quo_voting_write_metrics(const struct quo_server *server, struct quo_text *text)
 {
     static const char metric[] = "quorate_node_partitions_not_voting";
     struct quo_server_voting voting;
     char label[96];
-    quo_server_voting(server, &voting);
+    quo_server_get_voting_status(server, &voting);
     quo_metric_head(text, metric, "gauge",
                     "Partitions in which the node does not count toward quorums, because it may "
                     "have lost acknowledged writes.");

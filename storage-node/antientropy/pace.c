@@ -62,13 +62,13 @@ uint64_t quo_pace_wait_us(struct quo_pace *pace, uint64_t now_us)
     return QUO_MIN((uint64_t)(1 - pace->budget) * SECOND_US / pace->rate + 1, QUO_PACE_PERIOD_US);
 }
 
-void quo_pace_spend(struct quo_pace *pace, size_t bytes)
+void quo_pace_spend_bytes(struct quo_pace *pace, size_t bytes)
 {
     pace->budget -= (int64_t)bytes;
     pace->spent += bytes;
 }
 
-void quo_pace_observe(struct quo_pace *pace, uint64_t latency_us, uint64_t now_us)
+void quo_pace_record_latency(struct quo_pace *pace, uint64_t latency_us, uint64_t now_us)
 {
     adjust_rate_if_due(pace, now_us);
     if (!pace->rests || now_us - pace->period_us >= SETTLE_US)

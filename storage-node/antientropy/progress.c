@@ -1,6 +1,6 @@
 #include "storage-node/antientropy/progress.h"
 
-void quo_progress_note(struct quo_progress *progress, uint64_t left, uint64_t now_us)
+void quo_progress_record_work_left(struct quo_progress *progress, uint64_t left, uint64_t now_us)
 {
     /* Start again if the work has not shrunk: time spent idle or waiting says nothing about
      * speed. */
@@ -13,7 +13,8 @@ void quo_progress_note(struct quo_progress *progress, uint64_t left, uint64_t no
     progress->samples[progress->count++].at_us = now_us;
 }
 
-uint64_t quo_progress_ms(const struct quo_progress *progress, uint64_t left, uint64_t now_us)
+uint64_t quo_progress_estimate_ms_left(const struct quo_progress *progress, uint64_t left,
+                                       uint64_t now_us)
 {
     if (left == 0)
         return 0;

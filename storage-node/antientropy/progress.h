@@ -15,8 +15,9 @@ struct quo_progress {
 };
 
 /* Records how much work is left now. */
-void quo_progress_note(struct quo_progress *progress, uint64_t left, uint64_t now_us);
+void quo_progress_record_work_left(struct quo_progress *progress, uint64_t left, uint64_t now_us);
 /* Returns the milliseconds until nothing is left, or UINT64_MAX if the work is not shrinking. */
-uint64_t quo_progress_ms(const struct quo_progress *progress, uint64_t left, uint64_t now_us);
+uint64_t quo_progress_estimate_ms_left(const struct quo_progress *progress, uint64_t left,
+                                       uint64_t now_us);
 
 #endif

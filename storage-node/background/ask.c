@@ -4,21 +4,22 @@
 
 /* Asking */
 
-uint64_t quo_ask_nobody(struct quo_server *server, enum quo_mesh_part part)
+uint64_t quo_ask_new_frame_id(struct quo_server *server, enum quo_mesh_part part)
 {
     return (uint64_t)part << QUO_MESH_PART_SHIFT | ++server->background->last_mesh_id;
 }
 
-uint64_t quo_ask_begin(struct quo_server *server, struct quo_question *question,
-                       enum quo_mesh_part part, quo_answered_fn *answered, uint64_t wait_us)
+uint64_t quo_ask_begin_question(struct quo_server *server, struct quo_question *question,
+                                enum quo_mesh_part part, quo_answered_fn *answered,
+                                uint64_t wait_us)
 {
     struct quo_background *background = server->background;
     const uint64_t now_us = quo_mono_us(server->env);
-    quo_ask_end(server, question);
+    quo_ask_end_question(server, question);
     if (background->questions == NULL)
         background->questions_end = &background->questions;
     *question = (struct quo_question){
-        .id = quo_ask_nobody(server, part),
+        .id = quo_ask_new_frame_id(server, part),
         .waits = 1,
         .expires_us = now_us + QUO_MIN(wait_us, UINT64_MAX - now_us),
         .answered = answered,
@@ -29,7 +30,7 @@ uint64_t quo_ask_begin(struct quo_server *server, struct quo_question *question,
     return question->id;
 }
 
-void quo_ask_end(struct quo_server *server, struct quo_question *question)
+void quo_ask_end_question(struct quo_server *server, struct quo_question *question)
 {
     if (question->waits == 0)
         return;
@@ -41,15 +42,16 @@ void quo_ask_end(struct quo_server *server, struct quo_question *question)
         server->background->questions_end = question->link;
 }
 
-void quo_ask_count_down(struct quo_server *server, struct quo_question *question)
+void quo_ask_expect_one_answer_fewer(struct quo_server *server, struct quo_question *question)
 {
     if (question->waits > 1)
         question->waits--;
     else
-        quo_ask_end(server, question);
+        quo_ask_end_question(server, question);
 }
 
-void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_slice bytes)
+void quo_ask_adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
+                                  struct quo_slice bytes)
 {
     struct quo_entry entry;
     if (quo_entry_decode(bytes, &entry) == QUO_OK &&
@@ -60,7 +62,7 @@ void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_sli
 /* Answers */
 
 /* Most answers come in the order of the questions. */
-struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id)
+struct quo_question *quo_ask_find_question(const struct quo_server *server, uint64_t id)
 {
     struct quo_question *question = server->background->questions;
     while (question != NULL && question->id != id)
@@ -70,14 +72,15 @@ struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id)
 
 void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_peer_answer *answer)
 {
-    struct quo_question *question = quo_ask_find(server, id);
+    struct quo_question *question = quo_ask_find_question(server, id);
     if (question == NULL)
         return;
-    quo_ask_count_down(server, question);
+    quo_ask_expect_one_answer_fewer(server, question);
     question->answered(server, question, answer);
 }
 
-void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply)
+void quo_ask_on_local_reply(struct quo_server *server, uint64_t id,
+                            const struct quo_msg_reply *reply)
 {
     quo_ask_on_answer(server, id,
                       &(struct quo_peer_answer){.type = QUO_MESSAGE_REPLY, .reply = reply});
@@ -122,7 +125,7 @@ static void time_out_questions(struct quo_server *server)
             question = question->next;
             continue;
         }
-        quo_ask_end(server, question);
+        quo_ask_end_question(server, question);
         question->answered(server, question, &(struct quo_peer_answer){.type = 0});
         question = server->background->questions;
     }
@@ -141,7 +144,7 @@ static uint64_t next_question_timeout_us(const struct quo_server *server)
 static void cancel_all_questions(struct quo_server *server)
 {
     while (server->background->questions != NULL)
-        quo_ask_end(server, server->background->questions);
+        quo_ask_end_question(server, server->background->questions);
 }
 
 const struct quo_node_task quo_ask_task = {

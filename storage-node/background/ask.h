@@ -47,28 +47,31 @@ struct quo_question {
 
 /* Returns the id with which the caller must now send the question, and waits up to `wait_us` for an
  * answer (UINT64_MAX: forever). If the question was still pending, it is ended first. */
-uint64_t quo_ask_begin(struct quo_server *server, struct quo_question *question,
-                       enum quo_mesh_part part, quo_answered_fn *answered, uint64_t wait_us);
+uint64_t quo_ask_begin_question(struct quo_server *server, struct quo_question *question,
+                                enum quo_mesh_part part, quo_answered_fn *answered,
+                                uint64_t wait_us);
 /* Awaits one answer fewer. If several writes share a question, the caller adds one to `waits` for
  * each and calls this after the last, because a write may be answered before the next is made. */
-void quo_ask_count_down(struct quo_server *server, struct quo_question *question);
+void quo_ask_expect_one_answer_fewer(struct quo_server *server, struct quo_question *question);
 /* Ends the question, so that later answers are ignored. Does nothing if it is not pending. */
-void quo_ask_end(struct quo_server *server, struct quo_question *question);
+void quo_ask_end_question(struct quo_server *server, struct quo_question *question);
 /* Returns the pending question with this id, or NULL if it has ended. */
-struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id);
+struct quo_question *quo_ask_find_question(const struct quo_server *server, uint64_t id);
 
 /* Returns an id for a frame that expects no answer. */
-uint64_t quo_ask_nobody(struct quo_server *server, enum quo_mesh_part part);
+uint64_t quo_ask_new_frame_id(struct quo_server *server, enum quo_mesh_part part);
 
 /* Adopts the entry that another node has named, if it is newer. */
-void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_slice entry);
+void quo_ask_adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
+                                  struct quo_slice entry);
 
 extern const struct quo_transport_events quo_mesh_events;
 /* Passes an answer to the question with this id, if that is still under way. */
 void quo_ask_on_answer(struct quo_server *server, uint64_t id,
                        const struct quo_peer_answer *answer);
 /* Delivers the reply to a write that this node sent to itself. */
-void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply);
+void quo_ask_on_local_reply(struct quo_server *server, uint64_t id,
+                            const struct quo_msg_reply *reply);
 
 /* This task ends the questions that have timed out. */
 extern const struct quo_node_task quo_ask_task;

@@ -21,7 +21,7 @@ uint32_t quo_server_differing(const struct quo_server *server);
 
 /* Returns in how many partitions this node may still lack writes that it missed while it was away
  * (antientropy/behind.h). */
-uint32_t quo_server_behind(const struct quo_server *server);
+uint32_t quo_server_count_partitions_behind(const struct quo_server *server);
 
 /* Returns how many milliseconds commits take if the disk has been slow lately, and otherwise 0. */
 uint64_t quo_server_slow_commit_ms(const struct quo_server *server);
@@ -55,22 +55,22 @@ struct quo_server_voting {
     uint64_t twins;     /* how many twins of other nodes were rejected since the start */
     uint64_t last_twin; /* the replica id of the last rejected twin */
 };
-void quo_server_voting(const struct quo_server *server, struct quo_server_voting *ret);
+void quo_server_get_voting_status(const struct quo_server *server, struct quo_server_voting *ret);
 /* Returns whether the partition votes: it need not catch up, and is not about to be emptied. */
-bool quo_server_votes(const struct quo_server *server, uint16_t partition);
+bool quo_server_is_voting_in(const struct quo_server *server, uint16_t partition);
 
 /* Builds the reply to MOVES: this node's progress with each partition, starting at `from`, that is
  * moving or whose last change ended a move. `items` must have room for QUO_MOVING_BYTES_MAX bytes,
  * and ret->items points into it. */
-void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *items,
-                       struct quo_msg_moving *ret);
+void quo_server_build_moves_report(const struct quo_server *server, uint32_t from, uint8_t *items,
+                                   struct quo_msg_moving *ret);
 
 /* Returns the age of the oldest line in the list of changes, or 0 if there is none. */
-uint64_t quo_server_changes_reach_ms(const struct quo_server *server);
+uint64_t quo_server_oldest_change_age_ms(const struct quo_server *server);
 
 /* Returns how many tombstones and expiring values this node holds, in partitions whose hash trees
  * are ready. Returns 0 if it has no connections to other nodes (no mesh). */
-uint64_t quo_server_tombstones(const struct quo_server *server);
+uint64_t quo_server_count_tombstones(const struct quo_server *server);
 
 /* Returns in how many partitions this node may hold additions that wait for their replica. */
 uint32_t quo_server_count_deferring(const struct quo_server *server);

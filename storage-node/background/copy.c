@@ -11,19 +11,19 @@
 
 /* Beginning and ending */
 
-void quo_copy_add_side(struct quo_copy *copy, uint64_t replica)
+void quo_copy_add_peer(struct quo_copy *copy, uint64_t replica)
 {
     copy->sides[copy->side_count++] = (struct quo_copy_side){
         .copy = copy, .replica = replica, .peer = quo_exchanges_peer(copy->server, replica)};
 }
 
-void quo_copy_begin(struct quo_copy *copy, struct quo_slice lo, struct quo_slice limit)
+void quo_copy_begin_page(struct quo_copy *copy, struct quo_slice lo, struct quo_slice limit)
 {
     QUO_REQUIRE(!copy->ranging);
     memmove(copy->lo, lo.data, lo.len);
     copy->lo_len = lo.len;
-    copy->hi_len = quo_partition_end(copy->partition, copy->hi);
-    if (limit.len > 0 && quo_storage_key_compare(limit, quo_copy_hi(copy)) < 0) {
+    copy->hi_len = quo_partition_end_key(copy->partition, copy->hi);
+    if (limit.len > 0 && quo_storage_key_compare(limit, quo_copy_page_hi(copy)) < 0) {
         memcpy(copy->hi, limit.data, limit.len);
         copy->hi_len = limit.len;
     }
@@ -35,7 +35,7 @@ void quo_copy_begin(struct quo_copy *copy, struct quo_slice lo, struct quo_slice
 static void free_peer_key_lists(struct quo_copy *copy)
 {
     for (uint32_t i = 0; i < copy->side_count; i++) {
-        quo_ask_end(copy->server, &copy->sides[i].question);
+        quo_ask_end_question(copy->server, &copy->sides[i].question);
         free(copy->sides[i].keys);
         copy->sides[i].keys = NULL;
         copy->sides[i].len = copy->sides[i].at = 0;
@@ -48,14 +48,15 @@ void quo_copy_stop(struct quo_copy *copy)
     copy->side_count = copy->window = 0;
     for (size_t i = 0; i < QUO_EXCHANGE_WINDOW; i++)
         if (copy->copying[i].key != NULL)
-            quo_copy_end_key(&copy->copying[i]);
+            quo_copy_finish_key(&copy->copying[i]);
     QUO_CHAIN_FREE(copy->keys);
     copy->step = QUO_COPY_REST;
 }
 
 /* Judging */
 
-bool quo_copy_holds(const struct quo_copy_side *side, struct quo_slice key, struct quo_listed *ret)
+bool quo_copy_peer_has_key(const struct quo_copy_side *side, struct quo_slice key,
+                           struct quo_listed *ret)
 {
     size_t at = side->at;
     return quo_listed_next(quo_slice(side->keys, side->len), &at, ret) &&
@@ -68,7 +69,7 @@ static bool find_lowest_next_key(const struct quo_copy *copy, const struct quo_r
                                  struct quo_slice *ret)
 {
     struct quo_listed listed;
-    struct quo_slice next = ours != NULL ? ours->key : quo_copy_hi(copy);
+    struct quo_slice next = ours != NULL ? ours->key : quo_copy_page_hi(copy);
     for (uint32_t i = 0; i < copy->side_count; i++) {
         size_t at = copy->sides[i].at;
         if (quo_listed_next(quo_slice(copy->sides[i].keys, copy->sides[i].len), &at, &listed) &&
@@ -98,7 +99,7 @@ static void compare_keys_of_page(struct quo_copy *copy)
     struct quo_slice key;
     size_t at = 0;
     bool more = quo_range_next(&copy->range, &at, &entry);
-    advance_peer_lists_to(copy, quo_copy_lo(copy), false);
+    advance_peer_lists_to(copy, quo_copy_page_lo(copy), false);
     while (find_lowest_next_key(copy, more ? &entry : NULL, &key)) {
         const bool is_held = more && quo_slice_equal(key, entry.key);
         copy->rules->judge(copy, key, is_held ? &entry : NULL);
@@ -108,8 +109,8 @@ static void compare_keys_of_page(struct quo_copy *copy)
     }
 }
 
-bool quo_copy_note(struct quo_copy *copy, struct quo_slice key, int what, uint32_t peer,
-                   struct quo_version version)
+bool quo_copy_queue_key(struct quo_copy *copy, struct quo_slice key, int what, uint32_t peer,
+                        struct quo_version version)
 {
     struct quo_copy_key *noted = malloc(sizeof *noted + key.len);
     if (noted == NULL)
@@ -165,8 +166,8 @@ static void read_own_keys_if_all_answered(struct quo_copy *copy)
     }
     copy->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = on_local_keys_read, .context = copy},
-        .lo = quo_copy_lo(copy),
-        .hi = quo_copy_hi(copy),
+        .lo = quo_copy_page_lo(copy),
+        .hi = quo_copy_page_hi(copy),
         .count_max = QUO_LEAF_SCAN_MAX,
         .bytes_max = OURS_BYTES_MAX,
         .value_max = QUO_LISTED_HEAD,
@@ -185,20 +186,21 @@ static bool is_valid_key_page(const struct quo_copy *copy, const struct quo_msg_
         if (quo_get_u16(listed.key.data) != copy->partition)
             return false;
     return at == page->keys.len &&
-           (page->upto.len == 0 || quo_storage_key_compare(page->upto, quo_copy_lo(copy)) >= 0);
+           (page->upto.len == 0 ||
+            quo_storage_key_compare(page->upto, quo_copy_page_lo(copy)) >= 0);
 }
 
 static void store_peer_key_list(struct quo_copy_side *side, const struct quo_msg_leaf_keys *page)
 {
     struct quo_copy *copy = side->copy;
     if (page->status == QUO_WRONG_EPOCH)
-        quo_ask_learn(copy->server, copy->partition, page->entry);
+        quo_ask_adopt_entry_if_newer(copy->server, copy->partition, page->entry);
     if (page->status != QUO_OK || !is_valid_key_page(copy, page) ||
         (side->keys = malloc(page->keys.len + 1)) == NULL)
         return;
     side->len = quo_slice_copy(side->keys, page->keys).len;
     side->at = 0;
-    if (page->upto.len > 0 && quo_storage_key_compare(page->upto, quo_copy_hi(copy)) < 0)
+    if (page->upto.len > 0 && quo_storage_key_compare(page->upto, quo_copy_page_hi(copy)) < 0)
         truncate_page_after(copy, page->upto);
 }
 
@@ -233,35 +235,36 @@ static void ask_peers_for_key_lists(struct quo_copy *copy)
     uint8_t entry[QUO_ENTRY_SIZE_MAX], leaves[QUO_LEAF_BITS_MAX], after[QUO_STORAGE_KEY_MAX];
     const struct quo_msg_leaf message = {
         .partition = (uint16_t)copy->partition,
-        .entry = quo_entry_bytes(&copy->entry, entry),
+        .entry = quo_entry_encode_to_slice(&copy->entry, entry),
         .replicas = copy->replicas,
         .leaves = quo_slice(leaves, sizeof leaves),
-        .after = highest_key_below(quo_copy_lo(copy), after),
+        .after = highest_key_below(quo_copy_page_lo(copy), after),
     };
     for (size_t i = 0; i < QUO_TREE_BRANCHES; i++)
         quo_put_u64(leaves + 8 * i, copy->leaves != NULL ? copy->leaves[i] : UINT64_MAX);
     copy->step = QUO_COPY_WAIT;
     for (uint32_t i = 0; i < copy->side_count; i++) {
         struct quo_copy_side *side = &copy->sides[i];
-        const uint64_t id = quo_ask_begin(copy->server, &side->question, copy->rules->part,
-                                          on_peer_key_list, ANSWER_US);
+        const uint64_t id = quo_ask_begin_question(copy->server, &side->question, copy->rules->part,
+                                                   on_peer_key_list, ANSWER_US);
         if (side->peer < 0 ||
             !QUO_EXCHANGES_SEND(copy->server, (uint64_t)side->peer, id, leaf, &message))
-            quo_ask_end(copy->server, &side->question);
+            quo_ask_end_question(copy->server, &side->question);
     }
     read_own_keys_if_all_answered(copy);
 }
 
 /* Keys */
 
-uint64_t quo_copy_ask(struct quo_copying *copying, quo_answered_fn *answered)
+uint64_t quo_copy_begin_question(struct quo_copying *copying, quo_answered_fn *answered)
 {
     struct quo_copy *copy = copying->copy;
-    return quo_ask_begin(copy->server, &copying->question, copy->rules->part, answered, ANSWER_US);
+    return quo_ask_begin_question(copy->server, &copying->question, copy->rules->part, answered,
+                                  ANSWER_US);
 }
 
-bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
-                    const struct quo_entry *entry, struct quo_slice key)
+bool quo_copy_send_record_query(struct quo_server *server, uint32_t peer, uint64_t id,
+                                const struct quo_entry *entry, struct quo_slice key)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
     uint8_t carried[QUO_ENTRY_SIZE_MAX];
@@ -269,31 +272,32 @@ bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
         .partition = quo_get_u16(key.data),
         .ns = quo_get_u32(key.data + 2),
         .kind = ns != NULL ? (uint8_t)ns->kind : 0,
-        .entry = quo_entry_bytes(entry, carried),
+        .entry = quo_entry_encode_to_slice(entry, carried),
         .value_max = QUO_RECORD_MAX,
         .key = quo_user_key(key),
     };
     return ns != NULL && QUO_EXCHANGES_SEND(server, peer, id, query, &message);
 }
 
-bool quo_copy_fetch(struct quo_copying *copying, quo_answered_fn *answered)
+bool quo_copy_fetch_record(struct quo_copying *copying, quo_answered_fn *answered)
 {
     const struct quo_copy *copy = copying->copy;
-    return quo_copy_query(copy->server, copying->key->peer, quo_copy_ask(copying, answered),
-                          &copy->entry, quo_copy_key(copying));
+    return quo_copy_send_record_query(copy->server, copying->key->peer,
+                                      quo_copy_begin_question(copying, answered), &copy->entry,
+                                      quo_copying_storage_key(copying));
 }
 
 /* The size of a record is known only when it has come, and many large ones at once would not fit
  * into an outbox. */
-void quo_copy_fit_window(struct quo_copy *copy, size_t record_len)
+void quo_copy_adjust_window(struct quo_copy *copy, size_t record_len)
 {
     copy->window = record_len > SMALL_RECORD_BYTES ? QUO_EXCHANGE_WINDOW_MIN
                                                    : QUO_MIN(copy->window + 1, QUO_EXCHANGE_WINDOW);
 }
 
-void quo_copy_end_key(struct quo_copying *copying)
+void quo_copy_finish_key(struct quo_copying *copying)
 {
-    quo_ask_end(copying->copy->server, &copying->question);
+    quo_ask_end_question(copying->copy->server, &copying->question);
     free(copying->key);
     copying->key = NULL;
     copying->copy->copying_count--;
@@ -318,7 +322,7 @@ static bool has_request_to_send(const struct quo_copy *copy)
                                           copy->copying_count < copy->window);
 }
 
-void quo_copy_go_on(struct quo_copy *copy)
+void quo_copy_continue_page(struct quo_copy *copy)
 {
     if (copy->step == QUO_COPY_ASK && quo_exchanges_may_work(copy->server))
         ask_peers_for_key_lists(copy);

@@ -47,12 +47,12 @@ struct quo_copy_rules {
     enum quo_mesh_part part;
     /* Called when each replica has listed its keys or failed. Returns whether that is enough. */
     bool (*may_judge)(struct quo_copy *copy);
-    /* Calls quo_copy_note if the key needs work. `ours` is this node's record, or NULL if it has
-     * none. */
+    /* Calls quo_copy_queue_key if the key needs work. `ours` is this node's record, or NULL if it
+     * has none. */
     void (*judge)(struct quo_copy *copy, struct quo_slice key, const struct quo_range_entry *ours);
-    /* Starts work on a queued key. quo_copy_end_key ends it, perhaps before this returns. */
+    /* Starts work on a queued key. quo_copy_finish_key ends it, perhaps before this returns. */
     void (*start_key)(struct quo_copying *copying);
-    /* Called when the page is done. It must call quo_copy_begin or quo_copy_stop. */
+    /* Called when the page is done. It must call quo_copy_begin_page or quo_copy_stop. */
     void (*end_page)(struct quo_copy *copy);
     void (*give_up)(struct quo_copy *copy);
 };
@@ -85,56 +85,58 @@ struct quo_copy {
     uint32_t copying_count, window; /* The number of keys in flight, and its limit. */
 };
 
-static inline struct quo_slice quo_copy_lo(const struct quo_copy *copy)
+static inline struct quo_slice quo_copy_page_lo(const struct quo_copy *copy)
 {
     return quo_slice(copy->lo, copy->lo_len);
 }
-static inline struct quo_slice quo_copy_hi(const struct quo_copy *copy)
+static inline struct quo_slice quo_copy_page_hi(const struct quo_copy *copy)
 {
     return quo_slice(copy->hi, copy->hi_len);
 }
 
 /* Adds a replica to ask. */
-void quo_copy_add_side(struct quo_copy *copy, uint64_t replica);
+void quo_copy_add_peer(struct quo_copy *copy, uint64_t replica);
 /* Begins a page at `lo`. It ends with the partition or before `limit` (empty: no limit), or earlier
  * if there are too many keys. Requires that no range read is in progress. */
-void quo_copy_begin(struct quo_copy *copy, struct quo_slice lo, struct quo_slice limit);
+void quo_copy_begin_page(struct quo_copy *copy, struct quo_slice lo, struct quo_slice limit);
 /* Stops copying. A range read in progress runs to its end, and its result is ignored. */
 void quo_copy_stop(struct quo_copy *copy);
-void quo_copy_go_on(struct quo_copy *copy);
-/* Returns when quo_copy_go_on is next due, or UINT64_MAX if the copy awaits answers or is idle. */
+void quo_copy_continue_page(struct quo_copy *copy);
+/* Returns when quo_copy_continue_page is next due, or UINT64_MAX if the copy awaits answers or is
+ * idle. */
 uint64_t quo_copy_deadline(const struct quo_copy *copy);
 
 /* Sends QUERY for the record of a storage key. Returns false if that cannot be sent. */
-bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
-                    const struct quo_entry *entry, struct quo_slice key);
+bool quo_copy_send_record_query(struct quo_server *server, uint32_t peer, uint64_t id,
+                                const struct quo_entry *entry, struct quo_slice key);
 
 /* Functions for the rules to call */
 
 /* Returns whether the replica holds the key that is being judged, and if so sets *ret. */
-bool quo_copy_holds(const struct quo_copy_side *side, struct quo_slice key, struct quo_listed *ret);
+bool quo_copy_peer_has_key(const struct quo_copy_side *side, struct quo_slice key,
+                           struct quo_listed *ret);
 /* Queues the key for the rules' `start_key`. Returns false when out of memory. */
-bool quo_copy_note(struct quo_copy *copy, struct quo_slice key, int what, uint32_t peer,
-                   struct quo_version version);
+bool quo_copy_queue_key(struct quo_copy *copy, struct quo_slice key, int what, uint32_t peer,
+                        struct quo_version version);
 /* Asks the peer that holds the record for it. Returns false if that cannot be sent. */
-bool quo_copy_fetch(struct quo_copying *copying, quo_answered_fn *answered);
+bool quo_copy_fetch_record(struct quo_copying *copying, quo_answered_fn *answered);
 /* Returns the id for a new request about the key. Answers to the previous one are ignored. */
-uint64_t quo_copy_ask(struct quo_copying *copying, quo_answered_fn *answered);
+uint64_t quo_copy_begin_question(struct quo_copying *copying, quo_answered_fn *answered);
 /* Adapts the window to a record's size: it grows after a small one and shrinks after a large
  * one. */
-void quo_copy_fit_window(struct quo_copy *copy, size_t record_len);
-void quo_copy_end_key(struct quo_copying *copying);
+void quo_copy_adjust_window(struct quo_copy *copy, size_t record_len);
+void quo_copy_finish_key(struct quo_copying *copying);
 
-static inline struct quo_slice quo_copy_key(const struct quo_copying *copying)
+static inline struct quo_slice quo_copying_storage_key(const struct quo_copying *copying)
 {
     return quo_slice(copying->key->bytes, copying->key->len);
 }
-static inline struct quo_slice quo_copy_user_key(const struct quo_copying *copying)
+static inline struct quo_slice quo_copying_user_key(const struct quo_copying *copying)
 {
     return quo_slice(copying->key->bytes + QUO_STORAGE_KEY_PREFIX,
                      copying->key->len - QUO_STORAGE_KEY_PREFIX);
 }
-static inline uint32_t quo_copy_ns(const struct quo_copying *copying)
+static inline uint32_t quo_copying_ns(const struct quo_copying *copying)
 {
     return quo_get_u32(copying->key->bytes + 2);
 }

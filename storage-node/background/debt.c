@@ -11,7 +11,7 @@ static uint32_t count_unbuilt_trees(const struct quo_server *server)
     uint32_t count = 0;
     for (uint32_t i = 0; i < server->partition_count; i++) {
         bool is_ours = quo_pairs_place(&server->partitions[i].entry, server->replica) >= 0;
-        count += is_ours && !quo_trees_ready(server, i);
+        count += is_ours && !quo_trees_are_ready(server, i);
     }
     return count;
 }
@@ -35,9 +35,10 @@ static void sample_remaining_work(struct quo_server *server)
         return;
     background->progress_us =
         now_us + QUO_MAX(server->partition_count, QUO_PARTITIONS_DEFAULT) * UINT64_C(1000);
-    quo_progress_note(&background->pairs_left,
-                      (uint64_t)quo_server_differing(server) + count_unbuilt_trees(server), now_us);
-    quo_progress_note(&background->hints_left, count_stored_hints(server), now_us);
+    quo_progress_record_work_left(
+        &background->pairs_left,
+        (uint64_t)quo_server_differing(server) + count_unbuilt_trees(server), now_us);
+    quo_progress_record_work_left(&background->hints_left, count_stored_hints(server), now_us);
 }
 
 /* Returns the estimate for `round_ms` in DEBTS, or 0 if there is none. */
@@ -45,9 +46,9 @@ static uint32_t estimate_repair_ms(const struct quo_server *server, uint64_t pai
 {
     const struct quo_background *background = server->background;
     const uint64_t now_us = quo_mono_us(server->env);
-    const uint64_t ms =
-        QUO_MAX(quo_progress_ms(&background->pairs_left, pairs_left, now_us),
-                quo_progress_ms(&background->hints_left, count_stored_hints(server), now_us));
+    const uint64_t ms = QUO_MAX(
+        quo_progress_estimate_ms_left(&background->pairs_left, pairs_left, now_us),
+        quo_progress_estimate_ms_left(&background->hints_left, count_stored_hints(server), now_us));
     return ms <= UINT32_MAX ? (uint32_t)ms : 0;
 }
 
@@ -84,7 +85,7 @@ static void fill_debt_reply(const struct quo_server *server, uint8_t hints[],
         return;
     ret->trees = count_unbuilt_trees(server);
     ret->round_ms = estimate_repair_ms(server, (uint64_t)ret->differing + ret->trees);
-    ret->tombstones = quo_server_tombstones(server);
+    ret->tombstones = quo_server_count_tombstones(server);
 }
 
 static void handle_debt_request(struct quo_server *server, uint64_t peer, uint64_t id,
@@ -109,7 +110,7 @@ static bool shares_partition_with(const struct quo_server *server, uint64_t repl
 {
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        if (quo_entry_votes(entry, replica) && quo_entry_has(entry, server->replica))
+        if (quo_entry_is_voter(entry, replica) && quo_entry_has_replica(entry, server->replica))
             return true;
     }
     return false;
@@ -143,7 +144,7 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     memset(&space, 0xff, sizeof space); /* sets all members to QUO_GAUGE_UNKNOWN */
     if (store->space != NULL)
         (void)store->space(server->store, &space);
-    quo_server_voting(server, &voting);
+    quo_server_get_voting_status(server, &voting);
     ret[QUO_GAUGE_DISK_FREE] = space.free;
     ret[QUO_GAUGE_DISK_SIZE] = space.size;
     ret[QUO_GAUGE_DISK_ROOM] = space.room;
@@ -151,7 +152,7 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     ret[QUO_GAUGE_TAKES_WRITES] = quo_server_writable(server);
     ret[QUO_GAUGE_NOT_VOTING] = voting.partitions;
     ret[QUO_GAUGE_OLDEST_PEER] = quo_server_oldest_peer(server);
-    ret[QUO_GAUGE_BEHIND] = quo_server_behind(server);
+    ret[QUO_GAUGE_BEHIND] = quo_server_count_partitions_behind(server);
     ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_slow_commit_ms(server);
     ret[QUO_GAUGE_COPIED] =
         server->stats.mends_pushed + server->stats.mends_pulled + server->stats.trees_rebuilt;
@@ -188,13 +189,13 @@ static void handle_gauge_request(struct quo_server *server, uint64_t peer, uint6
 static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_DEBT, handle_debt_request},
     {QUO_MESSAGE_GAUGE, handle_gauge_request},
-    {QUO_MESSAGE_TRAFFIC, quo_traffic_reports_exchange},
+    {QUO_MESSAGE_TRAFFIC, quo_traffic_reports_handle_request},
     {0, NULL},
 };
 
 const struct quo_node_task quo_debt_task = {
     .messages = messages,
     .free = quo_traffic_reports_free,
-    .on_disk = quo_slow_disk_note_commit,
+    .on_disk = quo_slow_disk_record_commit,
     .turn = sample_remaining_work,
 };

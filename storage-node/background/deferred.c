@@ -43,7 +43,8 @@ static struct quo_slice make_flag_key(uint32_t partition, uint8_t out[KEY_LEN])
     return quo_slice(out, KEY_LEN);
 }
 
-static struct deferred_flag *raise_flag(struct quo_deferrals *d, uint32_t partition, uint64_t ms)
+static struct deferred_flag *set_pending_flag(struct quo_deferrals *d, uint32_t partition,
+                                              uint64_t ms)
 {
     struct deferred_flag *flag = &d->flags[partition];
     d->raised += flag->oldest_ms == 0;
@@ -52,10 +53,11 @@ static struct deferred_flag *raise_flag(struct quo_deferrals *d, uint32_t partit
     return flag;
 }
 
-static void raise_and_store_flag(struct quo_group *group, const struct quo_data_request *request)
+static void set_and_store_pending_flag(struct quo_group *group,
+                                       const struct quo_data_request *request)
 {
-    struct deferred_flag *flag = raise_flag(group->server->background->deferrals,
-                                            request->partition, quo_version_ms(request->version));
+    struct deferred_flag *flag = set_pending_flag(
+        group->server->background->deferrals, request->partition, quo_version_ms(request->version));
     uint8_t key[KEY_LEN], value[8];
     flag->sequence = group->sequence;
     quo_put_u64(value, flag->oldest_ms);
@@ -63,7 +65,7 @@ static void raise_and_store_flag(struct quo_group *group, const struct quo_data_
                   quo_slice(value, sizeof value));
 }
 
-static void lower_flag(struct quo_server *server, struct quo_deferrals *d)
+static void clear_pending_flag(struct quo_server *server, struct quo_deferrals *d)
 {
     struct quo_group *group = NULL;
     uint8_t key[KEY_LEN];
@@ -81,8 +83,8 @@ static bool load_stored_flag(void *context, struct quo_slice key, struct quo_sli
     struct quo_server *server = context;
     if (key.len == KEY_LEN && value.len == 8 &&
         quo_get_u16(key.data + PREFIX_LEN) < server->partition_count)
-        raise_flag(server->background->deferrals, quo_get_u16(key.data + PREFIX_LEN),
-                   quo_get_u64(value.data));
+        set_pending_flag(server->background->deferrals, quo_get_u16(key.data + PREFIX_LEN),
+                         quo_get_u64(value.data));
     return true;
 }
 
@@ -100,7 +102,7 @@ uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partit
 }
 
 /* A read that has met the last record may go on until its deadline. */
-uint64_t quo_deferred_over_us(const struct quo_server *server, uint32_t partition)
+uint64_t quo_deferred_all_done_at_us(const struct quo_server *server, uint32_t partition)
 {
     const struct deferred_flag *flag = &server->background->deferrals->flags[partition];
     const uint64_t grace_ms = server->background->collector->grace_ms;
@@ -123,7 +125,7 @@ static void extend_key_retention(const struct quo_server *server,
         if (entry->replicas[i] != server->replica)
             equal_us = QUO_MIN(
                 equal_us, quo_exchanges_equal_us(server, request->partition, entry->replicas[i]));
-    const bool is_known = equal_us > quo_deferred_over_us(server, request->partition);
+    const bool is_known = equal_us > quo_deferred_all_done_at_us(server, request->partition);
     *ret_s = is_known ? (uint32_t)((now_us - equal_us) / 1000000) : UINT32_MAX / 2;
 }
 
@@ -131,7 +133,8 @@ static void extend_key_retention(const struct quo_server *server,
 static void check_deferring_allowed(const struct quo_server *server,
                                     const struct quo_data_request *request, bool *ret)
 {
-    *ret = server->mesh != NULL && !quo_keyed_has_moved(server, request->partition, request->ns);
+    *ret = server->mesh != NULL &&
+           !quo_keyed_may_have_former_owner(server, request->partition, request->ns);
 }
 
 /* Passes */
@@ -154,14 +157,14 @@ static bool ask_proxy_to_fold(struct quo_server *server, const struct quo_range_
     const struct quo_slice key = quo_user_key(record->key);
     if (!quo_deferred_is_pending(id, key, record->value) || ns == NULL ||
         quo_namespace_is_removed(ns) ||
-        !quo_entry_holds(entry, server->replica, quo_entry_count_holders(entry, ns)))
+        !quo_entry_has_in_first_n(entry, server->replica, quo_entry_count_holders(entry, ns)))
         return false;
     d->has_found = true;
-    const struct quo_opid opid = quo_deferred_opid(key);
+    const struct quo_opid opid = quo_deferred_opid_of_key(key);
     const uint8_t adders = QUO_MIN(entry->n, quo_entry_count_adders(entry, ns));
     return quo_slot_choose(quo_get_u64(opid.bytes), entry->replicas, adders) == server->replica &&
            !QUO_MUTANT(DEFERRED_NOT_FOLDED) &&
-           quo_mend_await_proxy(server, question, ignore_fold_answer, id, key);
+           quo_mend_send_to_proxy_and_await(server, question, ignore_fold_answer, id, key);
 }
 
 static void on_counters_page_read(struct quo_load *load)
@@ -169,7 +172,7 @@ static void on_counters_page_read(struct quo_load *load)
     struct quo_server *server = load->context;
     struct quo_deferrals *d = server->background->deferrals;
     struct quo_range_entry record = {.key = {.len = 0}};
-    const bool is_read = load->status == QUO_OK && !quo_tasks_rest(server);
+    const bool is_read = load->status == QUO_OK && !quo_tasks_must_stop(server);
     size_t at = 0, asked = 0;
     while (is_read && asked < QUO_MENDS_MAX && quo_range_next(&d->range, &at, &record))
         if (record.key.len > QUO_STORAGE_KEY_PREFIX && record.key.len <= QUO_STORAGE_KEY_MAX)
@@ -236,7 +239,7 @@ static void begin_fold_pass(struct quo_server *server, struct quo_deferrals *d)
 static uint64_t next_deadline(const struct quo_server *server)
 {
     const struct quo_deferrals *d = server->background->deferrals;
-    if (d->raised == 0 || d->is_reading || server->mesh == NULL || quo_tasks_rest(server))
+    if (d->raised == 0 || d->is_reading || server->mesh == NULL || quo_tasks_must_stop(server))
         return UINT64_MAX;
     for (size_t i = 0; i < QUO_MENDS_MAX; i++)
         if (d->questions[i].waits > 0)
@@ -255,7 +258,7 @@ static void advance_fold_pass(struct quo_server *server)
         read_counters_page(server, d, d->range.lo.len);
     } else {
         if (!d->has_found && d->flags[d->partition].sequence <= d->sequence)
-            lower_flag(server, d);
+            clear_pending_flag(server, d);
         d->is_passing = false;
         d->partition++;
     }
@@ -270,7 +273,8 @@ static enum quo_status open_deferrals(struct quo_server *server,
         1, sizeof(struct quo_deferrals) + server->partition_count * sizeof(struct deferred_flag));
     if (server->background->deferrals == NULL)
         return QUO_NO_MEMORY;
-    const enum quo_status status = quo_tasks_read(server, PREFIX, load_stored_flag, server);
+    const enum quo_status status =
+        quo_tasks_scan_meta_prefix(server, PREFIX, load_stored_flag, server);
     if (status != QUO_OK)
         snprintf(why, why_size, "which partitions have deferred additions cannot be read: %s",
                  quo_status_text(status));
@@ -283,7 +287,7 @@ static void free_deferrals(struct quo_server *server)
     if (d == NULL)
         return;
     for (size_t i = 0; i < QUO_MENDS_MAX; i++)
-        quo_ask_end(server, &d->questions[i]);
+        quo_ask_end_question(server, &d->questions[i]);
     server->store->ops->range_release(server->store, &d->range);
     free(d);
 }
@@ -300,6 +304,6 @@ const struct quo_node_task quo_deferred_task = {
     .deadline = next_deadline,
     .idle = is_task_idle,
     .allow_deferring = check_deferring_allowed,
-    .on_deferred = raise_and_store_flag,
+    .on_deferred = set_and_store_pending_flag,
     .keep_keys = extend_key_retention,
 };

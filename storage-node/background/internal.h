@@ -49,14 +49,14 @@ struct quo_background {
 };
 
 /* Returns whether tasks must stop: the server is shutting down, not serving yet, or has failed. */
-static inline bool quo_tasks_rest(const struct quo_server *server)
+static inline bool quo_tasks_must_stop(const struct quo_server *server)
 {
     return server->draining || server->failed || !server->serving;
 }
 
 /* Returns whether so many bytes wait to be written that tasks should add none, because clients wait
  * for the same disk. */
-static inline bool quo_tasks_yield(const struct quo_server *server)
+static inline bool quo_tasks_should_delay_writes(const struct quo_server *server)
 {
     return server->memory > server->memory_max / 8 ||
            server->overload.queues[QUO_RESOURCE_COMMITS].count > 0;
@@ -64,16 +64,17 @@ static inline bool quo_tasks_yield(const struct quo_server *server)
 
 /* Visits the META entries whose keys begin with the prefix. Returns QUO_OK, QUO_NO_MEMORY,
  * QUO_IO_ERROR or QUO_CORRUPT. */
-enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
-                               bool (*visit)(void *context, struct quo_slice key,
-                                             struct quo_slice value),
-                               void *context);
+enum quo_status quo_tasks_scan_meta_prefix(struct quo_server *server, const char *prefix,
+                                           bool (*visit)(void *context, struct quo_slice key,
+                                                         struct quo_slice value),
+                                           void *context);
 
 /* usage.c */
 extern const struct quo_node_task quo_usage_task;
 /* Adds a record of DATA to its namespace's bytes, or with a `sign` of -1 subtracts it. That is done
  * for all writes of requests anyway. The entry needs QUO_RECORD_EXPIRY_HEAD bytes of its value. */
-void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entry, int64_t sign);
+void quo_usage_adjust_for_record(struct quo_server *server, const struct quo_range_entry *entry,
+                                 int64_t sign);
 
 /* deferred.c */
 extern const struct quo_node_task quo_deferred_task;
@@ -81,7 +82,7 @@ extern const struct quo_node_task quo_deferred_task;
 uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition);
 /* [Q8] Returns the moment after which a comparison that finds the partition equal allows keys to be
  * forgotten; UINT64_MAX while it has pending deferred records. Requires a mesh. */
-uint64_t quo_deferred_over_us(const struct quo_server *server, uint32_t partition);
+uint64_t quo_deferred_all_done_at_us(const struct quo_server *server, uint32_t partition);
 
 /* debt.c, slot_notes.c, gc/removed.c */
 extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;

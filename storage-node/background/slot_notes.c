@@ -59,7 +59,7 @@ static void reset_replies_for_step(struct quo_server *server, struct quo_slot_no
 {
     noting->step = step;
     for (uint8_t i = 0; i < noting->side_count; i++) {
-        quo_ask_end(server, &noting->sides[i].question);
+        quo_ask_end_question(server, &noting->sides[i].question);
         noting->sides[i].has_failed = false;
     }
 }
@@ -67,8 +67,8 @@ static void reset_replies_for_step(struct quo_server *server, struct quo_slot_no
 static void request_local_slot(struct quo_server *server, struct quo_slot_noting *noting)
 {
     reset_replies_for_step(server, noting, ASK);
-    const uint64_t id = quo_ask_begin(server, &noting->sides[0].question, QUO_MESH_NOTES,
-                                      record_step_reply, ANSWER_US);
+    const uint64_t id = quo_ask_begin_question(server, &noting->sides[0].question, QUO_MESH_NOTES,
+                                               record_step_reply, ANSWER_US);
     struct quo_data_request request =
         quo_write_own(server, id, QUO_OP_SLOT, &noting->entry, noting->key);
     request.addition = (struct quo_replica_addition){.is_upkeep = true, .noted = noting->noted};
@@ -93,7 +93,7 @@ static void store_on_replica(struct quo_server *server, struct side *side, struc
         .partition = request.partition,
         .ns = request.ns_id,
         .kind = request.kind,
-        .entry = quo_entry_bytes(&request.entry, entry),
+        .entry = quo_entry_encode_to_slice(&request.entry, entry),
         .flags = QUO_STORE_SYNC | (side->noting->step == COPY ? QUO_STORE_WRITEBACK : 0),
         .key = quo_user_key(key),
         .record = record,
@@ -107,9 +107,10 @@ static void copy_slot_to_peers(struct quo_server *server, struct quo_slot_noting
 {
     reset_replies_for_step(server, noting, COPY);
     for (struct side *side = noting->sides + 1; side < noting->sides + noting->side_count; side++) {
-        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, record_step_reply, ANSWER_US);
+        quo_ask_begin_question(server, &side->question, QUO_MESH_NOTES, record_step_reply,
+                               ANSWER_US);
         store_on_replica(server, side, noting->key, noting->record);
-        quo_ask_count_down(server, &side->question);
+        quo_ask_expect_one_answer_fewer(server, &side->question);
     }
 }
 
@@ -131,7 +132,8 @@ static bool store_older_keys_as_notes(struct quo_server *server, struct quo_slot
         return true;
     const uint8_t count = QUO_MUTANT(SLOT_NOTED_ALONE) ? 1 : noting->side_count;
     for (struct side *side = noting->sides; side < noting->sides + count; side++) {
-        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, record_step_reply, ANSWER_US);
+        quo_ask_begin_question(server, &side->question, QUO_MESH_NOTES, record_step_reply,
+                               ANSWER_US);
         for (size_t at = 0;
              !side->has_failed &&
              quo_ring_next_note(slot.ring, noting->noted, QUO_VERSION_NONE, 0, &at, &entry);) {
@@ -139,7 +141,7 @@ static bool store_older_keys_as_notes(struct quo_server *server, struct quo_slot
             store_on_replica(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
                              quo_slice(note, sizeof note));
         }
-        quo_ask_count_down(server, &side->question);
+        quo_ask_expect_one_answer_fewer(server, &side->question);
     }
     return true;
 }
@@ -181,16 +183,16 @@ static bool find_reachable_replicas(struct quo_server *server,
     const uint8_t holders = quo_entry_count_holders(entry, request->ns);
     uint8_t count = 1, all = 1;
     replicas[0] = server->replica;
-    for (uint8_t i = quo_entry_members(entry, members); i-- > 0;) {
-        if (members[i] == server->replica || !quo_entry_votes(entry, members[i]) ||
-            !quo_entry_holds(entry, members[i], holders))
+    for (uint8_t i = quo_entry_list_members(entry, members); i-- > 0;) {
+        if (members[i] == server->replica || !quo_entry_is_voter(entry, members[i]) ||
+            !quo_entry_has_in_first_n(entry, members[i], holders))
             continue;
         all++;
         if (server->mesh != NULL && quo_exchanges_is_up(server, members[i], &since_us))
             replicas[count++] = members[i];
     }
     const bool needs_all = entry->state != QUO_ENTRY_NORMAL || holders != request->ns->n ||
-                           quo_keyed_has_moved(server, request->partition, request->ns);
+                           quo_keyed_may_have_former_owner(server, request->partition, request->ns);
     *ret_count = count;
     *ret_need = needs_all ? all : request->ns->ws;
     return count >= *ret_need;
@@ -241,7 +243,7 @@ static void advance_or_cancel_jobs(struct quo_server *server, bool all)
 
 static void advance_shortening_jobs(struct quo_server *server)
 {
-    advance_or_cancel_jobs(server, quo_tasks_rest(server));
+    advance_or_cancel_jobs(server, quo_tasks_must_stop(server));
 }
 
 static void free_shortening_jobs(struct quo_server *server)

@@ -25,7 +25,7 @@ static void count_slow_commit(struct quo_slow_disk *disk, uint64_t started_us, u
     disk->ended_us = now_us;
 }
 
-void quo_slow_disk_note_commit(struct quo_group *group)
+void quo_slow_disk_record_commit(struct quo_group *group)
 {
     struct quo_server *server = group->server;
 

@@ -13,6 +13,6 @@ struct quo_slow_disk {
 };
 
 /* Call it when a group has reached the disk. */
-void quo_slow_disk_note_commit(struct quo_group *group);
+void quo_slow_disk_record_commit(struct quo_group *group);
 
 #endif

@@ -3,10 +3,10 @@
  * The list of changes needs the boots when it is opened. */
 #include "storage-node/background/internal.h"
 
-enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
-                               bool (*visit)(void *context, struct quo_slice key,
-                                             struct quo_slice value),
-                               void *context)
+enum quo_status quo_tasks_scan_meta_prefix(struct quo_server *server, const char *prefix,
+                                           bool (*visit)(void *context, struct quo_slice key,
+                                                         struct quo_slice value),
+                                           void *context)
 {
     const struct quo_slice lo = quo_slice_of(prefix);
     uint8_t past[16];
@@ -39,5 +39,5 @@ const struct quo_node_tasks quo_background_tasks = {
     .all = all,
     .state_size = sizeof(struct quo_background),
     .mesh = &quo_mesh_events,
-    .answered = quo_ask_on_reply,
+    .answered = quo_ask_on_local_reply,
 };

@@ -45,8 +45,8 @@ static size_t copy_unexpired_reports(const struct quo_traffic_reports *traffic, 
     return len;
 }
 
-void quo_traffic_reports_exchange(struct quo_server *server, uint64_t peer, uint64_t id,
-                                  struct quo_slice body)
+void quo_traffic_reports_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                        struct quo_slice body)
 {
     struct quo_traffic_reports *traffic = &server->background->traffic;
     const uint64_t now_us = quo_mono_us(server->env);

@@ -16,7 +16,7 @@ struct quo_traffic_reports {
 };
 
 /* Handles TRAFFIC. */
-quo_message_fn quo_traffic_reports_exchange;
+quo_message_fn quo_traffic_reports_handle_request;
 void quo_traffic_reports_free(struct quo_server *server);
 
 #endif

@@ -88,11 +88,12 @@ static void drop_expired_counts(struct quo_usage *usage, uint64_t now_ms)
     memmove(usage->of, usage->of + gone, usage->count * sizeof *usage->of);
 }
 
-void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entry, int64_t sign)
+void quo_usage_adjust_for_record(struct quo_server *server, const struct quo_range_entry *entry,
+                                 int64_t sign)
 {
     if (server->background->usage == NULL || entry->key.len < QUO_STORAGE_KEY_PREFIX)
         return;
-    const struct quo_share share = quo_share_of(entry->key, entry->value);
+    const struct quo_share share = quo_share_of_record(entry->key, entry->value);
     if (share.bytes > 0)
         add_usage_bytes(server->background->usage, quo_get_u32(entry->key.data + 2), share.free_ms,
                         sign * (int64_t)(entry->key.len + entry->value_len));
@@ -193,7 +194,7 @@ static void count_scanned_page(struct quo_load *load)
     struct quo_range_entry entry;
 
     for (size_t at = 0; is_read && quo_range_next(&usage->range, &at, &entry);) {
-        quo_usage_add(server, &entry, 1);
+        quo_usage_adjust_for_record(server, &entry, 1);
         usage->lo_len = QUO_MIN(entry.key.len, sizeof usage->lo - 1);
         memcpy(usage->lo, entry.key.data, usage->lo_len);
         usage->lo[usage->lo_len++] = 0;
@@ -242,7 +243,7 @@ static uint64_t next_recount_us(const struct quo_server *server)
 {
     const struct quo_usage *usage = server->background->usage;
 
-    if (usage == NULL || usage->is_known || usage->is_reading || quo_tasks_rest(server) ||
+    if (usage == NULL || usage->is_known || usage->is_reading || quo_tasks_must_stop(server) ||
         (usage->snapshot == NULL && (server->committing || is_emptying_partition(server))))
         return UINT64_MAX;
     return usage->wake_us;
@@ -280,7 +281,7 @@ static enum quo_status load_usage_state(struct quo_server *server,
         return QUO_NO_MEMORY;
     usage->is_known = server->fresh;
     usage->unsaved = UNSAVED_MUCH;
-    return quo_tasks_read(server, KEY, load_counts, usage);
+    return quo_tasks_scan_meta_prefix(server, KEY, load_counts, usage);
 }
 
 static void free_usage(struct quo_server *server)
@@ -320,8 +321,9 @@ static uint32_t count_gained_partitions(const struct quo_server *server,
 
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        count += entry->growth.ns == ns->id && !quo_entry_holds(entry, server->replica, ns->n) &&
-                 quo_entry_holds(entry, server->replica, entry->growth.to);
+        count += entry->growth.ns == ns->id &&
+                 !quo_entry_has_in_first_n(entry, server->replica, ns->n) &&
+                 quo_entry_has_in_first_n(entry, server->replica, entry->growth.to);
     }
     return count;
 }

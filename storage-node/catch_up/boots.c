@@ -19,7 +19,7 @@ bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot)
     return quo_boot_is_none(boot);
 }
 
-struct quo_boot quo_boots_renew(struct quo_boots *boots, struct quo_boot boot)
+struct quo_boot quo_boots_increment_number(struct quo_boots *boots, struct quo_boot boot)
 {
     struct quo_boot *own = NULL;
     for (uint32_t i = 0; i < boots->count; i++) {
@@ -43,7 +43,7 @@ void quo_boots_add(struct quo_boots *boots, struct quo_boot boot)
     boots->at[boots->count++] = boot;
 }
 
-void quo_boots_settle(struct quo_boots *boots, uint64_t number)
+void quo_boots_mark_seen_up_to(struct quo_boots *boots, uint64_t number)
 {
     const struct quo_boots before = *boots;
     boots->count = 0;
@@ -100,8 +100,8 @@ const char *quo_loss_text(enum quo_loss loss)
 
 /* The mark is created before a store's first boot, and names each boot soon after its start. So
  * after a crash it may be behind the store, but it is never ahead. */
-enum quo_loss quo_boots_judge(const struct quo_mark *mark, const struct quo_boots *stored,
-                              bool has_epochs)
+enum quo_loss quo_boots_detect_loss(const struct quo_mark *mark, const struct quo_boots *stored,
+                                    bool has_epochs)
 {
     if (mark->is_there && !quo_boots_has(stored, mark->boot))
         return has_epochs ? QUO_LOSS_REPLACED : QUO_LOSS_EMPTIED;
@@ -127,7 +127,8 @@ static uint8_t caught_up_replicas_mask(const struct quo_return *at, const struct
     return at->epoch == entry->epoch ? at->caught : 0;
 }
 
-void quo_return_note(struct quo_return *at, const struct quo_entry *entry, uint64_t replica)
+void quo_return_mark_caught_up_with(struct quo_return *at, const struct quo_entry *entry,
+                                    uint64_t replica)
 {
     *at = (struct quo_return){
         .epoch = entry->epoch,
@@ -135,12 +136,14 @@ void quo_return_note(struct quo_return *at, const struct quo_entry *entry, uint6
     };
 }
 
-bool quo_return_needs(const struct quo_return *at, const struct quo_entry *entry, uint64_t replica)
+bool quo_return_must_catch_up_with(const struct quo_return *at, const struct quo_entry *entry,
+                                   uint64_t replica)
 {
     return (replica_bit(entry, replica) & ~caught_up_replicas_mask(at, entry)) != 0;
 }
 
-bool quo_return_is_over(const struct quo_return *at, const struct quo_entry *entry, uint64_t self)
+bool quo_return_has_caught_up_with_all(const struct quo_return *at, const struct quo_entry *entry,
+                                       uint64_t self)
 {
     const uint8_t own = replica_bit(entry, self), all = (uint8_t)((1u << entry->n) - 1u);
     return entry->state == QUO_ENTRY_NORMAL && own != 0 &&

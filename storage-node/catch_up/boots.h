@@ -35,7 +35,7 @@ static inline bool quo_boot_equal(struct quo_boot a, struct quo_boot b)
 }
 
 /* Whether `later` is the same boot, further on. */
-static inline bool quo_boot_goes_on(struct quo_boot boot, struct quo_boot later)
+static inline bool quo_boot_is_continued_by(struct quo_boot boot, struct quo_boot later)
 {
     return boot.random == later.random && boot.number < later.number;
 }
@@ -51,12 +51,12 @@ struct quo_boot quo_boots_last(const struct quo_boots *boots);
 bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot);
 /* Raises the running boot's number and returns the boot. A peer that learns the new number can then
  * recognise an older copy of the store. */
-struct quo_boot quo_boots_renew(struct quo_boots *boots, struct quo_boot boot);
+struct quo_boot quo_boots_increment_number(struct quo_boots *boots, struct quo_boot boot);
 /* Appends a boot, dropping the oldest if there is no room. */
 void quo_boots_add(struct quo_boots *boots, struct quo_boot boot);
 /* Records that nothing is missing from any boot up to this number. From now on all of them count as
  * seen, whichever one a peer remembers. */
-void quo_boots_settle(struct quo_boots *boots, uint64_t number);
+void quo_boots_mark_seen_up_to(struct quo_boots *boots, uint64_t number);
 
 /* Each boot is stored as be64 number | be64 random. `encode` returns the length. */
 #define QUO_BOOT_SIZE 16u
@@ -87,8 +87,8 @@ const char *quo_loss_text(enum quo_loss loss);
 
 /* Detects a loss at start-up, from the data directory alone. `has_epochs` means that the store has
  * served before; it is the only sign of that from releases that did not number boots. */
-enum quo_loss quo_boots_judge(const struct quo_mark *mark, const struct quo_boots *stored,
-                              bool has_epochs);
+enum quo_loss quo_boots_detect_loss(const struct quo_mark *mark, const struct quo_boots *stored,
+                                    bool has_epochs);
 
 /* How far a partition that does not vote has come: the replicas that it has caught up with, under
  * one epoch. All zero at first. */
@@ -97,11 +97,14 @@ struct quo_return {
     uint8_t caught; /* bit i is set if it has caught up with replica i of the entry */
 };
 /* Records that the partition has caught up with `replica` under this entry. */
-void quo_return_note(struct quo_return *at, const struct quo_entry *entry, uint64_t replica);
+void quo_return_mark_caught_up_with(struct quo_return *at, const struct quo_entry *entry,
+                                    uint64_t replica);
 /* Returns whether the partition has yet to catch up with `replica`. */
-bool quo_return_needs(const struct quo_return *at, const struct quo_entry *entry, uint64_t replica);
+bool quo_return_must_catch_up_with(const struct quo_return *at, const struct quo_entry *entry,
+                                   uint64_t replica);
 /* Returns whether `self` has caught up with all other replicas [L2], which a sole replica always
  * has. Returns false during a move, when the set of replicas is still changing. */
-bool quo_return_is_over(const struct quo_return *at, const struct quo_entry *entry, uint64_t self);
+bool quo_return_has_caught_up_with_all(const struct quo_return *at, const struct quo_entry *entry,
+                                       uint64_t self);
 
 #endif

@@ -37,7 +37,8 @@ bool quo_directory_sync_parent(int directory)
 }
 
 /* We lock the directory ourselves, because the logs are checked before RocksDB takes its lock. */
-enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *why, size_t why_size)
+enum quo_status quo_directory_create_and_lock(const char *path, int *ret_directory, char *why,
+                                              size_t why_size)
 {
     bool made = mkdir(path, 0700) == 0;
 
@@ -62,8 +63,8 @@ failed:
     return QUO_IO_ERROR;
 }
 
-enum quo_status quo_directory_share(const char *path, int *ret_directory, char *why,
-                                    size_t why_size)
+enum quo_status quo_directory_lock_shared(const char *path, int *ret_directory, char *why,
+                                          size_t why_size)
 {
     const int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 

@@ -8,14 +8,14 @@
 /* Creates the directory durably if necessary, and locks out other processes until *ret_directory is
  * closed. The caller must close it even after a failure, unless it is -1. Waits up to a minute for
  * processes that only read the store. Returns QUO_OK, or QUO_IO_ERROR with a sentence in `why`. */
-enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *why,
-                                   size_t why_size);
+enum quo_status quo_directory_create_and_lock(const char *path, int *ret_directory, char *why,
+                                              size_t why_size);
 
 /* Locks nodes out of a store that the caller only reads, until *ret_directory is closed as above.
  * Returns QUO_OK; QUO_NOT_FOUND if there is no store; QUO_BUSY if a node holds it; or QUO_IO_ERROR.
  * Only the last comes with a sentence in `why`. */
-enum quo_status quo_directory_share(const char *path, int *ret_directory, char *why,
-                                    size_t why_size);
+enum quo_status quo_directory_lock_shared(const char *path, int *ret_directory, char *why,
+                                          size_t why_size);
 
 /* Makes a newly created directory survive a crash. Returns false with errno. */
 bool quo_directory_sync_parent(int directory);

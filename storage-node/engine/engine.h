@@ -43,16 +43,16 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
  * node that starts meanwhile waits until it is closed. Returns as quo_store_rocksdb_open does, and
  * also, without a sentence, QUO_NOT_FOUND: there is no store; QUO_BUSY: a node has it open, and
  * RocksDB cannot read it safely. */
-enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **ret, char *why,
-                                          size_t why_size);
+enum quo_status quo_store_rocksdb_open_read_only(const char *path, struct quo_store **ret,
+                                                 char *why, size_t why_size);
 
 /* Why the last commit that failed did so, in RocksDB's words; "" when none did. Requires a store of
  * quo_store_rocksdb_open. Loop thread; borrowed until the next turn. */
-const char *quo_store_rocksdb_failure(const struct quo_store *store);
+const char *quo_store_rocksdb_last_error(const struct quo_store *store);
 
 /* Writes what an operator has to do about a damaged table that cannot be mended in place; "" when
  * there is none. Likewise. */
-void quo_store_rocksdb_advice(struct quo_store *store, char *out, size_t size);
+void quo_store_rocksdb_get_advice(struct quo_store *store, char *out, size_t size);
 
 struct quo_store_figures {
     uint64_t memtable_bytes, cache_bytes, cache_pinned_bytes, table_bytes, live_bytes, keys;
@@ -62,7 +62,7 @@ struct quo_store_figures {
     uint64_t disk_free_bytes, disk_bytes; /* 0: not known */
 };
 /* Likewise. Takes microseconds. */
-void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures *ret);
+void quo_store_rocksdb_get_metrics(struct quo_store *store, struct quo_store_figures *ret);
 
 /* Keeps everything in memory, loses it at close. For tests. Commits complete in the next turn.
  * Returns NULL when out of memory. */

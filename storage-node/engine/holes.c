@@ -55,8 +55,8 @@ void quo_holes_remove(struct quo_hole_list *list, uint64_t id)
     free(entry);
 }
 
-struct quo_hole_entry *quo_holes_find(const struct quo_hole_list *list,
-                                      const struct quo_table_block *block)
+struct quo_hole_entry *quo_holes_find_by_block(const struct quo_hole_list *list,
+                                               const struct quo_table_block *block)
 {
     struct quo_hole_entry *entry = list->first;
 
@@ -109,7 +109,7 @@ static bool replace_holes_file(int directory, const char *text, size_t len)
     return renameat(directory, NEW_NAME, directory, FILE_NAME) == 0 && fsync(directory) == 0;
 }
 
-enum quo_status quo_holes_write(const struct quo_hole_list *list, int directory)
+enum quo_status quo_holes_write_file(const struct quo_hole_list *list, int directory)
 {
     char *text = NULL;
     size_t len = 0;
@@ -196,7 +196,7 @@ static enum quo_status parse_holes_file(struct quo_hole_list *list, char *text, 
     return status;
 }
 
-enum quo_status quo_holes_read(struct quo_hole_list *list, int directory)
+enum quo_status quo_holes_read_file(struct quo_hole_list *list, int directory)
 {
     int fd = openat(directory, FILE_NAME, O_RDONLY | O_CLOEXEC);
     enum quo_status status = QUO_IO_ERROR;

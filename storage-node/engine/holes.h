@@ -32,14 +32,14 @@ struct quo_hole_entry *quo_holes_add(struct quo_hole_list *list, const struct qu
                                      const struct quo_table_block *block);
 /* Frees the entry of this id, if there is one. */
 void quo_holes_remove(struct quo_hole_list *list, uint64_t id);
-struct quo_hole_entry *quo_holes_find(const struct quo_hole_list *list,
-                                      const struct quo_table_block *block);
+struct quo_hole_entry *quo_holes_find_by_block(const struct quo_hole_list *list,
+                                               const struct quo_table_block *block);
 void quo_holes_free(struct quo_hole_list *list);
 
 /* Reads the saved list into an empty one. Returns QUO_OK, also if there is no file; QUO_CORRUPT,
  * QUO_IO_ERROR or QUO_NO_MEMORY. */
-enum quo_status quo_holes_read(struct quo_hole_list *list, int directory);
+enum quo_status quo_holes_read_file(struct quo_hole_list *list, int directory);
 /* Saves the list. Returns QUO_OK once it is durable, or QUO_IO_ERROR or QUO_NO_MEMORY. */
-enum quo_status quo_holes_write(const struct quo_hole_list *list, int directory);
+enum quo_status quo_holes_write_file(const struct quo_hole_list *list, int directory);
 
 #endif

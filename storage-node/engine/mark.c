@@ -83,8 +83,8 @@ static int open_directory(const char *directory)
     return open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-enum quo_status quo_mark_read(const char *directory, struct quo_mark *ret, char *why,
-                              size_t why_size)
+enum quo_status quo_mark_read_life_file(const char *directory, struct quo_mark *ret, char *why,
+                                        size_t why_size)
 {
     struct file_id written = {0}, found = {0};
     struct quo_mark mark = {.is_there = true, .boot = QUO_BOOT_NONE};
@@ -132,8 +132,8 @@ static bool write_life_file(int fd, struct quo_boot boot)
     return written == (ssize_t)len && ftruncate(fd, (off_t)len) == 0 && fsync(fd) == 0;
 }
 
-enum quo_status quo_mark_write(const char *directory, struct quo_boot boot, char *why,
-                               size_t why_size)
+enum quo_status quo_mark_write_life_file(const char *directory, struct quo_boot boot, char *why,
+                                         size_t why_size)
 {
     int at = open_directory(directory);
     int fd = at < 0 ? -1 : openat(at, FILE_NAME, O_RDWR | O_CLOEXEC);
@@ -153,7 +153,7 @@ enum quo_status quo_mark_write(const char *directory, struct quo_boot boot, char
     return done ? QUO_OK : QUO_IO_ERROR;
 }
 
-enum quo_status quo_mark_accept_loss(const char *directory, char *why, size_t why_size)
+enum quo_status quo_mark_create_accept_loss_file(const char *directory, char *why, size_t why_size)
 {
     int at = open_directory(directory);
     int fd = at < 0 ? -1 : openat(at, WORD_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -168,7 +168,7 @@ enum quo_status quo_mark_accept_loss(const char *directory, char *why, size_t wh
     return done ? QUO_OK : QUO_IO_ERROR;
 }
 
-bool quo_mark_accepts_loss(const char *directory)
+bool quo_mark_has_accept_loss_file(const char *directory)
 {
     int at = open_directory(directory);
     bool given = at >= 0 && faccessat(at, WORD_NAME, F_OK, 0) == 0;
@@ -178,7 +178,7 @@ bool quo_mark_accepts_loss(const char *directory)
     return given;
 }
 
-bool quo_mark_loss_accepted(const char *directory)
+bool quo_mark_remove_accept_loss_file(const char *directory)
 {
     int at = open_directory(directory);
     bool done = at >= 0 && (unlinkat(at, WORD_NAME, 0) == 0 || errno == ENOENT) && fsync(at) == 0;

@@ -20,20 +20,20 @@
 
 /* Reads the mark. A damaged one counts as a copy that names no boot. Returns QUO_OK, also if there
  * is none, or QUO_IO_ERROR with a sentence in `why`. */
-enum quo_status quo_mark_read(const char *directory, struct quo_mark *ret, char *why,
-                              size_t why_size);
+enum quo_status quo_mark_read_life_file(const char *directory, struct quo_mark *ret, char *why,
+                                        size_t why_size);
 
 /* Creates the mark or overwrites it in place, and returns once it is on disk. Returns QUO_OK, or
  * QUO_IO_ERROR with a sentence in `why`. */
-enum quo_status quo_mark_write(const char *directory, struct quo_boot boot, char *why,
-                               size_t why_size);
+enum quo_status quo_mark_write_life_file(const char *directory, struct quo_boot boot, char *why,
+                                         size_t why_size);
 
 /* Creates the file ACCEPT-LOSS, by which the operator lets the next start vote without recovering
  * what was lost. Returns QUO_OK, or QUO_IO_ERROR with a sentence in `why`. */
-enum quo_status quo_mark_accept_loss(const char *directory, char *why, size_t why_size);
+enum quo_status quo_mark_create_accept_loss_file(const char *directory, char *why, size_t why_size);
 /* Returns whether that file exists. */
-bool quo_mark_accepts_loss(const char *directory);
+bool quo_mark_has_accept_loss_file(const char *directory);
 /* Removes that file, so that it applies to one start only. Returns false with errno. */
-bool quo_mark_loss_accepted(const char *directory);
+bool quo_mark_remove_accept_loss_file(const char *directory);
 
 #endif

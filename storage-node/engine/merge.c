@@ -19,15 +19,15 @@ bool quo_merge_begin(struct quo_merge *merge, struct quo_range *range)
     return merge->heap != NULL;
 }
 
-struct quo_slice quo_merge_head(const struct quo_merge *merge, uint32_t run)
+struct quo_slice quo_merge_run_prefix(const struct quo_merge *merge, uint32_t run)
 {
     const uint32_t len = merge->range->head_len;
     return quo_slice(merge->range->heads + (size_t)run * len, len);
 }
 
-size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out)
+size_t quo_merge_begin_run(struct quo_merge *merge, uint32_t run, uint8_t *out)
 {
-    const struct quo_slice head = quo_merge_head(merge, run), lo = merge->range->lo;
+    const struct quo_slice head = quo_merge_run_prefix(merge, run), lo = merge->range->lo;
 
     QUO_REQUIRE(head.len + lo.len <= QUO_STORAGE_KEY_MAX + 1u);
     merge->passed = merge->taken = 0;
@@ -41,7 +41,8 @@ static struct quo_slice strip_prefix(const struct quo_merge *merge, struct quo_s
     return quo_slice(key.data + merge->range->head_len, key.len - merge->range->head_len);
 }
 
-bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head, struct quo_slice key)
+bool quo_merge_is_key_in_run(const struct quo_merge *merge, struct quo_slice head,
+                             struct quo_slice key)
 {
     const struct quo_slice hi = merge->range->hi;
 
@@ -49,7 +50,7 @@ bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head, s
            (hi.len == 0 || quo_key_compare(strip_prefix(merge, key), hi) < 0);
 }
 
-size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *out)
+size_t quo_merge_key_after_gap(struct quo_merge *merge, struct quo_slice key, uint8_t *out)
 {
     const struct quo_range_filter *filter = merge->range->filter;
     const uint32_t head_len = merge->range->head_len;
@@ -177,7 +178,7 @@ static void truncate_result_at(struct quo_merge *merge, struct quo_slice key)
     merge->is_cut = merge->more = true;
 }
 
-bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key)
+bool quo_merge_refuse_key_if_full(struct quo_merge *merge, struct quo_slice key)
 {
     if (!is_result_full(merge) || !is_key_above_all_entries(merge, key))
         return false;
@@ -185,11 +186,11 @@ bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key)
     return true;
 }
 
-bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
+bool quo_merge_offer_entry(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
 {
     const struct quo_range_filter *filter = merge->range->filter;
 
-    if (quo_merge_refuses(merge, key))
+    if (quo_merge_refuse_key_if_full(merge, key))
         return false;
     const bool is_wanted = filter == NULL || filter->is_wanted(filter, value);
     if (!is_wanted) {
@@ -205,23 +206,25 @@ bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_sli
     return is_wanted;
 }
 
-bool quo_merge_look_up(struct quo_merge *merge,
-                       bool (*find)(void *context, struct quo_slice key, struct quo_slice *ret),
-                       void *context)
+bool quo_merge_look_up_filter_keys(struct quo_merge *merge,
+                                   bool (*find)(void *context, struct quo_slice key,
+                                                struct quo_slice *ret),
+                                   void *context)
 {
     const struct quo_range *range = merge->range;
     const struct quo_range_filter *filter = range->filter;
     struct quo_slice value;
 
     for (uint32_t i = 0; filter != NULL && i < filter->key_count; i++) {
-        if (find(context, filter->keys[i], &value) && !quo_merge_add(merge, filter->keys[i], value))
+        if (find(context, filter->keys[i], &value) &&
+            !quo_merge_offer_entry(merge, filter->keys[i], value))
             return range->load.status == QUO_OK &&
                    quo_key_compare(range->lo, strip_prefix(merge, filter->keys[i])) <= 0;
     }
     return range->hi.len == 0 || quo_key_compare(range->lo, range->hi) < 0;
 }
 
-struct quo_slice quo_merge_cut_at(const struct quo_merge *merge)
+struct quo_slice quo_merge_get_cutoff_key(const struct quo_merge *merge)
 {
     if (!merge->is_cut)
         return quo_slice(NULL, 0);
@@ -236,9 +239,10 @@ bool quo_merge_cut_if_full(struct quo_merge *merge)
     return true;
 }
 
-void quo_merge_stand_in(struct quo_merge *merge, struct quo_slice key)
+void quo_merge_end_run_with_stand_in(struct quo_merge *merge, struct quo_slice key)
 {
-    if (quo_merge_refuses(merge, key) || !copy_to_heap(merge, key, merge->range->filter->stand_in))
+    if (quo_merge_refuse_key_if_full(merge, key) ||
+        !copy_to_heap(merge, key, merge->range->filter->stand_in))
         return;
     truncate_result_at(merge, key);
     trim_heap_to_limits(merge);

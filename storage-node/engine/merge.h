@@ -24,32 +24,33 @@ struct quo_merge {
 bool quo_merge_begin(struct quo_merge *merge, struct quo_range *range);
 /* Looks up the filter's keys with `find`, which returns false if one is absent. Call this before
  * reading any run. Returns whether the runs still have to be read. */
-bool quo_merge_look_up(struct quo_merge *merge,
-                       bool (*find)(void *context, struct quo_slice key, struct quo_slice *ret),
-                       void *context);
+bool quo_merge_look_up_filter_keys(struct quo_merge *merge,
+                                   bool (*find)(void *context, struct quo_slice key,
+                                                struct quo_slice *ret),
+                                   void *context);
 /* Returns the head of a run, which has head_len bytes. */
-struct quo_slice quo_merge_head(const struct quo_merge *merge, uint32_t run);
+struct quo_slice quo_merge_run_prefix(const struct quo_merge *merge, uint32_t run);
 /* Begins a run. Writes the key to seek to, at most QUO_STORAGE_KEY_MAX + 1 bytes, and returns its
  * length. */
-size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out);
+size_t quo_merge_begin_run(struct quo_merge *merge, uint32_t run, uint8_t *out);
 /* Returns whether the key is in the run with this head, and below the range's end. */
-bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head,
-                         struct quo_slice key);
+bool quo_merge_is_key_in_run(const struct quo_merge *merge, struct quo_slice head,
+                             struct quo_slice key);
 /* If this key of the run is in the filter's gap, writes the key at which the run continues,
- * as quo_merge_first does, and returns its length. Otherwise returns 0. */
-size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
+ * as quo_merge_begin_run does, and returns its length. Otherwise returns 0. */
+size_t quo_merge_key_after_gap(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
 /* Returns whether the range has no room for this key or any greater one, and if so sets `more`. */
-bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key);
+bool quo_merge_refuse_key_if_full(struct quo_merge *merge, struct quo_slice key);
 /* Offers an entry of the run. Returns false if the rest of the run is not needed. */
-bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_slice value);
+bool quo_merge_offer_entry(struct quo_merge *merge, struct quo_slice key, struct quo_slice value);
 /* Returns the key, without its head, at which the range was cut; empty if it was not. */
-struct quo_slice quo_merge_cut_at(const struct quo_merge *merge);
+struct quo_slice quo_merge_get_cutoff_key(const struct quo_merge *merge);
 /* If the range is full, cuts it at its greatest key, so that no run is read beyond that. Returns
  * whether this call cut it. */
 bool quo_merge_cut_if_full(struct quo_merge *merge);
 /* Ends the run with the filter's stand-in at this key. The run must have no more entries below
  * it. */
-void quo_merge_stand_in(struct quo_merge *merge, struct quo_slice key);
+void quo_merge_end_run_with_stand_in(struct quo_merge *merge, struct quo_slice key);
 /* Puts what was found into the range, in order. */
 void quo_merge_end(struct quo_merge *merge);
 

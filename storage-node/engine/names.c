@@ -87,7 +87,8 @@ static bool find_live_record(const struct name_reader *r, struct quo_slice name,
     return false;
 }
 
-/* Adds the name to the merge. Like quo_merge_add, returns false if no greater name is needed. */
+/* Adds the name to the merge. Like quo_merge_offer_entry, returns false if no greater name is
+ * needed. */
 static bool add_name_to_merge(const struct name_reader *r, struct quo_slice name,
                               const struct name_entry *place)
 {
@@ -98,8 +99,8 @@ static bool add_name_to_merge(const struct name_reader *r, struct quo_slice name
     memcpy(key + r->head.len, name.data, name.len);
     quo_put_u16(value, (uint16_t)place->tail.len);
     memcpy(value + 2, place->value.data, len);
-    return quo_merge_add(r->merge, quo_slice(key, r->head.len + name.len),
-                         quo_slice(value, 2 + len));
+    return quo_merge_offer_entry(r->merge, quo_slice(key, r->head.len + name.len),
+                                 quo_slice(value, 2 + len));
 }
 
 /* Takes the name that the cursor stands at, and moves past it. */
@@ -121,9 +122,11 @@ static void collect_name_and_advance(struct name_reader *r, struct quo_slice fou
         seek_past_name_prefix(r, name.len, name);
 }
 
-void quo_names_read(struct quo_merge *merge, uint32_t run, const struct quo_cursor *cursor)
+void quo_names_read_into_merge(struct quo_merge *merge, uint32_t run,
+                               const struct quo_cursor *cursor)
 {
-    struct name_reader r = {.merge = merge, .cursor = cursor, .head = quo_merge_head(merge, run)};
+    struct name_reader r = {
+        .merge = merge, .cursor = cursor, .head = quo_merge_run_prefix(merge, run)};
     const struct quo_slice lo = merge->range->lo, hi = merge->range->hi;
     struct name_entry place;
 

@@ -139,15 +139,16 @@ static void read_run(struct quo_ordered *family, struct quo_merge *merge, uint32
 {
     uint8_t from[QUO_STORAGE_KEY_MAX + 1];
     const struct quo_ordered_pair *pair =
-        quo_ordered_seek(family, quo_slice(from, quo_merge_first(merge, run, from)));
+        quo_ordered_seek(family, quo_slice(from, quo_merge_begin_run(merge, run, from)));
 
     while (pair != NULL &&
-           quo_merge_is_within(merge, quo_merge_head(merge, run), quo_pair_key(pair))) {
+           quo_merge_is_key_in_run(merge, quo_merge_run_prefix(merge, run), quo_pair_key(pair))) {
         const struct quo_shared *value = quo_pair_value(pair);
-        const size_t len = quo_merge_jump(merge, quo_pair_key(pair), from);
+        const size_t len = quo_merge_key_after_gap(merge, quo_pair_key(pair), from);
         if (len > 0)
             pair = quo_ordered_seek(family, quo_slice(from, len));
-        else if (quo_merge_add(merge, quo_pair_key(pair), quo_slice(value->bytes, value->len)))
+        else if (quo_merge_offer_entry(merge, quo_pair_key(pair),
+                                       quo_slice(value->bytes, value->len)))
             pair = quo_pair_next(pair);
         else
             return;
@@ -162,10 +163,10 @@ static void read_merged(struct quo_ordered *family, struct quo_range *range)
 
     if (!quo_merge_begin(&merge, range))
         return;
-    const bool needs_runs = quo_merge_look_up(&merge, place_find, &place);
+    const bool needs_runs = quo_merge_look_up_filter_keys(&merge, place_find, &place);
     for (uint32_t run = 0; needs_runs && run < range->head_count; run++) {
         if (range->names != NULL)
-            quo_names_read(&merge, run, &cursor);
+            quo_names_read_into_merge(&merge, run, &cursor);
         else
             read_run(family, &merge, run);
     }

@@ -2,7 +2,7 @@
 
 #define UNDER_WAY_MS 60000u
 
-uint64_t quo_grace_least_ms(const struct quo_map *map)
+uint64_t quo_grace_min_ms(const struct quo_map *map)
 {
     uint64_t least = QUO_MAX(QUO_HINT_TTL_MS, UNDER_WAY_MS);
 
@@ -15,5 +15,5 @@ uint64_t quo_grace_least_ms(const struct quo_map *map)
 
 uint64_t quo_grace_default_ms(const struct quo_map *map)
 {
-    return QUO_MAX(QUO_DELETE_GRACE_MS, quo_grace_least_ms(map) + QUO_HINT_TTL_MS);
+    return QUO_MAX(QUO_DELETE_GRACE_MS, quo_grace_min_ms(map) + QUO_HINT_TTL_MS);
 }

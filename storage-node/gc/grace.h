@@ -7,7 +7,7 @@
 /* Returns the milliseconds that the grace period must exceed: the life of a hint, which could
  * otherwise bring back a deleted key; twice any retention, so that no Idempotency-Key is forgotten
  * early; and a minute, for operations in progress. */
-uint64_t quo_grace_least_ms(const struct quo_map *map);
+uint64_t quo_grace_min_ms(const struct quo_map *map);
 
 /* Returns the default grace period, which is the same on all nodes with this map: a day, or more if
  * the map's retentions require it. */

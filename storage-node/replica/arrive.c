@@ -10,7 +10,7 @@ static bool list_has(const uint64_t *list, uint8_t count, uint64_t replica)
     return false;
 }
 
-bool quo_replica_comes(const struct quo_entry *entry, uint64_t self)
+bool quo_replica_is_joining(const struct quo_entry *entry, uint64_t self)
 {
     return list_has(entry->next, entry->n_next, self) && !list_has(entry->replicas, entry->n, self);
 }
@@ -24,23 +24,23 @@ static bool is_same_move_marked_gone(const struct quo_entry *previous, const str
            memcmp(previous->next, next->next, next->n_next * sizeof *next->next) == 0;
 }
 
-bool quo_replica_arrives(const struct quo_entry *previous, const struct quo_entry *next,
-                         uint64_t self)
+bool quo_replica_must_start_empty(const struct quo_entry *previous, const struct quo_entry *next,
+                                  uint64_t self)
 {
-    return quo_replica_comes(next, self) && !is_same_move_marked_gone(previous, next) &&
+    return quo_replica_is_joining(next, self) && !is_same_move_marked_gone(previous, next) &&
            !QUO_MUTANT(JOINS_WITH_LEFTOVERS);
 }
 
-bool quo_replica_fills(const struct quo_entry *entry, uint64_t self)
+bool quo_replica_must_fill(const struct quo_entry *entry, uint64_t self)
 {
-    return quo_replica_comes(entry, self) ||
-           (entry->state == QUO_ENTRY_JOINT && quo_entry_gains(entry, self));
+    return quo_replica_is_joining(entry, self) ||
+           (entry->state == QUO_ENTRY_JOINT && quo_entry_is_growth_replica(entry, self));
 }
 
-bool quo_replica_leaves_strays(const struct quo_entry *previous, const struct quo_entry *next,
-                               uint64_t self)
+bool quo_replica_is_growth_undone(const struct quo_entry *previous, const struct quo_entry *next,
+                                  uint64_t self)
 {
-    return quo_entry_gains(previous, self) && next->growth.ns != previous->growth.ns &&
+    return quo_entry_is_growth_replica(previous, self) && next->growth.ns != previous->growth.ns &&
            !QUO_MUTANT(STRAYS_STAY);
 }
 

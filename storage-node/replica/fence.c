@@ -50,7 +50,7 @@ struct quo_fence_verdict quo_replica_fence(const struct quo_entry *mine,
         QUO_PROBE(EPOCH_ADOPTED);
         verdict.adopt = true;
     }
-    if (!quo_entry_has(carried, self))
+    if (!quo_entry_has_replica(carried, self))
         verdict.status = QUO_NOT_REPLICA;
     return verdict;
 }

@@ -2,8 +2,8 @@
 
 #include "quorate/testpoints.h"
 
-bool quo_replica_knows(const struct quo_replica_view *view, enum quo_replica_op op,
-                       struct quo_version version, struct quo_version below)
+bool quo_replica_may_answer_in_hole(const struct quo_replica_view *view, enum quo_replica_op op,
+                                    struct quo_version version, struct quo_version below)
 {
     bool writes = op == QUO_OP_STORE || op == QUO_OP_ACC;
 
@@ -15,7 +15,7 @@ bool quo_replica_knows(const struct quo_replica_view *view, enum quo_replica_op 
 /* A completed write is on Ws replicas, so on at least Ws - 1 of the others, and any N - Ws + 1
  * others include one of those. But no other replica knows what this one promised, so in kinds with
  * promises all others must show what came of it. */
-uint8_t quo_heal_quorum(const struct quo_namespace *ns)
+uint8_t quo_heal_quorum_size(const struct quo_namespace *ns)
 {
     uint8_t others = (uint8_t)(ns->n - 1);
 
@@ -31,7 +31,8 @@ uint8_t quo_heal_quorum(const struct quo_namespace *ns)
  * this replica has lost, so a proposer must settle the key. The exception is Rs = N: then the
  * record's holder gave that promise too, so the other proposer has built on the record; and no
  * proposer could settle the key without this replica. */
-enum quo_heal quo_heal_judge(const struct quo_namespace *ns, const struct quo_heal_votes *votes)
+enum quo_heal quo_heal_choose_action(const struct quo_namespace *ns,
+                                     const struct quo_heal_votes *votes)
 {
     int newer = quo_version_compare(votes->newest, votes->held);
     bool chosen = votes->holders >= QUO_MIN(ns->ws, ns->n - 1) || ns->rs == ns->n;

@@ -11,12 +11,12 @@
 /* Returns whether the replica may judge and answer a request with this `version`. `below` is above
  * all lost versions and promises. So the replica can answer if it holds a record above `below`, or
  * if the request writes one. */
-bool quo_replica_knows(const struct quo_replica_view *view, enum quo_replica_op op,
-                       struct quo_version version, struct quo_version below);
+bool quo_replica_may_answer_in_hole(const struct quo_replica_view *view, enum quo_replica_op op,
+                                    struct quo_version version, struct quo_version below);
 
 /* Returns how many other replicas must answer so that one of them has every completed write, or
  * UINT8_MAX if such a write may be on none of them. */
-uint8_t quo_heal_quorum(const struct quo_namespace *ns);
+uint8_t quo_heal_quorum_size(const struct quo_namespace *ns);
 
 /* The versions that the replicas hold of one key. */
 struct quo_heal_votes {
@@ -31,7 +31,8 @@ enum quo_heal {
     QUO_HEAL_DROP,   /* what is left here was deleted everywhere */
     QUO_HEAL_SETTLE, /* nobody can tell which record was chosen: a proposer has to decide */
 };
-enum quo_heal quo_heal_judge(const struct quo_namespace *ns, const struct quo_heal_votes *votes);
+enum quo_heal quo_heal_choose_action(const struct quo_namespace *ns,
+                                     const struct quo_heal_votes *votes);
 
 /* Carries out that decision. It replaces the remaining record by the others', unless a newer one
  * has arrived meanwhile; with a `record_size` of 0, it drops exactly that version. In kinds with

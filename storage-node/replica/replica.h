@@ -49,16 +49,16 @@ bool quo_replica_unmoved(const struct quo_entry *entry, const struct quo_entry *
 
 /* Who comes (arrive.c): [J1]. Whether `self` is one that the partition is
  * moved to. */
-bool quo_replica_comes(const struct quo_entry *entry, uint64_t self);
+bool quo_replica_is_joining(const struct quo_entry *entry, uint64_t self);
 /* And whether it has to begin with nothing when `next` comes after `previous` (epoch 0: there was
  * none): what it holds is from an earlier membership, or from a move that was taken back. */
-bool quo_replica_arrives(const struct quo_entry *previous, const struct quo_entry *next,
-                         uint64_t self);
+bool quo_replica_must_start_empty(const struct quo_entry *previous, const struct quo_entry *next,
+                                  uint64_t self);
 /* Returns whether this replica must copy the others' records, in a move or in a growth. */
-bool quo_replica_fills(const struct quo_entry *entry, uint64_t self);
+bool quo_replica_must_fill(const struct quo_entry *entry, uint64_t self);
 /* Returns whether `next` takes back a growth for which this replica has copied records [K9]. */
-bool quo_replica_leaves_strays(const struct quo_entry *previous, const struct quo_entry *next,
-                               uint64_t self);
+bool quo_replica_is_growth_undone(const struct quo_entry *previous, const struct quo_entry *next,
+                                  uint64_t self);
 /* Returns how many replicas, from the start of the list, have the records that new ones copy. */
 uint8_t quo_replica_count_sources(const struct quo_entry *entry);
 
@@ -132,7 +132,7 @@ struct quo_replica_verdict quo_replica_query(const struct quo_replica_view *view
  * (api/protocol/catching-up.md, "Boots"). It only receives copies from other nodes, and its
  * promises will no longer count when it votes again. So neither a promise nor a gate refuses a
  * write, and any record that the others have dropped may be dropped here. */
-struct quo_replica_view quo_replica_unbound(const struct quo_replica_view *view);
+struct quo_replica_view quo_replica_nonvoting_view(const struct quo_replica_view *view);
 
 /* Whether a STORE may bring this record: made by a blind write, with no past of its own. What a
  * read-modify-write made is relayed by its own message, never by STORE (store.c:

@@ -1,6 +1,6 @@
 #include "storage-node/replica/replica.h"
 
-struct quo_replica_view quo_replica_unbound(const struct quo_replica_view *view)
+struct quo_replica_view quo_replica_nonvoting_view(const struct quo_replica_view *view)
 {
     struct quo_replica_view unbound = *view;
     unbound.promised = view->blind ? QUO_VERSION_NONE : view->version;

@@ -61,14 +61,14 @@ static void put_promise(struct quo_group *group, const struct quo_data_request *
     uint8_t promised[QUO_VERSION_SIZE];
     if (verdict->promise == QUO_PROMISE_CLEAR) {
         quo_group_delete(group, QUO_FAMILY_PROMISE, request->key);
-        quo_promises_end(promises, request->key, all);
+        quo_promises_drop_if_superseded(promises, request->key, all);
         return;
     }
-    if (request->op == QUO_OP_ACC && quo_horizon_promise_next(group, request))
+    if (request->op == QUO_OP_ACC && quo_horizon_try_promise_next(group, request))
         return;
     quo_version_encode(kept, promised);
     quo_group_put(group, QUO_FAMILY_PROMISE, request->key, quo_slice(promised, sizeof promised));
-    quo_promises_replace(promises, request->key, kept, group->sequence);
+    quo_promises_mark_being_replaced(promises, request->key, kept, group->sequence);
     group->promises++;
 }
 
@@ -112,10 +112,11 @@ static void note_hashes(const struct quo_server *server, const struct quo_data_r
 {
     if (server->mesh == NULL)
         return; /* there is nobody to compare with */
-    unsynced->before = held->older != NULL ? held->older->after
-                                           : quo_share_of(request->key, held->found->record.bytes);
-    unsynced->after =
-        unsynced->brings_record ? quo_share_of(request->key, request->record) : unsynced->before;
+    unsynced->before = held->older != NULL
+                           ? held->older->after
+                           : quo_share_of_record(request->key, held->found->record.bytes);
+    unsynced->after = unsynced->brings_record ? quo_share_of_record(request->key, request->record)
+                                              : unsynced->before;
     if (QUO_MUTANT(TREE_MISSES_DELETE) && has_flag(request->record, QUO_RECORD_TOMBSTONE))
         unsynced->after = unsynced->before;
     if (QUO_MUTANT(TREE_MISSES_OVERWRITE) && unsynced->brings_record)
@@ -208,7 +209,7 @@ static bool give_promise(struct quo_server *server, const struct quo_data_reques
                          const struct quo_replica_verdict *verdict, const struct quo_held *held,
                          struct quo_group **ret_holder)
 {
-    if (quo_horizon_promise(server, request, ret_holder))
+    if (quo_horizon_try_promise(server, request, ret_holder))
         return true;
     const struct quo_unsynced *promised = quo_apply_append(server, request, verdict, held);
     if (promised == NULL)
@@ -280,10 +281,10 @@ static struct quo_held show_bounds(const struct quo_server *server,
 {
     struct quo_held shown = *held;
     *view = *held->view;
-    quo_partition_show_floors(server, request->partition, view);
-    quo_horizon_show(server, request, view);
+    quo_partition_add_floors_to_view(server, request->partition, view);
+    quo_horizon_add_to_view(server, request, view);
     if (server->partitions[request->partition].has_forgotten)
-        *view = quo_replica_unbound(view);
+        *view = quo_replica_nonvoting_view(view);
     /* The gate would keep a new replica from copying the namespace's older records [K7]. */
     if (request->op == QUO_OP_ACC && quo_partition_fills(server, request) &&
         quo_request_is_from_node(server, request->peer))
@@ -300,7 +301,7 @@ void quo_apply(struct quo_server *server, const struct quo_data_request *request
 {
     struct quo_replica_view view;
     const struct quo_held shown = show_bounds(server, request, came, &view), *held = &shown;
-    if (!quo_holes_let(server, request, held->view)) {
+    if (!quo_holes_may_answer_request(server, request, held->view)) {
         quo_reply_refusal(server, request, QUO_CORRUPT);
         return;
     }

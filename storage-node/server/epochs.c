@@ -10,7 +10,7 @@ static void put_entry(struct quo_group *group, uint16_t partition, const struct 
     quo_put_u16(key + QUO_EPOCH_PREFIX_LEN, partition);
     quo_entry_encode(entry, value);
     quo_group_put(group, QUO_FAMILY_META, quo_slice(key, sizeof key),
-                  quo_slice(value, quo_entry_size(entry)));
+                  quo_slice(value, quo_entry_encoded_size(entry)));
 }
 
 struct quo_fence_verdict quo_epochs_fence(const struct quo_server *server, uint32_t partition,
@@ -31,7 +31,8 @@ bool quo_epochs_read_former(const struct quo_server *server, const struct quo_da
 {
     const struct quo_entry *former = server->partitions[request->partition].former;
     return former != NULL && request->op == QUO_OP_QUERY && request->count_max == 0 &&
-           quo_entry_equal(former, &request->entry) && quo_entry_has(former, server->replica);
+           quo_entry_equal(former, &request->entry) &&
+           quo_entry_has_replica(former, server->replica);
 }
 
 enum quo_status quo_epochs_start(struct quo_server *server)
@@ -55,7 +56,7 @@ enum quo_status quo_epochs_start(struct quo_server *server)
 enum quo_status quo_epochs_adopt(struct quo_server *server, uint16_t partition,
                                  const struct quo_entry *entry)
 {
-    size_t need = sizeof(struct quo_adoption) + QUO_EPOCH_KEY_LEN + quo_entry_size(entry);
+    size_t need = sizeof(struct quo_adoption) + QUO_EPOCH_KEY_LEN + quo_entry_encoded_size(entry);
     enum quo_status status = quo_request_may_write(server, need);
     if (status != QUO_OK)
         return status;
@@ -95,7 +96,7 @@ void quo_epochs_settle(struct quo_group *group)
             ours->adopting = NULL;
     }
     if (group->adoptions != NULL)
-        quo_follow_settle(server);
+        quo_follow_on_entries_stored(server);
     if (!group->starts)
         return;
     for (uint32_t i = 0; i < server->partition_count; i++)
@@ -110,7 +111,7 @@ void quo_epochs_revert(struct quo_group *group)
         struct quo_partition *ours = &server->partitions[at->partition];
         ours->adopting = NULL;
         ours->former = NULL;
-        quo_follow_want(server, at->partition, &ours->entry);
+        quo_follow_retry_entry_later(server, at->partition, &ours->entry);
         /* Of several lost adoptions of one partition the oldest knows what is on disk. */
         if (at->previous.epoch < ours->entry.epoch) {
             ours->entry = at->previous;

@@ -45,7 +45,7 @@ static bool load_entry_or_horizon(void *context, struct quo_slice key, struct qu
     struct quo_server *server = opening->server;
     struct quo_entry entry;
     if (quo_slice_equal(key, quo_slice_of(QUO_HORIZON_KEY)))
-        return quo_horizon_read(&server->horizon, value) == QUO_OK ||
+        return quo_horizon_decode(&server->horizon, value) == QUO_OK ||
                fail_open(opening, QUO_CORRUPT, "the stored horizon of promises cannot be read");
     if (key.len != QUO_EPOCH_KEY_LEN || quo_entry_decode(value, &entry) != QUO_OK)
         return fail_open(opening, QUO_CORRUPT,
@@ -65,7 +65,7 @@ static const char *name_missing_replica(const struct quo_map *map, const struct 
                                         const struct quo_entry *without, char out[17])
 {
     for (uint8_t i = 0; i < with->n; i++) {
-        if (quo_entry_has(without, with->replicas[i]))
+        if (quo_entry_has_replica(without, with->replicas[i]))
             continue;
         const int node = quo_map_node(map, with->replicas[i]);
         snprintf(out, 17, "%016" PRIx64, with->replicas[i]);
@@ -88,7 +88,7 @@ static bool keeps_acked_writes(const struct quo_map *map, const struct quo_entry
         uint8_t gone = 0;
         memcpy(first.replicas, next->replicas, ns->n * sizeof *next->replicas);
         for (uint8_t at = 0; at < ns->n; at++)
-            gone += !quo_entry_has(&first, ours->replicas[at]);
+            gone += !quo_entry_has_replica(&first, ours->replicas[at]);
         if (gone >= ns->ws)
             return false;
     }
@@ -138,8 +138,8 @@ static bool check_and_adopt_map_entry(struct epochs_load *opening, uint32_t part
     }
     if (server->replaced != NULL)
         server->replaced[partition] = ours->entry;
-    ours->has_leftovers = quo_replica_arrives(&ours->entry, from_map, server->replica);
-    ours->has_strays = quo_replica_leaves_strays(&ours->entry, from_map, server->replica);
+    ours->has_leftovers = quo_replica_must_start_empty(&ours->entry, from_map, server->replica);
+    ours->has_strays = quo_replica_is_growth_undone(&ours->entry, from_map, server->replica);
     ours->entry = *from_map;
     ours->unstored = true;
     return true;
@@ -161,8 +161,8 @@ static enum quo_status check_and_adopt_map(struct epochs_load *opening)
     return opening->status;
 }
 
-enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map *map, char *why,
-                                size_t why_size)
+enum quo_status quo_epochs_load_and_adopt_map(struct quo_server *server, const struct quo_map *map,
+                                              char *why, size_t why_size)
 {
     static const uint8_t past_prefix[] = {'e', 'p', 'o', 'c', 'h' + 1};
     struct epochs_load opening = {
@@ -175,7 +175,7 @@ enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map 
         snprintf(why, why_size, "the stored epochs cannot be read: %s", quo_status_text(status));
         return status;
     }
-    quo_horizon_open(server);
+    quo_horizon_apply_to_partitions(server);
     return check_and_adopt_map(&opening);
 }
 
@@ -213,7 +213,7 @@ enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_m
     if (server == NULL)
         return QUO_NO_MEMORY;
     server->store = store;
-    const enum quo_status status = quo_epochs_open(server, map, why, why_size);
+    const enum quo_status status = quo_epochs_load_and_adopt_map(server, map, why, why_size);
     free_stub_server(server);
     return status;
 }

@@ -26,7 +26,7 @@ static void add_namespace(struct quo_server *server, const struct quo_namespace 
     server->namespaces[at] = &server->namespaces_known[server->namespace_count++];
 }
 
-void quo_follow_namespaces(struct quo_server *server, const struct quo_map *map)
+void quo_follow_adopt_namespaces(struct quo_server *server, const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         struct quo_namespace *known = find_namespace(server, map->namespaces[i].id);
@@ -46,7 +46,8 @@ void quo_follow_namespaces(struct quo_server *server, const struct quo_map *map)
 /* Schedules a retry for a map's entry that could not be adopted. Requests carry entries too, so
  * this is not needed for safety, but the mover waits until the entry is stored. */
 
-void quo_follow_want(struct quo_server *server, uint32_t partition, const struct quo_entry *entry)
+void quo_follow_retry_entry_later(struct quo_server *server, uint32_t partition,
+                                  const struct quo_entry *entry)
 {
     if (server->followed.digest == 0)
         return;
@@ -63,10 +64,10 @@ static void adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
     if (entry->epoch > server->partitions[partition].entry.epoch &&
         quo_epochs_fence(server, partition, entry).adopt &&
         quo_epochs_adopt(server, (uint16_t)partition, entry) != QUO_OK)
-        quo_follow_want(server, partition, entry);
+        quo_follow_retry_entry_later(server, partition, entry);
 }
 
-void quo_follow_settle(struct quo_server *server)
+void quo_follow_on_entries_stored(struct quo_server *server)
 {
     if (server->stored.epoch == server->followed.epoch || server->wanted != NULL)
         return;
@@ -85,7 +86,7 @@ static void adopt_map_entries(struct quo_server *server, const struct quo_map *m
             adopt_entry_if_newer(server, i, &map->entries[i]);
         QUO_TASKS_CALL(server, map_followed, server);
     }
-    quo_follow_settle(server);
+    quo_follow_on_entries_stored(server);
 }
 
 void quo_follow_end_turn(struct quo_server *server)
@@ -97,7 +98,7 @@ void quo_follow_end_turn(struct quo_server *server)
     for (uint32_t i = 0; i < server->partition_count; i++)
         adopt_entry_if_newer(server, i, &wanted[i]);
     free(wanted);
-    quo_follow_settle(server);
+    quo_follow_on_entries_stored(server);
 }
 
 uint64_t quo_follow_deadline(const struct quo_server *server)
@@ -110,7 +111,7 @@ void quo_server_follow_map(struct quo_server *server, const struct quo_map *map,
                            uint64_t delete_grace_ms)
 {
     const uint32_t count = server->namespace_count;
-    quo_follow_namespaces(server, map);
+    quo_follow_adopt_namespaces(server, map);
     const struct quo_map_change change = {
         .map = map,
         .delete_grace_ms = delete_grace_ms,

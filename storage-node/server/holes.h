@@ -33,11 +33,12 @@ static inline struct quo_slice quo_lost_hi(const struct quo_lost *lost)
 }
 
 /* Returns whether the replica may judge the request despite its holes, given the key's view. */
-bool quo_holes_let(const struct quo_server *server, const struct quo_data_request *request,
-                   const struct quo_replica_view *view);
+bool quo_holes_may_answer_request(const struct quo_server *server,
+                                  const struct quo_data_request *request,
+                                  const struct quo_replica_view *view);
 /* Returns the hole with the lowest start that overlaps [lo, hi), or NULL. */
-const struct quo_lost *quo_holes_between(const struct quo_server *server, struct quo_slice lo,
-                                         struct quo_slice hi);
-bool quo_holes_in_partition(const struct quo_server *server, uint32_t partition);
+const struct quo_lost *quo_holes_first_in_range(const struct quo_server *server,
+                                                struct quo_slice lo, struct quo_slice hi);
+bool quo_holes_has_any_in_partition(const struct quo_server *server, uint32_t partition);
 
 #endif

@@ -9,7 +9,7 @@
 
 /* At the start */
 
-enum quo_status quo_horizon_read(struct quo_horizon *horizon, struct quo_slice value)
+enum quo_status quo_horizon_decode(struct quo_horizon *horizon, struct quo_slice value)
 {
     if (value.len != VALUE_LEN)
         return QUO_CORRUPT;
@@ -20,11 +20,11 @@ enum quo_status quo_horizon_read(struct quo_horizon *horizon, struct quo_slice v
 /* After a crash, everything up to the horizon counts as promised [U2]. Partitions that this replica
  * is joining are exempt: their promises were all written, and it must still copy records older than
  * the crash. */
-void quo_horizon_open(struct quo_server *server)
+void quo_horizon_apply_to_partitions(struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->partition_count && !QUO_MUTANT(HORIZON_FORGOTTEN); i++) {
         struct quo_partition *partition = &server->partitions[i];
-        if (!quo_replica_comes(&partition->entry, server->replica))
+        if (!quo_replica_is_joining(&partition->entry, server->replica))
             partition->horizon = server->horizon.stored;
     }
 }
@@ -38,7 +38,7 @@ static uint64_t highest_crash_horizon(const struct quo_server *server)
     return highest;
 }
 
-bool quo_horizon_is_far(const struct quo_server *server)
+bool quo_horizon_is_too_far_ahead(const struct quo_server *server)
 {
     const struct quo_version horizon = {.hlc = highest_crash_horizon(server)};
     return quo_version_ms(horizon) > quo_wall_ms(server->env) + QUO_SKEW_MAX_MS;
@@ -51,8 +51,8 @@ static struct quo_version horizon_as_version(uint64_t hlc)
     return hlc == 0 ? QUO_VERSION_NONE : (struct quo_version){.hlc = hlc, .node = UINT64_MAX};
 }
 
-void quo_horizon_show(const struct quo_server *server, const struct quo_data_request *request,
-                      struct quo_replica_view *view)
+void quo_horizon_add_to_view(const struct quo_server *server,
+                             const struct quo_data_request *request, struct quo_replica_view *view)
 {
     if (!quo_replica_kind_promises(request->ns->kind))
         return;
@@ -86,7 +86,7 @@ static bool may_promise_in_memory(const struct quo_server *server, uint32_t part
                                   struct quo_version ballot)
 {
     return server->pause == QUO_OK && !server->failed && !server->horizon.is_left &&
-           !quo_replica_fills(&server->partitions[partition].entry, server->replica) &&
+           !quo_replica_must_fill(&server->partitions[partition].entry, server->replica) &&
            quo_version_ms(ballot) <= quo_wall_ms(server->env) + QUO_HORIZON_AHEAD_MS;
 }
 
@@ -100,8 +100,8 @@ static bool keep_promise_in_memory(struct quo_server *server, struct quo_slice k
     return true;
 }
 
-bool quo_horizon_promise(struct quo_server *server, const struct quo_data_request *request,
-                         struct quo_group **ret_holder)
+bool quo_horizon_try_promise(struct quo_server *server, const struct quo_data_request *request,
+                             struct quo_group **ret_holder)
 {
     struct quo_horizon *horizon = &server->horizon;
     const uint64_t hlc = request->version.hlc;
@@ -118,7 +118,7 @@ bool quo_horizon_promise(struct quo_server *server, const struct quo_data_reques
     return true;
 }
 
-bool quo_horizon_promise_next(struct quo_group *group, const struct quo_data_request *request)
+bool quo_horizon_try_promise_next(struct quo_group *group, const struct quo_data_request *request)
 {
     struct quo_server *server = group->server;
     if (!may_promise_in_memory(server, request->partition, request->next) ||
@@ -141,7 +141,7 @@ static void persist_promise(struct quo_group *group, struct quo_promised *promis
                       quo_slice(value, sizeof value));
         group->promises++;
     }
-    quo_promises_write(&group->server->horizon.promises, promised, group->sequence);
+    quo_promises_mark_being_written(&group->server->horizon.promises, promised, group->sequence);
 }
 
 /* Promises from before this replica joined the partition are dropped with the other leftovers. */
@@ -168,7 +168,7 @@ static void persist_old_promises(struct quo_group *group)
 
 /* Under load, groups advance the horizon before a PREP has to wait for it [U1]. A later group
  * always has the higher horizon. */
-void quo_horizon_commit(struct quo_group *group)
+void quo_horizon_add_to_group(struct quo_group *group)
 {
     const struct quo_horizon *horizon = &group->server->horizon;
     persist_old_promises(group);
@@ -178,33 +178,33 @@ void quo_horizon_commit(struct quo_group *group)
 }
 
 /* A record made by consensus replaces the promises up to its version [U3]. */
-void quo_horizon_settle(const struct quo_group *group)
+void quo_horizon_on_group_stored(const struct quo_group *group)
 {
     struct quo_horizon *horizon = &group->server->horizon;
     if (group->has_horizon)
         horizon->stored = group->horizon;
     if (horizon->group == group)
         horizon->group = NULL;
-    quo_promises_settle(&horizon->promises, group->sequence);
+    quo_promises_drop_stored(&horizon->promises, group->sequence);
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
         if (at->brings_record && !at->view.blind)
-            quo_promises_end(&horizon->promises, at->entry.key, at->view.version);
+            quo_promises_drop_if_superseded(&horizon->promises, at->entry.key, at->view.version);
 }
 
-void quo_horizon_revert(struct quo_server *server)
+void quo_horizon_on_commit_failed(struct quo_server *server)
 {
     struct quo_horizon *horizon = &server->horizon;
     horizon->coming = horizon->stored;
     horizon->group = NULL;
-    quo_promises_revert(&horizon->promises);
+    quo_promises_on_commit_failed(&horizon->promises);
 }
 
-void quo_horizon_forget(struct quo_server *server, uint32_t partition)
+void quo_horizon_forget_partition(struct quo_server *server, uint32_t partition)
 {
     if (QUO_MUTANT(HORIZON_OUTLIVES_EMPTYING))
         return;
     server->partitions[partition].horizon = 0;
-    quo_promises_forget(&server->horizon.promises, partition);
+    quo_promises_forget_partition(&server->horizon.promises, partition);
 }
 
 /* At the end */
@@ -220,7 +220,7 @@ static bool persist_all_promises(struct quo_server *server)
         if (group == NULL)
             return false;
         if (is_stale_promise(server, oldest))
-            quo_promises_end(promises, oldest->entry.key, oldest->promised);
+            quo_promises_drop_if_superseded(promises, oldest->entry.key, oldest->promised);
         else
             persist_promise(group, oldest);
     }

@@ -28,36 +28,36 @@ struct quo_horizon {
 #define QUO_HORIZON_KEY "epoch horizon"
 
 /* Decodes the value stored under that key. Returns QUO_OK or QUO_CORRUPT. */
-enum quo_status quo_horizon_read(struct quo_horizon *horizon, struct quo_slice value);
+enum quo_status quo_horizon_decode(struct quo_horizon *horizon, struct quo_slice value);
 /* Applies the stored horizon to the partitions. Call it at start-up, after loading their
  * entries. */
-void quo_horizon_open(struct quo_server *server);
+void quo_horizon_apply_to_partitions(struct quo_server *server);
 
 /* Returns whether the horizon of a crash is above every ballot that the clock allows, so that the
  * replica can accept nothing until the clock catches up. */
-bool quo_horizon_is_far(const struct quo_server *server);
+bool quo_horizon_is_too_far_ahead(const struct quo_server *server);
 
 /* Adds the key's promise in memory, and the horizon of a crash, to its view. */
-void quo_horizon_show(const struct quo_server *server, const struct quo_data_request *request,
-                      struct quo_replica_view *view);
+void quo_horizon_add_to_view(const struct quo_server *server,
+                             const struct quo_data_request *request, struct quo_replica_view *view);
 
 /* Promises the ballot of a PREP in memory. Returns false, with nothing changed, if it has to be
  * written. *ret_holder: the group that the answer has to wait for; NULL: none. */
-bool quo_horizon_promise(struct quo_server *server, const struct quo_data_request *request,
-                         struct quo_group **ret_holder);
+bool quo_horizon_try_promise(struct quo_server *server, const struct quo_data_request *request,
+                             struct quo_group **ret_holder);
 /* Promises the next ballot of an ACC in memory. The answer waits for this group, which stores the
  * record. Returns false, with nothing changed, if the promise has to be written. */
-bool quo_horizon_promise_next(struct quo_group *group, const struct quo_data_request *request);
+bool quo_horizon_try_promise_next(struct quo_group *group, const struct quo_data_request *request);
 
 /* Adds overdue promises, and a new horizon if needed, to a group that is about to be committed. */
-void quo_horizon_commit(struct quo_group *group);
+void quo_horizon_add_to_group(struct quo_group *group);
 /* Call this when the group is on disk. */
-void quo_horizon_settle(const struct quo_group *group);
+void quo_horizon_on_group_stored(const struct quo_group *group);
 /* Call this when a commit has failed, and all groups that were not yet on disk are discarded. */
-void quo_horizon_revert(struct quo_server *server);
+void quo_horizon_on_commit_failed(struct quo_server *server);
 
 /* Drops the horizon and the promises of a partition that has been emptied. */
-void quo_horizon_forget(struct quo_server *server, uint32_t partition);
+void quo_horizon_forget_partition(struct quo_server *server, uint32_t partition);
 
 /* Once a stopping server takes no more writes, writes all promises and removes the horizon [U5]. */
 void quo_horizon_end_turn(struct quo_server *server);

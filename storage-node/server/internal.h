@@ -354,7 +354,7 @@ static inline bool quo_partition_has_leftovers(const struct quo_server *server, 
     const struct quo_partition *ours = &server->partitions[partition];
 
     return ours->has_leftovers ||
-           (ours->has_strays && quo_entry_gains(&ours->entry, server->replica));
+           (ours->has_strays && quo_entry_is_growth_replica(&ours->entry, server->replica));
 }
 /* Returns whether the request's namespace is being copied to this replica. */
 static inline bool quo_partition_fills(const struct quo_server *server,
@@ -363,14 +363,15 @@ static inline bool quo_partition_fills(const struct quo_server *server,
     const struct quo_entry *entry = &server->partitions[request->partition].entry;
 
     return entry->growth.ns == request->ns->id && entry->state == QUO_ENTRY_JOINT &&
-           quo_entry_gains(entry, server->replica);
+           quo_entry_is_growth_replica(entry, server->replica);
 }
 /* Whether the request may be answered as any: the partition votes, or the request is of a node or
  * our own and no leftovers are in the way. */
-bool quo_partition_votes(const struct quo_server *server, const struct quo_data_request *request);
+bool quo_partition_may_answer_request(const struct quo_server *server,
+                                      const struct quo_data_request *request);
 /* What the floors of the partition say, for a view of one of its keys. */
-void quo_partition_show_floors(const struct quo_server *server, uint32_t partition,
-                               struct quo_replica_view *view);
+void quo_partition_add_floors_to_view(const struct quo_server *server, uint32_t partition,
+                                      struct quo_replica_view *view);
 
 /* What is promised beside the record is kept apart from it, and shown with it. */
 static inline void quo_view_add_promise(struct quo_replica_view *view, struct quo_version promised)
@@ -400,8 +401,8 @@ struct quo_slice quo_slot_note_key(struct quo_slice slot_key, const struct quo_o
 /* scan.c */
 quo_message_fn quo_handle_scan, quo_handle_scan_live;
 /* Handles one of these, or a QUERY, as of a snapshot; of none: as of now. */
-void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
-                   const struct quo_msg_as_of *question);
+void quo_scan_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                             const struct quo_msg_as_of *question);
 /* Decodes any of these as a SCAN_LIVE, with `count_max` 0 for a QUERY. Returns false if it is
  * malformed. */
 bool quo_scan_decode(const struct quo_msg_as_of *question, struct quo_msg_scan_live *ret);
@@ -506,11 +507,12 @@ void quo_reading_free_all(struct quo_server *server);
 /* follow.c */
 
 /* Takes up the map's namespaces: the new ones, and what has changed of the others. */
-void quo_follow_namespaces(struct quo_server *server, const struct quo_map *map);
+void quo_follow_adopt_namespaces(struct quo_server *server, const struct quo_map *map);
 /* The entry could not be written, and will be tried again. */
-void quo_follow_want(struct quo_server *server, uint32_t partition, const struct quo_entry *entry);
+void quo_follow_retry_entry_later(struct quo_server *server, uint32_t partition,
+                                  const struct quo_entry *entry);
 /* Entries have come to the disk: perhaps the last ones of a map. */
-void quo_follow_settle(struct quo_server *server);
+void quo_follow_on_entries_stored(struct quo_server *server);
 void quo_follow_end_turn(struct quo_server *server);
 uint64_t quo_follow_deadline(const struct quo_server *server);
 
@@ -522,8 +524,8 @@ uint64_t quo_follow_deadline(const struct quo_server *server);
 #define QUO_EPOCH_KEY_LEN (QUO_EPOCH_PREFIX_LEN + 2)
 
 /* Reads the stored entries and marks what the map has newer. As quo_server_new. */
-enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map *map, char *why,
-                                size_t why_size);
+enum quo_status quo_epochs_load_and_adopt_map(struct quo_server *server, const struct quo_map *map,
+                                              char *why, size_t why_size);
 /* Gathers the marked entries into a group, or serves at once when there are none.
  * QUO_OK or QUO_NO_MEMORY. */
 enum quo_status quo_epochs_start(struct quo_server *server);
@@ -547,18 +549,19 @@ void quo_epochs_revert(struct quo_group *group);
 
 quo_message_fn quo_handle_list, quo_handle_names;
 /* Handles one of these as of a snapshot; of none: as of now. */
-void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
-                   const struct quo_msg_as_of *question);
+void quo_list_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                             const struct quo_msg_as_of *question);
 /* Admits CHANGES by the rules for LIST; `entries` is the proxy's digest, and `snapshot` may be
  * NULL. Returns false if it was refused and answered. */
-bool quo_list_admit(struct quo_server *server, uint64_t peer, uint64_t id,
-                    const struct quo_msg_changes *asked, uint64_t entries,
-                    struct quo_snapshot *snapshot);
+bool quo_list_admit_changes_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                    const struct quo_msg_changes *asked, uint64_t entries,
+                                    struct quo_snapshot *snapshot);
 /* Decodes either of these as a LIST. Returns false if it is malformed. */
-bool quo_list_decode(const struct quo_msg_as_of *question, struct quo_msg_list *ret);
-void quo_list_refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status);
+bool quo_list_decode_request(const struct quo_msg_as_of *question, struct quo_msg_list *ret);
+void quo_list_refuse_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                             enum quo_status status);
 /* Nobody waits any more for those of this peer, or for those whose time is over. */
-void quo_lists_abandon(struct quo_server *server, uint64_t peer);
+void quo_lists_abandon_for_peer(struct quo_server *server, uint64_t peer);
 void quo_lists_end_turn(struct quo_server *server);
 void quo_lists_free(struct quo_server *server);
 
@@ -566,7 +569,7 @@ void quo_lists_free(struct quo_server *server);
 
 quo_message_fn quo_handle_watch;
 /* The group is on disk: tells those who watch its keys. */
-void quo_watches_committed(struct quo_group *group);
+void quo_watches_notify_for_group(struct quo_group *group);
 void quo_watches_free(struct quo_server *server);
 
 #endif

@@ -35,7 +35,7 @@ static bool decode_item(const struct quo_range *range, const struct quo_range_en
     quo_scan_item_of(key, &record, ret);
     ret->value_len = value_len;
     ret->flags &= (uint8_t)~QUO_RECORD_FLAGS_HELD;
-    if (quo_passing_shows_intent(range, record.flags))
+    if (quo_passing_is_intent_visible(range, record.flags))
         ret->flags |= QUO_RECORD_INTENT;
     if (entry->value_len <= value_max && entry->value_len == entry->value.len &&
         record.intent.len == 0)
@@ -43,8 +43,8 @@ static bool decode_item(const struct quo_range *range, const struct quo_range_en
     return true;
 }
 
-enum quo_status quo_items_measure(const struct quo_range *range, uint32_t value_max,
-                                  struct quo_items_page *ret)
+enum quo_status quo_items_measure_page(const struct quo_range *range, uint32_t value_max,
+                                       struct quo_items_page *ret)
 {
     struct quo_range_entry entry;
     struct quo_scan_item item;
@@ -65,8 +65,8 @@ enum quo_status quo_items_measure(const struct quo_range *range, uint32_t value_
     return QUO_OK;
 }
 
-void quo_items_fill(const struct quo_range *range, uint32_t value_max,
-                    const struct quo_items_page *page, uint8_t *out)
+void quo_items_encode_page(const struct quo_range *range, uint32_t value_max,
+                           const struct quo_items_page *page, uint8_t *out)
 {
     struct quo_range_entry entry;
     struct quo_scan_item item;

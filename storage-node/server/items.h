@@ -13,10 +13,10 @@ struct quo_items_page {
 
 /* Measures the page. Items include the bytes of records up to `value_max`, except for a record that
  * would fit in no reply. Returns QUO_OK or QUO_CORRUPT. */
-enum quo_status quo_items_measure(const struct quo_range *range, uint32_t value_max,
-                                  struct quo_items_page *ret);
+enum quo_status quo_items_measure_page(const struct quo_range *range, uint32_t value_max,
+                                       struct quo_items_page *ret);
 /* Writes page->size bytes. */
-void quo_items_fill(const struct quo_range *range, uint32_t value_max,
-                    const struct quo_items_page *page, uint8_t *out);
+void quo_items_encode_page(const struct quo_range *range, uint32_t value_max,
+                           const struct quo_items_page *page, uint8_t *out);
 
 #endif

@@ -44,7 +44,7 @@ static bool holds_partition(const struct quo_server *server, uint32_t partition,
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
 
-    return quo_entry_holds(entry, server->replica, quo_entry_count_holders(entry, ns));
+    return quo_entry_has_in_first_n(entry, server->replica, quo_entry_count_holders(entry, ns));
 }
 
 /* Refuses with WRONG_EPOCH and this node's entries, so that the proxy can update its own. */
@@ -56,7 +56,7 @@ static void reply_wrong_epoch(struct quo_server *server, const struct quo_key_li
 
     for (uint32_t i = 0; entries != NULL && i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        const size_t size = PARTITION_SIZE + quo_entry_size(entry);
+        const size_t size = PARTITION_SIZE + quo_entry_encoded_size(entry);
         if (!holds_partition(server, i, ns) || 1 + size > QUO_LIST_ENTRIES_MAX - len)
             continue;
         entries[len] = (uint8_t)size;
@@ -77,7 +77,7 @@ static bool votes_in_partition(const struct quo_server *server, uint64_t peer, u
     const struct quo_data_request query = {
         .peer = peer, .op = QUO_OP_QUERY, .partition = (uint16_t)partition};
 
-    return quo_partition_votes(server, &query);
+    return quo_partition_may_answer_request(server, &query);
 }
 
 static enum quo_status check_partitions_listable(const struct quo_server *server,
@@ -101,7 +101,7 @@ static enum quo_status check_partitions_listable(const struct quo_server *server
         if (server->partitions[i].adopting != NULL)
             return QUO_WRONG_EPOCH;
         if (!is_judged)
-            digest = quo_entry_digest(digest, (uint16_t)i, entry);
+            digest = quo_entry_add_to_digest(digest, (uint16_t)i, entry);
     }
     const bool is_same = is_judged || digest == list->entries;
     return is_same || QUO_MUTANT(LIST_OF_ANY_EPOCH) ? QUO_OK : QUO_WRONG_EPOCH;
@@ -129,9 +129,9 @@ static bool admit_or_refuse_list(struct quo_server *server, struct quo_key_list 
     return status == QUO_OK;
 }
 
-bool quo_list_admit(struct quo_server *server, uint64_t peer, uint64_t id,
-                    const struct quo_msg_changes *asked, uint64_t entries,
-                    struct quo_snapshot *snapshot)
+bool quo_list_admit_changes_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                    const struct quo_msg_changes *asked, uint64_t entries,
+                                    struct quo_snapshot *snapshot)
 {
     struct quo_key_list list = {.peer = peer,
                                 .id = id,
@@ -152,13 +152,13 @@ static void send_listed_keys(struct quo_key_list *list)
     const struct quo_range *range = &list->range;
     struct quo_items_page page;
     uint8_t *items = NULL;
-    enum quo_status status = quo_items_measure(range, list->value_max, &page);
+    enum quo_status status = quo_items_measure_page(range, list->value_max, &page);
 
     if (status == QUO_OK && (items = malloc(page.size + 1)) == NULL)
         status = QUO_BUSY;
     struct quo_msg_listed message = {.status = (uint8_t)status, .now_ms = quo_wall_ms(server->env)};
     if (status == QUO_OK) {
-        quo_items_fill(range, list->value_max, &page, items);
+        quo_items_encode_page(range, list->value_max, &page, items);
         message.items = quo_slice(items, page.size);
         message.more = range->more || page.count < range->count;
         quo_count(&server->stats.scanned, page.count);
@@ -174,7 +174,7 @@ static void free_list_request(struct quo_key_list *list)
     QUO_CHAIN_REMOVE(server->lists, list);
     server->list_count--;
     if (list->now_ms != 0)
-        quo_passing_end(server, &list->passing);
+        quo_passing_end_live_read(server, &list->passing);
     server->store->ops->range_release(server->store, &list->range);
     quo_snapshot_release(server, list->snapshot);
     free(list->heads);
@@ -195,7 +195,7 @@ static void on_range_read(struct quo_load *load)
                                                                : (uint8_t)load->status});
     else if (admit_or_refuse_list(server, list)) { /* entries may have changed meanwhile */
         if (list->now_ms != 0)
-            quo_passing_learn(server, &list->passing);
+            quo_passing_update_live_index(server, &list->passing);
         send_listed_keys(list);
     }
     free_list_request(list);
@@ -215,8 +215,8 @@ static uint32_t make_partition_prefixes(const struct quo_key_list *list, uint8_t
     for (uint32_t i = 0; *ret != NULL && i < server->partition_count; i++) {
         uint8_t *head = *ret + (size_t)count * QUO_STORAGE_KEY_PREFIX;
         if (list->snapshot != NULL
-                ? !quo_snapshot_shows(list->snapshot, i,
-                                      quo_entry_count_holders(&server->partitions[i].entry, ns))
+                ? !quo_snapshot_is_node_in_read_set(
+                      list->snapshot, i, quo_entry_count_holders(&server->partitions[i].entry, ns))
                 : !holds_partition(server, i, ns))
             continue;
         quo_put_u16(head, (uint16_t)i);
@@ -242,7 +242,7 @@ static struct quo_slice prefix_upper_bound(struct quo_slice prefix, uint8_t *out
 
 static bool is_record_live(const struct quo_range_names *names, struct quo_slice value)
 {
-    return quo_passing_shows(value, names->now_ms);
+    return quo_passing_is_record_live(value, names->now_ms);
 }
 
 static void start_range_read(struct quo_key_list *list, const struct quo_msg_list *message,
@@ -268,9 +268,9 @@ static void start_range_read(struct quo_key_list *list, const struct quo_msg_lis
         .names = list->names.is_there != NULL ? &list->names : NULL,
     };
     if (list->now_ms != 0) {
-        quo_passing_begin(server, &list->passing,
-                          (struct quo_passing_place){list->ns, QUO_PASSING_EVERYWHERE},
-                          &list->range, list->now_ms);
+        quo_passing_begin_live_read(server, &list->passing,
+                                    (struct quo_passing_place){list->ns, QUO_PASSING_EVERYWHERE},
+                                    &list->range, list->now_ms);
         list->passing.is_first_page = message->after.len == 0;
     }
     server->store->ops->range(server->store, &list->range);
@@ -302,7 +302,8 @@ static uint32_t read_proxy_timeout_ms(struct quo_slice entries)
     return entries.len % 16 == 4 ? quo_get_u32(entries.data + entries.len - 4) : QUO_TIMEOUT_MAX_MS;
 }
 
-void quo_list_refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status)
+void quo_list_refuse_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                             enum quo_status status)
 {
     send_list_reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
 }
@@ -316,7 +317,7 @@ static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint6
         server->list_count < QUO_NODE_LISTS_MAX ? malloc(sizeof *list) : NULL;
 
     if (list == NULL) {
-        quo_list_refuse(server, peer, id, QUO_BUSY);
+        quo_list_refuse_request(server, peer, id, QUO_BUSY);
         return false;
     }
     list->server = server;
@@ -340,7 +341,7 @@ static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint6
     const uint32_t heads = make_partition_prefixes(list, &list->heads);
     if (list->heads == NULL) {
         free(list);
-        quo_list_refuse(server, peer, id, QUO_BUSY);
+        quo_list_refuse_request(server, peer, id, QUO_BUSY);
         return false;
     }
     list->next = server->lists;
@@ -382,15 +383,15 @@ static bool decode_list_request(const struct quo_msg_as_of *question, struct quo
     return is_read && is_valid_list_request(ret);
 }
 
-bool quo_list_decode(const struct quo_msg_as_of *question, struct quo_msg_list *ret)
+bool quo_list_decode_request(const struct quo_msg_as_of *question, struct quo_msg_list *ret)
 {
     struct quo_range_names names;
 
     return decode_list_request(question, ret, &names);
 }
 
-void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
-                   const struct quo_msg_as_of *question)
+void quo_list_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                             const struct quo_msg_as_of *question)
 {
     const bool is_of_now = quo_version_is_none(question->snapshot);
     struct quo_snapshot *snapshot =
@@ -402,9 +403,9 @@ void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
     quo_count(&server->stats.scans, 1);
     names.now_ms = is_of_now ? quo_wall_ms(server->env) : quo_version_ms(question->snapshot);
     if (!is_read)
-        quo_list_refuse(server, peer, id, QUO_MALFORMED);
+        quo_list_refuse_request(server, peer, id, QUO_MALFORMED);
     else if (!is_of_now && snapshot == NULL)
-        quo_list_refuse(server, peer, id, QUO_GONE);
+        quo_list_refuse_request(server, peer, id, QUO_GONE);
     else if (admit_and_start_list(server, peer, id, &message, &names, snapshot))
         return;
     quo_snapshot_release(server, snapshot);
@@ -412,17 +413,17 @@ void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
 
 void quo_handle_list(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
-    quo_list_take(server, peer, id,
-                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_LIST, .body = body});
+    quo_list_handle_request(server, peer, id,
+                            &(struct quo_msg_as_of){.type = QUO_MESSAGE_LIST, .body = body});
 }
 
 void quo_handle_names(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
-    quo_list_take(server, peer, id,
-                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_NAMES, .body = body});
+    quo_list_handle_request(server, peer, id,
+                            &(struct quo_msg_as_of){.type = QUO_MESSAGE_NAMES, .body = body});
 }
 
-void quo_lists_abandon(struct quo_server *server, uint64_t peer)
+void quo_lists_abandon_for_peer(struct quo_server *server, uint64_t peer)
 {
     for (struct quo_key_list *list = server->lists; list != NULL; list = list->next)
         if (list->peer == peer)

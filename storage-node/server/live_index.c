@@ -329,7 +329,7 @@ static bool read_needs_key(const struct quo_passing *passing, const struct key *
                    compare_key_prefixes);
 }
 
-void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passing)
+void quo_live_index_plan_read(struct quo_live_index *index, struct quo_passing *passing)
 {
     const uint64_t place = pack_ns_and_partition(passing->place);
     struct span *span = span_at(index, find_span(index, place, passing->lo), place);
@@ -397,8 +397,8 @@ static void refill_span_from_read(struct quo_live_index *index, struct span *spa
     }
 }
 
-void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing *passing,
-                          uint64_t wall_ms)
+void quo_live_index_add_read_result(struct quo_live_index *index, const struct quo_passing *passing,
+                                    uint64_t wall_ms)
 {
     const struct quo_range *range = passing->range;
     const uint64_t place = pack_ns_and_partition(passing->place);
@@ -452,8 +452,8 @@ static void update_covering_span(struct quo_live_index *index, uint64_t place,
     enforce_size_limits(index, at, wall_ms);
 }
 
-void quo_live_index_note(struct quo_live_index *index, const struct quo_passing *reads,
-                         const struct quo_live_write *write, uint64_t wall_ms)
+void quo_live_index_apply_write(struct quo_live_index *index, const struct quo_passing *reads,
+                                const struct quo_live_write *write, uint64_t wall_ms)
 {
     const uint32_t partitions[] = {quo_get_u16(write->key.data), QUO_PASSING_EVERYWHERE};
 

@@ -31,7 +31,7 @@ void quo_overload_init(struct quo_server *server, const struct quo_server_option
     }
 }
 
-struct quo_overload_limits quo_overload_limits_for(uint32_t reader_threads)
+struct quo_overload_limits quo_overload_limits_for_threads(uint32_t reader_threads)
 {
     return (struct quo_overload_limits){
         .gathered_bytes = 1024 * 1024,
@@ -116,7 +116,8 @@ static bool read_namespace_and_cost(const struct quo_frame *frame, struct queued
     if (frame->type == QUO_MESSAGE_AS_OF && quo_msg_as_of_decode(frame->body, &question) != QUO_OK)
         return false;
     ret->is_list = question.type == QUO_MESSAGE_LIST || question.type == QUO_MESSAGE_NAMES;
-    if (ret->is_list ? !quo_list_decode(&question, &list) : !quo_scan_decode(&question, &scan))
+    if (ret->is_list ? !quo_list_decode_request(&question, &list)
+                     : !quo_scan_decode(&question, &scan))
         return false;
     ret->ns = ret->is_list ? list.ns : scan.ns;
     keys = ret->is_list ? list.count_max : scan.count_max;
@@ -137,7 +138,7 @@ static void refuse_frame_as_busy(struct quo_server *server, const struct queued_
     QUO_PROBE(OVERLOAD_REFUSED);
     quo_count(&server->stats.queue_refused, 1);
     if (queued->is_list)
-        quo_list_refuse(server, queued->peer, queued->frame.id, QUO_BUSY);
+        quo_list_refuse_request(server, queued->peer, queued->frame.id, QUO_BUSY);
     else
         quo_reply_status(server, queued->peer, queued->frame.id, QUO_BUSY);
     if (QUO_MUTANT(REFUSED_RUNS_LATER))
@@ -182,14 +183,15 @@ static bool defer_frame_if_congested(struct quo_server *server, uint64_t peer,
     queued.item.is_large = queued.item.cost > QUO_COST_SMALL_MAX;
     queued.item.bytes = (uint32_t)(sizeof queued + frame->body.len);
     queued.item.expires_us = now_us + server->overload.limits->wait_ms * UINT64_C(1000);
-    if (quo_fair_pass(queue, &queued.item, is_congested(server, resource), now_us))
+    if (quo_fair_try_bypass_queue(queue, &queued.item, is_congested(server, resource), now_us))
         return false;
     if (!enqueue_frame(server, queue, &queued))
         refuse_frame_as_busy(server, &queued);
     return true;
 }
 
-bool quo_overload_defers(struct quo_server *server, uint64_t peer, const struct quo_frame *frame)
+bool quo_overload_queue_or_refuse(struct quo_server *server, uint64_t peer,
+                                  const struct quo_frame *frame)
 {
     const enum quo_resource resource = resource_for_message(frame->type);
 
@@ -226,7 +228,7 @@ static void serve_queue(struct quo_server *server, enum quo_resource resource, u
         refuse_frame_as_busy(server, (struct queued_frame *)item);
         free(item);
     }
-    while ((item = quo_fair_take(queue, is_congested(server, resource), now_us, NULL, NULL))) {
+    while ((item = quo_fair_take_next(queue, is_congested(server, resource), now_us, NULL, NULL))) {
         QUO_PROBE(OVERLOAD_WAITED);
         server->overload.waiting--;
         warn_proxy_of_congestion(server, (struct queued_frame *)item, resource, now_us);
@@ -236,7 +238,7 @@ static void serve_queue(struct quo_server *server, enum quo_resource resource, u
 }
 
 /* Reads and writes share the loads, so they alternate in going first. */
-void quo_overload_run(struct quo_server *server)
+void quo_overload_serve_queues(struct quo_server *server)
 {
     struct quo_overload *overload = &server->overload;
 
@@ -252,12 +254,12 @@ static bool is_from_peer(void *peer, const struct quo_fair_item *item)
     return ((const struct queued_frame *)item)->peer == *(const uint64_t *)peer;
 }
 
-void quo_overload_abandon(struct quo_server *server, uint64_t peer)
+void quo_overload_drop_reads_of_peer(struct quo_server *server, uint64_t peer)
 {
     for (int i = QUO_RESOURCE_LOADS; i < QUO_RESOURCES; i++) {
         struct quo_fair_queue *queue = &server->overload.queues[i];
         const uint32_t before = queue->count;
-        struct quo_fair_item *dropped = quo_fair_take_all(queue, is_from_peer, &peer);
+        struct quo_fair_item *dropped = quo_fair_take_matching(queue, is_from_peer, &peer);
 
         server->overload.waiting -= before - queue->count;
         QUO_CHAIN_FREE(dropped);
@@ -279,6 +281,6 @@ void quo_overload_free(struct quo_server *server)
         struct quo_fair_queue *queue = &server->overload.queues[i];
 
         while (queue->count > 0)
-            free(quo_fair_take(queue, false, 0, NULL, NULL));
+            free(quo_fair_take_next(queue, false, 0, NULL, NULL));
     }
 }

@@ -20,12 +20,13 @@ struct quo_overload {
 
 void quo_overload_init(struct quo_server *server, const struct quo_server_options *options);
 /* Returns false if the frame may be handled now. Otherwise it has been queued or refused. */
-bool quo_overload_defers(struct quo_server *server, uint64_t peer, const struct quo_frame *frame);
+bool quo_overload_queue_or_refuse(struct quo_server *server, uint64_t peer,
+                                  const struct quo_frame *frame);
 /* Handles the requests whose turn has come, and refuses those that have waited too long. */
-void quo_overload_run(struct quo_server *server);
+void quo_overload_serve_queues(struct quo_server *server);
 /* Drops the reads and scans of a peer that has disconnected. Its writes stay, because applying them
  * saves a repair later. */
-void quo_overload_abandon(struct quo_server *server, uint64_t peer);
+void quo_overload_drop_reads_of_peer(struct quo_server *server, uint64_t peer);
 uint64_t quo_overload_deadline(const struct quo_server *server);
 void quo_overload_free(struct quo_server *server);
 

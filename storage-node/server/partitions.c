@@ -1,7 +1,8 @@
 /* Applies what the background tasks know about a partition to the replies to requests. */
 #include "storage-node/server/internal.h"
 
-bool quo_partition_votes(const struct quo_server *server, const struct quo_data_request *request)
+bool quo_partition_may_answer_request(const struct quo_server *server,
+                                      const struct quo_data_request *request)
 {
     const struct quo_partition *partition = &server->partitions[request->partition];
     const struct quo_doubts *doubts = &server->doubts;
@@ -18,8 +19,8 @@ bool quo_partition_votes(const struct quo_server *server, const struct quo_data_
     return quo_request_is_from_node(server, request->peer);
 }
 
-void quo_partition_show_floors(const struct quo_server *server, uint32_t partition,
-                               struct quo_replica_view *view)
+void quo_partition_add_floors_to_view(const struct quo_server *server, uint32_t partition,
+                                      struct quo_replica_view *view)
 {
     const struct quo_floors *floors = &server->partitions[partition].floors;
     view->floor = floors->gate;
@@ -27,7 +28,7 @@ void quo_partition_show_floors(const struct quo_server *server, uint32_t partiti
     view->cleared = floors->cleared;
 }
 
-struct quo_version quo_server_sealed(const struct quo_server *server, uint16_t partition)
+struct quo_version quo_server_sealed_floor(const struct quo_server *server, uint16_t partition)
 {
     return server->partitions[partition].floors.sealed;
 }

@@ -6,7 +6,7 @@
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 
-bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
+bool quo_passing_is_record_live(struct quo_slice record, uint64_t now_ms)
 {
     struct quo_version version;
     uint64_t expires_ms;
@@ -18,7 +18,7 @@ bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
            QUO_MAX(now_ms, quo_version_ms(version)) < expires_ms;
 }
 
-bool quo_passing_shows_intent(const struct quo_range *range, uint8_t flags)
+bool quo_passing_is_intent_visible(const struct quo_range *range, uint8_t flags)
 {
     return (flags & (range->snapshot != NULL ? QUO_RECORD_INTENT : QUO_RECORD_CONVOY)) != 0;
 }
@@ -31,9 +31,9 @@ static bool filter_live_record(const struct quo_range_filter *filter, struct quo
     struct quo_version version;
     uint8_t flags;
 
-    if (quo_passing_shows(value, filter->now_ms) ||
+    if (quo_passing_is_record_live(value, filter->now_ms) ||
         quo_record_peek(value, &version, &flags) != QUO_OK ||
-        quo_passing_shows_intent(passing->range, flags))
+        quo_passing_is_intent_visible(passing->range, flags))
         return true;
     passing->skipped++;
     if ((flags & QUO_RECORD_TOMBSTONE) == 0)
@@ -60,8 +60,9 @@ static bool may_use_live_index(const struct quo_server *server, const struct quo
     return server->live_index != NULL && range->snapshot == NULL && !server->failed;
 }
 
-void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
-                       struct quo_passing_place place, struct quo_range *range, uint64_t now_ms)
+void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *passing,
+                                 struct quo_passing_place place, struct quo_range *range,
+                                 uint64_t now_ms)
 {
     struct quo_range_filter *filter = &passing->filter;
 
@@ -86,7 +87,7 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
         server->live_index = quo_live_index_new();
     server->passings = passing;
     if (may_use_live_index(server, range))
-        quo_live_index_plan(server->live_index, passing);
+        quo_live_index_plan_read(server->live_index, passing);
     if (filter->keys == NULL || quo_scan_key_compare(filter->gap_lo, range->lo) > 0)
         return;
     QUO_PROBE(LIVE_INDEX_USED);
@@ -96,13 +97,13 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
         range->hi = range->lo; /* no run needs to be read */
 }
 
-void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing)
+void quo_passing_update_live_index(struct quo_server *server, const struct quo_passing *passing)
 {
     if (may_use_live_index(server, passing->range))
-        quo_live_index_learn(server->live_index, passing, quo_wall_ms(server->env));
+        quo_live_index_add_read_result(server->live_index, passing, quo_wall_ms(server->env));
 }
 
-void quo_passing_end(struct quo_server *server, struct quo_passing *passing)
+void quo_passing_end_live_read(struct quo_server *server, struct quo_passing *passing)
 {
     QUO_CHAIN_REMOVE(server->passings, passing);
     quo_count(&server->stats.skipped, passing->skipped);
@@ -116,7 +117,7 @@ static bool write_leaves_key_visible(const struct quo_unsynced *unsynced)
            unsynced->after.gone_ms > quo_version_ms(unsynced->view.version);
 }
 
-void quo_passing_committed(struct quo_group *group)
+void quo_passing_on_group_stored(struct quo_group *group)
 {
     struct quo_server *server = group->server;
 
@@ -130,6 +131,6 @@ void quo_passing_committed(struct quo_group *group)
                                              write_leaves_key_visible(at) ? at->after.gone_ms : 0,
                                              at->newest || QUO_MUTANT(INDEX_TAKES_OLDER_DELETE)};
         if (at->brings_record)
-            quo_live_index_note(server->live_index, server->passings, &write, wall_ms);
+            quo_live_index_apply_write(server->live_index, server->passings, &write, wall_ms);
     }
 }

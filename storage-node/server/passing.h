@@ -36,21 +36,22 @@ struct quo_passing {
 
 /* Returns whether a reader of this range learns of the intent of a record with these flags. A
  * convoy answers before it carries its intents out, so those matter in the present too [X10]. */
-bool quo_passing_shows_intent(const struct quo_range *range, uint8_t flags);
+bool quo_passing_is_intent_visible(const struct quo_range *range, uint8_t flags);
 
 /* Returns whether the record is neither deleted nor expired at `now_ms`. */
-bool quo_passing_shows(struct quo_slice record, uint64_t now_ms);
+bool quo_passing_is_record_live(struct quo_slice record, uint64_t now_ms);
 
 /* Installs the filter in a range with heads that is about to be read, and may narrow its bounds.
- * `passing` and `range` must stay at their addresses until quo_passing_end. */
-void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
-                       struct quo_passing_place place, struct quo_range *range, uint64_t now_ms);
+ * `passing` and `range` must stay at their addresses until quo_passing_end_live_read. */
+void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *passing,
+                                 struct quo_passing_place place, struct quo_range *range,
+                                 uint64_t now_ms);
 /* Adds what was found to the live index. The range must have been read, and still be valid. */
-void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing);
-void quo_passing_end(struct quo_server *server, struct quo_passing *passing);
+void quo_passing_update_live_index(struct quo_server *server, const struct quo_passing *passing);
+void quo_passing_end_live_read(struct quo_server *server, struct quo_passing *passing);
 
 /* Tells the live index about the records of a group that is now on disk. */
-void quo_passing_committed(struct quo_group *group);
+void quo_passing_on_group_stored(struct quo_group *group);
 
 /* live_index.c. Running out of memory only makes the index cover less. `wall_ms` is the node's
  * clock. */
@@ -68,12 +69,12 @@ struct quo_live_write {
 struct quo_live_index *quo_live_index_new(void);
 void quo_live_index_free(struct quo_live_index *index);
 /* Gives the read's filter a gap and its keys, if the index covers some of the range. */
-void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passing);
+void quo_live_index_plan_read(struct quo_live_index *index, struct quo_passing *passing);
 /* Takes the result of a planned read, unless that would not make later reads cheaper. */
-void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing *passing,
-                          uint64_t wall_ms);
+void quo_live_index_add_read_result(struct quo_live_index *index, const struct quo_passing *passing,
+                                    uint64_t wall_ms);
 /* Must be called for every record that is written. `reads` is the chain of reads under way. */
-void quo_live_index_note(struct quo_live_index *index, const struct quo_passing *reads,
-                         const struct quo_live_write *write, uint64_t wall_ms);
+void quo_live_index_apply_write(struct quo_live_index *index, const struct quo_passing *reads,
+                                const struct quo_live_write *write, uint64_t wall_ms);
 
 #endif

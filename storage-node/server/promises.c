@@ -108,8 +108,8 @@ bool quo_promises_put(struct quo_promises *promises, struct quo_slice key,
     return true;
 }
 
-void quo_promises_end(struct quo_promises *promises, struct quo_slice key,
-                      struct quo_version version)
+void quo_promises_drop_if_superseded(struct quo_promises *promises, struct quo_slice key,
+                                     struct quo_version version)
 {
     struct quo_promised *at = find_promise(promises, key);
     if (at != NULL && quo_version_compare(at->promised, version) <= 0)
@@ -123,8 +123,8 @@ struct quo_promised *quo_promises_oldest(const struct quo_promises *promises)
     return promises->kept.first;
 }
 
-void quo_promises_write(struct quo_promises *promises, struct quo_promised *promised,
-                        uint64_t sequence)
+void quo_promises_mark_being_written(struct quo_promises *promises, struct quo_promised *promised,
+                                     uint64_t sequence)
 {
     QUO_REQUIRE(sequence != 0);
     unlink_promise(list_holding_promise(promises, promised), promised);
@@ -132,14 +132,14 @@ void quo_promises_write(struct quo_promises *promises, struct quo_promised *prom
     append_promise(&promises->leaving, promised);
 }
 
-void quo_promises_replace(struct quo_promises *promises, struct quo_slice key,
-                          struct quo_version promised, uint64_t sequence)
+void quo_promises_mark_being_replaced(struct quo_promises *promises, struct quo_slice key,
+                                      struct quo_version promised, uint64_t sequence)
 {
     struct quo_promised *at = find_promise(promises, key);
     if (at == NULL)
         return;
     at->promised = quo_version_max(at->promised, promised);
-    quo_promises_write(promises, at, sequence);
+    quo_promises_mark_being_written(promises, at, sequence);
 }
 
 void quo_promises_renew(struct quo_promises *promises, struct quo_promised *promised,
@@ -152,14 +152,14 @@ void quo_promises_renew(struct quo_promises *promises, struct quo_promised *prom
 }
 
 /* Groups reach the disk in order. A promise queued behind one of a later group leaves with it. */
-void quo_promises_settle(struct quo_promises *promises, uint64_t sequence)
+void quo_promises_drop_stored(struct quo_promises *promises, uint64_t sequence)
 {
     while (promises->leaving.first != NULL && promises->leaving.first->sequence <= sequence)
         drop_promise(promises, promises->leaving.first);
 }
 
 /* They go to the front of `kept`, because they are older than all promises there. */
-void quo_promises_revert(struct quo_promises *promises)
+void quo_promises_on_commit_failed(struct quo_promises *promises)
 {
     while (promises->leaving.last != NULL) {
         struct quo_promised *at = promises->leaving.last;
@@ -179,7 +179,7 @@ static void drop_partition_promises(struct quo_promises *promises, struct quo_pr
     }
 }
 
-void quo_promises_forget(struct quo_promises *promises, uint32_t partition)
+void quo_promises_forget_partition(struct quo_promises *promises, uint32_t partition)
 {
     drop_partition_promises(promises, promises->kept.first, partition);
     drop_partition_promises(promises, promises->leaving.first, partition);

@@ -49,29 +49,29 @@ bool quo_promises_put(struct quo_promises *promises, struct quo_slice key,
 
 /* Drops the key's promise if it is at or below `version`, a consensus record that is now on
  * disk. */
-void quo_promises_end(struct quo_promises *promises, struct quo_slice key,
-                      struct quo_version version);
+void quo_promises_drop_if_superseded(struct quo_promises *promises, struct quo_slice key,
+                                     struct quo_version version);
 
 /* Returns the oldest promise that is not being written, or NULL. It is borrowed until the table
  * next changes. */
 struct quo_promised *quo_promises_oldest(const struct quo_promises *promises);
 /* Records that the group with this sequence number writes the promise. */
-void quo_promises_write(struct quo_promises *promises, struct quo_promised *promised,
-                        uint64_t sequence);
+void quo_promises_mark_being_written(struct quo_promises *promises, struct quo_promised *promised,
+                                     uint64_t sequence);
 /* Records that the group writes a promise that covers the key's promise in this table, if any. That
  * one must not be written afterwards, because it would overwrite the new one. */
-void quo_promises_replace(struct quo_promises *promises, struct quo_slice key,
-                          struct quo_version promised, uint64_t sequence);
+void quo_promises_mark_being_replaced(struct quo_promises *promises, struct quo_slice key,
+                                      struct quo_version promised, uint64_t sequence);
 /* Keeps the promise in memory, as if it had just been made. */
 void quo_promises_renew(struct quo_promises *promises, struct quo_promised *promised,
                         uint64_t now_us);
 /* Called when all groups up to `sequence` are on disk. Drops the promises that they wrote, unless
  * these have been renewed since. */
-void quo_promises_settle(struct quo_promises *promises, uint64_t sequence);
+void quo_promises_drop_stored(struct quo_promises *promises, uint64_t sequence);
 /* Called when groups are lost. The promises that they were to write stay in memory. */
-void quo_promises_revert(struct quo_promises *promises);
+void quo_promises_on_commit_failed(struct quo_promises *promises);
 
 /* Drops the promises of a partition that has been emptied. */
-void quo_promises_forget(struct quo_promises *promises, uint32_t partition);
+void quo_promises_forget_partition(struct quo_promises *promises, uint32_t partition);
 
 #endif

@@ -5,12 +5,12 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
                    const struct quo_replica_view *view, struct quo_slice record)
 {
     struct quo_replica_view shown = *view;
-    if (!quo_holes_let(server, request, view)) {
+    if (!quo_holes_may_answer_request(server, request, view)) {
         quo_reply_status(server, request->peer, request->id, QUO_CORRUPT);
         return;
     }
-    quo_partition_show_floors(server, request->partition, &shown);
-    quo_horizon_show(server, request, &shown);
+    quo_partition_add_floors_to_view(server, request->partition, &shown);
+    quo_horizon_add_to_view(server, request, &shown);
     struct quo_replica_verdict verdict = quo_replica_query(&shown, request->value_max);
     uint8_t flags = QUO_REPLY_DURABLE;
     if (verdict.value)

@@ -133,16 +133,17 @@ void quo_reply_wrong_epoch(struct quo_server *server, const struct quo_data_requ
     struct quo_group *group = adopting(server, request);
     uint8_t at_once[QUO_ENTRY_SIZE_MAX], *bytes = at_once;
     if (group != NULL)
-        bytes = quo_arena_alloc(&group->arena, quo_entry_size(mine));
+        bytes = quo_arena_alloc(&group->arena, quo_entry_encoded_size(mine));
     if (bytes == NULL) {
         quo_count(&server->stats.dropped, 1);
         return;
     }
     quo_entry_encode(mine, bytes);
-    struct quo_waiter answer = {.peer = request->peer,
-                                .id = request->id,
-                                .status = QUO_WRONG_EPOCH,
-                                .record = {.bytes = quo_slice(bytes, quo_entry_size(mine))}};
+    struct quo_waiter answer = {
+        .peer = request->peer,
+        .id = request->id,
+        .status = QUO_WRONG_EPOCH,
+        .record = {.bytes = quo_slice(bytes, quo_entry_encoded_size(mine))}};
     answer_after(server, &answer, group);
 }
 

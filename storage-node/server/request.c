@@ -92,7 +92,7 @@ bool quo_request_admit(struct quo_server *server, struct quo_data_request *reque
     }
     if (status == QUO_OK)
         status = quo_request_check_removed(server, request->peer, request->ns, request->kind);
-    if (status == QUO_OK && !quo_partition_votes(server, request))
+    if (status == QUO_OK && !quo_partition_may_answer_request(server, request))
         status = QUO_BUSY;
     if (status != QUO_OK) {
         quo_reply_refusal(server, request, status);

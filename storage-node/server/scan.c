@@ -39,7 +39,7 @@ static void send(struct quo_page_scan *scanning, const struct quo_items_page *pa
         quo_reply_status(server, request->peer, request->id, QUO_BUSY);
         return;
     }
-    quo_items_fill(&scanning->range, request->value_max, page, items);
+    quo_items_encode_page(&scanning->range, request->value_max, page, items);
     struct quo_msg_scanned message = {
         .more = scanning->range.more || page->count < scanning->range.count,
         .sealed = scanning->sealed,
@@ -73,7 +73,7 @@ static bool is_over_hole(const struct quo_page_scan *scanning, const struct quo_
         hi = quo_slice(past, entry.key.len + 1);
     }
     return !QUO_MUTANT(LOST_IS_ABSENT) &&
-           quo_holes_between(scanning->server, scanning->from, hi) != NULL;
+           quo_holes_first_in_range(scanning->server, scanning->from, hi) != NULL;
 }
 
 static void send_record(const struct quo_page_scan *scanning)
@@ -85,7 +85,7 @@ static void send_record(const struct quo_page_scan *scanning)
     quo_range_next(&scanning->range, &at, &entry);
     view.record_size = entry.value_len;
     /* The gate tells the reader whether an absent record may be a collected delete. */
-    quo_partition_show_floors(scanning->server, scanning->request.partition, &view);
+    quo_partition_add_floors_to_view(scanning->server, scanning->request.partition, &view);
     quo_reply_record(scanning->server, &scanning->request, QUO_REPLY_DURABLE | QUO_REPLY_VALUE,
                      &view, entry.value);
 }
@@ -103,7 +103,7 @@ static void answer(struct quo_page_scan *scanning)
     }
     if (scanning->snapshot == NULL && !quo_request_admit(server, request))
         return;
-    enum quo_status status = quo_items_measure(&scanning->range, request->value_max, &page);
+    enum quo_status status = quo_items_measure_page(&scanning->range, request->value_max, &page);
     if (status == QUO_OK && scanning->snapshot == NULL && is_over_hole(scanning, &page))
         status = QUO_CORRUPT;
     if (status != QUO_OK) {
@@ -111,7 +111,7 @@ static void answer(struct quo_page_scan *scanning)
         return;
     }
     if (request->now_ms != 0)
-        quo_passing_learn(server, &scanning->passing);
+        quo_passing_update_live_index(server, &scanning->passing);
     send(scanning, &page);
 }
 
@@ -120,7 +120,7 @@ static void end(struct quo_page_scan *scanning)
     struct quo_server *server = scanning->server;
 
     if (scanning->request.now_ms != 0)
-        quo_passing_end(server, &scanning->passing);
+        quo_passing_end_live_read(server, &scanning->passing);
     server->store->ops->range_release(server->store, &scanning->range);
     quo_snapshot_release(server, scanning->snapshot);
     free(scanning);
@@ -203,9 +203,9 @@ static void leave_out(struct quo_page_scan *scanning)
     range->lo = quo_slice(scanning->lo + len, range->lo.len - len);
     /* Without more than a head the run goes on up to its end. */
     range->hi = quo_slice(scanning->hi + len, range->hi.len > len ? range->hi.len - len : 0);
-    quo_passing_begin(scanning->server, &scanning->passing,
-                      (struct quo_passing_place){request->ns_id, request->partition}, range,
-                      request->now_ms);
+    quo_passing_begin_live_read(scanning->server, &scanning->passing,
+                                (struct quo_passing_place){request->ns_id, request->partition},
+                                range, request->now_ms);
 }
 
 static void narrow_to_key(struct quo_page_scan *scanning)
@@ -233,7 +233,7 @@ static void start(struct quo_page_scan *scanning)
         .bytes_max = request->value_max > 0 ? QUO_SCAN_BYTES_MAX : QUO_SCAN_READ_MAX,
         .value_max = QUO_MAX(request->value_max, QUO_RECORD_OVERHEAD_MAX),
     };
-    scanning->sealed = quo_server_sealed(server, request->partition);
+    scanning->sealed = quo_server_sealed_floor(server, request->partition);
     if (scanning->snapshot != NULL) {
         scanning->range.snapshot = scanning->snapshot->of;
         scanning->sealed = QUO_VERSION_NONE;
@@ -299,7 +299,7 @@ static void scan_snapshot(struct quo_server *server, const struct quo_data_reque
     if (status == QUO_OK && (snapshot == NULL || !quo_snapshot_has_namespace(server, snapshot, ns)))
         status = QUO_GONE;
     if (status == QUO_OK &&
-        !quo_snapshot_shows(
+        !quo_snapshot_is_node_in_read_set(
             snapshot, request->partition,
             quo_entry_count_holders(&server->partitions[request->partition].entry, ns)))
         status = QUO_NOT_REPLICA;
@@ -352,8 +352,8 @@ bool quo_scan_decode(const struct quo_msg_as_of *question, struct quo_msg_scan_l
     return is_proper(ret);
 }
 
-void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
-                   const struct quo_msg_as_of *question)
+void quo_scan_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                             const struct quo_msg_as_of *question)
 {
     struct quo_msg_scan_live message = {.partition = 0};
     uint8_t key[QUO_STORAGE_KEY_MAX];
@@ -383,15 +383,15 @@ void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
 
 void quo_handle_scan(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
-    quo_scan_take(server, peer, id,
-                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_SCAN, .body = body});
+    quo_scan_handle_request(server, peer, id,
+                            &(struct quo_msg_as_of){.type = QUO_MESSAGE_SCAN, .body = body});
 }
 
 void quo_handle_scan_live(struct quo_server *server, uint64_t peer, uint64_t id,
                           struct quo_slice body)
 {
-    quo_scan_take(server, peer, id,
-                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_SCAN_LIVE, .body = body});
+    quo_scan_handle_request(server, peer, id,
+                            &(struct quo_msg_as_of){.type = QUO_MESSAGE_SCAN_LIVE, .body = body});
 }
 
 void quo_scans_abandon(struct quo_server *server, uint64_t peer)

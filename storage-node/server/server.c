@@ -39,7 +39,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     quo_message_fn *handle = server->handlers[frame->type];
     if (handle == NULL)
         quo_reply_status(server, peer, frame->id, QUO_MALFORMED);
-    else if (!quo_overload_defers(server, peer, frame))
+    else if (!quo_overload_queue_or_refuse(server, peer, frame))
         handle(server, peer, frame->id, frame->body);
 }
 
@@ -53,10 +53,10 @@ static void on_up(void *receiver, uint64_t peer)
 static void on_down(void *receiver, uint64_t peer)
 {
     struct quo_server *server = receiver;
-    quo_overload_abandon(server, peer);
+    quo_overload_drop_reads_of_peer(server, peer);
     quo_scans_abandon(server, peer);
-    quo_lists_abandon(server, peer);
-    quo_snapshots_abandon(server, peer);
+    quo_lists_abandon_for_peer(server, peer);
+    quo_snapshots_end_pauses_of_peer(server, peer);
     QUO_TASKS_CALL(server, closed, server, peer);
 }
 
@@ -81,7 +81,7 @@ static enum quo_status allocate(struct quo_server *server, const struct quo_map 
         server->namespaces_known == NULL || server->namespaces_noted == NULL ||
         server->background == NULL || server->replaced == NULL)
         return QUO_NO_MEMORY;
-    quo_follow_namespaces(server, map);
+    quo_follow_adopt_namespaces(server, map);
     enum quo_status status = quo_overlay_init(&server->overlay);
     return status == QUO_OK ? quo_promises_init(&server->horizon.promises) : status;
 }
@@ -129,7 +129,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
     quo_overload_init(server, options);
     enum quo_status status = allocate(server, options->map);
     if (status == QUO_OK)
-        status = quo_epochs_open(server, options->map, why, why_size);
+        status = quo_epochs_load_and_adopt_map(server, options->map, why, why_size);
     server->followed = server->stored =
         (struct quo_followed){options->map->epoch, options->map->entries_digest};
     note_handlers(server, own_handlers);
@@ -180,7 +180,7 @@ void quo_server_end_turn(struct quo_server *server)
     if (quo_server_is_full(server))
         quo_request_measure_room(server);
     retry_start(server);
-    quo_overload_run(server);
+    quo_overload_serve_queues(server);
     quo_follow_end_turn(server);
     quo_horizon_end_turn(server);
     QUO_TASKS_CALL(server, turn, server);
@@ -188,7 +188,7 @@ void quo_server_end_turn(struct quo_server *server)
     quo_group_commit(server);
     /* The next group can be gathered while this one is written. */
     if (server->committing)
-        quo_overload_run(server);
+        quo_overload_serve_queues(server);
     quo_lists_end_turn(server);
     quo_store_end_turn(server->store);
 }

@@ -28,7 +28,7 @@ struct quo_overload_limits {
     uint32_t wait_ms;                         /* after which a waiting request is refused */
 };
 /* Returns the limits for an engine that has so many threads for each sort of read. */
-struct quo_overload_limits quo_overload_limits_for(uint32_t reader_threads);
+struct quo_overload_limits quo_overload_limits_for_threads(uint32_t reader_threads);
 
 struct quo_server_options {
     struct quo_env *env;
@@ -93,9 +93,9 @@ enum quo_status quo_server_check_next_map(const struct quo_map *current, const s
                                           uint64_t replica, bool new_replicas, char *why,
                                           size_t why_size);
 
-/* Takes up a newer map, in which nodes keep their numbers (quo_map_follow) and partitions their
- * replicas: new namespaces and nodes, and what has changed of the namespaces. `delete_grace_ms`: as
- * in the options, and no shorter than before. */
+/* Takes up a newer map, in which nodes keep their numbers (quo_map_adopt_newer) and partitions
+ * their replicas: new namespaces and nodes, and what has changed of the namespaces.
+ * `delete_grace_ms`: as in the options, and no shorter than before. */
 void quo_server_follow_map(struct quo_server *server, const struct quo_map *map,
                            uint64_t delete_grace_ms);
 
@@ -123,7 +123,7 @@ void quo_server_free(struct quo_server *server);
 
 /* All that any replica holds of the partition at or below this version, all of them hold, or
  * something newer; and nothing at or below it will be accepted by any. */
-struct quo_version quo_server_sealed(const struct quo_server *server, uint16_t partition);
+struct quo_version quo_server_sealed_floor(const struct quo_server *server, uint16_t partition);
 
 /* Written by the server's thread, read by any (relaxed). */
 struct quo_server_stats {

@@ -77,7 +77,7 @@ static void end_snapshot(struct quo_server *server, struct quo_snapshot *snapsho
     free_if_ended_and_unused(server, snapshot);
 }
 
-void quo_snapshots_abandon(struct quo_server *server, uint64_t peer)
+void quo_snapshots_end_pauses_of_peer(struct quo_server *server, uint64_t peer)
 {
     for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next)
         if (pauses_commits(at) && at->peer == peer)
@@ -134,9 +134,10 @@ static size_t encode_own_read_set(const struct quo_server *server, uint64_t peer
             .peer = peer, .op = QUO_OP_QUERY, .partition = (uint16_t)i};
         struct quo_read_set_row row = {.entry = server->partitions[i].entry};
 
-        if (server->partitions[i].adopting == NULL && quo_partition_votes(server, &query) &&
-            (!quo_holes_in_partition(server, i) || QUO_MUTANT(LOST_IS_ABSENT)))
-            row.counted = quo_read_set_bit(&row.entry, server->replica);
+        if (server->partitions[i].adopting == NULL &&
+            quo_partition_may_answer_request(server, &query) &&
+            (!quo_holes_has_any_in_partition(server, i) || QUO_MUTANT(LOST_IS_ABSENT)))
+            row.counted = quo_read_set_replica_bit(&row.entry, server->replica);
         len += quo_read_set_row_encode(&row, out + len);
     }
     return len;
@@ -172,8 +173,9 @@ static void extend_snapshot_expiry(const struct quo_server *server, struct quo_s
                                 snapshot->taken_us + QUO_SNAPSHOT_LIFE_MS * MS);
 }
 
-static enum quo_status keep_with_read_set(struct quo_server *server, struct quo_snapshot *snapshot,
-                                          struct quo_slice read_set)
+static enum quo_status keep_snapshot_with_read_set(struct quo_server *server,
+                                                   struct quo_snapshot *snapshot,
+                                                   struct quo_slice read_set)
 {
     uint8_t *least_n = malloc(server->partition_count + read_set.len);
     struct quo_read_set_row row;
@@ -182,13 +184,13 @@ static enum quo_status keep_with_read_set(struct quo_server *server, struct quo_
     if (least_n == NULL)
         return QUO_BUSY;
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (!quo_read_set_row_next(read_set, &at, &row)) {
+        if (!quo_read_set_row_decode_next(read_set, &at, &row)) {
             free(least_n);
             return QUO_MALFORMED;
         }
         least_n[i] = NOT_SHOWN;
-        for (uint8_t n = QUO_REPLICAS_MAX; n > 0 && quo_read_set_counts(&row, server->replica, n);
-             n--)
+        for (uint8_t n = QUO_REPLICAS_MAX;
+             n > 0 && quo_read_set_has_replica(&row, server->replica, n); n--)
             least_n[i] = n;
     }
     snapshot->state = QUO_SNAPSHOT_KEPT;
@@ -232,7 +234,7 @@ static void handle_snapshot_step(struct quo_server *server, uint64_t peer, uint6
         take_snapshot(server, peer, id, snapshot);
         return;
     } else if (step == QUO_SNAPSHOT_KEEP && state == QUO_SNAPSHOT_TAKEN) {
-        status = keep_with_read_set(server, snapshot, message->read_set);
+        status = keep_snapshot_with_read_set(server, snapshot, message->read_set);
     } else if ((step == QUO_SNAPSHOT_OPEN || step == QUO_SNAPSHOT_RENEW) &&
                state == QUO_SNAPSHOT_KEPT) {
         extend_snapshot_expiry(server, snapshot);
@@ -356,7 +358,7 @@ void quo_handle_as_of(struct quo_server *server, uint64_t peer, uint64_t id, str
     if (quo_msg_as_of_decode(body, &message) != QUO_OK || quo_version_is_none(message.snapshot))
         quo_reply_status(server, peer, id, QUO_MALFORMED);
     else if (message.type == QUO_MESSAGE_LIST || message.type == QUO_MESSAGE_NAMES)
-        quo_list_take(server, peer, id, &message);
+        quo_list_handle_request(server, peer, id, &message);
     else
-        quo_scan_take(server, peer, id, &message);
+        quo_scan_handle_request(server, peer, id, &message);
 }

@@ -53,14 +53,14 @@ bool quo_snapshot_has_namespace(const struct quo_server *server,
                                 const struct quo_namespace *ns);
 
 /* Whether this node is read for a namespace of `n` replicas in the partition. */
-static inline bool quo_snapshot_shows(const struct quo_snapshot *snapshot, uint32_t partition,
-                                      uint8_t n)
+static inline bool quo_snapshot_is_node_in_read_set(const struct quo_snapshot *snapshot,
+                                                    uint32_t partition, uint8_t n)
 {
     return snapshot->least_n[partition] <= n;
 }
 
 /* Called when a connection closes. Any pause that it requested ends with this turn. */
-void quo_snapshots_abandon(struct quo_server *server, uint64_t peer);
+void quo_snapshots_end_pauses_of_peer(struct quo_server *server, uint64_t peer);
 /* To be called before the turn's commit. */
 void quo_snapshots_end_turn(struct quo_server *server);
 uint64_t quo_snapshots_deadline(const struct quo_server *server);

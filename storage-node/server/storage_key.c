@@ -8,7 +8,7 @@ int quo_storage_key_compare(struct quo_slice a, struct quo_slice b)
     return a.len < b.len ? -1 : a.len > b.len;
 }
 
-size_t quo_partition_end(uint32_t partition, uint8_t *out)
+size_t quo_partition_end_key(uint32_t partition, uint8_t *out)
 {
     if (partition < UINT16_MAX) {
         quo_put_u16(out, (uint16_t)(partition + 1));
@@ -24,8 +24,8 @@ bool quo_key_is_cursor(uint32_t partition, struct quo_slice after)
            (after.len >= QUO_STORAGE_KEY_PREFIX && quo_get_u16(after.data) == partition);
 }
 
-size_t quo_key_after(uint32_t partition, struct quo_slice after,
-                     uint8_t out[QUO_STORAGE_KEY_MAX + 1])
+size_t quo_key_after_cursor(uint32_t partition, struct quo_slice after,
+                            uint8_t out[QUO_STORAGE_KEY_MAX + 1])
 {
     if (after.len == 0) {
         quo_put_u16(out, (uint16_t)partition);

@@ -14,11 +14,11 @@ static inline struct quo_slice quo_user_key(struct quo_slice key)
 int quo_storage_key_compare(struct quo_slice a, struct quo_slice b);
 /* Writes the first key past a partition, at most QUO_STORAGE_KEY_MAX + 1 bytes; returns its length.
  */
-size_t quo_partition_end(uint32_t partition, uint8_t *out);
+size_t quo_partition_end_key(uint32_t partition, uint8_t *out);
 /* Returns whether `after` is a valid cursor in the partition: one of its storage keys, or empty. */
 bool quo_key_is_cursor(uint32_t partition, struct quo_slice after);
 /* Writes the smallest possible key after such a cursor, and returns its length. */
-size_t quo_key_after(uint32_t partition, struct quo_slice after,
-                     uint8_t out[QUO_STORAGE_KEY_MAX + 1]);
+size_t quo_key_after_cursor(uint32_t partition, struct quo_slice after,
+                            uint8_t out[QUO_STORAGE_KEY_MAX + 1]);
 
 #endif

@@ -161,7 +161,7 @@ static void notify_watchers_of_change(struct quo_server *server,
     }
 }
 
-void quo_watches_committed(struct quo_group *group)
+void quo_watches_notify_for_group(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     if (server->watches.keys.count == 0 && server->watches.prefixes.count == 0)

@@ -66,7 +66,7 @@ static void choose_keys(struct witness *w)
         int len = snprintf(key->name, sizeof key->name, "promise-%" PRIu32, i);
         QUO_REQUIRE(len > 0 && (size_t)len < sizeof key->name);
         key->partition = quo_map_partition(w->map, w->ns->id, quo_slice_of(key->name));
-        found += quo_entry_has(&w->map->entries[key->partition], w->node->replica);
+        found += quo_entry_has_replica(&w->map->entries[key->partition], w->node->replica);
     }
 }
 
@@ -103,7 +103,7 @@ static struct quo_slice entry_of(const struct witness *w, const struct key *key,
 {
     const struct quo_entry *entry = &w->map->entries[key->partition];
     quo_entry_encode(entry, room);
-    return quo_slice(room, quo_entry_size(entry));
+    return quo_slice(room, quo_entry_encoded_size(entry));
 }
 
 static bool send_prepare(struct witness *w, const struct key *key, struct quo_version ballot)
@@ -287,7 +287,7 @@ int main(int argc, char **argv)
     struct quo_map_snapshot *snapshot;
     static struct witness w = {.socket = -1};
     char why[256];
-    if (argc != 3 || quo_map_snapshot_read(argv[1], &snapshot, why, sizeof why) != QUO_OK) {
+    if (argc != 3 || quo_map_snapshot_read_file(argv[1], &snapshot, why, sizeof why) != QUO_OK) {
         fprintf(stderr, "chaos-witness MAP NODE: %s\n", argc != 3 ? "two arguments" : why);
         return 2;
     }

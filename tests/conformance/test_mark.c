@@ -34,7 +34,7 @@ static struct quo_mark read_mark(const struct scratch *s)
 {
     struct quo_mark mark = {0};
     char why[512] = "";
-    if (quo_mark_read(s->store, &mark, why, sizeof why) != QUO_OK)
+    if (quo_mark_read_life_file(s->store, &mark, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
     return mark;
 }
@@ -42,7 +42,7 @@ static struct quo_mark read_mark(const struct scratch *s)
 static void write_mark(const struct scratch *s, struct quo_boot boot)
 {
     char why[512] = "";
-    if (quo_mark_write(s->store, boot, why, sizeof why) != QUO_OK)
+    if (quo_mark_write_life_file(s->store, boot, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
 }
 
@@ -138,12 +138,12 @@ TEST(takes_the_operators_word_once)
 {
     const struct scratch *s = *state;
     char why[512] = "";
-    assert_false(quo_mark_accepts_loss(s->store));
-    assert_int_equal(quo_mark_accept_loss(s->store, why, sizeof why), QUO_OK);
-    assert_true(quo_mark_accepts_loss(s->store));
-    assert_true(quo_mark_loss_accepted(s->store));
-    assert_false(quo_mark_accepts_loss(s->store));
-    assert_true(quo_mark_loss_accepted(s->store));
-    assert_int_equal(quo_mark_accept_loss("/nowhere", why, sizeof why), QUO_IO_ERROR);
+    assert_false(quo_mark_has_accept_loss_file(s->store));
+    assert_int_equal(quo_mark_create_accept_loss_file(s->store, why, sizeof why), QUO_OK);
+    assert_true(quo_mark_has_accept_loss_file(s->store));
+    assert_true(quo_mark_remove_accept_loss_file(s->store));
+    assert_false(quo_mark_has_accept_loss_file(s->store));
+    assert_true(quo_mark_remove_accept_loss_file(s->store));
+    assert_int_equal(quo_mark_create_accept_loss_file("/nowhere", why, sizeof why), QUO_IO_ERROR);
     assert_non_null(strstr(why, "/nowhere/ACCEPT-LOSS"));
 }

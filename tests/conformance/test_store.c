@@ -1093,12 +1093,12 @@ TEST_ON(reports_figures, rocksdb)
     struct quo_store_figures figures;
 
     put(w, "a", "1");
-    quo_store_rocksdb_figures(w->store, &figures);
+    quo_store_rocksdb_get_metrics(w->store, &figures);
     assert_int_equal(figures.commits, 1);
     assert_int_equal(figures.syncs, 1);
     assert_int_equal(figures.keys, 1);
     assert_true(figures.memtable_bytes > 0);
-    assert_string_equal(quo_store_rocksdb_failure(w->store), "");
+    assert_string_equal(quo_store_rocksdb_last_error(w->store), "");
 }
 
 TEST_ON(fails_on_demand, memory)

@@ -541,7 +541,7 @@ static uint64_t blocks_found(struct world *w)
 {
     struct quo_store_figures figures;
 
-    quo_store_rocksdb_figures(w->store, &figures);
+    quo_store_rocksdb_get_metrics(w->store, &figures);
     return figures.damaged_blocks;
 }
 
@@ -572,7 +572,7 @@ TEST_ON_OLD_AND_NEW(a_damaged_filter_loses_nothing)
     open_store(w);
     close_store(w);
     for (int i = 0, count = list_tables(w, tables); i < count; i++) {
-        assert_true(quo_table_read_facts(AT_FDCWD, tables[i], &facts));
+        assert_true(quo_table_read_metadata(AT_FDCWD, tables[i], &facts));
         for (off_t at = 0; at < 4; at++)
             flip(tables[i], (off_t)facts.data_end + at);
     }
@@ -637,10 +637,10 @@ TEST(a_table_that_cannot_be_mended_is_named)
     for (off_t i = 0; i < 4; i++)
         flip(tables[1], size_of(tables[1]) - 2000 + i);
     open_and_watch(w);
-    quo_store_rocksdb_advice(w->store, advice, sizeof(advice));
+    quo_store_rocksdb_get_advice(w->store, advice, sizeof(advice));
     assert_string_equal(advice, "");
     assert_int_equal(count_records(w, &found), QUO_CORRUPT);
-    quo_store_rocksdb_advice(w->store, advice, sizeof(advice));
+    quo_store_rocksdb_get_advice(w->store, advice, sizeof(advice));
     assert_non_null(strstr(advice, tables[1]));
     assert_non_null(strstr(advice, "remove the directory store/"));
     assert_int_equal(w->hole_count, 0);
@@ -662,7 +662,7 @@ TEST(a_block_that_could_not_be_replaced_is_tried_again_at_each_start)
         atomic_store(&is_unwritable, true);
         open_store(w);
         atomic_store(&is_unwritable, false);
-        quo_store_rocksdb_advice(w->store, advice, sizeof(advice));
+        quo_store_rocksdb_get_advice(w->store, advice, sizeof(advice));
         assert_non_null(strstr(advice, "cannot be taken out"));
         close_store(w);
     }
@@ -681,7 +681,7 @@ TEST(a_disk_that_does_not_read_is_named_and_takes_writes)
     open_and_watch(w);
     atomic_store(&unreadable, 100000);
     assert_int_equal(count_records(w, &found), QUO_IO_ERROR);
-    quo_store_rocksdb_advice(w->store, advice, sizeof(advice));
+    quo_store_rocksdb_get_advice(w->store, advice, sizeof(advice));
     assert_non_null(strstr(advice, "the disk does not read it"));
     write_all_again(w);
 }

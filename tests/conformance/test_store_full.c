@@ -125,7 +125,7 @@ static void write_until_full(struct world *w)
     for (int i = 0; status == QUO_OK && i < 2000; i++)
         status = write_next(w);
     assert_int_equal(status, QUO_DISK_FULL);
-    assert_non_null(strstr(quo_store_rocksdb_failure(w->store), "No space left"));
+    assert_non_null(strstr(quo_store_rocksdb_last_error(w->store), "No space left"));
     /* A flush that was under way may have given room back; nothing else may be answered. */
     for (int i = 0; i < 3; i++) {
         status = write_next(w);
@@ -144,7 +144,7 @@ static void wait_until_writable(struct world *w)
     while (write_next(w) != QUO_OK) {
         clock_gettime(CLOCK_MONOTONIC, &now);
         if (now.tv_sec > until)
-            fail_msg("no write for %d s: %s", RECOVERY_S, quo_store_rocksdb_failure(w->store));
+            fail_msg("no write for %d s: %s", RECOVERY_S, quo_store_rocksdb_last_error(w->store));
         nanosleep(&pause, NULL);
     }
 }
@@ -202,7 +202,7 @@ TEST(comes_back_when_full_from_the_start)
     expect_what_was_acknowledged(w, w->store);
     make_room(w);
     wait_until_writable(w);
-    quo_store_rocksdb_figures(w->store, &figures);
+    quo_store_rocksdb_get_metrics(w->store, &figures);
     assert_int_equal(figures.reopened, 1);
     expect_what_was_acknowledged(w, w->store);
     reopen(w);

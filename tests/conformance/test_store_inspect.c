@@ -32,7 +32,7 @@ static enum quo_status inspect_store(struct quo_store **ret)
 {
     char why[512];
 
-    return quo_store_rocksdb_inspect(scratch.store, ret, why, sizeof why);
+    return quo_store_rocksdb_open_read_only(scratch.store, ret, why, sizeof why);
 }
 
 static bool count_entry(void *count, struct quo_slice key, struct quo_slice value)
@@ -59,7 +59,7 @@ TEST(a_used_store_is_read_once_its_node_has_stopped)
         assert_int_equal(
             put_wait(&pump, store, QUO_FAMILY_DATA, key, quo_slice(value, sizeof value), true),
             QUO_OK);
-        quo_store_rocksdb_figures(store, &figures);
+        quo_store_rocksdb_get_metrics(store, &figures);
     }
     assert_int_equal(inspect_store(&reader), QUO_BUSY);
     store->ops->close(store);

@@ -113,7 +113,7 @@ static void fills_and_goes_on(struct world *w, const char *part)
     for (int i = 0; status == QUO_OK && i < 1000; i++)
         status = write_next(w);
     assert_int_equal(status, QUO_DISK_FULL);
-    assert_non_null(strstr(quo_store_rocksdb_failure(w->store), "quota"));
+    assert_non_null(strstr(quo_store_rocksdb_last_error(w->store), "quota"));
     for (int i = 0; i < 3; i++)
         assert_int_equal(write_next(w), QUO_DISK_FULL);
     expect_all(w);

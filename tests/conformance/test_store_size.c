@@ -82,7 +82,7 @@ static struct quo_store_figures read_figures(void)
 {
     struct quo_store_figures figures;
 
-    quo_store_rocksdb_figures(w.store, &figures);
+    quo_store_rocksdb_get_metrics(w.store, &figures);
     return figures;
 }
 

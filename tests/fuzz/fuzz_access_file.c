@@ -21,14 +21,14 @@ static void judge(const struct quo_access *access)
     for (uint32_t i = 0; i < access->token_count; i++) {
         const struct quo_shown shown = {.sha256 = access->tokens[i].sha256};
 
-        QUO_INVARIANT(quo_access_identify(access, &shown, &who) == QUO_REFUSAL_NONE);
+        QUO_INVARIANT(quo_access_identify_client(access, &shown, &who) == QUO_REFUSAL_NONE);
         QUO_INVARIANT(who == access->tokens[i].of && who->name[0] != '\0');
     }
     for (uint32_t i = 0; i < access->identity_count; i++) {
         who = &access->identities[i];
-        QUO_INVARIANT(!quo_identity_may(who, QUO_RIGHT_WRITE, ns, true, key) ||
-                      quo_identity_may(who, QUO_RIGHT_READ, ns, false, key));
-        QUO_INVARIANT(strlen(quo_identity_describe(who, text, sizeof text)) < sizeof text);
+        QUO_INVARIANT(!quo_identity_may_access(who, QUO_RIGHT_WRITE, ns, true, key) ||
+                      quo_identity_may_access(who, QUO_RIGHT_READ, ns, false, key));
+        QUO_INVARIANT(strlen(quo_identity_describe_rights(who, text, sizeof text)) < sizeof text);
         QUO_INVARIANT(who->rate <= QUO_ACCESS_RATE_MAX);
     }
 }

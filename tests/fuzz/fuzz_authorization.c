@@ -11,9 +11,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     uint8_t decoded[QUO_BASIC_MAX];
 
-    if (quo_authorization_password(quo_slice(data, size), decoded, &token))
+    if (quo_parse_basic_auth_password(quo_slice(data, size), decoded, &token))
         QUO_INVARIANT(token.len >= QUO_BEARER_MIN && token.data > decoded && token.data[-1] == ':');
-    if (!quo_authorization_token(quo_slice(data, size), &token))
+    if (!quo_parse_bearer_authorization(quo_slice(data, size), &token))
         return 0;
     QUO_INVARIANT(token.len >= QUO_BEARER_MIN && token.len <= QUO_BEARER_MAX);
     QUO_INVARIANT(token.data > data && token.data + token.len == data + size);

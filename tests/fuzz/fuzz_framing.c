@@ -24,7 +24,7 @@ static size_t read_head(uint8_t *bytes, size_t len, size_t piece, bool *ret_chun
     for (size_t known = 0; known < len && framing == QUO_FRAMING_MORE;) {
         const size_t now = QUO_MIN(known + piece, len);
 
-        if (known == 0 || quo_head_may_end(bytes, now, known))
+        if (known == 0 || quo_head_may_be_complete(bytes, now, known))
             framing = quo_head_parse(bytes, now, fields, FIELDS_MAX, &head, &why);
         known = now;
     }

@@ -29,7 +29,7 @@ static void watch_frames(struct quo_slice bytes)
                   (whole.payload == pieces.payload && whole.block.fields == pieces.block.fields &&
                    whole.requests == pieces.requests && whole.control == pieces.control &&
                    whole.resets == pieces.resets && whole.stream_count == pieces.stream_count &&
-                   quo_guard_held(&whole) == quo_guard_held(&pieces)));
+                   quo_guard_buffered_size(&whole) == quo_guard_buffered_size(&pieces)));
 }
 
 /* The fields that another decoder finds. Returns whether the block is well-formed. */

@@ -66,7 +66,7 @@ static struct quo_slice take(struct quo_slice *rest, uint8_t end)
 /* What is submitted is something that the service takes. */
 static void check_submission(const struct quo_parsed *parsed, struct quo_slice body)
 {
-    struct quo_request request = quo_request_submission(parsed, body);
+    struct quo_request request = quo_request_from_parsed(parsed, body);
     bool is_consensus = quo_request_is_consensus(&request);
     bool is_plain = request.type == QUO_REQUEST_PUT || request.type == QUO_REQUEST_DELETE;
 
@@ -154,9 +154,9 @@ static void parse_query(struct quo_slice bytes)
 
     if (!quo_query_parse(bytes, UINT32_MAX >> (32 - QUO_PARAMETER_COUNT), &query, &problem))
         return;
-    if (quo_ask_of_query(&query, &ask, &problem))
+    if (quo_ask_parse_query(&query, &ask, &problem))
         QUO_INVARIANT(ask.ttl_ms <= QUO_TTL_MAX_MS && ask.timeout_ms <= QUO_TIMEOUT_MAX_MS);
-    if (quo_paging_of_query(&query, &paging, &problem))
+    if (quo_paging_parse_query(&query, &paging, &problem))
         QUO_INVARIANT(paging.limit >= 1 && paging.limit <= QUO_SCAN_COUNT_MAX &&
                       paging.prefix_len <= QUO_KEY_MAX);
 }

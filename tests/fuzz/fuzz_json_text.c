@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             QUO_INVARIANT(*c >= 0x20 && *c <= 0x7e);
         return 0;
     }
-    QUO_INVARIANT(quo_json_body_check(bytes, "body", &problem));
+    QUO_INVARIANT(quo_json_check_unicode(bytes, "body", &problem));
     QUO_INVARIANT(marks <= count_marks(bytes));
     return 0;
 }

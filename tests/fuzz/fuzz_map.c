@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         QUO_INVARIANT(quo_map_node(&map, last->replicas[i]) >= 0);
     for (uint32_t i = 0; map.plan.id != 0 && i < map.partition_count; i++) {
         struct quo_entry target;
-        quo_map_target(&map, i, &target);
+        quo_map_get_target_entry(&map, i, &target);
         for (uint8_t place = 0; place < target.n; place++)
             QUO_INVARIANT(!map.nodes[quo_map_node(&map, target.replicas[place])].leaving);
     }

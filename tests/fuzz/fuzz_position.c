@@ -14,7 +14,7 @@ static void check_round_trip(const struct quo_position *position, struct quo_pos
     QUO_INVARIANT(back.complete_ms == position->complete_ms);
     for (uint32_t i = 0; i < position->count; i++)
         QUO_INVARIANT(
-            !quo_position_move(&back, position->nodes[i].replica, position->nodes[i].cursor));
+            !quo_position_set_cursor(&back, position->nodes[i].replica, position->nodes[i].cursor));
     scope.ns++;
     QUO_INVARIANT(!quo_position_parse(written, &scope, &back));
 }
@@ -32,13 +32,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_round_trip(&position, scope);
     position.count = 0;
     position.complete_ms = size;
-    for (size_t at = 0; quo_sent_line_next(bytes, &at, &line, &cursor);) {
-        if (quo_changes_cover(quo_collection_base(line.ns), quo_slice(NULL, 0), line.ns,
-                              line.key) &&
-            quo_line_name(&line, &item))
-            QUO_INVARIANT(quo_changed_is_same(&item, &item));
+    for (size_t at = 0; quo_sent_line_decode_next(bytes, &at, &line, &cursor);) {
+        if (quo_changes_is_record_followed(quo_collection_base(line.ns), quo_slice(NULL, 0),
+                                           line.ns, line.key) &&
+            quo_line_parse_changed_item(&line, &item))
+            QUO_INVARIANT(quo_changed_is_same_item(&item, &item));
         cursor.number >>= 16;
-        quo_position_move(&position, line.version.node, cursor);
+        quo_position_set_cursor(&position, line.version.node, cursor);
         scope.prefix = line.key;
         scope.snapshot = line.version;
     }

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct quo_traffic_sum sum;
 
     memset(&sum, 0, sizeof sum);
-    quo_traffic_add(&sum, &map, quo_slice(data, size));
+    quo_traffic_add_reports(&sum, &map, quo_slice(data, size));
     QUO_INVARIANT(sum.namespace_count <= 1);
     QUO_INVARIANT(quo_traffic_overloaded_percent(sum.namespaces) +
                       quo_traffic_failed_percent(sum.namespaces) <=

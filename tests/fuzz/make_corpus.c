@@ -116,7 +116,7 @@ static size_t make_entry(uint8_t *out, uint8_t n, uint8_t n_next)
         entry.next[i] = 12u + i;
     }
     quo_entry_encode(&entry, out);
-    return quo_entry_size(&entry);
+    return quo_entry_encoded_size(&entry);
 }
 
 static void make_entries(const char *root)

@@ -41,7 +41,7 @@ static uint32_t holders(const struct claim *c, const uint64_t *replicas, uint8_t
 {
     uint32_t count = 0;
     for (uint8_t i = 0; i < n; i++)
-        count += quo_entry_votes(&c->entry, replicas[i]) && at_least(c, replicas[i], durable);
+        count += quo_entry_is_voter(&c->entry, replicas[i]) && at_least(c, replicas[i], durable);
     return count;
 }
 
@@ -86,7 +86,7 @@ static void judge_answered(const struct claim *c)
     const struct quo_receipt *r = &c->response->receipt;
     for (uint8_t i = 0; i < r->replies && i < QUO_REPLICAS_MAX; i++) {
         int node = sim_node_of(c->sim, r->answered[i]);
-        if (node < 0 || !quo_entry_has(&c->entry, r->answered[i]))
+        if (node < 0 || !quo_entry_has_replica(&c->entry, r->answered[i]))
             overclaims(c, "a reply from what is no replica");
         else if (heard_from(c, (uint32_t)node) < c->op->call)
             overclaims(c, "a reply from %s, which sent none",
@@ -118,8 +118,8 @@ static void judge_acks(const struct claim *c)
     uint32_t any = 0, disk = 0;
     for (uint32_t n = 0; n < c->sim->swarm.nodes; n++) {
         uint64_t replica = c->sim->all->nodes[n].replica;
-        any += quo_entry_has(&c->entry, replica) && at_least(c, replica, false);
-        disk += quo_entry_has(&c->entry, replica) && at_least(c, replica, true);
+        any += quo_entry_has_replica(&c->entry, replica) && at_least(c, replica, false);
+        disk += quo_entry_has_replica(&c->entry, replica) && at_least(c, replica, true);
     }
     if (r->disk > r->acks)
         overclaims(c, "%u acks on disk of %u", r->disk, r->acks);

@@ -214,7 +214,7 @@ static enum quo_status delete_collection(struct quo_service *service,
         .keep = op->keep,
         .consistency = op->consistency,
     };
-    return quo_service_delete(service, &request, on_deleted, op, &job);
+    return quo_service_delete_records(service, &request, on_deleted, op, &job);
 }
 
 static enum quo_status append(struct quo_service *service, const struct quo_namespace *ns,
@@ -278,7 +278,7 @@ static void on_first_attempt(void *context, const struct quo_response *response)
         addition_of(quo_map_namespace_by_id(proxy->map, NAMESPACE), op);
     struct quo_job *job;
     if (!request.may_be_deferred ||
-        !quo_service_defer(proxy->service, &request, response, on_added, op, &job))
+        !quo_service_try_defer_addition(proxy->service, &request, response, on_added, op, &job))
         on_added(op, response);
 }
 
@@ -302,8 +302,8 @@ static enum quo_status read_timeline(struct quo_service *service, const struct q
         .consistency = op->consistency,
     };
     if (op->wait_ms > 0)
-        return quo_service_page_wait(service, &request, op->wait_ms, is_other_page, on_page, op,
-                                     &ticket);
+        return quo_service_wait_for_timeline(service, &request, op->wait_ms, is_other_page, on_page,
+                                             op, &ticket);
     return quo_service_page(service, &request, on_page, op, &job);
 }
 
@@ -319,8 +319,8 @@ static enum quo_status read_set(struct quo_service *service, const struct quo_na
         .consistency = op->consistency,
     };
     if (op->wait_ms > 0)
-        return quo_service_set_wait(service, &request, op->wait_ms, is_other_list, on_list, op,
-                                    &ticket);
+        return quo_service_wait_for_set(service, &request, op->wait_ms, is_other_list, on_list, op,
+                                        &ticket);
     return quo_service_set_list(service, &request, on_list, op, &job);
 }
 
@@ -335,9 +335,9 @@ static enum quo_status read_counter(struct quo_service *service, const struct qu
         .consistency = op->consistency,
     };
     if (op->wait_ms > 0)
-        return quo_service_sum_wait(service, &request, op->wait_ms, is_other_sum, on_sum, op,
-                                    &ticket);
-    return quo_service_sum(service, &request, on_sum, op, &job);
+        return quo_service_wait_for_counter(service, &request, op->wait_ms, is_other_sum, on_sum,
+                                            op, &ticket);
+    return quo_service_sum_counter(service, &request, on_sum, op, &job);
 }
 
 void sim_collection_submit(struct sim_process *proxy, uint32_t id)

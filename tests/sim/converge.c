@@ -60,7 +60,7 @@ static uint32_t partitions_of(const struct sim *sim, uint32_t node)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < sim->swarm.partitions; i++)
-        count += quo_entry_has(sim_map_entry(sim, i), sim->all->nodes[node].replica);
+        count += quo_entry_has_replica(sim_map_entry(sim, i), sim->all->nodes[node].replica);
     return count;
 }
 

@@ -42,8 +42,8 @@ static void on_added(void *context, const struct quo_response *response)
 {
     struct quo_job *job;
     if (!client.addition.may_be_deferred ||
-        !quo_service_defer(client.proxy->service, &client.addition, response, on_answer, NULL,
-                           &job))
+        !quo_service_try_defer_addition(client.proxy->service, &client.addition, response,
+                                        on_answer, NULL, &job))
         on_answer(context, response);
 }
 
@@ -76,9 +76,9 @@ static enum quo_status submit_deed(enum deed deed)
     const struct quo_deletion_request deletion = {
         .ns = ns, .collection = QUO_COLLECTION_COUNTER, .name = read.name, .consistency = want};
     if (deed == DELETE)
-        return quo_service_delete(client.proxy->service, &deletion, on_deleted, NULL, &job);
+        return quo_service_delete_records(client.proxy->service, &deletion, on_deleted, NULL, &job);
     if (deed != ADD)
-        return quo_service_sum(client.proxy->service, &read, on_sum, NULL, &job);
+        return quo_service_sum_counter(client.proxy->service, &read, on_sum, NULL, &job);
     want.w = want.dw = ns->ws;
     client.addition.ns = ns;
     client.addition.key = prefix;

@@ -172,7 +172,7 @@ static enum quo_status submit_step(struct sim_process *proxy, enum step_type typ
                                                   .name = name,
                                                   .id = client.ids[index],
                                                   .consistency = want};
-        return quo_service_entry(proxy->service, &request, on_response, NULL, &job);
+        return quo_service_get_or_delete_entry(proxy->service, &request, on_response, NULL, &job);
     }
     if (type == STEP_TRIM || type == STEP_DELETE_PREFIX) {
         const struct quo_deletion_request request = {
@@ -181,7 +181,7 @@ static enum quo_status submit_step(struct sim_process *proxy, enum step_type typ
             .name = name,
             .before = index < ENTRIES ? client.ids[index].version : QUO_VERSION_NONE,
             .consistency = want};
-        return quo_service_delete(proxy->service, &request, on_deleted, NULL, &job);
+        return quo_service_delete_records(proxy->service, &request, on_deleted, NULL, &job);
     }
     if (type == STEP_PAGE) {
         const struct quo_page_request request = {

@@ -245,17 +245,18 @@ static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_
     QUO_REQUIRE(range->names == NULL);
     if (!quo_merge_begin(&merge, range))
         return;
-    const bool needs_runs =
-        quo_merge_look_up(&merge, find_visible, &(struct cells){cells, cells + cell_count});
+    const bool needs_runs = quo_merge_look_up_filter_keys(
+        &merge, find_visible, &(struct cells){cells, cells + cell_count});
     for (uint32_t run = 0; needs_runs && run < range->head_count; run++) {
-        const struct quo_slice lo = quo_slice(from, quo_merge_first(&merge, run, from));
+        const struct quo_slice lo = quo_slice(from, quo_merge_begin_run(&merge, run, from));
         const size_t count =
             collect(cells, cell_count, QUO_FAMILY_DATA, lo, quo_slice_of("\xff"), hits);
         for (size_t i = 0; i < count; i++)
-            if (!quo_merge_is_within(&merge, quo_merge_head(&merge, run),
-                                     blob_slice(hits[i]->key)) ||
-                (quo_merge_jump(&merge, blob_slice(hits[i]->key), from) == 0 &&
-                 !quo_merge_add(&merge, blob_slice(hits[i]->key), blob_slice(hits[i]->visible))))
+            if (!quo_merge_is_key_in_run(&merge, quo_merge_run_prefix(&merge, run),
+                                         blob_slice(hits[i]->key)) ||
+                (quo_merge_key_after_gap(&merge, blob_slice(hits[i]->key), from) == 0 &&
+                 !quo_merge_offer_entry(&merge, blob_slice(hits[i]->key),
+                                        blob_slice(hits[i]->visible))))
                 break;
     }
     quo_merge_end(&merge);
@@ -944,8 +945,8 @@ bool sim_disk_may_empty(const struct sim_disk *disk, uint32_t partition)
     const struct quo_namespace *ns = sim_map_namespace_at(sim_world, entry.epoch);
     const uint8_t n = entry.n_next > 0 ? ns->n : quo_entry_count_holders(&entry, ns);
     entry.n_next = 0;
-    return !quo_entry_holds(&entry, sim_world->all->nodes[disk->node].replica,
-                            sim_world->swarm.grows ? n : entry.n);
+    return !quo_entry_has_in_first_n(&entry, sim_world->all->nodes[disk->node].replica,
+                                     sim_world->swarm.grows ? n : entry.n);
 }
 
 bool sim_disk_is_horizon(const struct sim_cell *cell)
@@ -960,7 +961,7 @@ struct quo_version sim_disk_horizon(const struct sim_disk *disk, uint32_t partit
     const struct sim_cell *cell = find(disk, QUO_FAMILY_META, quo_slice_of(QUO_HORIZON_KEY));
     struct quo_entry entry;
     if (cell == NULL || cell->durable == NULL || !read_entry(disk, partition, &entry) ||
-        quo_replica_comes(&entry, sim_world->all->nodes[disk->node].replica))
+        quo_replica_is_joining(&entry, sim_world->all->nodes[disk->node].replica))
         return QUO_VERSION_NONE;
     return (struct quo_version){.hlc = quo_get_u64(cell->durable->bytes), .node = UINT64_MAX};
 }

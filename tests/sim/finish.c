@@ -311,7 +311,7 @@ static bool all_vote(const struct sim *sim)
     for (uint32_t n = 0; n < sim->swarm.nodes && sim->swarm.boots; n++) {
         if (!sim->processes[n].alive)
             return false;
-        quo_server_voting(sim->processes[n].server, &voting);
+        quo_server_get_voting_status(sim->processes[n].server, &voting);
         if (voting.partitions > 0 || voting.asks || voting.met_twin != 0 ||
             sim->disks[n].hole_count > 0)
             return false;

@@ -67,7 +67,7 @@ static bool is_demanded, has_all_disks; /* All is healed; and no disk is lost fo
 static uint32_t find_thing(const struct quo_changed *item)
 {
     for (uint32_t i = 0; i < thing_count; i++)
-        if (quo_changed_is_same(&things[i].item, item))
+        if (quo_changed_is_same_item(&things[i].item, item))
             return i;
     QUO_REQUIRE(thing_count < THINGS_MAX && item->name.len <= NAME_MAX_BYTES &&
                 item->element.len <= NAME_MAX_BYTES);
@@ -400,9 +400,9 @@ static enum quo_status ask_page(struct sim_process *proxy, struct client *client
         sim_followed_ask();
     if (!is_tail && request.mode != QUO_CHANGES_NOW && sim_chance(&sim->rng, 150)) {
         note_deadline(proxy, FROZEN_MS + 2 * (uint64_t)timeout_ms);
-        return quo_service_changes_wait(proxy->service, &request, 20, on_page, client, &ticket);
+        return quo_service_wait_for_changes(proxy->service, &request, 20, on_page, client, &ticket);
     }
-    return quo_service_changes(proxy->service, &request, on_page, client, &job);
+    return quo_service_list_changes(proxy->service, &request, on_page, client, &job);
 }
 
 /* ---- requests ---- */
@@ -420,7 +420,7 @@ static enum quo_status read_snapshot(struct quo_service *service, struct client 
             service, &(struct quo_list_request){.ns = ns, .limit = 100, .consistency = want},
             4 * SIM_VALUE_LEN_MAX, on_keys, client, &job);
     if (client->step == STEP_COUNTER)
-        return quo_service_sum(
+        return quo_service_sum_counter(
             service, &(struct quo_sum_request){.ns = ns, .name = name, .consistency = want},
             on_counter, client, &job);
     if (client->step == STEP_SET)
@@ -445,7 +445,7 @@ static enum quo_status submit_step(struct sim_process *proxy, struct client *cli
     const bool ends = client->step == STEP_END;
     const struct quo_snapshot_request snapshot = {ends ? QUO_SNAPSHOT_END : QUO_SNAPSHOT_PAUSE,
                                                   ends ? client->snapshot : QUO_VERSION_NONE,
-                                                  quo_quorums_of(ns), timeout_ms, 0};
+                                                  quo_quorums_of_namespace(ns), timeout_ms, 0};
     struct quo_job *job;
     quo_ticket ticket;
     note_deadline(proxy, timeout_ms);
@@ -456,8 +456,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct client *cli
                 .type = QUO_REQUEST_GET, .ns = ns, .key = key_at(client->key), .consistency = want},
             on_got, client, &ticket);
     if (client->step == STEP_SNAPSHOT || ends)
-        return quo_service_snapshot(proxy->service, &snapshot, ends ? on_ended : on_snapshot,
-                                    client, &job);
+        return quo_service_manage_snapshots(proxy->service, &snapshot,
+                                            ends ? on_ended : on_snapshot, client, &job);
     return client->step >= STEP_KEYS ? read_snapshot(proxy->service, client, ns, want)
                                      : ask_page(proxy, client, ns, timeout_ms);
 }

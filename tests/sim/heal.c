@@ -88,7 +88,7 @@ void sim_nemesis_heal_all(struct sim *sim)
     sim_note(sim, "everything heals");
     s->loss_permille = s->double_permille = s->cut_permille = s->busy_permille = 0;
     s->tail_permille = 0;
-    s->limits = quo_overload_limits_for(4);
+    s->limits = quo_overload_limits_for_threads(4);
     unblock_all(sim);
     for (uint32_t n = 0; n < s->nodes; n++) {
         sim->disks[n].full = sim->disks[n].slow = false;

@@ -212,7 +212,7 @@ static uint32_t key_of_note(struct quo_slice note, const struct quo_opid *opid)
 {
     uint8_t its[QUO_NOTE_KEY_SIZE];
     for (uint32_t key = 0; key < SIM_KEYS_MAX; key++) {
-        quo_note_key(sim_key_namespace(key), sim_key(key), opid, its);
+        quo_note_encode_key(sim_key_namespace(key), sim_key(key), opid, its);
         if (quo_slice_equal(note, quo_slice(its, sizeof its)))
             return key;
     }

@@ -74,7 +74,7 @@ static enum quo_status submit_demand(struct sim_process *proxy, const char *name
     if (!proxy->alive || ns == NULL)
         return QUO_UNAVAILABLE;
     if (is_of_changes)
-        return quo_service_changes(proxy->service, &changes, on_changes, NULL, &job);
+        return quo_service_list_changes(proxy->service, &changes, on_changes, NULL, &job);
     const enum quo_status status = quo_scan_resolve(ns, &ask, &list.consistency, NULL, 0);
     QUO_REQUIRE(status == QUO_OK);
     return quo_service_list_sorted(proxy->service, &list, 0, on_listed, NULL, &job);
@@ -130,8 +130,8 @@ void sim_listing_judge_gap(const struct sim_disk *disk, const struct quo_range *
             is_looked_up |= quo_slice_equal(filter->keys[i], key);
         const bool is_in_gap = is_read && is_between(name, passing->lo, passing->hi) &&
                                is_between(name, filter->gap_lo, filter->gap_hi);
-        const bool is_live =
-            quo_passing_shows(quo_slice(cell->visible->bytes, cell->visible->len), filter->now_ms);
+        const bool is_live = quo_passing_is_record_live(
+            quo_slice(cell->visible->bytes, cell->visible->len), filter->now_ms);
         if (is_looked_up ? !is_in_gap : is_in_gap && is_live)
             sim_accuse(sim_world, SIM_KEYS_MAX, "the live index of node%u %s", disk->node,
                        is_looked_up ? "adds a key that was not asked for" : "hides a live key");

@@ -60,8 +60,8 @@ static void ask_page(struct sim *sim, enum quo_changes_mode mode)
                                                 .timeout_ms = TIMEOUT_MS};
     struct quo_job *job;
     client.is_answered = client.is_done = client.is_quiet = false;
-    await_answer(sim,
-                 quo_service_changes(sim_proxy(sim, 0)->service, &request, on_page, NULL, &job));
+    await_answer(
+        sim, quo_service_list_changes(sim_proxy(sim, 0)->service, &request, on_page, NULL, &job));
 }
 
 static bool write_to_all(struct sim *sim)
@@ -96,7 +96,7 @@ static uint64_t add_boot_numbers(struct sim *sim)
     struct quo_server_voting voting;
     uint64_t sum = 0;
     for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
-        quo_server_voting(sim_node(sim, n)->server, &voting);
+        quo_server_get_voting_status(sim_node(sim, n)->server, &voting);
         sum += voting.boot.number;
     }
     return sum;

@@ -80,8 +80,8 @@ struct quo_map_snapshot *sim_map_parse(struct sim *sim, struct quo_slice text)
     QUO_REQUIRE(sim->text_count < QUO_COUNT(sim->texts));
     /* The memory of an earlier seed's map is cleared, and comes back at once. */
     if (sim->texts[sim->text_count] != NULL)
-        quo_map_memory_keep(sim->texts[sim->text_count]);
-    struct quo_map_snapshot *snapshot = sim->texts[sim->text_count++] = quo_map_memory_take();
+        quo_map_memory_recycle(sim->texts[sim->text_count]);
+    struct quo_map_snapshot *snapshot = sim->texts[sim->text_count++] = quo_map_memory_alloc();
     QUO_REQUIRE(snapshot != NULL);
     snapshot->text = quo_map_memory_copy_text(snapshot, text);
     if (quo_map_parse(snapshot->text, &snapshot->map, why, sizeof why) != QUO_OK) {
@@ -102,7 +102,7 @@ enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_sna
     return QUO_OK;
 }
 
-struct quo_map_snapshot *quo_map_snapshot_hold(struct quo_map_snapshot *snapshot)
+struct quo_map_snapshot *quo_map_snapshot_acquire(struct quo_map_snapshot *snapshot)
 {
     return snapshot;
 }
@@ -115,7 +115,7 @@ void quo_map_snapshot_release(struct quo_map_snapshot *snapshot)
 void sim_maps_free(struct sim *sim)
 {
     for (size_t i = 0; i < QUO_COUNT(sim->texts); i++)
-        quo_map_memory_drop(sim->texts[i]);
+        quo_map_memory_free(sim->texts[i]);
 }
 
 void sim_map_publish(struct sim *sim, struct quo_map_snapshot *next)

@@ -85,7 +85,7 @@ static void publish_plan(struct sim *sim, struct quo_map *map)
     }
     /* With zones who comes is mostly in another one, and others move for that. */
     if (map->plan.id != 0)
-        quo_map_want(map, map->plan.id % 4 != 0 || quo_map_has_zones(map));
+        quo_map_compute_targets(map, map->plan.id % 4 != 0 || quo_map_has_zones(map));
     sim_map_write(sim, map);
     sim_share_hurry(sim);
     sim_state_announce(sim_proxy(sim, SIM_MOVER));
@@ -226,7 +226,8 @@ static void accuse(struct sim *sim)
     struct quo_mover *mover = first->drives ? first : sim_proxy(sim, SIM_MOVER)->mover;
     struct quo_move_progress progress;
     struct quo_move_wait wait = {0};
-    uint32_t waits = quo_move_explain(sim_map_newest(sim), &mover->reports, &progress, &wait, 1);
+    uint32_t waits =
+        quo_move_explain_progress(sim_map_newest(sim), &mover->reports, &progress, &wait, 1);
     sim_violate(
         sim, SIM_LIVENESS, SIM_KEYS_MAX,
         "the plan does not end though all is healed: %u partitions left, %u waits, the first "

@@ -126,7 +126,7 @@ static bool is_informed(const struct sim_process *proxy, const struct quo_map *m
 /* Gives the namespace a weight and a quota that it did not have. */
 static void choose_settings(struct sim *sim, struct quo_namespace_spec *spec)
 {
-    const struct quo_map_members settings = quo_namespace_settings();
+    const struct quo_map_members settings = quo_namespace_setting_members();
 
     for (uint32_t i = 0; i < settings.count; i++) {
         const char *name = settings.members[i].name;
@@ -150,7 +150,7 @@ static bool change_namespace(struct sim *sim, struct sim_process *proxy,
     for (uint32_t i = 0; i < map->node_count; i++)
         informed[i] = is_informed(proxy, map, i);
     if (verb == QUO_NAMESPACE_ADD &&
-        quo_removal_check_add(map, informed, why, sizeof why) != QUO_PLAN_FINE) {
+        quo_removal_check_new_namespace(map, informed, why, sizeof why) != QUO_PLAN_FINE) {
         sim_state_announce(proxy);
         return false;
     }
@@ -158,7 +158,7 @@ static bool change_namespace(struct sim *sim, struct sim_process *proxy,
         choose_settings(sim, &spec);
     snprintf(spec.ns.name, sizeof spec.ns.name, NAME);
     const enum quo_status status =
-        quo_namespace_change(map, &spec, ++map->epoch, &is_changed, why, sizeof why);
+        quo_namespace_apply_spec(map, &spec, ++map->epoch, &is_changed, why, sizeof why);
     QUO_REQUIRE(status == QUO_OK && is_changed);
     sim_map_write(sim, map);
     if (verb == QUO_NAMESPACE_ADD)

@@ -333,7 +333,7 @@ static bool is_vote(const struct sim *sim, const struct sim_disk *disk, uint32_t
     if (sim_disk_is_damaged(disk, key))
         return false;
     return server == NULL ? !disk->is_behind
-                          : quo_server_votes(server, (uint16_t)sim_key_partition(sim, key));
+                          : quo_server_is_voting_in(server, (uint16_t)sim_key_partition(sim, key));
 }
 
 /* From here on what it holds of a key is its vote. */
@@ -356,7 +356,7 @@ void sim_oracle_turned(struct sim_process *node)
     struct sim *sim = sim_world;
     struct sim_disk *disk = node->disk;
     struct quo_server_voting voting;
-    quo_server_voting(node->server, &voting);
+    quo_server_get_voting_status(node->server, &voting);
     if (!disk->is_marked && !quo_boot_is_none(voting.boot)) {
         disk->mark = (struct quo_mark){.is_there = true, .boot = voting.boot};
         disk->is_marked = true;
@@ -523,7 +523,7 @@ static void judge_damaged(struct sim_process *node, const struct sim_request *re
     const size_t len = QUO_STORAGE_KEY_PREFIX +
                        quo_slice_copy(key + QUO_STORAGE_KEY_PREFIX, sim_key(request->key)).len;
     const struct quo_lost *hole =
-        quo_holes_between(node->server, quo_slice(key, len), quo_slice(key, len + 1));
+        quo_holes_first_in_range(node->server, quo_slice(key, len), quo_slice(key, len + 1));
     if (hole != NULL && quo_version_compare(newest, hole->below) <= 0)
         sim_accuse(sim_world, request->key, "%s answers for a key that it may have lost",
                    sim_process_name(node));

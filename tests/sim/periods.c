@@ -112,7 +112,7 @@ static enum quo_status submit_write(struct sim_process *proxy, enum thing thing,
                                                       .collection = QUO_COLLECTION_COUNTER,
                                                       .name = name,
                                                       .consistency = write.consistency};
-        return quo_service_delete(proxy->service, &deletion, on_deleted, request, &job);
+        return quo_service_delete_records(proxy->service, &deletion, on_deleted, request, &job);
     }
     if (thing == COUNTER) {
         write.type = QUO_REQUEST_ADD;
@@ -143,7 +143,7 @@ static enum quo_status submit_read(struct sim_process *proxy, enum thing thing,
     if (thing == SET)
         return quo_service_set_list(proxy->service, &list, on_elements, request, &job);
     if (thing == COUNTER)
-        return quo_service_sum(
+        return quo_service_sum_counter(
             proxy->service, &(struct quo_sum_request){.ns = ns, .name = name, .consistency = all},
             on_sum, request, &job);
     return quo_service_submit(proxy->service, &get, on_value, request, &ticket);

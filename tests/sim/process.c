@@ -205,7 +205,7 @@ static void start_proxy(struct sim_process *p)
                                           .hedge_percent = sim->swarm.hedge_percent,
                                           .zone = sim_zone_of_proxy(sim, p->number),
                                           .asks_behind = sim->swarm.asks_behind,
-                                          .fold = quo_service_fold,
+                                          .fold = quo_service_fold_deferred,
                                           .seats = sim_seats_of(p),
                                           .audit = {.every = 1,
                                                     /* As with real ones, deletes last longer. */
@@ -239,14 +239,14 @@ static void take_map(struct sim_process *p, uint32_t epoch)
 void sim_process_follow(struct sim_process *p, const struct quo_map *newer)
 {
     struct sim *sim = sim_world;
-    quo_map_follow(p->map, newer);
+    quo_map_adopt_newer(p->map, newer);
     if (p->is_node) {
         p->disk->map = newer->epoch;
         uint64_t grace_ms = sim->swarm.grace_ms;
         quo_server_follow_map(p->server, p->map, grace_ms != 0 ? grace_ms : QUO_DELETE_GRACE_MS);
     } else {
         sim->map_in_force = QUO_MAX(sim->map_in_force, newer->epoch);
-        quo_map_defer_moves(p->map);
+        quo_map_defer_unconfirmed_moves(p->map);
         quo_service_follow_map(p->service);
     }
     if (p->is_node)

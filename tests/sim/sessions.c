@@ -21,7 +21,7 @@ static struct quo_token_key name_of(uint32_t key)
 void sim_session_ask(const struct sim *sim, const struct sim_op *op, struct quo_request *request)
 {
     if (sim_session_has(sim, op))
-        quo_session_ask(&sim->tokens[op->client], name_of(op->seen.key), request);
+        quo_session_apply_to_request(&sim->tokens[op->client], name_of(op->seen.key), request);
 }
 
 /* Of a key that consensus changes, a token that does not list it cannot tell what was undone. */
@@ -91,7 +91,7 @@ void sim_session_learn(struct sim *sim, const struct sim_op *op,
     if (may_forget(sim) && quo_history_is_write(&op->seen))
         clear_loss(sim, op->seen.key, response->receipt.version);
     struct quo_token *token = &sim->tokens[op->client];
-    quo_session_learn(token, name_of(op->seen.key), response);
+    quo_session_record_response(token, name_of(op->seen.key), response);
     const uint32_t permille = token->placement != 0 ? VISIT_HOMES_PERMILLE : VISIT_PERMILLE;
     if (may_forget(sim) && !sim->healing && sim_chance(&sim->rng, permille))
         visit(sim, token);

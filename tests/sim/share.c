@@ -12,7 +12,7 @@ void quo_log(enum quo_log_level level, const char *event, const char *format, ..
         sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX, "a process logs %s", event);
 }
 
-void quo_program_refuse_map(const char *from, const char *why)
+void quo_program_log_map_refused(const char *from, const char *why)
 {
     sim_violate(sim_world, SIM_LIVENESS, SIM_KEYS_MAX, "a map from %s is refused: %s", from, why);
 }
@@ -24,7 +24,7 @@ void sim_share_follow(struct sim_process *p, struct quo_map_snapshot *newer, boo
     quo_map_copy(sim->draft, &newer->map);
     if (p->is_node)
         sim->draft->namespaces[1].kind = QUO_KIND_CAS;
-    if (quo_map_may_follow(p->map, sim->draft, in_force, why, sizeof why) != QUO_OK) {
+    if (quo_map_check_successor(p->map, sim->draft, in_force, why, sizeof why) != QUO_OK) {
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s does not take map %u: %s",
                     sim_process_name(p), newer->map.epoch, why);
         return;

@@ -157,6 +157,6 @@ void sim_state_announce(struct sim_process *p)
 {
     if (!p->alive || p->frozen)
         return;
-    quo_update_announce(&p->updates, ignore_update, NULL);
+    quo_update_send_map_to_nodes(&p->updates, ignore_update, NULL);
     sim_process_end_turn(p);
 }

@@ -497,7 +497,7 @@ static void draw_overload(uint64_t seed, struct sim_swarm *s)
 {
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x6f766572);
-    s->limits = quo_overload_limits_for(4);
+    s->limits = quo_overload_limits_for_threads(4);
     s->is_overloaded = sim_chance(&rng, 120);
     if (!s->is_overloaded)
         return;

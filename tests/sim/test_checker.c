@@ -88,7 +88,8 @@ TEST(agrees_with_its_twin)
             ops[i] = random_op(i + 1, flavour);
         bool expected = quo_brute_linearizable(ops, count);
         enum quo_linear_verdict verdict = quo_linear_check(linear, ops, count);
-        bool miscounted = quo_counter_applies(ops, count) && quo_counter_check(ops, count).what;
+        bool miscounted =
+            quo_counter_applies(ops, count) && quo_counter_check_crdt_request(ops, count).what;
         verdicts[flavour][expected]++;
         counted += miscounted;
         if ((verdict == QUO_LINEAR_OK) != expected || (expected && miscounted)) {
@@ -261,15 +262,16 @@ TEST(counts_huge_histories)
     const int64_t good[] = {sure, most}, bad[] = {sure - 1, most + 1};
     for (int i = 0; i < 2; i++) {
         ops[ADDS - 1].value = good[i];
-        assert_null(quo_counter_check(ops, ADDS).what);
+        assert_null(quo_counter_check_crdt_request(ops, ADDS).what);
         ops[ADDS - 1].value = bad[i];
-        assert_non_null(quo_counter_check(ops, ADDS).what);
+        assert_non_null(quo_counter_check_crdt_request(ops, ADDS).what);
     }
     ops[ADDS - 1].value = sure;
     size_t late = ADDS / 2;
     while (ops[late].outcome != QUO_HISTORY_OK || ops[late - 1].outcome != QUO_HISTORY_OK)
         late++;
     ops[late].value--; /* what the one before it came to */
-    assert_string_equal(quo_counter_check(ops, ADDS).what, "two additions count what is one");
+    assert_string_equal(quo_counter_check_crdt_request(ops, ADDS).what,
+                        "two additions count what is one");
     free(ops);
 }

@@ -156,8 +156,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
         .snapshot = view->snapshot,
     };
     const struct quo_snapshot_request step = {
-        view->step == 0 ? QUO_SNAPSHOT_PAUSE : QUO_SNAPSHOT_END, view->snapshot, quo_quorums_of(ns),
-        view->timeout_ms + view->id % 2 * DEMAND_TIMEOUT_MS, 0};
+        view->step == 0 ? QUO_SNAPSHOT_PAUSE : QUO_SNAPSHOT_END, view->snapshot,
+        quo_quorums_of_namespace(ns), view->timeout_ms + view->id % 2 * DEMAND_TIMEOUT_MS, 0};
     const struct quo_list_request list = {.ns = ns, .limit = 100, .consistency = want};
     const struct quo_request get = {.type = QUO_REQUEST_GET,
                                     .ns = ns,
@@ -167,8 +167,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
     quo_ticket ticket;
 
     if (view->is_snapshot && (view->step == 0 || view->step == view->steps - 1))
-        return quo_service_snapshot(proxy->service, &step, view->step == 0 ? on_taken : on_ended,
-                                    view, &job);
+        return quo_service_manage_snapshots(proxy->service, &step,
+                                            view->step == 0 ? on_taken : on_ended, view, &job);
     if (view->is_snapshot && view->step == view->steps - 2)
         return quo_service_list(proxy->service, &list, 2 * SIM_VALUE_LEN_MAX, on_listed, view,
                                 &job);

@@ -43,7 +43,8 @@ enum quo_status sim_wait_submit(struct sim_process *proxy, struct sim_op *op,
                                 const struct quo_request *request, quo_answer_fn *answer)
 {
     op->called_at = sim_world->now;
-    return quo_service_wait(proxy->service, request, op->wait_ms, is_news, answer, op, &op->ticket);
+    return quo_service_wait_for_key(proxy->service, request, op->wait_ms, is_news, answer, op,
+                                    &op->ticket);
 }
 
 void sim_wait_judge(struct sim *sim, struct sim_op *op, const struct quo_response *response)

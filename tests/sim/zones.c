@@ -59,7 +59,7 @@ void sim_zone_judge_step(struct sim *sim, const struct quo_map *map, const struc
         if (entry->state != QUO_ENTRY_NORMAL || after->state != QUO_ENTRY_JOINT ||
             after->n_next != after->n || count_pairs(sim, after->next, after->n) <= pairs)
             continue;
-        quo_map_target(map, p, &target);
+        quo_map_get_target_entry(map, p, &target);
         for (uint8_t i = 0; i < entry->n; i++) {
             struct quo_entry other = *entry;
             other.replicas[i] = target.replicas[i];

@@ -16,7 +16,7 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice record)
     if (key.len < QUO_STORAGE_KEY_PREFIX || quo_get_u16(key.data) >= check->server->partition_count)
         return true;
     check->server->background->trees = check->fresh;
-    quo_trees_change(check->server, key, QUO_SHARE_NONE, quo_share_of(key, record));
+    quo_trees_update_key(check->server, key, QUO_SHARE_NONE, quo_share_of_record(key, record));
     check->server->background->trees = kept;
     return true;
 }
@@ -69,13 +69,13 @@ bool quo_server_check_trees(struct quo_server *server, uint32_t *ret_ready)
                                  quo_slice(past, sizeof past), visit, &check);
     *ret_ready = 0;
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (quo_trees_ready(server, i)) {
+        if (quo_trees_are_ready(server, i)) {
             same = same &&
                    same_forest(&server->background->trees->partitions[i], &fresh.partitions[i]) &&
                    quo_sweep_gone_ms(server, i) <= fresh.partitions[i].gone_ms;
             (*ret_ready)++;
         }
-        quo_trees_clear(&fresh, &fresh.partitions[i]);
+        quo_trees_free_partition(&fresh, &fresh.partitions[i]);
     }
     free(fresh.partitions);
     return status == QUO_OK && same;

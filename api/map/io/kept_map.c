@@ -60,7 +60,7 @@ static bool may_be_successor_map(const struct quo_map *map, const struct quo_map
 {
     if (quo_map_has_entries(newer) && !quo_map_has_entries(map))
         return true;
-    return quo_map_knows_moves(map, newer, why, why_size) == QUO_OK;
+    return quo_map_check_no_moves_lost(map, newer, why, why_size) == QUO_OK;
 }
 
 /* Returns whether the program starts with the kept map instead of the map file. If the file is
@@ -84,15 +84,16 @@ static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *f
     return false;
 }
 
-struct quo_map_snapshot *quo_kept_map_read(const char *directory, const struct quo_map *file,
-                                           char *why, size_t why_size)
+struct quo_map_snapshot *quo_kept_map_read_if_preferred(const char *directory,
+                                                        const struct quo_map *file, char *why,
+                                                        size_t why_size)
 {
     char path[QUO_CONFIG_TEXT_MAX + sizeof "/" QUO_KEPT_MAP_NAME], reason[WHY_MAX];
     struct quo_map_snapshot *kept;
 
     why[0] = '\0';
     snprintf(path, sizeof path, "%s/" QUO_KEPT_MAP_NAME, directory);
-    const enum quo_status status = quo_map_snapshot_read(path, &kept, reason, sizeof reason);
+    const enum quo_status status = quo_map_snapshot_read_file(path, &kept, reason, sizeof reason);
     if (status == QUO_NOT_FOUND)
         return NULL;
     if (status != QUO_OK) {

@@ -28,7 +28,8 @@ static enum quo_status check_map_consistency(const struct quo_map *map,
                   : strcmp(list, "proxies") == 0 ? found->proxies
                                                  : found->namespaces;
     if (offsets != NULL)
-        snprintf(why, why_size, "line %u: %s", quo_map_json_line(json, offsets[at]), reason);
+        snprintf(why, why_size, "line %u: %s", quo_map_json_line_at_offset(json, offsets[at]),
+                 reason);
     else
         snprintf(why, why_size, "%s", reason);
     return QUO_INVALID;
@@ -45,7 +46,7 @@ static enum quo_status resolve_entries(struct quo_map *map, const struct quo_map
     }
     for (uint32_t i = 0; i < found->entries; i++) {
         const unsigned replicas = map->replicas, has = map->entries[i].n;
-        if (quo_entry_name_replicas(&map->entries[i], map))
+        if (quo_entry_resolve_replica_ids(&map->entries[i], map))
             continue;
         if (has < replicas)
             snprintf(why, why_size,
@@ -75,10 +76,10 @@ static enum quo_status resolve_plan_targets(struct quo_map *map, const struct qu
     uint32_t wanted = 0;
 
     if (map->plan.id != 0 && !found->has_wanted)
-        quo_map_want(map, true);
+        quo_map_compute_targets(map, true);
     for (uint32_t i = 0; i < map->partition_count && map->plan.id != 0 && found->has_wanted; i++) {
         wanted += map->wanted[i][0] != 0;
-        if (quo_wanted_check(map, i))
+        if (quo_map_is_target_valid(map, i))
             continue;
         snprintf(why, why_size,
                  "wanted: partition %" PRIu32 " must have %u nodes of the list that do not leave, "
@@ -135,7 +136,7 @@ enum quo_status quo_map_parse(struct quo_slice json, struct quo_map *map, char *
         snprintf(why, why_size, "%s", trouble);
         return QUO_INVALID;
     }
-    enum quo_status status = quo_map_json_read(json, map, &found, why, why_size);
+    enum quo_status status = quo_map_json_parse(json, map, &found, why, why_size);
     if (status != QUO_OK)
         return status;
     fill_defaults(map);
@@ -145,8 +146,8 @@ enum quo_status quo_map_parse(struct quo_slice json, struct quo_map *map, char *
     return status == QUO_OK ? resolve_plan_targets(map, &found, why, why_size) : status;
 }
 
-enum quo_status quo_map_read(const char *path, char **ret_text, size_t *ret_len, char *why,
-                             size_t why_size)
+enum quo_status quo_map_read_file_text(const char *path, char **ret_text, size_t *ret_len,
+                                       char *why, size_t why_size)
 {
     enum quo_status status = quo_read_file(path, QUO_MAP_FILE_MAX, ret_text, ret_len);
     if (status == QUO_OK)

@@ -88,7 +88,8 @@ static int fail_parse(struct parser *p, const char *format, ...)
 static int refuse_value(struct parser *p)
 {
     char text[160];
-    return fail_parse(p, "must be %s", quo_map_member_takes(p->place, p->field, text, sizeof text));
+    return fail_parse(p, "must be %s",
+                      quo_map_describe_allowed_values(p->place, p->field, text, sizeof text));
 }
 
 /* Returns the field that receives the current member's value. */
@@ -180,7 +181,7 @@ static int add_entry(struct parser *p, struct quo_slice text)
 {
     if (p->found->entries == QUO_PARTITIONS_MAX)
         return fail_parse(p, "there must be at most %u entries", QUO_PARTITIONS_MAX);
-    if (!quo_entry_read(text, &p->map->entries[p->found->entries]))
+    if (!quo_entry_parse(text, &p->map->entries[p->found->entries]))
         return refuse_value(p);
     p->found->entries++;
     return 1;
@@ -188,7 +189,7 @@ static int add_entry(struct parser *p, struct quo_slice text)
 
 static int add_plan_target(struct parser *p, struct quo_slice text)
 {
-    if (!quo_wanted_read(text, p->map))
+    if (!quo_map_parse_target(text, p->map))
         return refuse_value(p);
     p->found->wanted++;
     return 1;
@@ -302,7 +303,7 @@ static int on_object_start(void *context)
 static int on_object_key(void *context, const unsigned char *bytes, size_t len)
 {
     struct parser *p = context;
-    const struct quo_map_members table = quo_map_members(p->place);
+    const struct quo_map_members table = quo_map_json_members_at(p->place);
     const struct quo_slice name = quo_slice(bytes, len);
 
     p->field = NULL;
@@ -322,7 +323,7 @@ static int on_object_key(void *context, const unsigned char *bytes, size_t len)
 static int on_object_end(void *context)
 {
     struct parser *p = context;
-    const struct quo_map_members table = quo_map_members(p->place);
+    const struct quo_map_members table = quo_map_json_members_at(p->place);
 
     p->field = NULL;
     for (size_t i = 0; i < table.count; i++) {
@@ -398,7 +399,7 @@ static void note_syntax_error(struct parser *p, yajl_handle yajl)
     yajl_free_error(yajl, text);
 }
 
-unsigned quo_map_json_line(struct quo_slice json, size_t offset)
+unsigned quo_map_json_line_at_offset(struct quo_slice json, size_t offset)
 {
     unsigned line = 1;
     for (size_t i = 0; i < offset && i < json.len; i++)
@@ -406,8 +407,8 @@ unsigned quo_map_json_line(struct quo_slice json, size_t offset)
     return line;
 }
 
-enum quo_status quo_map_json_read(struct quo_slice json, struct quo_map *map,
-                                  struct quo_map_json *found, char *why, size_t why_size)
+enum quo_status quo_map_json_parse(struct quo_slice json, struct quo_map *map,
+                                   struct quo_map_json *found, char *why, size_t why_size)
 {
     struct parser parser = {.map = map, .found = found, .place = QUO_PLACE_OUTSIDE};
     yajl_handle yajl = yajl_alloc(&callbacks, NULL, &parser);
@@ -426,6 +427,7 @@ enum quo_status quo_map_json_read(struct quo_slice json, struct quo_map *map,
     yajl_free(yajl);
     if (status == yajl_status_ok)
         return QUO_OK;
-    snprintf(why, why_size, "line %u: %s", quo_map_json_line(json, offset), parser.trouble);
+    snprintf(why, why_size, "line %u: %s", quo_map_json_line_at_offset(json, offset),
+             parser.trouble);
     return QUO_INVALID;
 }

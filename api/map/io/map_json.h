@@ -17,9 +17,9 @@ struct quo_map_json {
 };
 
 /* Requires zeroed *map and *found. Returns QUO_OK, or QUO_INVALID with line and reason in `why`. */
-enum quo_status quo_map_json_read(struct quo_slice json, struct quo_map *map,
-                                  struct quo_map_json *found, char *why, size_t why_size);
+enum quo_status quo_map_json_parse(struct quo_slice json, struct quo_map *map,
+                                   struct quo_map_json *found, char *why, size_t why_size);
 /* Returns the line that contains this byte, counting from 1. */
-unsigned quo_map_json_line(struct quo_slice json, size_t offset);
+unsigned quo_map_json_line_at_offset(struct quo_slice json, size_t offset);
 
 #endif

@@ -20,11 +20,11 @@ static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, co
     if (options->object != NULL)
         offer.objection =
             options->object(options->context, &newer->map, objection, sizeof objection);
-    if (!quo_program_takes_map(options->map, *options->newest, &offer))
+    if (!quo_program_may_adopt_map(options->map, *options->newest, &offer))
         return;
     const uint32_t epoch = options->map->epoch, plan = options->map->plan.id;
     options->follow(options->context, newer);
-    quo_program_log_map(&offer, epoch, plan);
+    quo_program_log_map_adopted(&offer, epoch, plan);
 }
 
 static void on_map_shared(void *context)
@@ -47,7 +47,7 @@ static uint64_t hash_file(const char *path)
     char *text = NULL, why[512];
     size_t len = 0;
 
-    if (quo_map_read(path, &text, &len, why, sizeof why) != QUO_OK)
+    if (quo_map_read_file_text(path, &text, &len, why, sizeof why) != QUO_OK)
         return 0;
     const uint64_t hash = hash_text(quo_text_of_file(quo_slice(text, len), &trouble));
     free(text);
@@ -71,18 +71,19 @@ static void adopt_or_refuse_map_file(struct quo_task *task)
     const struct quo_map *own = keeper->options.map;
 
     if (is_same_old_map_file(keeper, newer))
-        quo_program_log_other_map(keeper->options.path, &newer->map, own, "");
+        quo_program_log_map_file_unused(keeper->options.path, &newer->map, own, "");
     /* Each step of a plan makes a new map, and two maps must not share an epoch. */
     else if (own->plan.id != 0 && newer->map.epoch > own->epoch)
-        quo_program_refuse_map(
+        quo_program_log_map_refused(
             keeper->options.path,
             "epoch: a plan is under way, which makes the next maps; wait for its "
             "end, and begin with the map that is in force then");
     else if (keeper->options.asked == NULL && newer->map.epoch < own->epoch &&
-             quo_map_sharing_is_alone(&keeper->sharing))
-        quo_program_refuse_map(keeper->options.path,
-                               "no node is known to have the map that this proxy goes by; if this "
-                               "file is right, restart the proxy");
+             quo_map_sharing_is_unconfirmed(&keeper->sharing))
+        quo_program_log_map_refused(
+            keeper->options.path,
+            "no node is known to have the map that this proxy goes by; if this "
+            "file is right, restart the proxy");
     else
         adopt_map_if_valid(keeper, newer, keeper->options.path, false);
     quo_map_snapshot_release(newer);
@@ -132,13 +133,13 @@ bool quo_map_keeper_read_file(struct quo_map_keeper *keeper)
     struct quo_map_snapshot *snapshot;
     char why[2048];
 
-    if (quo_map_snapshot_read(path, &snapshot, why, sizeof why) != QUO_OK) {
-        quo_program_refuse_map(path, why);
+    if (quo_map_snapshot_read_file(path, &snapshot, why, sizeof why) != QUO_OK) {
+        quo_program_log_map_refused(path, why);
         return false;
     }
     if (quo_program_check_map_hosts(snapshot, path, why, sizeof why) != QUO_OK) {
         quo_map_snapshot_release(snapshot);
-        quo_program_refuse_map(path, why);
+        quo_program_log_map_refused(path, why);
         return false;
     }
     quo_map_inbox_post(&keeper->file, snapshot);

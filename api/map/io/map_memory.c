@@ -22,7 +22,7 @@ static void *allocate_zeroed_pages(size_t size)
 
 /* Snapshots */
 
-struct quo_map_snapshot *quo_map_memory_take(void)
+struct quo_map_snapshot *quo_map_memory_alloc(void)
 {
     struct quo_map_snapshot *snapshot = atomic_exchange(&kept_snapshot, NULL);
 
@@ -49,13 +49,13 @@ static void clear_map(struct quo_map *map)
     memset(map, 0, offsetof(struct quo_map, nodes));
 }
 
-void quo_map_memory_keep(struct quo_map_snapshot *snapshot)
+void quo_map_memory_recycle(struct quo_map_snapshot *snapshot)
 {
     clear_map(&snapshot->map);
-    quo_map_memory_drop(atomic_exchange(&kept_snapshot, snapshot));
+    quo_map_memory_free(atomic_exchange(&kept_snapshot, snapshot));
 }
 
-void quo_map_memory_drop(struct quo_map_snapshot *snapshot)
+void quo_map_memory_free(struct quo_map_snapshot *snapshot)
 {
     if (snapshot != NULL)
         munmap(snapshot, SNAPSHOT_SIZE);

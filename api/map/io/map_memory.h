@@ -11,7 +11,7 @@
 #include "quorate/map_snapshot.h"
 
 /* Returns zeroed memory for quo_map_parse; NULL when there is none. */
-struct quo_map_snapshot *quo_map_memory_take(void);
+struct quo_map_snapshot *quo_map_memory_alloc(void);
 /*
  * Copies the text into the snapshot's memory. A text that is too long is cut one byte over the
  * limit, so that quo_map_parse still refuses it.
@@ -19,8 +19,8 @@ struct quo_map_snapshot *quo_map_memory_take(void);
 struct quo_slice quo_map_memory_copy_text(struct quo_map_snapshot *snapshot, struct quo_slice text);
 /* Keeps the memory for reuse. Requires that the map was fully parsed and not changed since, because
  * everything beyond its counts is assumed to be zero. */
-void quo_map_memory_keep(struct quo_map_snapshot *snapshot);
+void quo_map_memory_recycle(struct quo_map_snapshot *snapshot);
 /* Frees the memory. Use this for a map that was not fully parsed. */
-void quo_map_memory_drop(struct quo_map_snapshot *snapshot);
+void quo_map_memory_free(struct quo_map_snapshot *snapshot);
 
 #endif

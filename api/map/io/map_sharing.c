@@ -90,7 +90,7 @@ static struct quo_map_snapshot *parse_map_if_newer(struct quo_map_sharing *shari
         return NULL;
     if (quo_map_snapshot_parse(text, &snapshot, why, sizeof why) == QUO_OK)
         return snapshot;
-    quo_program_refuse_map(from, why);
+    quo_program_log_map_refused(from, why);
     sharing->refused = epoch;
     return NULL;
 }
@@ -209,7 +209,8 @@ static bool are_all_replicas_unknown(const struct quo_map *map, const struct quo
 
 /* Returns whether, for each partition that begins to move, an old replica has the newer map.
  * Otherwise new replicas would be asked before any old one knows of the move. Replicas that are
- * missing from our map cannot be asked, so their moves are deferred (quo_map_defer_moves). */
+ * missing from our map cannot be asked, so their moves are deferred
+ * (quo_map_defer_unconfirmed_moves). */
 static bool do_old_replicas_have_map(const struct quo_map_sharing *sharing,
                                      const struct quo_map *newer)
 {
@@ -439,7 +440,7 @@ static void poll_nodes_for_maps(struct quo_timed *timed, uint64_t mono_us)
     }
 }
 
-bool quo_map_sharing_is_alone(const struct quo_map_sharing *sharing)
+bool quo_map_sharing_is_unconfirmed(const struct quo_map_sharing *sharing)
 {
     uint32_t newest = 0;
 

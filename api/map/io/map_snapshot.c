@@ -11,7 +11,7 @@ enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_sna
                                        char *why, size_t why_size)
 {
     const char *trouble; /* Ignored here, because the parser reports it too. */
-    struct quo_map_snapshot *snapshot = quo_map_memory_take();
+    struct quo_map_snapshot *snapshot = quo_map_memory_alloc();
 
     if (snapshot == NULL) {
         snprintf(why, why_size, "out of memory");
@@ -20,7 +20,7 @@ enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_sna
     snapshot->text = quo_map_memory_copy_text(snapshot, quo_text_of_file(text, &trouble));
     const enum quo_status status = quo_map_parse(snapshot->text, &snapshot->map, why, why_size);
     if (status != QUO_OK) {
-        quo_map_memory_drop(snapshot);
+        quo_map_memory_free(snapshot);
         return status;
     }
     atomic_init(&snapshot->holders, 1);
@@ -28,12 +28,12 @@ enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_sna
     return QUO_OK;
 }
 
-enum quo_status quo_map_snapshot_read(const char *path, struct quo_map_snapshot **ret, char *why,
-                                      size_t why_size)
+enum quo_status quo_map_snapshot_read_file(const char *path, struct quo_map_snapshot **ret,
+                                           char *why, size_t why_size)
 {
     char reason[512], *text = NULL;
     size_t len = 0;
-    enum quo_status status = quo_map_read(path, &text, &len, why, why_size);
+    enum quo_status status = quo_map_read_file_text(path, &text, &len, why, why_size);
 
     if (status != QUO_OK)
         return status;
@@ -44,7 +44,7 @@ enum quo_status quo_map_snapshot_read(const char *path, struct quo_map_snapshot 
     return status;
 }
 
-struct quo_map_snapshot *quo_map_snapshot_hold(struct quo_map_snapshot *snapshot)
+struct quo_map_snapshot *quo_map_snapshot_acquire(struct quo_map_snapshot *snapshot)
 {
     atomic_fetch_add_explicit(&snapshot->holders, 1, memory_order_relaxed);
     return snapshot;
@@ -55,10 +55,10 @@ void quo_map_snapshot_release(struct quo_map_snapshot *snapshot)
     if (snapshot == NULL ||
         atomic_fetch_sub_explicit(&snapshot->holders, 1, memory_order_acq_rel) > 1)
         return;
-    quo_map_memory_keep(snapshot);
+    quo_map_memory_recycle(snapshot);
 }
 
-struct quo_map *quo_map_snapshot_copy(const struct quo_map_snapshot *snapshot)
+struct quo_map *quo_map_snapshot_copy_map(const struct quo_map_snapshot *snapshot)
 {
     struct quo_map *map = quo_map_new();
 
@@ -67,11 +67,11 @@ struct quo_map *quo_map_snapshot_copy(const struct quo_map_snapshot *snapshot)
     return map;
 }
 
-void quo_map_snapshot_follow(struct quo_map *map, struct quo_map_snapshot **current,
-                             struct quo_map_snapshot *newer)
+void quo_map_snapshot_adopt_newer(struct quo_map *map, struct quo_map_snapshot **current,
+                                  struct quo_map_snapshot *newer)
 {
-    quo_map_follow(map, &newer->map);
-    quo_map_snapshot_hold(newer);
+    quo_map_adopt_newer(map, &newer->map);
+    quo_map_snapshot_acquire(newer);
     quo_map_snapshot_release(*current);
     *current = newer;
 }

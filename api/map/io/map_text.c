@@ -50,12 +50,12 @@ static void write_proxies(const struct quo_map *map, struct quo_text *text)
 
 static void write_namespace(const struct quo_namespace *ns, struct quo_text *text)
 {
-    const struct quo_map_members settings = quo_namespace_settings();
+    const struct quo_map_members settings = quo_namespace_setting_members();
     char value[QUO_SETTING_TEXT_MAX];
 
     quo_text_add(text, "    {\"id\": %" PRIu32 ", \"name\": \"%s\"", ns->id, ns->name);
     for (size_t i = 0; i < settings.count; i++) {
-        if (quo_namespace_setting_text(ns, &settings.members[i], value))
+        if (quo_namespace_format_setting(ns, &settings.members[i], value))
             quo_text_add(text, ", \"%s\": %s", settings.members[i].name, value);
     }
     quo_text_add(text, "}");
@@ -106,7 +106,7 @@ static void write_entries(const struct quo_map *map, struct quo_text *text)
     quo_text_add(text, ",\n  \"entries_check\": \"%016" PRIx64 "\",\n  \"entries\": [",
                  quo_map_digest_entries(map));
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        quo_entry_write(&map->entries[i], map, entry);
+        quo_entry_format(&map->entries[i], map, entry);
         write_list_item(text, i, entry);
     }
     quo_text_add(text, "\n  ]");
@@ -120,7 +120,7 @@ static void write_plan_targets(const struct quo_map *map, struct quo_text *text)
 
     quo_text_add(text, ",\n  \"wanted\": [");
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        if (quo_wanted_write(map, i, wanted))
+        if (quo_map_format_target(map, i, wanted))
             write_list_item(text, count++, wanted);
     }
     quo_text_add(text, "\n  ]");

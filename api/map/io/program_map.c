@@ -48,13 +48,13 @@ struct quo_map_snapshot *quo_program_read_map(const char *path)
 {
     struct quo_map_snapshot *snapshot;
     char why[WHY_MAX];
-    if (quo_map_snapshot_read(path, &snapshot, why, sizeof why) != QUO_OK ||
+    if (quo_map_snapshot_read_file(path, &snapshot, why, sizeof why) != QUO_OK ||
         quo_program_check_map_hosts(snapshot, path, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     return snapshot;
 }
 
-void quo_program_refuse_map(const char *from, const char *why)
+void quo_program_log_map_refused(const char *from, const char *why)
 {
     char quoted_from[QUO_CONFIG_TEXT_MAX], quoted_why[WHY_MAX];
     quo_log(QUO_LOG_ERROR, "map.not_taken", "from=%s why=%s stays=\"the map in force\"",
@@ -62,11 +62,11 @@ void quo_program_refuse_map(const char *from, const char *why)
             quo_log_quote(quo_slice_of(why), quoted_why, sizeof quoted_why));
 }
 
-void quo_program_log_other_map(const char *path, const struct quo_map *file,
-                               const struct quo_map *own, const char *why)
+void quo_program_log_map_file_unused(const char *path, const struct quo_map *file,
+                                     const struct quo_map *own, const char *why)
 {
     if (why[0] != '\0')
-        quo_program_refuse_map(path, why);
+        quo_program_log_map_refused(path, why);
     else
         quo_log(QUO_LOG_INFO, "map.outdated",
                 "epoch=%u newest=%u why=\"the map file is older than the newest map that this "
@@ -80,31 +80,31 @@ static bool are_maps_equal(const struct quo_map *a, const struct quo_map *b)
     return memcmp(a, b, offsetof(struct quo_map, entries)) == 0;
 }
 
-bool quo_program_takes_map(const struct quo_map *own, const struct quo_map_snapshot *current,
-                           const struct quo_map_offer *offer)
+bool quo_program_may_adopt_map(const struct quo_map *own, const struct quo_map_snapshot *current,
+                               const struct quo_map_offer *offer)
 {
     const struct quo_map *newer = &offer->map->map;
     char why[WHY_MAX / 2], advice[WHY_MAX];
     if (are_maps_equal(&current->map, newer))
         return false;
-    if (quo_map_may_follow(own, newer, offer->in_force, why, sizeof why) != QUO_OK) {
+    if (quo_map_check_successor(own, newer, offer->in_force, why, sizeof why) != QUO_OK) {
         if (offer->in_force)
             snprintf(advice, sizeof advice,
                      "most nodes have this map, and this proxy cannot change to it while it runs; "
                      "restart the proxy with the newest map file (%s)",
                      why);
-        quo_program_refuse_map(offer->from, offer->in_force ? advice : why);
+        quo_program_log_map_refused(offer->from, offer->in_force ? advice : why);
         return false;
     }
     /* A proxy follows most nodes despite any objection, or it could serve no requests. */
     if (offer->objection != NULL && !offer->in_force) {
-        quo_program_refuse_map(offer->from, offer->objection);
+        quo_program_log_map_refused(offer->from, offer->objection);
         return false;
     }
     return true;
 }
 
-void quo_program_log_map(const struct quo_map_offer *offer, uint32_t epoch, uint32_t plan)
+void quo_program_log_map_adopted(const struct quo_map_offer *offer, uint32_t epoch, uint32_t plan)
 {
     const struct quo_map *taken = &offer->map->map;
     char quoted[QUO_CONFIG_TEXT_MAX];

@@ -12,24 +12,24 @@
 /* Returns a reference to the map in the file. Ends the program if there is no valid map. */
 struct quo_map_snapshot *quo_program_read_map(const char *path);
 /* Logs that a map was refused, and that the current one stays. */
-void quo_program_refuse_map(const char *from, const char *why);
+void quo_program_log_map_refused(const char *from, const char *why);
 /* Logs that the program uses the map `own` instead of its map file. `why` is the reason; if it is
  * empty, the file is merely older, which is not an error. */
-void quo_program_log_other_map(const char *path, const struct quo_map *file,
-                               const struct quo_map *own, const char *why);
+void quo_program_log_map_file_unused(const char *path, const struct quo_map *file,
+                                     const struct quo_map *own, const char *why);
 /* A map that is offered to a running process. */
 struct quo_map_offer {
     const struct quo_map_snapshot *map;
     const char *from;      /* The source, for the log. */
     const char *objection; /* This program's reason to refuse it, or NULL. */
-    bool in_force;         /* This is passed on to quo_map_may_follow. */
+    bool in_force;         /* This is passed on to quo_map_check_successor. */
 };
 /* Returns whether an event loop with the map `own`, whose newest snapshot is `current`, adopts the
  * offered map. If not, the reason is logged, unless the two maps are equal. */
-bool quo_program_takes_map(const struct quo_map *own, const struct quo_map_snapshot *current,
-                           const struct quo_map_offer *offer);
+bool quo_program_may_adopt_map(const struct quo_map *own, const struct quo_map_snapshot *current,
+                               const struct quo_map_offer *offer);
 /* Logs that the offered map was adopted. `epoch` and `plan` belong to the previous map. */
-void quo_program_log_map(const struct quo_map_offer *offer, uint32_t epoch, uint32_t plan);
+void quo_program_log_map_adopted(const struct quo_map_offer *offer, uint32_t epoch, uint32_t plan);
 
 /* Checks that the hosts in a map file have the form of a reachable host. Maps that a cluster
  * already uses are not checked again. Returns QUO_OK, or QUO_INVALID with a message in `why` that

@@ -295,8 +295,8 @@ static enum quo_status read_environment(const struct reader *r)
 {
     for (size_t i = 0; i < r->count; i++) {
         const struct quo_config_key *row = &r->keys[i], *key = current_key(row);
-        const char *text = quo_config_variable(row);
-        const bool is_set_twice = row != key && quo_config_variable(key) != NULL;
+        const char *text = quo_config_get_env_value(row);
+        const bool is_set_twice = row != key && quo_config_get_env_value(key) != NULL;
         const uint64_t first = is_set_twice ? *(const uint64_t *)key->value : 0;
         char accepted[96];
         if (text != NULL && !set_from_text(key, text)) {

@@ -25,7 +25,7 @@ static bool is_kubernetes_variable(const char *name, const char *value)
            strstr(name, "_UDP_") != NULL || strstr(name, "_SCTP_") != NULL;
 }
 
-const char *quo_config_variable(const struct quo_config_key *key)
+const char *quo_config_get_env_value(const struct quo_config_key *key)
 {
     const char *text = key->environment != NULL ? getenv(key->environment) : NULL;
     if (text == NULL || text[strspn(text, " \t\r\n")] == '\0')
@@ -33,9 +33,10 @@ const char *quo_config_variable(const struct quo_config_key *key)
     return key->type == QUO_CONFIG_NUMBER && is_kubernetes_address(text) ? NULL : text;
 }
 
-void quo_config_source(const struct quo_config_key *key, const char *path, char *out, size_t size)
+void quo_config_describe_source(const struct quo_config_key *key, const char *path, char *out,
+                                size_t size)
 {
-    if (quo_config_variable(key) != NULL)
+    if (quo_config_get_env_value(key) != NULL)
         snprintf(out, size, "%s", key->environment);
     else if (path != NULL)
         snprintf(out, size, "%s: %s", path, key->name);
@@ -110,8 +111,8 @@ static const char *find_closest_variable(const struct quo_config_key *keys, size
     return best;
 }
 
-void quo_config_strangers(const struct quo_config_key *keys, size_t count,
-                          void (*found)(const char *variable, const char *nearest))
+void quo_config_find_unknown_env_vars(const struct quo_config_key *keys, size_t count,
+                                      void (*found)(const char *variable, const char *nearest))
 {
     const struct quo_slice prefix = common_prefix(keys, count);
     for (char **at = environ; prefix.len > 0 && at != NULL && *at != NULL; at++) {

@@ -176,7 +176,7 @@ static const char *parse_next_token(struct explainer *e)
     QUO_UNREACHABLE();
 }
 
-void quo_config_explain(const char *text, unsigned *line, char *out, size_t size)
+void quo_config_explain_syntax_error(const char *text, unsigned *line, char *out, size_t size)
 {
     struct explainer e = {.s = {.at = text, .line = 1, .at_line_start = true}, .next = NAME};
     const char *cause = NULL;

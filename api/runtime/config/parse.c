@@ -36,7 +36,7 @@ bool quo_config_parse(config_t *config, const char *text, unsigned *ret_line, ch
     if (is_read)
         return true;
     *ret_line = (unsigned)config_error_line(config);
-    quo_config_explain(text, ret_line, cause, sizeof cause);
+    quo_config_explain_syntax_error(text, ret_line, cause, sizeof cause);
     snprintf(why, why_size, "%s%s%s", config_error_text(config), cause[0] != '\0' ? ": " : "",
              cause);
     return false;

@@ -21,7 +21,7 @@ enum quo_status quo_config_scan(const char *text, size_t len, unsigned *ret_line
 unsigned quo_config_find_joined(const char *text);
 /* Explains what libconfig calls a syntax error. Writes the cause, or "" if it finds none, and sets
  * *line to where that is. `out` is cut to fit. */
-void quo_config_explain(const char *text, unsigned *line, char *out, size_t size);
+void quo_config_explain_syntax_error(const char *text, unsigned *line, char *out, size_t size);
 
 /* The state for reading a text token by token. */
 struct quo_config_scanner {

@@ -36,14 +36,16 @@ static bool parse_identity_name(const struct quo_access_reader *r, const config_
 
     ret->name = get_identity_name(identity);
     if (ret->name[0] == '\0')
-        return quo_access_refuse(r, identity, "an identity needs a name: { name = \"shop\"; ... }");
+        return quo_access_fail_parse(r, identity,
+                                     "an identity needs a name: { name = \"shop\"; ... }");
     if (strlen(ret->name) > QUO_IDENTITY_NAME_MAX || ret->name[strspn(ret->name, allowed)] != '\0')
-        return quo_access_refuse(r, config_setting_get_member(identity, "name"),
-                                 "a name has 1 to %u letters, digits, '.', '_', '-' and '@'",
-                                 QUO_IDENTITY_NAME_MAX);
+        return quo_access_fail_parse(r, config_setting_get_member(identity, "name"),
+                                     "a name has 1 to %u letters, digits, '.', '_', '-' and '@'",
+                                     QUO_IDENTITY_NAME_MAX);
     for (uint32_t i = 0; i < r->file->access.identity_count; i++) {
         if (strcmp(r->file->identities[i].name, ret->name) == 0)
-            return quo_access_refuse(r, identity, "there is another identity \"%s\"", ret->name);
+            return quo_access_fail_parse(r, identity, "there is another identity \"%s\"",
+                                         ret->name);
     }
     return true;
 }
@@ -52,8 +54,8 @@ static bool parse_right(const struct quo_access_reader *r, const config_setting_
                         enum quo_right right, struct quo_access_identity *ret)
 {
     if (config_setting_type(setting) != CONFIG_TYPE_BOOL)
-        return quo_access_refuse(r, setting, "'%s' must be true or false",
-                                 config_setting_name(setting));
+        return quo_access_fail_parse(r, setting, "'%s' must be true or false",
+                                     config_setting_name(setting));
     if (config_setting_get_bool(setting) != 0)
         ret->rights |= right;
     return true;
@@ -68,7 +70,7 @@ static bool parse_rate_limit(const struct quo_access_reader *r, const config_set
                                : 0;
 
     if (rate < 1 || rate > max)
-        return quo_access_refuse(
+        return quo_access_fail_parse(
             r, setting,
             "'%s' must be a whole number of %s a second, 1 to %u; without one there is no limit",
             config_setting_name(setting), unit, max);
@@ -84,13 +86,13 @@ static bool parse_identity_setting(const struct quo_access_reader *r,
     if (strcmp(name, "name") == 0)
         return true;
     if (strcmp(name, "tokens") == 0)
-        return quo_access_take_list(r, setting, quo_access_take_token, ret);
+        return quo_access_parse_list(r, setting, quo_access_parse_token, ret);
     if (strcmp(name, "certificate") == 0)
-        return quo_access_take_list(r, setting, quo_access_take_certificate, ret);
+        return quo_access_parse_list(r, setting, quo_access_parse_certificate, ret);
     if (strcmp(name, "read") == 0)
-        return quo_access_take_list(r, setting, quo_access_take_read, ret);
+        return quo_access_parse_list(r, setting, quo_access_parse_read_grant, ret);
     if (strcmp(name, "write") == 0)
-        return quo_access_take_list(r, setting, quo_access_take_write, ret);
+        return quo_access_parse_list(r, setting, quo_access_parse_write_grant, ret);
     if (strcmp(name, "watch") == 0)
         return parse_right(r, setting, QUO_RIGHT_WATCH, ret);
     if (strcmp(name, "operate") == 0)
@@ -99,10 +101,11 @@ static bool parse_identity_setting(const struct quo_access_reader *r,
         return parse_rate_limit(r, setting, "requests", QUO_ACCESS_RATE_MAX, &ret->rate);
     if (strcmp(name, "rate_bytes") == 0)
         return parse_rate_limit(r, setting, "bytes", INT32_MAX, &ret->rate_bytes);
-    return quo_access_refuse(r, setting,
-                             "unknown key '%s'; an identity has name, tokens, certificate, read, "
-                             "write, watch, operate, rate and rate_bytes",
-                             name);
+    return quo_access_fail_parse(
+        r, setting,
+        "unknown key '%s'; an identity has name, tokens, certificate, read, "
+        "write, watch, operate, rate and rate_bytes",
+        name);
 }
 
 static bool check_credentials(const struct quo_access_reader *r, const config_setting_t *setting,
@@ -112,13 +115,13 @@ static bool check_credentials(const struct quo_access_reader *r, const config_se
                        config_setting_get_member(setting, "certificate") != NULL;
 
     if (is_anonymous_identity(identity) && shows)
-        return quo_access_refuse(r, setting,
-                                 "\"anyone\" is who shows nothing, and has no tokens and no "
-                                 "certificate; choose another name");
+        return quo_access_fail_parse(r, setting,
+                                     "\"anyone\" is who shows nothing, and has no tokens and no "
+                                     "certificate; choose another name");
     return is_anonymous_identity(identity) || shows ||
-           quo_access_refuse(r, setting,
-                             "\"%s\" needs tokens or a certificate; only \"anyone\" has none",
-                             identity->name);
+           quo_access_fail_parse(r, setting,
+                                 "\"%s\" needs tokens or a certificate; only \"anyone\" has none",
+                                 identity->name);
 }
 
 static bool parse_identity(const struct quo_access_reader *r, const config_setting_t *setting)
@@ -127,13 +130,14 @@ static bool parse_identity(const struct quo_access_reader *r, const config_setti
     struct quo_access_identity *identity = &file->identities[file->access.identity_count];
 
     if (!config_setting_is_group(setting))
-        return quo_access_refuse(r, setting, "an identity is a group: { name = \"shop\"; ... }");
+        return quo_access_fail_parse(r, setting,
+                                     "an identity is a group: { name = \"shop\"; ... }");
     if (!parse_identity_name(r, setting, identity) || !check_credentials(r, setting, identity))
         return false;
     identity->grants = &file->grants[file->grant_count];
     identity->meter = calloc(1, sizeof *identity->meter);
     if (identity->meter == NULL)
-        return quo_access_refuse(r, setting, "out of memory");
+        return quo_access_fail_parse(r, setting, "out of memory");
     file->access.identity_count++;
     if (is_anonymous_identity(identity))
         file->access.anyone = identity;
@@ -189,18 +193,18 @@ static bool parse_all_identities(const struct quo_access_reader *r)
         const config_setting_t *setting = config_setting_get_elem(root, i);
 
         if (setting != identities)
-            return quo_access_refuse(r, setting, "unknown key '%s'; there is 'identities' only",
-                                     config_setting_name(setting));
+            return quo_access_fail_parse(r, setting, "unknown key '%s'; there is 'identities' only",
+                                         config_setting_name(setting));
     }
     if (identities == NULL || !config_setting_is_list(identities))
-        return quo_access_refuse(r, identities,
-                                 "there must be a list: identities = ( { ... }, { ... } );");
+        return quo_access_fail_parse(r, identities,
+                                     "there must be a list: identities = ( { ... }, { ... } );");
     if (config_setting_length(identities) > (int)QUO_IDENTITIES_MAX)
-        return quo_access_refuse(r, identities, "there are more than %u identities",
-                                 QUO_IDENTITIES_MAX);
+        return quo_access_fail_parse(r, identities, "there are more than %u identities",
+                                     QUO_IDENTITIES_MAX);
     if (!allocate_tables(file, (size_t)config_setting_length(identities),
                          count_list_strings(identities)))
-        return quo_access_refuse(r, identities, "out of memory");
+        return quo_access_fail_parse(r, identities, "out of memory");
     for (unsigned i = 0; i < (unsigned)config_setting_length(identities); i++) {
         if (!parse_identity(r, config_setting_get_elem(identities, i)))
             return false;
@@ -296,8 +300,8 @@ enum quo_status quo_access_parse(const char *path, struct quo_slice bytes, struc
     return QUO_OK;
 }
 
-enum quo_status quo_access_read(const char *path, struct quo_access **ret, char *why,
-                                size_t why_size)
+enum quo_status quo_access_read_file(const char *path, struct quo_access **ret, char *why,
+                                     size_t why_size)
 {
     char *bytes = NULL;
     size_t len = 0;
@@ -319,7 +323,7 @@ static struct quo_access_file *file_of_access(struct quo_access *access)
     return QUO_CONTAINER_OF(access, struct quo_access_file, access);
 }
 
-void quo_access_succeed(struct quo_access *next, struct quo_access *before)
+void quo_access_inherit_rate_meters(struct quo_access *next, struct quo_access *before)
 {
     for (uint32_t i = 0; i < next->identity_count; i++) {
         struct quo_access_identity *mine = &file_of_access(next)->identities[i];

@@ -4,8 +4,8 @@
 
 #include "proxy/access/file/access_parts.h"
 
-bool quo_access_refuse(const struct quo_access_reader *r, const config_setting_t *setting,
-                       const char *format, ...)
+bool quo_access_fail_parse(const struct quo_access_reader *r, const config_setting_t *setting,
+                           const char *format, ...)
 {
     const unsigned line = setting != NULL ? config_setting_source_line(setting) : 1;
     const int len = snprintf(r->why, r->why_size, "%s:%u: ", r->path, line);
@@ -19,8 +19,8 @@ bool quo_access_refuse(const struct quo_access_reader *r, const config_setting_t
     return false;
 }
 
-bool quo_access_take_list(const struct quo_access_reader *r, const config_setting_t *setting,
-                          quo_access_take_fn *take, struct quo_access_identity *ret)
+bool quo_access_parse_list(const struct quo_access_reader *r, const config_setting_t *setting,
+                           quo_access_take_fn *take, struct quo_access_identity *ret)
 {
     const char *text = config_setting_get_string(setting);
     const int count = config_setting_length(setting);
@@ -28,18 +28,19 @@ bool quo_access_take_list(const struct quo_access_reader *r, const config_settin
     if (text != NULL)
         return take(r, setting, text, ret);
     if (!config_setting_is_array(setting) && !config_setting_is_list(setting))
-        return quo_access_refuse(r, setting, "'%s' must be a list of texts: [ \"...\", \"...\" ]",
-                                 config_setting_name(setting));
+        return quo_access_fail_parse(r, setting,
+                                     "'%s' must be a list of texts: [ \"...\", \"...\" ]",
+                                     config_setting_name(setting));
     if (count > (int)QUO_ACCESS_LIST_MAX)
-        return quo_access_refuse(r, setting, "'%s' has more than %u texts",
-                                 config_setting_name(setting), QUO_ACCESS_LIST_MAX);
+        return quo_access_fail_parse(r, setting, "'%s' has more than %u texts",
+                                     config_setting_name(setting), QUO_ACCESS_LIST_MAX);
     for (unsigned i = 0; i < (unsigned)count; i++) {
         const config_setting_t *at = config_setting_get_elem(setting, i);
 
         text = config_setting_get_string(at);
         if (text == NULL)
-            return quo_access_refuse(r, at, "'%s' must have texts only: [ \"...\", \"...\" ]",
-                                     config_setting_name(setting));
+            return quo_access_fail_parse(r, at, "'%s' must have texts only: [ \"...\", \"...\" ]",
+                                         config_setting_name(setting));
         if (!take(r, at, text, ret))
             return false;
     }
@@ -68,23 +69,23 @@ static const uint8_t of_nothing[QUO_SHA256_SIZE] = {
     0x27, 0xae, 0x41, 0xe4, 0x64, 0x9b, 0x93, 0x4c, 0xa4, 0x95, 0x99, 0x1b, 0x78, 0x52, 0xb8, 0x55,
 };
 
-bool quo_access_take_token(const struct quo_access_reader *r, const config_setting_t *at,
-                           const char *text, struct quo_access_identity *ret)
+bool quo_access_parse_token(const struct quo_access_reader *r, const config_setting_t *at,
+                            const char *text, struct quo_access_identity *ret)
 {
     struct quo_access_file *file = r->file;
     struct quo_access_token *token = &file->tokens[file->access.token_count];
 
     /* The text may be the token itself, so the message does not repeat it. */
     if (!parse_sha256_hex(text, token->sha256))
-        return quo_access_refuse(r, at,
-                                 "a token stands here as its SHA-256, 64 hexadecimal digits: "
-                                 "printf %%s \"$token\" | sha256sum");
+        return quo_access_fail_parse(r, at,
+                                     "a token stands here as its SHA-256, 64 hexadecimal digits: "
+                                     "printf %%s \"$token\" | sha256sum");
     if (memcmp(token->sha256, of_nothing, sizeof of_nothing) == 0)
-        return quo_access_refuse(r, at, "this is the SHA-256 of nothing: the token was empty");
+        return quo_access_fail_parse(r, at, "this is the SHA-256 of nothing: the token was empty");
     for (uint32_t i = 0; i < file->access.token_count; i++) {
         if (memcmp(file->tokens[i].sha256, token->sha256, QUO_SHA256_SIZE) == 0)
-            return quo_access_refuse(r, at, "\"%s\" has this token already",
-                                     file->tokens[i].of->name);
+            return quo_access_fail_parse(r, at, "\"%s\" has this token already",
+                                         file->tokens[i].of->name);
     }
     token->of = ret;
     file->access.token_count++;
@@ -93,21 +94,22 @@ bool quo_access_take_token(const struct quo_access_reader *r, const config_setti
 
 /* Certificates */
 
-bool quo_access_take_certificate(const struct quo_access_reader *r, const config_setting_t *at,
-                                 const char *text, struct quo_access_identity *ret)
+bool quo_access_parse_certificate(const struct quo_access_reader *r, const config_setting_t *at,
+                                  const char *text, struct quo_access_identity *ret)
 {
     struct quo_access_file *file = r->file;
     struct quo_access_certificate *certificate =
         &file->certificates[file->access.certificate_count];
 
     if (*text == '\0' || *text == '.' || strchr(text, '*') != NULL)
-        return quo_access_refuse(r, at,
-                                 "a certificate is given by one whole name that it was issued to, "
-                                 "as in \"ops.example.com\"");
+        return quo_access_fail_parse(
+            r, at,
+            "a certificate is given by one whole name that it was issued to, "
+            "as in \"ops.example.com\"");
     for (uint32_t i = 0; i < file->access.certificate_count; i++) {
         if (strcmp(file->certificates[i].name, text) == 0)
-            return quo_access_refuse(r, at, "\"%s\" has this certificate already",
-                                     file->certificates[i].of->name);
+            return quo_access_fail_parse(r, at, "\"%s\" has this certificate already",
+                                         file->certificates[i].of->name);
     }
     *certificate = (struct quo_access_certificate){text, ret};
     file->access.certificate_count++;
@@ -130,28 +132,29 @@ static bool parse_grant(const struct quo_access_reader *r, const config_setting_
     };
 
     if (ns_len == 0)
-        return quo_access_refuse(r, at,
-                                 "a right names a namespace, and perhaps what keys begin with: "
-                                 "\"default\", \"default/shop/\", or \"*\" for everything");
+        return quo_access_fail_parse(r, at,
+                                     "a right names a namespace, and perhaps what keys begin with: "
+                                     "\"default\", \"default/shop/\", or \"*\" for everything");
     if (!grant.is_everywhere &&
         (memchr(text, '*', ns_len) != NULL || text[strlen(text) - 1] == '*'))
-        return quo_access_refuse(r, at,
-                                 "leave the * out of \"%.64s\": a right is one to all keys that "
-                                 "begin so, and \"*\" alone is one to everything",
-                                 text);
+        return quo_access_fail_parse(
+            r, at,
+            "leave the * out of \"%.64s\": a right is one to all keys that "
+            "begin so, and \"*\" alone is one to everything",
+            text);
     r->file->grants[r->file->grant_count++] = grant;
     ret->grant_count++;
     return true;
 }
 
-bool quo_access_take_read(const struct quo_access_reader *r, const config_setting_t *at,
-                          const char *text, struct quo_access_identity *ret)
+bool quo_access_parse_read_grant(const struct quo_access_reader *r, const config_setting_t *at,
+                                 const char *text, struct quo_access_identity *ret)
 {
     return parse_grant(r, at, text, QUO_RIGHT_READ, ret);
 }
 
-bool quo_access_take_write(const struct quo_access_reader *r, const config_setting_t *at,
-                           const char *text, struct quo_access_identity *ret)
+bool quo_access_parse_write_grant(const struct quo_access_reader *r, const config_setting_t *at,
+                                  const char *text, struct quo_access_identity *ret)
 {
     return parse_grant(r, at, text, QUO_RIGHT_WRITE, ret);
 }

@@ -25,17 +25,17 @@ struct quo_access_reader {
 };
 
 /* Writes "file:line: what", with the line of `setting`, or 1 if it is NULL. Returns false. */
-bool quo_access_refuse(const struct quo_access_reader *r, const config_setting_t *setting,
-                       const char *format, ...) __attribute__((format(printf, 3, 4)));
+bool quo_access_fail_parse(const struct quo_access_reader *r, const config_setting_t *setting,
+                           const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /* Handles one string of a list. `at` gives the line for error messages. */
 typedef bool quo_access_take_fn(const struct quo_access_reader *r, const config_setting_t *at,
                                 const char *text, struct quo_access_identity *ret);
 /* Calls `take` for each string of a list, or for a single string without brackets. */
-bool quo_access_take_list(const struct quo_access_reader *r, const config_setting_t *setting,
-                          quo_access_take_fn *take, struct quo_access_identity *ret);
+bool quo_access_parse_list(const struct quo_access_reader *r, const config_setting_t *setting,
+                           quo_access_take_fn *take, struct quo_access_identity *ret);
 
-quo_access_take_fn quo_access_take_token, quo_access_take_certificate, quo_access_take_read,
-    quo_access_take_write;
+quo_access_take_fn quo_access_parse_token, quo_access_parse_certificate,
+    quo_access_parse_read_grant, quo_access_parse_write_grant;
 
 #endif

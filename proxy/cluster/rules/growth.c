@@ -10,7 +10,7 @@
 /* Returns the bit of `said` for the setting at this offset of struct quo_namespace. */
 static uint32_t find_setting_bit(size_t offset)
 {
-    const struct quo_map_members all = quo_namespace_settings();
+    const struct quo_map_members all = quo_namespace_setting_members();
     uint32_t at = 0;
 
     while (all.members[at].offset != offset)
@@ -19,7 +19,7 @@ static uint32_t find_setting_bit(size_t offset)
 }
 #define BIT_OF(setting) find_setting_bit(offsetof(struct quo_namespace, setting))
 
-bool quo_growth_is_asked(const struct quo_map *map, const struct quo_namespace_spec *spec)
+bool quo_growth_is_requested(const struct quo_map *map, const struct quo_namespace_spec *spec)
 {
     const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
@@ -33,8 +33,10 @@ bool quo_growth_is_asked(const struct quo_map *map, const struct quo_namespace_s
     return spec->ns.n > known->n || is_unfinished;
 }
 
-enum quo_status quo_growth_check(const struct quo_map *map, const struct quo_namespace_spec *spec,
-                                 struct quo_namespace_spec *ret_rest, char *why, size_t why_size)
+enum quo_status quo_growth_check_request(const struct quo_map *map,
+                                         const struct quo_namespace_spec *spec,
+                                         struct quo_namespace_spec *ret_rest, char *why,
+                                         size_t why_size)
 {
     const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
     const unsigned n = spec->ns.n, majority = n / 2 + 1;
@@ -57,7 +59,8 @@ enum quo_status quo_growth_check(const struct quo_map *map, const struct quo_nam
 }
 
 /* An entry names only one growth, so processes must know the previous one from a map [K10]. */
-struct quo_growth quo_growth_begin(const struct quo_map *map, const struct quo_entry *entry)
+struct quo_growth quo_growth_for_joint_entry(const struct quo_map *map,
+                                             const struct quo_entry *entry)
 {
     const struct quo_namespace *ns = quo_map_find_growing(map);
 
@@ -70,7 +73,7 @@ struct quo_growth quo_growth_begin(const struct quo_map *map, const struct quo_e
     };
 }
 
-bool quo_growth_take_back(struct quo_entry *entry)
+bool quo_growth_remove_from_entry(struct quo_entry *entry)
 {
     if (entry->growth.from == 0)
         return false;
@@ -96,7 +99,7 @@ void quo_growth_end(struct quo_map *next)
 void quo_growth_cancel(struct quo_map *next)
 {
     for (uint32_t i = 0; i < next->partition_count; i++) {
-        if (quo_growth_take_back(&next->entries[i]))
+        if (quo_growth_remove_from_entry(&next->entries[i]))
             next->entries[i].epoch = next->epoch;
     }
 }

@@ -1,4 +1,5 @@
-/* Moves partitions to the replicas that they should have (quo_map_target), while they are served:
+/* Moves partitions to the replicas that they should have (quo_map_get_target_entry), while they are
+ * served:
  *
  *   NORMAL(old) ──▶ JOINT(old, next) ──▶ NORMAL(next)
  *         └──▶ GONE(old, next) ◀──┘ ────────┘           if a leaving replica is silent
@@ -20,7 +21,7 @@ struct quo_move_item {
     uint64_t replica;
     uint64_t records; /* The number of records that it holds. */
     uint32_t epoch;   /* The epoch of its entry; 0 if it has not reported. */
-    /* The replicas not yet found equal with it: a bit for each of quo_entry_members. */
+    /* The replicas not yet found equal with it: a bit for each of quo_entry_list_members. */
     uint16_t waits;
     uint8_t stage; /* enum quo_move_stage */
 };
@@ -46,8 +47,9 @@ struct quo_move_reports {
 
 /* Records `epoch` and `items` from a node's reply to MOVES, before a step from this map. Returns
  * QUO_OK, or QUO_MALFORMED; the items before the fault still count. */
-enum quo_status quo_move_hear(struct quo_move_reports *reports, const struct quo_map *map,
-                              uint64_t replica, uint32_t epoch, struct quo_slice items);
+enum quo_status quo_move_store_node_reports(struct quo_move_reports *reports,
+                                            const struct quo_map *map, uint64_t replica,
+                                            uint32_t epoch, struct quo_slice items);
 
 enum quo_move_step {
     QUO_MOVE_PUBLISH = 1, /* *next replaces the map, if that is still the newest. */
@@ -57,13 +59,15 @@ enum quo_move_step {
 
 /* Computes the next step for all partitions, from the newest map. The caller owns `next` and zeroes
  * it before its first use; it holds the new map if the result is QUO_MOVE_PUBLISH. */
-enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_reports *reports,
-                                 struct quo_map *next);
+enum quo_move_step quo_move_compute_next_map(const struct quo_map *map,
+                                             struct quo_move_reports *reports,
+                                             struct quo_map *next);
 
-/* Returns whether to publish `next`, which quo_move_step made from `map`, `rested_us` after the
- * previous step. Each map causes work on all nodes and proxies, so a step waits until every moving
- * partition can advance, but no longer than QUO_MOVE_STEP_US. */
-bool quo_move_is_due(const struct quo_map *map, const struct quo_map *next, uint64_t rested_us);
+/* Returns whether to publish `next`, which quo_move_compute_next_map made from `map`, `rested_us`
+ * after the previous step. Each map causes work on all nodes and proxies, so a step waits until
+ * every moving partition can advance, but no longer than QUO_MOVE_STEP_US. */
+bool quo_move_is_step_due(const struct quo_map *map, const struct quo_map *next,
+                          uint64_t rested_us);
 
 /* Why a partition, or the end of the plan, is waiting. */
 enum quo_move_cause {
@@ -98,8 +102,8 @@ struct quo_move_progress {
 
 /* Explains where the plan stands: writes up to `max` waits, partitions that are under way first,
  * and returns how many there are. */
-uint32_t quo_move_explain(const struct quo_map *map, struct quo_move_reports *reports,
-                          struct quo_move_progress *ret_progress, struct quo_move_wait *ret,
-                          uint32_t max);
+uint32_t quo_move_explain_progress(const struct quo_map *map, struct quo_move_reports *reports,
+                                   struct quo_move_progress *ret_progress,
+                                   struct quo_move_wait *ret, uint32_t max);
 
 #endif

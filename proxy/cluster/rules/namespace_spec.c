@@ -38,7 +38,7 @@ static const struct quo_map_member *find_changed_setting(const struct quo_namesp
                                                          const struct quo_namespace *ns,
                                                          const struct quo_map_member *after)
 {
-    const struct quo_map_members all = quo_namespace_settings();
+    const struct quo_map_members all = quo_namespace_setting_members();
 
     for (size_t i = after != NULL ? (size_t)(after - all.members) + 1 : 0; i < all.count; i++) {
         const size_t at = all.members[i].offset;
@@ -144,8 +144,9 @@ static enum quo_status update_namespace(struct quo_map *map, const struct quo_na
     return status;
 }
 
-enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_spec *spec,
-                                     uint32_t epoch, bool *ret_changed, char *why, size_t why_size)
+enum quo_status quo_namespace_apply_spec(struct quo_map *map, const struct quo_namespace_spec *spec,
+                                         uint32_t epoch, bool *ret_changed, char *why,
+                                         size_t why_size)
 {
     return spec->verb == QUO_NAMESPACE_ADD
                ? add_namespace(map, spec, epoch, ret_changed, why, why_size)

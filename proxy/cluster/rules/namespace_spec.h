@@ -14,7 +14,7 @@ enum quo_namespace_verb {
 
 struct quo_namespace_spec {
     enum quo_namespace_verb verb;
-    uint32_t said;           /* A bit for each of quo_namespace_settings that was given. */
+    uint32_t said;           /* A bit for each of quo_namespace_setting_members that was given. */
     struct quo_namespace ns; /* The name, and the values of those settings. */
 };
 
@@ -22,7 +22,8 @@ struct quo_namespace_spec {
  * *ret_changed false if there was nothing to do. Returns QUO_NOT_FOUND if there is no such
  * namespace, or QUO_INVALID if the change is impossible; then `why` has a message and the map is
  * unchanged. */
-enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_spec *spec,
-                                     uint32_t epoch, bool *ret_changed, char *why, size_t why_size);
+enum quo_status quo_namespace_apply_spec(struct quo_map *map, const struct quo_namespace_spec *spec,
+                                         uint32_t epoch, bool *ret_changed, char *why,
+                                         size_t why_size);
 
 #endif

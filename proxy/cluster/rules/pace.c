@@ -1,6 +1,6 @@
 #include "proxy/cluster/rules/move.h"
 
-bool quo_move_is_due(const struct quo_map *map, const struct quo_map *next, uint64_t rested_us)
+bool quo_move_is_step_due(const struct quo_map *map, const struct quo_map *next, uint64_t rested_us)
 {
     if (rested_us >= QUO_MOVE_STEP_US)
         return true;

@@ -4,7 +4,7 @@
 #include "quorate/moving.h"
 #include "quorate/testpoints.h"
 
-struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map)
+struct quo_move_quorums quo_move_quorum_bounds(const struct quo_map *map)
 {
     struct quo_move_quorums quorums = {0};
 
@@ -18,7 +18,7 @@ struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map)
 }
 
 /* An amendment keeps the plan's id, but always makes another node leave [K4]. */
-void quo_move_follow_target(const struct quo_map *map, struct quo_move_reports *reports)
+void quo_move_drop_stale_cache(const struct quo_map *map, struct quo_move_reports *reports)
 {
     const struct quo_namespace *growing = quo_map_find_growing(map);
     uint64_t target = (uint64_t)map->plan.id << 32 | (growing != NULL ? growing->id : 0);
@@ -30,7 +30,7 @@ void quo_move_follow_target(const struct quo_map *map, struct quo_move_reports *
     reports->target = target;
 }
 
-bool quo_move_was_settled(const struct quo_move_reports *reports, uint32_t partition)
+bool quo_move_is_cached_as_settled(const struct quo_move_reports *reports, uint32_t partition)
 {
     return (reports->settled[partition / 8] >> partition % 8 & 1) != 0;
 }
@@ -43,9 +43,9 @@ bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *rep
 
     if (entry->state != QUO_ENTRY_NORMAL)
         return false;
-    if (map->plan.id == 0 || quo_move_was_settled(reports, partition))
+    if (map->plan.id == 0 || quo_move_is_cached_as_settled(reports, partition))
         return true;
-    quo_map_target(map, partition, &target);
+    quo_map_get_target_entry(map, partition, &target);
     if (!quo_entry_same_replicas(entry, &target) ||
         (entry->growth.from == 0 && quo_map_find_growing(map) != NULL))
         return false;
@@ -137,7 +137,7 @@ static bool can_begin_move(const struct quo_map *map, const struct quo_move_repo
 {
     for (uint8_t i = 0; i < next->n_next; i++) {
         const struct quo_move_node node = report_of_node(map, reports, next->next[i]);
-        const bool comes = quo_move_comes(next, i);
+        const bool comes = quo_move_has_new_replica_at(next, i);
         /* No member may miss the end of one growth, or its withdrawal, before the next begins. */
         const bool must_know = comes || next->growth.from != 0;
         if (!node.answers)
@@ -150,7 +150,8 @@ static bool can_begin_move(const struct quo_map *map, const struct quo_move_repo
 }
 
 /* Counts the pairs of replicas that share a zone. Fewer pairs mean a better spread. */
-static uint32_t same_zone_pairs(const struct quo_map *map, const uint64_t *replicas, uint8_t n)
+static uint32_t count_same_zone_pairs(const struct quo_map *map, const uint64_t *replicas,
+                                      uint8_t n)
 {
     const struct quo_node_info *nodes[QUO_REPLICAS_MAX];
     uint32_t pairs = 0;
@@ -170,7 +171,7 @@ static uint32_t same_zone_pairs(const struct quo_map *map, const uint64_t *repli
 static uint8_t choose_replica_to_replace(const struct quo_map *map, const struct quo_entry *entry,
                                          const struct quo_entry *target)
 {
-    const uint32_t pairs = same_zone_pairs(map, entry->replicas, entry->n);
+    const uint32_t pairs = count_same_zone_pairs(map, entry->replicas, entry->n);
     uint8_t first = entry->n;
 
     for (uint8_t i = 0; i < entry->n; i++) {
@@ -179,7 +180,8 @@ static uint8_t choose_replica_to_replace(const struct quo_map *map, const struct
             continue;
         memcpy(replicas, entry->replicas, sizeof replicas);
         replicas[i] = target->replicas[i];
-        if (QUO_MUTANT(ANYBODY_LEAVES_FIRST) || same_zone_pairs(map, replicas, entry->n) <= pairs)
+        if (QUO_MUTANT(ANYBODY_LEAVES_FIRST) ||
+            count_same_zone_pairs(map, replicas, entry->n) <= pairs)
             return i;
         first = QUO_MIN(first, i);
     }
@@ -220,14 +222,14 @@ static bool begin_move(const struct quo_map *map, const struct quo_move_reports 
 {
     struct quo_entry target;
 
-    quo_map_target(map, partition, &target);
+    quo_map_get_target_entry(map, partition, &target);
     *ret = map->entries[partition];
     ret->epoch = UINT32_MAX; /* No node has this entry yet. */
     ret->state = QUO_ENTRY_JOINT;
     ret->n_next = ret->n;
     memcpy(ret->next, ret->replicas, sizeof ret->next);
     if (quo_entry_same_replicas(ret, &target)) {
-        ret->growth = quo_growth_begin(map, &map->entries[partition]);
+        ret->growth = quo_growth_for_joint_entry(map, &map->entries[partition]);
         return can_begin_move(map, reports, partition, ret, wait);
     }
     if (target.n < ret->n) {
@@ -261,13 +263,13 @@ static bool is_move_still_wanted(const struct quo_map *map, uint32_t partition)
         return false;
     if (entry->growth.from != 0)
         return true;
-    quo_map_target(map, partition, &target);
+    quo_map_get_target_entry(map, partition, &target);
     if (entry->n_next != entry->n && entry->n_next != target.n)
         return false;
     for (uint8_t i = 0; i < entry->n_next; i++) {
-        if (quo_move_comes(entry, i) &&
-            (!quo_entry_has(&target, entry->next[i]) ||
-             (i < entry->n && quo_entry_has(&target, entry->replicas[i]))))
+        if (quo_move_has_new_replica_at(entry, i) &&
+            (!quo_entry_has_replica(&target, entry->next[i]) ||
+             (i < entry->n && quo_entry_has_replica(&target, entry->replicas[i]))))
             return false;
     }
     return true;
@@ -276,7 +278,7 @@ static bool is_move_still_wanted(const struct quo_map *map, uint32_t partition)
 static uint64_t first_replica_in_mask(const struct quo_entry *entry, uint16_t members)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_members(entry, replicas);
+    const uint8_t count = quo_entry_list_members(entry, replicas);
 
     for (uint8_t i = 0; i < count; i++) {
         if ((members >> i & 1) != 0)
@@ -289,7 +291,8 @@ static enum quo_move_cause wait_cause_for(const struct quo_entry *entry, uint64_
 {
     for (uint8_t i = 0; i < entry->n_next; i++) {
         if (entry->next[i] == replica)
-            return quo_move_comes(entry, i) ? QUO_MOVE_FOR_COMING : QUO_MOVE_FOR_STAYING;
+            return quo_move_has_new_replica_at(entry, i) ? QUO_MOVE_FOR_COMING
+                                                         : QUO_MOVE_FOR_STAYING;
     }
     return QUO_MOVE_FOR_LEAVING;
 }
@@ -301,9 +304,10 @@ static bool can_finish_without(const struct quo_map *map, const struct quo_move_
     if (QUO_MUTANT(STAYER_NOT_TOLD) && wait_cause_for(entry, replica) == QUO_MOVE_FOR_STAYING)
         return !report_of_node(map, reports, replica).answers;
     if (QUO_MUTANT(OLD_EPOCH_SERVES))
-        return !has_adopted_entry(quo_move_heard_of(reports, (uint32_t)(entry - map->entries)),
-                                  entry, replica);
-    return !quo_entry_votes(entry, replica);
+        return !has_adopted_entry(
+            quo_move_find_partition_reports(reports, (uint32_t)(entry - map->entries)), entry,
+            replica);
+    return !quo_entry_is_voter(entry, replica);
 }
 
 /* For mutants only: returns whether all replicas still awaited are excused by the mutant. */
@@ -340,9 +344,9 @@ static bool is_move_complete(const struct quo_map *map, const struct quo_move_re
                              uint32_t partition, struct quo_move_wait *wait)
 {
     const struct quo_entry *entry = &map->entries[partition];
-    const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
+    const struct quo_move_heard *heard = quo_move_find_partition_reports(reports, partition);
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_members(entry, members);
+    const uint8_t count = quo_entry_list_members(entry, members);
 
     if (entry->n_next < entry->n)
         return true;
@@ -357,7 +361,8 @@ static bool is_move_complete(const struct quo_map *map, const struct quo_move_re
     }
     for (uint8_t i = 0; i < entry->n_next; i++) {
         const struct quo_move_item *item = report_of_replica(heard, entry->next[i]);
-        if (!quo_move_comes(entry, i) || is_new_replica_ready(map, reports, entry, item))
+        if (!quo_move_has_new_replica_at(entry, i) ||
+            is_new_replica_ready(map, reports, entry, item))
             continue;
         return set_wait_reason(
             wait, item->stage == QUO_MOVING_EMPTYING ? QUO_MOVE_FOR_EMPTYING : QUO_MOVE_FOR_FILLING,
@@ -372,7 +377,7 @@ static void commit_or_undo_move(struct quo_entry *entry, bool moved)
         entry->n = entry->n_next;
         memcpy(entry->replicas, entry->next, sizeof entry->replicas);
     } else {
-        quo_growth_take_back(entry);
+        quo_growth_remove_from_entry(entry);
     }
     memset(entry->next, 0, sizeof entry->next);
     entry->n_next = 0;
@@ -381,11 +386,11 @@ static void commit_or_undo_move(struct quo_entry *entry, bool moved)
 
 /* A move that would have to wait for a silent replica is taken back, because it would keep other
  * partitions from moving. It starts again when that replica answers. */
-static bool advance_move(const struct quo_map *map, const struct quo_move_reports *reports,
-                         const struct quo_move_quorums *quorums, uint32_t partition,
-                         struct quo_entry *ret, struct quo_move_wait *wait)
+static bool decide_running_move(const struct quo_map *map, const struct quo_move_reports *reports,
+                                const struct quo_move_quorums *quorums, uint32_t partition,
+                                struct quo_entry *ret, struct quo_move_wait *wait)
 {
-    const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
+    const struct quo_move_heard *heard = quo_move_find_partition_reports(reports, partition);
     bool leaver_is_silent = false;
 
     *ret = map->entries[partition];
@@ -411,7 +416,7 @@ static bool advance_move(const struct quo_map *map, const struct quo_move_report
             commit_or_undo_move(ret, false);
             return true;
         }
-        leaver_is_silent |= i < ret->n && quo_move_comes(ret, i) &&
+        leaver_is_silent |= i < ret->n && quo_move_has_new_replica_at(ret, i) &&
                             is_replica_silent(map, reports, ret->replicas[i]);
     }
     if (ret->state == QUO_ENTRY_GONE || !leaver_is_silent)
@@ -423,12 +428,12 @@ static bool advance_move(const struct quo_map *map, const struct quo_move_report
     return true;
 }
 
-bool quo_move_decide(const struct quo_map *map, const struct quo_move_reports *reports,
-                     const struct quo_move_quorums *quorums, uint32_t partition,
-                     struct quo_entry *ret, struct quo_move_wait *ret_wait)
+bool quo_move_decide_next_entry(const struct quo_map *map, const struct quo_move_reports *reports,
+                                const struct quo_move_quorums *quorums, uint32_t partition,
+                                struct quo_entry *ret, struct quo_move_wait *ret_wait)
 {
     *ret_wait = (struct quo_move_wait){.partition = partition};
     return map->entries[partition].state == QUO_ENTRY_NORMAL
                ? begin_move(map, reports, quorums, partition, ret, ret_wait)
-               : advance_move(map, reports, quorums, partition, ret, ret_wait);
+               : decide_running_move(map, reports, quorums, partition, ret, ret_wait);
 }

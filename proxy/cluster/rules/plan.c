@@ -125,7 +125,7 @@ static bool will_receive_partition(const struct quo_map *map, uint64_t replica)
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
         struct quo_entry target;
-        quo_map_target(map, i, &target);
+        quo_map_get_target_entry(map, i, &target);
         for (uint8_t at = 0; at < target.n; at++) {
             if (target.replicas[at] == replica &&
                 (at >= entry->n || entry->replicas[at] != replica))
@@ -165,7 +165,7 @@ static enum quo_plan_fault refuse_unknown_node(struct draft *draft, const char *
     for (uint32_t i = 0; i < draft->map->removed_count; i++) {
         if (strcmp(draft->map->removed[i].name, name) != 0)
             continue;
-        quo_plan_write_time(draft->map->removed[i].time_s, time);
+        quo_plan_format_time(draft->map->removed[i].time_s, time);
         return REFUSE(draft, QUO_PLAN_NO_NODE, "The cluster has no node %s: it was removed at %s.",
                       name, time);
     }
@@ -270,7 +270,8 @@ static enum quo_plan_fault check_enough_nodes(struct draft *draft)
     if (draft->map->plan.replicas != 0)
         return REFUSE(draft, QUO_PLAN_TOO_FEW, "%u replicas need %u nodes, and there are %u.",
                       replicas, replicas, staying);
-    if (staying >= QUO_MAX(count_state_replicas(draft->map), quo_plan_used_replicas(draft->map)))
+    if (staying >=
+        QUO_MAX(count_state_replicas(draft->map), quo_plan_max_data_replicas(draft->map)))
         return REFUSE(
             draft, QUO_PLAN_TOO_FEW,
             "Of the nodes %u would be left, and there are %u replicas. No namespace needs "
@@ -329,9 +330,9 @@ static bool fits_map_file(const struct quo_map *map)
     size_t size = OTHER_TEXT_MAX;
 
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        quo_entry_write(&map->entries[i], map, text);
+        quo_entry_format(&map->entries[i], map, text);
         size += strlen(text) + strlen("\"\", ") + (map->plan.n != 0 ? QUO_GROWTH_TEXT_MAX : 0);
-        if (quo_wanted_write(map, i, text))
+        if (quo_map_format_target(map, i, text))
             size += strlen(text) + strlen("\"\", ");
     }
     return size <= QUO_MAP_FILE_MAX;
@@ -345,8 +346,8 @@ static enum quo_plan_fault change_namespace(struct draft *draft, const struct qu
     /* A plan's target and its checks depend on which namespaces exist, but on no setting. */
     if (map->plan.id != 0 && spec->verb != QUO_NAMESPACE_SET)
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
-    switch (quo_namespace_change(draft->map, spec, map->epoch + 1, &changes, draft->why,
-                                 draft->why_size)) {
+    switch (quo_namespace_apply_spec(draft->map, spec, map->epoch + 1, &changes, draft->why,
+                                     draft->why_size)) {
     case QUO_OK:
         draft->map->epoch += changes;
         return QUO_PLAN_FINE;
@@ -366,7 +367,7 @@ static enum quo_plan_fault grow_namespace(struct draft *draft, const struct quo_
 
     if (map->plan.id != 0 && (map->plan.ns != id || map->plan.n != spec->ns.n))
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
-    if (quo_growth_check(map, spec, &rest, draft->why, draft->why_size) != QUO_OK)
+    if (quo_growth_check_request(map, spec, &rest, draft->why, draft->why_size) != QUO_OK)
         return QUO_PLAN_INVALID;
     draft->map->plan.ns = id;
     draft->map->plan.n = spec->ns.n;
@@ -394,10 +395,10 @@ static bool is_plan_rebalancing(const struct quo_map *map, struct quo_map *copy)
 {
     struct quo_entry wanted, least;
 
-    quo_map_want(copy, false);
+    quo_map_compute_targets(copy, false);
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        quo_map_target(map, i, &wanted);
-        quo_map_target(copy, i, &least);
+        quo_map_get_target_entry(map, i, &wanted);
+        quo_map_get_target_entry(copy, i, &least);
         if (!quo_entry_same_replicas(&wanted, &least))
             return true;
     }
@@ -412,7 +413,7 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     char trouble[256];
 
     quo_map_copy(next, map);
-    if (quo_growth_is_asked(map, &spec->ns)) {
+    if (quo_growth_is_requested(map, &spec->ns)) {
         fault = grow_namespace(&draft, map, &spec->ns);
         if (fault != QUO_PLAN_FINE || map->plan.id != 0)
             return fault;
@@ -440,7 +441,7 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     next->entries_digest = quo_map_digest_entries(next);
     if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
         return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
-    quo_map_want(next, was_balancing || changes_node_shares(next, spec));
+    quo_map_compute_targets(next, was_balancing || changes_node_shares(next, spec));
     if (!fits_map_file(next))
         return REFUSE(&draft, QUO_PLAN_INVALID,
                       "So much would move that the cluster map would be too large; change fewer "
@@ -450,7 +451,7 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
 
 /* Nodes that have left */
 
-void quo_plan_write_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE])
+void quo_plan_format_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE])
 {
     const time_t moment = (time_t)time_s;
     struct tm utc;
@@ -467,7 +468,8 @@ static void forget_removed_node(struct quo_map *map, uint32_t at)
             (map->removed_count - at) * sizeof *map->removed);
 }
 
-void quo_plan_note_removed(const struct quo_map *map, struct quo_map *next, uint64_t wall_ms)
+void quo_plan_record_removed_nodes(const struct quo_map *map, struct quo_map *next,
+                                   uint64_t wall_ms)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (quo_map_node(next, map->nodes[i].replica) >= 0)
@@ -503,7 +505,7 @@ static uint8_t count_fewest_replicas(const struct quo_map *map)
 }
 
 /* A node that holds partitions stays, with a seat of its own; a node without any leaves. */
-bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next)
+bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *next)
 {
     uint32_t staying = 0;
 

@@ -31,7 +31,7 @@ struct quo_plan_spec {
     bool may_amend; /* The nodes that it replaces or removes are down, so it cannot wait [K4]. */
 };
 
-static inline bool quo_plan_brings_node(const struct quo_plan_change *change)
+static inline bool quo_plan_change_adds_node(const struct quo_plan_change *change)
 {
     return change->type == QUO_PLAN_REPLACE || change->type == QUO_PLAN_ADD;
 }
@@ -70,22 +70,24 @@ struct quo_plan_size {
     uint32_t gives[QUO_NODES_MAX];
     uint32_t holds[QUO_NODES_MAX]; /* Partitions held after the plan. */
     uint64_t each;                 /* The average bytes of a partition on disk; 0 if unknown. */
-    bool is_sampled;               /* quo_sample_estimate could estimate the next two. */
+    bool is_sampled;               /* quo_sample_estimate_plan_size could estimate the next two. */
     uint64_t bytes;                /* The estimated number of bytes to copy. */
     uint64_t seconds;              /* The estimated duration, if nothing is in the way. */
 };
 /* Returns the largest n of any namespace, except the cluster's own, which holds little data. */
-uint8_t quo_plan_used_replicas(const struct quo_map *map);
+uint8_t quo_plan_max_data_replicas(const struct quo_map *map);
 /* Counts what the plan moves. `up` says which nodes answer, by index in the plan's map. */
-enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
-                                     struct quo_plan_size *ret, char *why, size_t why_size);
+enum quo_plan_fault quo_plan_count_and_check_moves(const struct quo_map *next, const bool *up,
+                                                   struct quo_plan_size *ret, char *why,
+                                                   size_t why_size);
 
 /* Writes seconds since 1970 as 2026-03-01T14:03:10Z. */
 #define QUO_PLAN_TIME_SIZE 32u
-void quo_plan_write_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE]);
+void quo_plan_format_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE]);
 
 /* Records in `next` which nodes of `map` it no longer has, and when they left. */
-void quo_plan_note_removed(const struct quo_map *map, struct quo_map *next, uint64_t wall_ms);
+void quo_plan_record_removed_nodes(const struct quo_map *map, struct quo_map *next,
+                                   uint64_t wall_ms);
 
 /* A node's report about its disk, in bytes; UINT64_MAX means unknown. */
 struct quo_plan_disk {
@@ -96,12 +98,13 @@ struct quo_plan_disk {
 /* Checks that each node has room for the partitions that it gets, at their current average size,
  * and sets size->each. `disks` is indexed like the plan's map. An unknown disk is assumed to
  * fit. */
-enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_plan_size *size,
-                                        const struct quo_plan_disk *disks, char *why,
-                                        size_t why_size);
+enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
+                                              struct quo_plan_size *size,
+                                              const struct quo_plan_disk *disks, char *why,
+                                              size_t why_size);
 
 /* Makes the map that cancels the running plan. Finished moves stay, and unfinished ones are taken
  * back. Returns false if no plan with this id is running. */
-bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next);
+bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *next);
 
 #endif

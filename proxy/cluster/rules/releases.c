@@ -6,7 +6,7 @@
 #include "quorate/own_namespace.h"
 #include "quorate/rpc.h"
 
-uint64_t quo_release_known(uint64_t oldest_peer, uint64_t takes_writes)
+uint64_t quo_release_from_gauges(uint64_t oldest_peer, uint64_t takes_writes)
 {
     return oldest_peer == QUO_GAUGE_UNKNOWN && takes_writes != QUO_GAUGE_UNKNOWN
                ? QUO_RELEASE_SAYS_NOTHING
@@ -34,7 +34,7 @@ static bool map_has_quotas(const struct quo_map *map)
 
 static bool has_removed_namespace(const struct quo_map *map)
 {
-    return quo_removal_count(map) > 0;
+    return quo_removal_count_namespaces(map) > 0;
 }
 
 /* Whether partitions have different numbers of replicas, or are to get more. */
@@ -128,14 +128,16 @@ static enum quo_plan_fault check_feature_support(const struct news *one, const s
 static bool must_check_feature(const struct news *one, const struct quo_map *map,
                                const struct quo_map *next)
 {
-    const bool is_plan =
-        next->plan.id != map->plan.id || quo_removal_count(next) > quo_removal_count(map);
+    const bool is_plan = next->plan.id != map->plan.id ||
+                         quo_removal_count_namespaces(next) > quo_removal_count_namespaces(map);
 
     return one->is_in(next) && (is_plan || !one->is_in(map));
 }
 
-enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
-                                       const uint64_t *known, char *why, size_t why_size)
+enum quo_plan_fault quo_releases_check_plan_support(const struct quo_map *map,
+                                                    const struct quo_map *next,
+                                                    const uint64_t *known, char *why,
+                                                    size_t why_size)
 {
     enum quo_plan_fault fault = QUO_PLAN_FINE;
 
@@ -146,8 +148,8 @@ enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct q
     return fault;
 }
 
-bool quo_releases_find_too_old(const struct quo_map *map, const uint64_t *known, char *why,
-                               size_t why_size)
+bool quo_releases_is_any_too_old(const struct quo_map *map, const uint64_t *known, char *why,
+                                 size_t why_size)
 {
     for (size_t i = 0; i < QUO_COUNT(news); i++) {
         if (news[i].is_in(map) &&

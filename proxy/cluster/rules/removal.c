@@ -6,7 +6,7 @@
 
 #define NAMES_SHOWN 4u
 
-uint32_t quo_removal_count(const struct quo_map *map)
+uint32_t quo_removal_count_namespaces(const struct quo_map *map)
 {
     uint32_t count = 0;
 
@@ -29,8 +29,8 @@ static bool quorum_missed_removal(const struct quo_map *map, const struct quo_na
 
 /* While a partition moves, a quorum of its old or of its new replicas is enough to serve the
  * namespace, because an outdated proxy may use either list alone. */
-bool quo_removal_is_open(const struct quo_map *map, const struct quo_namespace *ns,
-                         const bool *informed)
+bool quo_removal_is_unknown_to_quorum(const struct quo_map *map, const struct quo_namespace *ns,
+                                      const bool *informed)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
@@ -60,13 +60,13 @@ static void explain_why_add_is_refused(const struct quo_map *map, const bool *in
 }
 
 /* The map does not keep the former name of a removed namespace, so every one of them counts. */
-enum quo_plan_fault quo_removal_check_add(const struct quo_map *map, const bool *informed,
-                                          char *why, size_t why_size)
+enum quo_plan_fault quo_removal_check_new_namespace(const struct quo_map *map, const bool *informed,
+                                                    char *why, size_t why_size)
 {
     for (uint32_t i = 0; i < map->namespace_count && !QUO_MUTANT(NAME_REUSED_EARLY); i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
 
-        if (quo_namespace_is_removed(ns) && quo_removal_is_open(map, ns, informed)) {
+        if (quo_namespace_is_removed(ns) && quo_removal_is_unknown_to_quorum(map, ns, informed)) {
             explain_why_add_is_refused(map, informed, why, why_size);
             return QUO_PLAN_SILENT_NODE;
         }

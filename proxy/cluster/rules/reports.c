@@ -1,8 +1,8 @@
 #include "proxy/cluster/rules/partition.h"
 #include "quorate/moving.h"
 
-const struct quo_move_heard *quo_move_heard_of(const struct quo_move_reports *reports,
-                                               uint32_t partition)
+const struct quo_move_heard *quo_move_find_partition_reports(const struct quo_move_reports *reports,
+                                                             uint32_t partition)
 {
     for (uint32_t i = 0; i < QUO_MOVES_MAX; i++) {
         if (reports->heard[i].count > 0 && reports->heard[i].partition == partition)
@@ -42,7 +42,7 @@ static void store_replica_report(struct quo_move_heard *heard, const struct quo_
         at++;
     /* Members of earlier entries make room for those of this one. */
     for (uint8_t i = 0; i < heard->count && at == QUO_ENTRY_MEMBERS_MAX; i++) {
-        if (!quo_entry_has(entry, heard->items[i].replica))
+        if (!quo_entry_has_replica(entry, heard->items[i].replica))
             at = i;
     }
     if (at == QUO_ENTRY_MEMBERS_MAX)
@@ -59,8 +59,9 @@ static void store_replica_report(struct quo_move_heard *heard, const struct quo_
     heard->count = QUO_MAX(heard->count, (uint8_t)(at + 1));
 }
 
-enum quo_status quo_move_hear(struct quo_move_reports *reports, const struct quo_map *map,
-                              uint64_t replica, uint32_t epoch, struct quo_slice items)
+enum quo_status quo_move_store_node_reports(struct quo_move_reports *reports,
+                                            const struct quo_map *map, uint64_t replica,
+                                            uint32_t epoch, struct quo_slice items)
 {
     const int node = quo_map_node(map, replica);
     struct quo_moving moving;
@@ -68,11 +69,11 @@ enum quo_status quo_move_hear(struct quo_move_reports *reports, const struct quo
 
     if (node >= 0)
         reports->nodes[node].epoch = epoch;
-    while (quo_moving_next(items, &at, &moving)) {
+    while (quo_moving_decode_next(items, &at, &moving)) {
         if (moving.partition >= map->partition_count)
             return QUO_MALFORMED;
         const struct quo_entry *entry = &map->entries[moving.partition];
-        if (entry->state == QUO_ENTRY_NORMAL || !quo_entry_has(entry, replica))
+        if (entry->state == QUO_ENTRY_NORMAL || !quo_entry_has_replica(entry, replica))
             continue;
         struct quo_move_heard *heard = find_partition_slot(reports, map, moving.partition);
         if (heard != NULL)

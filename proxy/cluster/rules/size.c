@@ -4,7 +4,7 @@
 #include "proxy/cluster/rules/plan.h"
 #include "quorate/own_namespace.h"
 
-uint8_t quo_plan_used_replicas(const struct quo_map *map)
+uint8_t quo_plan_max_data_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
     uint8_t used = 0;
@@ -71,7 +71,7 @@ static void tally_partition_moves(struct measure *m, uint32_t partition, struct 
     uint8_t answer = 0;
     bool moves = false;
 
-    quo_map_target(m->map, partition, &target);
+    quo_map_get_target_entry(m->map, partition, &target);
     for (uint8_t i = 0; i < entry->n || i < target.n; i++) {
         const int from = replica_node_at(m->map, entry, i),
                   to = replica_node_at(m->map, &target, i);
@@ -98,10 +98,11 @@ static void tally_partition_moves(struct measure *m, uint32_t partition, struct 
         note_missing_quorum(m, entry);
 }
 
-enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
-                                     struct quo_plan_size *ret, char *why, size_t why_size)
+enum quo_plan_fault quo_plan_count_and_check_moves(const struct quo_map *next, const bool *up,
+                                                   struct quo_plan_size *ret, char *why,
+                                                   size_t why_size)
 {
-    struct measure m = {.map = next, .up = up, .used = quo_plan_used_replicas(next)};
+    struct measure m = {.map = next, .up = up, .used = quo_plan_max_data_replicas(next)};
     size_t at;
 
     *ret = (struct quo_plan_size){.fewest = next->replicas};
@@ -141,7 +142,7 @@ static void format_byte_size(uint64_t bytes, char out[32])
 /* Counts for each node the partitions in which it holds keys. */
 static void count_partitions_per_node(const struct quo_map *map, uint32_t ret_held[QUO_NODES_MAX])
 {
-    const uint8_t used = quo_plan_used_replicas(map);
+    const uint8_t used = quo_plan_max_data_replicas(map);
 
     for (uint32_t i = 0; i < map->partition_count; i++) {
         for (uint8_t at = 0; at < map->entries[i].n && at < used; at++) {
@@ -152,9 +153,10 @@ static void count_partitions_per_node(const struct quo_map *map, uint32_t ret_he
     }
 }
 
-enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_plan_size *size,
-                                        const struct quo_plan_disk *disks, char *why,
-                                        size_t why_size)
+enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
+                                              struct quo_plan_size *size,
+                                              const struct quo_plan_disk *disks, char *why,
+                                              size_t why_size)
 {
     uint32_t held[QUO_NODES_MAX] = {0};
     uint64_t bytes = 0, partitions = 0;

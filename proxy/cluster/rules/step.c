@@ -35,7 +35,8 @@ static bool limits_allow_move(struct move_round *round, const struct quo_entry *
     if (round->moving >= QUO_MOVES_MAX)
         return false;
     for (uint8_t i = 0; i < entry->n_next; i++) {
-        const int node = quo_move_comes(entry, i) ? quo_map_node(round->map, entry->next[i]) : -1;
+        const int node =
+            quo_move_has_new_replica_at(entry, i) ? quo_map_node(round->map, entry->next[i]) : -1;
         if (node >= 0 && round->coming[node] >= QUO_MOVES_NODE_MAX)
             return false;
     }
@@ -46,13 +47,14 @@ static void count_running_move(struct move_round *round, const struct quo_entry 
 {
     round->moving += entry->state != QUO_ENTRY_NORMAL;
     for (uint8_t i = 0; i < entry->n_next; i++) {
-        const int node = quo_move_comes(entry, i) ? quo_map_node(round->map, entry->next[i]) : -1;
+        const int node =
+            quo_move_has_new_replica_at(entry, i) ? quo_map_node(round->map, entry->next[i]) : -1;
         if (node >= 0)
             round->coming[node]++;
     }
 }
 
-static void advance_running_moves(struct move_round *round)
+static void decide_running_moves(struct move_round *round)
 {
     struct quo_entry next;
     struct quo_move_wait wait;
@@ -62,7 +64,8 @@ static void advance_running_moves(struct move_round *round)
         if (entry->state == QUO_ENTRY_NORMAL)
             continue;
         round->unsettled++;
-        if (quo_move_decide(round->map, round->reports, &round->quorums, i, &next, &wait)) {
+        if (quo_move_decide_next_entry(round->map, round->reports, &round->quorums, i, &next,
+                                       &wait)) {
             set_next_entry(round, i, &next);
             entry = &next;
         }
@@ -90,7 +93,8 @@ static void try_begin_move(struct move_round *round, uint32_t partition)
     if (quo_move_is_settled(round->map, round->reports, partition))
         return;
     round->unsettled++;
-    if (!quo_move_decide(round->map, round->reports, &round->quorums, partition, &next, &wait) ||
+    if (!quo_move_decide_next_entry(round->map, round->reports, &round->quorums, partition, &next,
+                                    &wait) ||
         !limits_allow_move(round, &next))
         return;
     set_next_entry(round, partition, &next);
@@ -102,7 +106,7 @@ static void begin_new_moves(struct move_round *round, bool silent)
 {
     for (uint32_t i = 0; i < round->map->partition_count; i++) {
         const struct quo_entry *entry = &round->map->entries[i];
-        if (entry->state != QUO_ENTRY_NORMAL || quo_move_was_settled(round->reports, i) ||
+        if (entry->state != QUO_ENTRY_NORMAL || quo_move_is_cached_as_settled(round->reports, i) ||
             has_silent_replica(round, entry) != silent)
             continue;
         if (round->moving >= QUO_MOVES_MAX || round->looks >= LOOKS_MAX) {
@@ -113,8 +117,8 @@ static void begin_new_moves(struct move_round *round, bool silent)
     }
 }
 
-bool quo_move_may_leave(const struct quo_map *map, const struct quo_move_reports *reports,
-                        uint32_t node)
+bool quo_move_may_node_leave(const struct quo_map *map, const struct quo_move_reports *reports,
+                             uint32_t node)
 {
     const struct quo_move_node *its = &reports->nodes[node];
 
@@ -135,7 +139,7 @@ static enum quo_move_step end_plan(struct move_round *round)
         return QUO_MOVE_PUBLISH;
     }
     for (uint32_t i = 0; i < map->node_count; i++) {
-        if (quo_move_may_leave(map, round->reports, i))
+        if (quo_move_may_node_leave(map, round->reports, i))
             continue;
         leaving += map->nodes[i].leaving;
         next->nodes[count++] = map->nodes[i];
@@ -153,14 +157,14 @@ static enum quo_move_step end_plan(struct move_round *round)
     return QUO_MOVE_PUBLISH;
 }
 
-enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_reports *reports,
-                                 struct quo_map *next)
+enum quo_move_step quo_move_compute_next_map(const struct quo_map *map,
+                                             struct quo_move_reports *reports, struct quo_map *next)
 {
     struct move_round round = {
-        .map = map, .reports = reports, .next = next, .quorums = quo_move_quorums_of(map)};
+        .map = map, .reports = reports, .next = next, .quorums = quo_move_quorum_bounds(map)};
 
-    quo_move_follow_target(map, reports);
-    advance_running_moves(&round);
+    quo_move_drop_stale_cache(map, reports);
+    decide_running_moves(&round);
     if (map->plan.id != 0) {
         begin_new_moves(&round, true);
         begin_new_moves(&round, false);

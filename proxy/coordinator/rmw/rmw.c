@@ -65,29 +65,30 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
     bool is_same = decision == QUO_DECISION_KEEP || decision == QUO_DECISION_FOUND;
 
     if (rmw->early.state == QUO_EARLY_APPLYING) {
-        quo_rmw_send_early(rmw, is_too_late(rmw, decision) ? QUO_DECISION_KEEP : decision, effects);
+        quo_rmw_send_early_accept(rmw, is_too_late(rmw, decision) ? QUO_DECISION_KEEP : decision,
+                                  effects);
     } else if (is_too_late(rmw, decision)) {
         quo_rmw_refuse(rmw, QUO_TOO_LATE, effects);
     } else if (decision == QUO_DECISION_RECALL) {
         quo_rmw_begin_recall(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_NOTE) {
-        quo_rmw_begin_note(rmw, event->notes, event->now_us, effects);
+        quo_rmw_begin_storing_notes(rmw, event->notes, event->now_us, effects);
     } else if (is_same && may_skip_accept(rmw, decision)) {
         quo_rmw_succeed(rmw, effects);
     } else if (rmw->warm && decision != QUO_DECISION_WRITE) {
         QUO_PROBE(WARM_LOST);
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
     } else if (decision == QUO_DECISION_ELSEWHERE && !rmw->forwarded) {
         quo_rmw_forward(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_HELD || decision == QUO_DECISION_ELSEWHERE) {
-        quo_rmw_on_held(rmw, event->now_us, effects);
+        quo_rmw_wait_for_held_key(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_UNPROVABLE) {
-        quo_rmw_on_unprovable(rmw, effects);
+        quo_rmw_on_outcome_unprovable(rmw, effects);
     } else {
         if (is_same)
             QUO_PROBE(KEEP_ACCEPTED);
         if (decision == QUO_DECISION_WRITE)
-            quo_rmw_on_unknown(rmw);
+            quo_rmw_on_absent_from_history(rmw);
         quo_rmw_begin_accept(rmw, event->now_us, effects);
         rmw->chooses = decision == QUO_DECISION_CHOOSE;
     }
@@ -104,7 +105,7 @@ static void on_newer_epoch(struct quo_rmw *rmw, const struct quo_event *event,
         return;
     if (is_accept)
         quo_rmw_take_ack(rmw, event->member, event->reply);
-    if (!quo_rmw_may_try_again(rmw, effects))
+    if (!quo_rmw_prepare_retry(rmw, effects))
         return;
     rmw->plan = *event->newer;
     /* What was said in the old epoch, members of the new plan have not said. */
@@ -117,20 +118,20 @@ static void on_newer_epoch(struct quo_rmw *rmw, const struct quo_event *event,
     if (is_accept && QUO_MUTANT(ACC_ACROSS_EPOCHS))
         quo_rmw_begin_accept(rmw, event->now_us, effects);
     else
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
 }
 
 static void on_reply(struct quo_rmw *rmw, const struct quo_event *event,
                      struct quo_effects *effects)
 {
     if (rmw->phase == QUO_RMW_HELD)
-        quo_rmw_on_looked(rmw, event, effects);
+        quo_rmw_on_poll_reply(rmw, event, effects);
     else if (event->reply->status == QUO_WRONG_EPOCH && event->newer != NULL)
         on_newer_epoch(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_PREP)
         quo_rmw_on_promise(rmw, event, effects);
     else if (quo_rmw_is_noting(rmw))
-        quo_rmw_on_noted(rmw, event, effects);
+        quo_rmw_on_note_reply(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_on_ack(rmw, event, effects);
 }
@@ -160,7 +161,7 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
     if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_judge_acks(rmw, event->now_us, effects);
     else if (quo_rmw_is_noting(rmw))
-        quo_rmw_judge_noted(rmw, effects);
+        quo_rmw_judge_note_replies(rmw, effects);
     else
         quo_rmw_judge_promises(rmw, event->now_us, effects);
 }
@@ -172,9 +173,9 @@ static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_time_out(rmw, effects);
         rmw->over = true;
     } else if (rmw->phase == QUO_RMW_BACKOFF && event->now_us >= rmw->wake_us) {
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
     } else if (rmw->phase == QUO_RMW_HELD && event->now_us >= rmw->wake_us) {
-        quo_rmw_look_at_held(rmw, event->now_us, effects);
+        quo_rmw_poll_held_key(rmw, event->now_us, effects);
     } else if (rmw->phase == QUO_RMW_PREP) {
         if (event->now_us >= rmw->found_until_us)
             rmw->found_until_us = 0;
@@ -209,13 +210,13 @@ static void on_forwarded(struct quo_rmw *rmw, const struct quo_event *event,
 
     if (event->outcome == NULL) {
         if (event->sent)
-            quo_rmw_note_first(rmw, rmw->first_elsewhere);
+            quo_rmw_record_first_ballot(rmw, rmw->first_elsewhere);
         rmw->sent |= event->sent;
         rmw->doubt.silent = event->sent ? 0 : rmw->doubt.silent;
         /* A write that was forwarded at once has not yet checked that it can reach a quorum. */
         rmw->phase = QUO_RMW_TAG;
         if (!rmw->options.forward_first || !is_hopeless(rmw, effects))
-            quo_rmw_begin(rmw, effects);
+            quo_rmw_begin_cold_ballot(rmw, effects);
         return;
     }
     rmw->outcome = *event->outcome;
@@ -264,7 +265,7 @@ static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effe
         quo_rmw_may_warm(rmw) && quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
     if (rmw->warm)
         rmw->seen = quo_version_max(rmw->seen, rmw->options.warm);
-    quo_rmw_ask_for_tag(rmw, effects);
+    quo_rmw_ask_for_version(rmw, effects);
 }
 
 void quo_rmw_init(struct quo_rmw *rmw, const struct quo_plan *plan,
@@ -332,11 +333,11 @@ void quo_rmw_step(struct quo_rmw *rmw, const struct quo_event *event, struct quo
         ack.round = rmw->early.ack_round;
         event = &ack;
     }
-    if (!rmw->answered &&
-        (quo_rmw_take_early(rmw, event, effects) || quo_rmw_take_late(rmw, event, effects)))
+    if (!rmw->answered && (quo_rmw_handle_early_reply(rmw, event, effects) ||
+                           quo_rmw_handle_late_reply(rmw, event, effects)))
         return;
     if (quo_event_members(event) != 0 && event->round != rmw->round &&
-        !quo_rmw_is_recalled(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
+        !quo_rmw_is_recall_reply(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
         return;
     if (rmw->answered)
         after_answer(rmw, event);

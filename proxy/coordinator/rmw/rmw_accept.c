@@ -4,7 +4,7 @@ void quo_rmw_open_accept(struct quo_rmw *rmw)
 {
     if (!rmw->sent)
         quo_rmw_forget_accepts(rmw);
-    quo_rmw_note_first(rmw, rmw->ballot);
+    quo_rmw_record_first_ballot(rmw, rmw->ballot);
     quo_tally_init(&rmw->acks, rmw->plan.sets, quo_rmw_need_acks(rmw));
     rmw->promised = 0;
     rmw->maybe = 0;
@@ -18,7 +18,7 @@ void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     rmw->phase = QUO_RMW_ACC;
-    quo_rmw_next_round(rmw, effects);
+    quo_rmw_begin_next_round(rmw, effects);
     if (early != 0)
         rmw->early.ack_round = rmw->round;
     else
@@ -56,7 +56,7 @@ void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects
     if (rmw->chooses) {
         QUO_PROBE(RMW_CHOSEN_FIRST);
         rmw->chosen = rmw->ballot;
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
         return;
     }
     if (is_next_ours(rmw))
@@ -98,7 +98,7 @@ void quo_rmw_take_ack(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_
     else if (status == QUO_SUPERSEDED)
         status = rmw->warm ? QUO_NACK : QUO_IO_ERROR;
     quo_tally_refused(&rmw->acks, member, status);
-    quo_rmw_take_refusal(rmw, member, reply, status);
+    quo_rmw_record_refusal(rmw, member, reply, status);
     if (!quo_tally_is_proof(status))
         rmw->maybe |= QUO_MEMBER(member);
     if (status == QUO_NACK)

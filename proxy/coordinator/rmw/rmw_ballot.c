@@ -8,7 +8,7 @@
 /* A split vote waits for the remaining replicas for so many typical round trips. */
 #define SPLIT_ROUND_TRIPS 4u
 
-void quo_rmw_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_begin_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->round++;
     effects->round = rmw->round;
@@ -18,20 +18,20 @@ void quo_rmw_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
     rmw->clocks.behind = 0;
 }
 
-bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects)
+bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->split_until_us = 0;
     if (rmw->outcome.restarts >= QUO_ATTEMPTS_MAX) {
         quo_rmw_time_out(rmw, effects);
         return false;
     }
-    quo_rmw_leave_accept(rmw);
+    quo_rmw_record_accept_in_doubt(rmw);
     rmw->early.state = QUO_EARLY_NONE;
     quo_receipt_count(&rmw->outcome.restarts, 1);
     return true;
 }
 
-void quo_rmw_ask_for_tag(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_ask_for_version(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->phase = QUO_RMW_TAG;
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_TAG);
@@ -41,7 +41,7 @@ void quo_rmw_ask_for_tag(struct quo_rmw *rmw, struct quo_effects *effects)
         effect->clock_ms = rmw->plan.far_us / 1000;
 }
 
-void quo_rmw_begin(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_begin_cold_ballot(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->warm = false;
     rmw->next = QUO_VERSION_NONE;
@@ -50,12 +50,12 @@ void quo_rmw_begin(struct quo_rmw *rmw, struct quo_effects *effects)
      */
     if (rmw->notes.recall != QUO_RECALL_FOUND && !QUO_MUTANT(RECALL_BEFORE_PROMISES))
         rmw->notes.recall = QUO_RECALL_NOT_ASKED;
-    quo_rmw_ask_for_tag(rmw, effects);
+    quo_rmw_ask_for_version(rmw, effects);
 }
 
 /* History must be complete from the lowest ballot on under which the operation may have taken
  * effect. */
-void quo_rmw_note_first(struct quo_rmw *rmw, struct quo_version ballot)
+void quo_rmw_record_first_ballot(struct quo_rmw *rmw, struct quo_version ballot)
 {
     if (quo_version_is_none(rmw->first) || quo_version_compare(ballot, rmw->first) < 0)
         rmw->first = ballot;
@@ -90,7 +90,7 @@ static uint64_t round_trip_us(const struct quo_rmw *rmw)
     return rmw->plan.far_us != 0 ? rmw->plan.far_us : rmw->options.round_trip_us;
 }
 
-uint64_t quo_rmw_split_wait_us(const struct quo_rmw *rmw)
+uint64_t quo_rmw_split_vote_wait_us(const struct quo_rmw *rmw)
 {
     return QUO_MAX(SPLIT_ROUND_TRIPS * round_trip_us(rmw), QUO_SLOW_MIN_US);
 }
@@ -116,7 +116,7 @@ bool quo_rmw_is_contended(const struct quo_rmw *rmw)
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     QUO_PROBE(RMW_PREEMPTED);
-    if (!quo_rmw_may_try_again(rmw, effects))
+    if (!quo_rmw_prepare_retry(rmw, effects))
         return;
     rmw->preempted++;
     const bool leaves = rmw->options.may_forward && !rmw->forwarded && quo_rmw_is_contended(rmw);
@@ -137,8 +137,8 @@ static void retry_when_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_e
         QUO_PROBE(WARM_LOST);
     if (!rmw->warm || rmw->awaiting != 0)
         quo_rmw_on_preempted(rmw, now_us, effects);
-    else if (quo_rmw_may_try_again(rmw, effects))
-        quo_rmw_begin(rmw, effects);
+    else if (quo_rmw_prepare_retry(rmw, effects))
+        quo_rmw_begin_cold_ballot(rmw, effects);
 }
 
 /* Whether a lost vote would not be lost, had these not refused. */
@@ -171,12 +171,12 @@ static void on_quorum_lost(struct quo_rmw *rmw, const struct quo_tally *tally, u
         retry_when_outbid(rmw, now_us, effects);
     } else if (is_vote_lost_due_to(tally, rmw->contending | rmw->clocks.behind) &&
                quo_clocks_choose(&rmw->clocks, need, rmw->seen, &clock_ms)) {
-        if (!quo_rmw_may_try_again(rmw, effects))
+        if (!quo_rmw_prepare_retry(rmw, effects))
             return;
         struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_CORRECT_CLOCK);
         effect->clock_ms = clock_ms;
         effect->version = rmw->ballot;
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
     } else if (!may_all_still_refuse(rmw)) {
         quo_rmw_fail(rmw, tally, effects);
     }
@@ -207,7 +207,7 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
     if (vote != QUO_VOTE_OPEN)
         rmw->split_until_us = 0;
     else if (rmw->split_until_us == 0 && is_vote_split(rmw, tally))
-        rmw->split_until_us = now_us + quo_rmw_split_wait_us(rmw);
+        rmw->split_until_us = now_us + quo_rmw_split_vote_wait_us(rmw);
     if (vote == QUO_VOTE_LOST)
         on_quorum_lost(rmw, tally, now_us, effects);
     else if (vote == QUO_VOTE_OPEN && (needs_slow_replicas(rmw, tally) ||
@@ -216,8 +216,8 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
     return vote == QUO_VOTE_WON;
 }
 
-void quo_rmw_take_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
-                          enum quo_status status)
+void quo_rmw_record_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
+                            enum quo_status status)
 {
     if (status == QUO_NACK)
         rmw->contending |= QUO_MEMBER(member);

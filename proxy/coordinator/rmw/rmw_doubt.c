@@ -11,10 +11,10 @@ void quo_rmw_forget_accepts(struct quo_rmw *rmw)
     rmw->doubt.silent = 0;
     /* The last refusal of an earlier ballot may come while ACCs of this one are under way. */
     if (rmw->phase == QUO_RMW_ACC)
-        quo_rmw_note_first(rmw, rmw->ballot);
+        quo_rmw_record_first_ballot(rmw, rmw->ballot);
 }
 
-void quo_rmw_leave_accept(struct quo_rmw *rmw)
+void quo_rmw_record_accept_in_doubt(struct quo_rmw *rmw)
 {
     const quo_members silent = rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);
 
@@ -46,8 +46,8 @@ static bool record_late_accept_reply(struct quo_rmw *rmw, const struct quo_event
     return true;
 }
 
-bool quo_rmw_take_late(struct quo_rmw *rmw, const struct quo_event *event,
-                       struct quo_effects *effects)
+bool quo_rmw_handle_late_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                               struct quo_effects *effects)
 {
     const bool is_lost = event->type == QUO_EVENT_FAILED && rmw->phase == QUO_RMW_DOUBT;
 
@@ -60,12 +60,12 @@ bool quo_rmw_take_late(struct quo_rmw *rmw, const struct quo_event *event,
         return true;
     if (rmw->sent)
         quo_rmw_answer_unknown(rmw, effects);
-    else if (quo_rmw_may_try_again(rmw, effects))
-        quo_rmw_begin(rmw, effects);
+    else if (quo_rmw_prepare_retry(rmw, effects))
+        quo_rmw_begin_cold_ballot(rmw, effects);
     return true;
 }
 
-void quo_rmw_on_unknown(struct quo_rmw *rmw)
+void quo_rmw_on_absent_from_history(struct quo_rmw *rmw)
 {
     const bool is_newer = quo_version_compare(rmw->promises.newest, rmw->last) > 0;
     const bool is_keyed = rmw->options.dated && !rmw->options.is_bundle;
@@ -77,7 +77,7 @@ void quo_rmw_on_unknown(struct quo_rmw *rmw)
     }
 }
 
-void quo_rmw_on_unprovable(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_on_outcome_unprovable(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     if (rmw->doubt.silent == 0)
         quo_rmw_answer_unknown(rmw, effects);

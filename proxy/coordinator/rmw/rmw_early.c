@@ -5,7 +5,7 @@
  * describe that one replica. */
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
-void quo_rmw_plan_early(struct quo_rmw *rmw)
+void quo_rmw_plan_early_accept(struct quo_rmw *rmw)
 {
     /* A write that may have been accepted cannot fall back any more [D6]. */
     const bool is_possible = rmw->plan.early != 0 && rmw->options.purpose == QUO_RMW_WRITE &&
@@ -20,7 +20,7 @@ void quo_rmw_plan_early(struct quo_rmw *rmw)
     rmw->early.ack_round = 0;
 }
 
-bool quo_rmw_is_early_due(const struct quo_rmw *rmw)
+bool quo_rmw_is_early_accept_due(const struct quo_rmw *rmw)
 {
     const struct quo_tally *replies = &rmw->promises.replies;
 
@@ -32,8 +32,8 @@ bool quo_rmw_is_early_due(const struct quo_rmw *rmw)
            quo_fetch_is_done(&rmw->fetch, &rmw->promises);
 }
 
-void quo_rmw_send_early(struct quo_rmw *rmw, enum quo_decision decision,
-                        struct quo_effects *effects)
+void quo_rmw_send_early_accept(struct quo_rmw *rmw, enum quo_decision decision,
+                               struct quo_effects *effects)
 {
     rmw->phase = QUO_RMW_PREP;
     rmw->early.state = decision == QUO_DECISION_WRITE ? QUO_EARLY_SENT : QUO_EARLY_NONE;
@@ -68,7 +68,7 @@ static bool promises_match_early_base(const struct quo_rmw *rmw)
             QUO_MUTANT(EARLY_FLOOR_UNCONFIRMED));
 }
 
-void quo_rmw_judge_early(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+void quo_rmw_judge_early_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     const struct quo_tally *replies = &rmw->promises.replies;
     const bool has_quorum = quo_tally_vote(replies) == QUO_VOTE_WON;
@@ -85,12 +85,12 @@ void quo_rmw_judge_early(struct quo_rmw *rmw, uint64_t now_us, struct quo_effect
         quo_rmw_on_preempted(rmw, now_us, effects);
     } else if (rmw->split_until_us == 0) {
         /* The refusal is probably close behind, and would save a new ballot. */
-        rmw->split_until_us = now_us + quo_rmw_split_wait_us(rmw);
+        rmw->split_until_us = now_us + quo_rmw_split_vote_wait_us(rmw);
     }
 }
 
-bool quo_rmw_take_early(struct quo_rmw *rmw, const struct quo_event *event,
-                        struct quo_effects *effects)
+bool quo_rmw_handle_early_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                                struct quo_effects *effects)
 {
     if (rmw->early.state != QUO_EARLY_SENT || (quo_event_members(event) & rmw->asked) == 0)
         return false;

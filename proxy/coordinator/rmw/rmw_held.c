@@ -20,7 +20,7 @@ static bool schedule_next_poll(struct quo_rmw *rmw, uint64_t now_us, struct quo_
     return true;
 }
 
-void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+void quo_rmw_wait_for_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     QUO_PROBE(INTENT_MET);
     if (!schedule_next_poll(rmw, now_us, effects))
@@ -31,12 +31,12 @@ void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *e
     rmw->round++;
 }
 
-void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+void quo_rmw_poll_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     /* After this long the write starts again. If it still meets the intent, the driver has the
      * intent settled. */
     if (now_us - rmw->held_since_us >= rmw->options.patience_us) {
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
         return;
     }
     if (!schedule_next_poll(rmw, now_us, effects))
@@ -49,13 +49,13 @@ void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     }
 }
 
-void quo_rmw_on_looked(struct quo_rmw *rmw, const struct quo_event *event,
-                       struct quo_effects *effects)
+void quo_rmw_on_poll_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                           struct quo_effects *effects)
 {
     const struct quo_msg_reply *reply = event->reply;
 
     quo_rmw_see(rmw, reply);
     if (quo_query_judge(reply) != QUO_OK ||
         quo_version_compare(reply->version, rmw->promises.newest) > 0)
-        quo_rmw_begin(rmw, effects);
+        quo_rmw_begin_cold_ballot(rmw, effects);
 }

@@ -66,16 +66,16 @@ static inline void quo_rmw_see(struct quo_rmw *rmw, const struct quo_msg_reply *
 /* rmw_ballot.c */
 
 /* Asks for the version that the ballot needs: a cold ballot itself, or what follows a warm one. */
-void quo_rmw_ask_for_tag(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_ask_for_version(struct quo_rmw *rmw, struct quo_effects *effects);
 /* Starts at TAG, without anything from before. */
-void quo_rmw_begin(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_begin_cold_ballot(struct quo_rmw *rmw, struct quo_effects *effects);
 /* A phase begins: its messages are of the next round. */
-void quo_rmw_next_round(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_begin_next_round(struct quo_rmw *rmw, struct quo_effects *effects);
 /* From this ballot on, ACCs of the operation may leave, or may have left elsewhere. */
-void quo_rmw_note_first(struct quo_rmw *rmw, struct quo_version ballot);
+void quo_rmw_record_first_ballot(struct quo_rmw *rmw, struct quo_version ballot);
 /* Whether there may be another ballot; if not, it has answered. What this one may have left behind
  * is remembered. */
-bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects);
+bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects);
 /* Hands the operation on. May answer. */
 void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Another proposer got in between: waits, or hands the operation on. May answer. */
@@ -85,10 +85,10 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
 bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
                         struct quo_effects *effects);
 /* How long a vote that is split waits for the remaining replicas. */
-uint64_t quo_rmw_split_wait_us(const struct quo_rmw *rmw);
+uint64_t quo_rmw_split_vote_wait_us(const struct quo_rmw *rmw);
 /* A member refused: remembers why, for the case that the quorum is lost. */
-void quo_rmw_take_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
-                          enum quo_status status);
+void quo_rmw_record_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
+                            enum quo_status status);
 
 /* rmw_prepare.c. Each may answer. */
 
@@ -103,27 +103,28 @@ void quo_rmw_apply(struct quo_rmw *rmw, struct quo_effects *effects);
 /* rmw_early.c */
 
 /* Decides whether this ballot may have an early ACC. Call it just before the round of PREP. */
-void quo_rmw_plan_early(struct quo_rmw *rmw);
+void quo_rmw_plan_early_accept(struct quo_rmw *rmw);
 /* Whether the promises so far call for an early ACC [P7]. */
-bool quo_rmw_is_early_due(const struct quo_rmw *rmw);
+bool quo_rmw_is_early_accept_due(const struct quo_rmw *rmw);
 /* Sends the early ACC if the decision is to write. Any other decision waits for a quorum. */
-void quo_rmw_send_early(struct quo_rmw *rmw, enum quo_decision decision,
-                        struct quo_effects *effects);
+void quo_rmw_send_early_accept(struct quo_rmw *rmw, enum quo_decision decision,
+                               struct quo_effects *effects);
 /* Judges the promises while an early ACC is out [P9] [P10]. May answer. */
-void quo_rmw_judge_early(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+void quo_rmw_judge_early_promises(struct quo_rmw *rmw, uint64_t now_us,
+                                  struct quo_effects *effects);
 /* Returns whether the event was about the early ACC alone, and has been handled. May answer. */
-bool quo_rmw_take_early(struct quo_rmw *rmw, const struct quo_event *event,
-                        struct quo_effects *effects);
+bool quo_rmw_handle_early_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                                struct quo_effects *effects);
 
 /* rmw_held.c */
 
 /* A write of several keys holds the key: waits. May answer. */
-void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+void quo_rmw_wait_for_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* It is time to look whether the key is still held. May answer. */
-void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+void quo_rmw_poll_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* A replica's answer to such a look. Unless it shows that nothing has changed, begins again. */
-void quo_rmw_on_looked(struct quo_rmw *rmw, const struct quo_event *event,
-                       struct quo_effects *effects);
+void quo_rmw_on_poll_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                           struct quo_effects *effects);
 
 /* rmw.c */
 
@@ -139,13 +140,13 @@ static inline bool quo_rmw_is_noting(const struct quo_rmw *rmw)
 
 void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Whether the event answers one of the questions that RECALL has asked. */
-bool quo_rmw_is_recalled(const struct quo_rmw *rmw, const struct quo_event *event);
+bool quo_rmw_is_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event);
 /* `count`: of entries, each of which is answered by itself. */
-void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
-                        struct quo_effects *effects);
-void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
-                      struct quo_effects *effects);
-void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_begin_storing_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
+                                 struct quo_effects *effects);
+void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                           struct quo_effects *effects);
+void quo_rmw_judge_note_replies(struct quo_rmw *rmw, struct quo_effects *effects);
 
 /* rmw_accept.c. All but quo_rmw_open_accept and quo_rmw_take_ack may answer. */
 
@@ -162,17 +163,17 @@ void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects
 /* As if no ACC had left here at an earlier ballot. */
 void quo_rmw_forget_accepts(struct quo_rmw *rmw);
 /* The ballot is given up: remembers whether an ACC of it may have been accepted, or yet be. */
-void quo_rmw_leave_accept(struct quo_rmw *rmw);
+void quo_rmw_record_accept_in_doubt(struct quo_rmw *rmw);
 /* A reply to an ACC of an earlier ballot, or its loss. Returns false if it is none, with nothing
  * done. May answer. */
-bool quo_rmw_take_late(struct quo_rmw *rmw, const struct quo_event *event,
-                       struct quo_effects *effects);
+bool quo_rmw_handle_late_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                               struct quo_effects *effects);
 /* The record found has a complete history, and the operation is not in it. If that record is
  * chosen, all later ones follow from it, and no earlier ACC of the operation can take effect any
  * more. */
-void quo_rmw_on_unknown(struct quo_rmw *rmw);
+void quo_rmw_on_absent_from_history(struct quo_rmw *rmw);
 /* The record found does not tell what came of the ACCs that left. May answer. */
-void quo_rmw_on_unprovable(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_on_outcome_unprovable(struct quo_rmw *rmw, struct quo_effects *effects);
 
 /* rmw_answer.c */
 

@@ -9,7 +9,7 @@ static void begin_note_phase(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint
     rmw->promises.replies.unreachable |= quo_query_waiting(&rmw->promises);
     quo_fetch_reset(&rmw->fetch);
     rmw->phase = phase;
-    quo_rmw_next_round(rmw, effects);
+    quo_rmw_begin_next_round(rmw, effects);
     quo_tally_init(&rmw->noted, rmw->plan.sets, need);
     memset(rmw->noted_by, 0, sizeof rmw->noted_by);
     for (uint8_t i = 0; i < rmw->plan.count; i++) {
@@ -40,14 +40,14 @@ void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     begin_note_phase(rmw, QUO_RMW_RECALL, rmw->plan.rs, count_notes_to_recall(rmw), effects);
 }
 
-bool quo_rmw_is_recalled(const struct quo_rmw *rmw, const struct quo_event *event)
+bool quo_rmw_is_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event)
 {
     return rmw->phase == QUO_RMW_RECALL && event->type == QUO_EVENT_REPLY &&
            event->round <= rmw->round && rmw->round - event->round < count_notes_to_recall(rmw);
 }
 
-void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
-                        struct quo_effects *effects)
+void quo_rmw_begin_storing_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
+                                 struct quo_effects *effects)
 {
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
@@ -57,7 +57,7 @@ void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
     /* Every candidate is too old to need a note, and leaves the ring without one. */
     if (count == 0) {
         rmw->noted.yes = quo_plan_all(&rmw->plan);
-        quo_rmw_judge_noted(rmw, effects);
+        quo_rmw_judge_note_replies(rmw, effects);
     }
 }
 
@@ -70,7 +70,7 @@ static bool is_note_refusal_harmless(const struct quo_tally *noted)
            (noted->refusal == QUO_BAD_KIND || noted->refusal == QUO_NACK);
 }
 
-void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_judge_note_replies(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     const enum quo_vote vote = quo_tally_vote(&rmw->noted);
     const bool is_recall = rmw->phase == QUO_RMW_RECALL;
@@ -123,13 +123,13 @@ static bool count_note_reply(struct quo_rmw *rmw, uint8_t member, uint16_t note)
     return --rmw->unnoted[member] == 0;
 }
 
-void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
-                      struct quo_effects *effects)
+void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                           struct quo_effects *effects)
 {
     const struct quo_msg_reply *reply = event->reply;
     const uint8_t member = event->member;
     const uint16_t note =
-        quo_rmw_is_recalled(rmw, event) ? (uint16_t)(rmw->round - event->round) : event->note;
+        quo_rmw_is_recall_reply(rmw, event) ? (uint16_t)(rmw->round - event->round) : event->note;
     enum quo_status status = quo_query_judge(reply);
 
     if (!quo_rmw_awaits(rmw, member))
@@ -149,5 +149,5 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
         quo_tally_refused(&rmw->noted, member, status);
     else if (count_note_reply(rmw, member, note))
         quo_tally_yes(&rmw->noted, member);
-    quo_rmw_judge_noted(rmw, effects);
+    quo_rmw_judge_note_replies(rmw, effects);
 }

@@ -83,8 +83,9 @@ static bool misses_found(struct quo_rmw *rmw, uint64_t now_us, struct quo_effect
 void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (rmw->early.state == QUO_EARLY_SENT) {
-        quo_rmw_judge_early(rmw, now_us, effects);
-    } else if (quo_rmw_is_early_due(rmw) && !is_ballot_stale(rmw) && now_us < rmw->deadline_us) {
+        quo_rmw_judge_early_promises(rmw, now_us, effects);
+    } else if (quo_rmw_is_early_accept_due(rmw) && !is_ballot_stale(rmw) &&
+               now_us < rmw->deadline_us) {
         rmw->early.state = QUO_EARLY_APPLYING;
         quo_rmw_apply(rmw, effects);
     } else if (quo_rmw_judge_vote(rmw, &rmw->promises.replies, now_us, effects) &&
@@ -110,8 +111,8 @@ void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     rmw->phase = QUO_RMW_PREP;
-    quo_rmw_plan_early(rmw);
-    quo_rmw_next_round(rmw, effects);
+    quo_rmw_plan_early_accept(rmw);
+    quo_rmw_begin_next_round(rmw, effects);
     quo_fetch_reset(&rmw->fetch);
     /* What an earlier ballot was applied to, the driver need not have kept. */
     rmw->fetch.kept = QUO_VERSION_NONE;
@@ -159,6 +160,6 @@ void quo_rmw_on_promise(struct quo_rmw *rmw, const struct quo_event *event,
     if (quo_query_reply(&rmw->promises, &rmw->plan, member, reply, effects))
         quo_fetch_keep(&rmw->fetch, &rmw->promises, reply, effects);
     else
-        quo_rmw_take_refusal(rmw, member, reply, quo_query_status(&rmw->promises, reply));
+        quo_rmw_record_refusal(rmw, member, reply, quo_query_status(&rmw->promises, reply));
     quo_rmw_judge_promises(rmw, event->now_us, effects);
 }

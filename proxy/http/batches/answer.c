@@ -24,11 +24,11 @@ static bool has_json_document(const struct quo_answer *answer)
 static bool is_header_omitted(const struct quo_answer *answer, struct quo_slice name)
 {
     for (size_t i = 0; i < QUO_COUNT(left_out); i++) {
-        if (quo_slice_is(name, left_out[i]))
+        if (quo_slice_equals_string(name, left_out[i]))
             return true;
     }
     /* The proxy's own documents are embedded as JSON, and need no type. */
-    return has_json_document(answer) && quo_slice_is(name, "content-type");
+    return has_json_document(answer) && quo_slice_equals_string(name, "content-type");
 }
 
 /* Other control characters take six bytes to escape, and suggest that the value is binary. */
@@ -52,7 +52,7 @@ static void put_body_member(struct quo_json_writer *w, const struct quo_answer *
     else if (!is_printable_utf8(body))
         quo_json_base64(w, "base64", body);
     else if (body.len > 0 || (answer->status == 200 && answer->has_length))
-        quo_json_bytes(w, "value", body);
+        quo_json_utf8(w, "value", body);
 }
 
 static void count_line_outcome(const struct quo_answer *answer, bool is_write,
@@ -67,8 +67,8 @@ static void count_line_outcome(const struct quo_answer *answer, bool is_write,
         sum->unknown++;
 }
 
-void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct quo_text *out,
-                          struct quo_batch_sum *sum)
+void quo_batch_put_line_answer(const struct quo_answer *answer, bool is_write, struct quo_text *out,
+                               struct quo_batch_sum *sum)
 {
     struct quo_json_writer writer, *w = &writer;
     const size_t begin = out->size;
@@ -83,7 +83,7 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
 
         /* Names are literals. The Content-Type that came with a value need not be text. */
         if (!is_header_omitted(answer, header->name))
-            (header->value.len <= QUO_CONTENT_TYPE_MAX ? quo_json_any : quo_json_bytes)(
+            (header->value.len <= QUO_CONTENT_TYPE_MAX ? quo_json_bytes_as_text : quo_json_utf8)(
                 w, (const char *)header->name.data, header->value);
     }
     put_body_member(w, answer);
@@ -97,7 +97,7 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
     }
 }
 
-void quo_batch_answer_sum(const struct quo_batch_sum *sum, struct quo_text *out)
+void quo_batch_put_summary(const struct quo_batch_sum *sum, struct quo_text *out)
 {
     quo_text_add(out,
                  "{\"summary\":{\"lines\":%u,\"succeeded\":%u,\"failed\":%u,\"unknown\":%u}}\n",

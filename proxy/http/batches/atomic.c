@@ -27,7 +27,8 @@ struct kept {
 /* ---- the answer ---- */
 
 /* Answers in the same form as an ordinary batch whose lines have all succeeded. */
-static void answer_lines(struct quo_http_exchange *exchange, const struct quo_atomic_answer *answer)
+static void answer_succeeded_batch(struct quo_http_exchange *exchange,
+                                   const struct quo_atomic_answer *answer)
 {
     const struct kept *kept = exchange->kept;
     struct quo_http *http = exchange->http;
@@ -36,12 +37,12 @@ static void answer_lines(struct quo_http_exchange *exchange, const struct quo_at
     for (size_t i = 0; i < kept->count; i++) {
         const struct quo_operation *operation = &kept->operations[i];
 
-        quo_answer_data(operation, answer->responses[i], http->options.map,
-                        quo_http_exchange_facts(exchange), &http->answer);
-        quo_batch_answer_add(&http->answer, quo_method_is_write(operation->method), &http->text,
-                             &sum);
+        quo_answer_for_key_operation(operation, answer->responses[i], http->options.map,
+                                     quo_http_get_answer_facts(exchange), &http->answer);
+        quo_batch_put_line_answer(&http->answer, quo_method_is_write(operation->method),
+                                  &http->text, &sum);
     }
-    quo_batch_answer_sum(&sum, &http->text);
+    quo_batch_put_summary(&sum, &http->text);
     /* Should memory be short, this decides whether the problem says "applied". */
     exchange->operation.method = kept->operations[0].method;
     quo_http_reply_text(exchange, 200, QUO_HTTP_BATCH_TYPE);
@@ -75,8 +76,8 @@ static void answer_failed_line(struct quo_http_exchange *exchange,
     struct quo_operation operation = kept->operations[answer->line];
     operation.prefers_representation = false;
     exchange->facts.line = answer->line + 1u;
-    quo_answer_data(&operation, response, http->options.map, quo_http_exchange_facts(exchange),
-                    &http->answer);
+    quo_answer_for_key_operation(&operation, response, http->options.map,
+                                 quo_http_get_answer_facts(exchange), &http->answer);
     quo_http_reply(exchange, 0);
 }
 
@@ -87,7 +88,7 @@ static void on_batch_done(void *context, const struct quo_atomic_answer *answer)
     if (!quo_http_exchange_resume(exchange, &answer->responses[answer->line]->receipt))
         return;
     if (answer->ending == QUO_ATOMIC_WRITTEN)
-        answer_lines(exchange, answer);
+        answer_succeeded_batch(exchange, answer);
     else
         answer_failed_line(exchange, answer);
 }
@@ -165,7 +166,7 @@ static bool parse_lines(struct quo_http_exchange *exchange, struct quo_slice res
 {
     struct quo_slice text;
 
-    while (lines->count <= QUO_ATOMIC_MAX && quo_batch_take_line(&rest, &text)) {
+    while (lines->count <= QUO_ATOMIC_MAX && quo_batch_next_line(&rest, &text)) {
         struct line *line = &lines->list[lines->count];
 
         line->text = (struct quo_batch_line){.members = NULL};
@@ -174,7 +175,7 @@ static bool parse_lines(struct quo_http_exchange *exchange, struct quo_slice res
         if (lines->count <= QUO_ATOMIC_MAX && !parse_line(exchange, text, line, problem))
             return false;
     }
-    return quo_atomic_check(lines->requests, lines->count, ret_line, problem);
+    return quo_atomic_check_batch(lines->requests, lines->count, ret_line, problem);
 }
 
 static uint32_t choose_batch_timeout(const struct lines *lines, uint32_t timeout_ms)
@@ -194,10 +195,10 @@ static void save_line_operations(struct quo_http_exchange *exchange, const struc
     for (size_t i = 0; i < lines->count; i++) {
         const struct quo_parsed *parsed = lines->requests[i];
 
-        kept->operations[i] = quo_operation_of(parsed);
-        kept->operations[i].consistency = quo_atomic_request_consistency(parsed, 0);
+        kept->operations[i] = quo_operation_from_parsed(parsed);
+        kept->operations[i].consistency = quo_atomic_line_consistency(parsed, 0);
         kept->operations[i].key =
-            quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
+            quo_http_exchange_copy_to_pool(exchange, quo_slice(parsed->key, parsed->key_len));
     }
     exchange->kept = kept;
 }
@@ -214,22 +215,22 @@ static void submit_batch(struct quo_http_exchange *exchange, const struct lines 
     for (size_t i = 0; i < lines->count; i++) {
         const struct quo_parsed *parsed = lines->requests[i];
 
-        requests[i] = quo_request_submission(parsed, lines->list[i].text.request.body);
-        requests[i].consistency = quo_atomic_request_consistency(parsed, timeout_ms);
+        requests[i] = quo_request_from_parsed(parsed, lines->list[i].text.request.body);
+        requests[i].consistency = quo_atomic_line_consistency(parsed, timeout_ms);
         if (lines->list[i].text.is_check)
             requests[i].type = QUO_REQUEST_CHECK;
     }
     if (is_write) {
         request.opid = requests[0].write.opid;
         quo_opid_make_atomic(&request.opid);
-        request.digest = quo_atomic_digest(lines->requests, lines->count);
+        request.digest = quo_atomic_hash_writes(lines->requests, lines->count);
     }
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
     struct quo_service *service = exchange->http->options.service;
     const enum quo_status status =
         is_write ? quo_service_write_atomic(service, &request, on_batch_done, exchange, &begun.job)
                  : quo_service_read_atomic(service, &request, on_reads_done, exchange, &begun.job);
-    quo_http_exchange_begun(exchange, status, &begun);
+    quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
 /* The batch waits in the queue of its first line's namespace. Each key takes about two requests. */
@@ -239,7 +240,8 @@ static void admit_and_submit_batch(struct quo_http_exchange *exchange, const str
     const size_t cost = 2 * lines->count * QUO_COST_REQUEST + parsed->request->body.len;
     uint32_t timeout_ms = choose_batch_timeout(lines, parsed->ask.timeout_ms);
 
-    if (!quo_http_exchange_may_begin(exchange, lines->requests[0]->ns, (uint32_t)cost, &timeout_ms))
+    if (!quo_admission_admit_or_queue(exchange, lines->requests[0]->ns, (uint32_t)cost,
+                                      &timeout_ms))
         return;
     save_line_operations(exchange, lines);
     submit_batch(exchange, lines, timeout_ms);
@@ -264,7 +266,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
     } else if (quo_method_is_write(lines.requests[0]->method) &&
                !quo_service_writes_atomic(exchange->http->options.service)) {
         refuse_for_old_release(exchange);
-    } else if (quo_http_exchange_has_room(exchange)) {
+    } else if (quo_http_check_operation_limit(exchange)) {
         admit_and_submit_batch(exchange, &lines);
     }
     free_lines(&lines);

@@ -4,7 +4,7 @@
 
 #include "proxy/http/batches/batches.h"
 
-static bool bad_body(struct quo_problem *problem, const char *why)
+static bool refuse_bad_body(struct quo_problem *problem, const char *why)
 {
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "%s", why);
 }
@@ -20,12 +20,13 @@ static bool check_line_consistency(const struct quo_ask *ask, struct quo_problem
     const bool is_strong = ask->level == QUO_LEVEL_STRONG || ask->level == QUO_LEVEL_ALL;
 
     if (ask->timeout_ms != 0)
-        return bad_body(problem, "All lines of an atomic batch share one timeout: put timeout= in "
-                                 "its query.");
+        return refuse_bad_body(problem,
+                               "All lines of an atomic batch share one timeout: put timeout= in "
+                               "its query.");
     if (quo_period_is_given(ask->period))
-        return bad_body(problem, QUO_ATOMIC_HAS_NO_PERIOD);
-    if (quo_ask_is_nothing(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
-                                    ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
+        return refuse_bad_body(problem, QUO_ATOMIC_HAS_NO_PERIOD);
+    if (quo_ask_is_empty(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
+                                  ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                     "The lines of an atomic batch have level strong or all; remove level, else, "
@@ -37,12 +38,12 @@ static bool check_line_headers(const struct quo_http_request *line, bool writes,
                                struct quo_problem *problem)
 {
     if (quo_request_header(line, "session-token") != NULL)
-        return bad_body(problem,
-                        "An atomic batch cannot be part of a session: it sees every strong "
-                        "write.");
+        return refuse_bad_body(problem,
+                               "An atomic batch cannot be part of a session: it sees every strong "
+                               "write.");
     if (!writes && (quo_request_header(line, "if-match") != NULL ||
                     quo_request_header(line, "if-none-match") != NULL))
-        return bad_body(problem, "The reads of an atomic batch have no conditions.");
+        return refuse_bad_body(problem, "The reads of an atomic batch have no conditions.");
     return true;
 }
 
@@ -50,17 +51,18 @@ bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo
                            struct quo_problem *problem)
 {
     if (parsed->route != QUO_ROUTE_KEY && parsed->route != QUO_ROUTE_ADD)
-        return bad_body(problem, "The lines of an atomic batch are get, or put, delete, patch, add "
-                                 "and check.");
+        return refuse_bad_body(problem,
+                               "The lines of an atomic batch are get, or put, delete, patch, add "
+                               "and check.");
     if (parsed->ns->kind != QUO_KIND_CAS)
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "Namespace %s is of kind %s; all keys of an atomic batch are of kind cas.",
                         parsed->ns->name, quo_kind_name(parsed->ns->kind));
     if (!quo_version_is_none(parsed->ask.snapshot))
-        return bad_body(
+        return refuse_bad_body(
             problem, "Reads from a snapshot already show one point in time: leave out atomic=1.");
     if (parsed->wait_ms > 0)
-        return bad_body(problem, "The reads of an atomic batch do not wait for a change.");
+        return refuse_bad_body(problem, "The reads of an atomic batch do not wait for a change.");
     return check_line_consistency(&parsed->ask, problem) &&
            check_line_headers(line, is_write_line(parsed), problem);
 }
@@ -70,8 +72,8 @@ static bool is_same_key(const struct quo_parsed *a, const struct quo_parsed *b)
     return a->ns == b->ns && a->key_len == b->key_len && memcmp(a->key, b->key, a->key_len) == 0;
 }
 
-bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, uint32_t *ret_line,
-                      struct quo_problem *problem)
+bool quo_atomic_check_batch(const struct quo_parsed *const *requests, size_t count,
+                            uint32_t *ret_line, struct quo_problem *problem)
 {
     *ret_line = 0;
     if (count < 2 || count > QUO_ATOMIC_MAX)
@@ -82,9 +84,9 @@ bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, ui
     for (size_t i = 1; i < count; i++) {
         *ret_line = (uint32_t)(i + 1);
         if (is_write_line(requests[i]) != is_write_line(requests[0]))
-            return bad_body(problem,
-                            "An atomic batch only reads or only writes: its get lines make "
-                            "a batch of their own.");
+            return refuse_bad_body(problem,
+                                   "An atomic batch only reads or only writes: its get lines make "
+                                   "a batch of their own.");
         for (size_t j = 0; j < i; j++) {
             if (!is_same_key(requests[i], requests[j]))
                 continue;
@@ -97,8 +99,8 @@ bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, ui
     return true;
 }
 
-struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *parsed,
-                                                      uint32_t timeout_ms)
+struct quo_consistency quo_atomic_line_consistency(const struct quo_parsed *parsed,
+                                                   uint32_t timeout_ms)
 {
     const struct quo_ask ask =
         quo_ask_of_level(parsed->ask.has_level ? parsed->ask.level : QUO_LEVEL_STRONG, timeout_ms);
@@ -110,7 +112,7 @@ struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *p
     return ret;
 }
 
-uint64_t quo_atomic_digest(const struct quo_parsed *const *requests, size_t count)
+uint64_t quo_atomic_hash_writes(const struct quo_parsed *const *requests, size_t count)
 {
     XXH3_state_t state;
 

@@ -48,7 +48,7 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     struct quo_http *http = batch->exchange->http;
     bool is_write = quo_method_is_write(exchange->operation.method);
 
-    quo_batch_answer_add(&http->answer, is_write, &line->text, &batch->sum);
+    quo_batch_put_line_answer(&http->answer, is_write, &line->text, &batch->sum);
     line->state = LINE_DONE;
     line->exchange = NULL;
     batch->held += line->text.size;
@@ -108,7 +108,7 @@ static void collect_answers_in_order(struct quo_http_batch *batch)
  * answers count like those already held: many large ones at once would starve other clients. */
 static bool may_begin_next_line(const struct quo_http_batch *batch)
 {
-    bool is_full = quo_http_exchange_is_full(batch->exchange);
+    bool is_full = quo_http_is_at_operation_limit(batch->exchange);
     uint64_t coming = batch->running * batch->expected;
 
     return !batch->exchange->admission.has_queued_line &&
@@ -129,7 +129,7 @@ static void send_collected_answers(struct quo_http_batch *batch)
                     batch->is_complete);
 }
 
-static void advance_batch(struct quo_http_exchange *exchange, bool was_taken)
+static void run_lines_and_send_answers(struct quo_http_exchange *exchange, bool was_taken)
 {
     struct quo_http_batch *batch = exchange->work;
     struct quo_slice text;
@@ -144,12 +144,12 @@ static void advance_batch(struct quo_http_exchange *exchange, bool was_taken)
             quo_pieces_yield(exchange);
             break;
         }
-        if (quo_batch_take_line(&batch->rest, &text))
+        if (quo_batch_next_line(&batch->rest, &text))
             begin_line(batch, text);
         collect_answers_in_order(batch);
     }
     if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {
-        quo_batch_answer_sum(&batch->sum, &batch->out);
+        quo_batch_put_summary(&batch->sum, &batch->out);
         batch->is_complete = true;
     }
     /* If a line were missing, the client would match all later answers to the wrong requests. */
@@ -190,12 +190,12 @@ static bool parse_batch_query(struct quo_parsed *ret, struct quo_problem *proble
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "A batch has the query parameters not-before, not-after, atomic and, with "
                         "atomic=1, timeout. Put any other parameters in its lines.");
-    if (!quo_query_switch(&query, QUO_PARAMETER_ATOMIC, &ret->is_atomic, problem))
+    if (!quo_query_parse_bool(&query, QUO_PARAMETER_ATOMIC, &ret->is_atomic, problem))
         return false;
     if (ret->is_atomic && (query.given & QUO_PARAMETERS_OF_PERIOD) != 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY, QUO_ATOMIC_HAS_NO_PERIOD);
     if (ret->is_atomic || !quo_query_has(&query, QUO_PARAMETER_TIMEOUT))
-        return quo_ask_of_query(&query, &ret->ask, problem);
+        return quo_ask_parse_query(&query, &ret->ask, problem);
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                     "Only an atomic batch has a timeout; in other batches, put it in each line.");
 }
@@ -205,14 +205,15 @@ static bool has_more_lines_than_window(struct quo_slice rest)
     struct quo_slice text;
     uint32_t count = 0;
 
-    while (count <= QUO_HTTP_BATCH_WINDOW && quo_batch_take_line(&rest, &text))
+    while (count <= QUO_HTTP_BATCH_WINDOW && quo_batch_next_line(&rest, &text))
         count++;
     return count > QUO_HTTP_BATCH_WINDOW;
 }
 
 static void begin_batch(struct quo_http_exchange *exchange)
 {
-    static const struct quo_pieces_ops ops = {advance_batch, on_line_answered, on_request_gone};
+    static const struct quo_pieces_ops ops = {run_lines_and_send_answers, on_line_answered,
+                                              on_request_gone};
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
     struct quo_slice lines;

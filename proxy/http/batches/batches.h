@@ -20,7 +20,7 @@ bool quo_batch_body_check(const struct quo_http_request *request, bool is_atomic
                           struct quo_slice *ret_lines, struct quo_problem *problem);
 
 /* Takes the next line that is not blank off the rest. Returns false at the end. */
-bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret);
+bool quo_batch_next_line(struct quo_slice *rest, struct quo_slice *ret);
 
 /* Each line of a batch is converted into the request that it stands for. For example,
  *
@@ -78,9 +78,9 @@ struct quo_batch_sum {
 };
 
 /* Appends the line and counts it. `out` is marked failed when out of memory. */
-void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct quo_text *out,
-                          struct quo_batch_sum *sum);
-void quo_batch_answer_sum(const struct quo_batch_sum *sum, struct quo_text *out);
+void quo_batch_put_line_answer(const struct quo_answer *answer, bool is_write, struct quo_text *out,
+                               struct quo_batch_sum *sum);
+void quo_batch_put_summary(const struct quo_batch_sum *sum, struct quo_text *out);
 
 /* These pure functions check the lines of an atomic batch. They are either writes to keys of kind
  * cas, of which all or none take effect, or reads of such keys at a single moment. */
@@ -93,17 +93,17 @@ bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo
 /* Checks the lines together: there must be 2 to QUO_ATOMIC_MAX, for different keys, and all reads
  * or all writes. *ret_line is the line that the problem concerns, from 1, or 0 for the whole batch.
  */
-bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, uint32_t *ret_line,
-                      struct quo_problem *problem);
+bool quo_atomic_check_batch(const struct quo_parsed *const *requests, size_t count,
+                            uint32_t *ret_line, struct quo_problem *problem);
 
 /* Returns a line's consistency, which is level strong unless it asks for all. A `timeout_ms` of 0
  * means the namespace's default. */
-struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *parsed,
-                                                      uint32_t timeout_ms);
+struct quo_consistency quo_atomic_line_consistency(const struct quo_parsed *parsed,
+                                                   uint32_t timeout_ms);
 
 /* Returns a digest of all writes, with the bits of QUO_PART_LINES cleared. Requires that the lines
  * were parsed with the batch's Idempotency-Key. */
-uint64_t quo_atomic_digest(const struct quo_parsed *const *requests, size_t count);
+uint64_t quo_atomic_hash_writes(const struct quo_parsed *const *requests, size_t count);
 
 struct quo_http_exchange;
 /* Begins an atomic batch with these lines. */

@@ -2,10 +2,10 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/text/json/text.h"
 
-bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret)
+bool quo_batch_next_line(struct quo_slice *rest, struct quo_slice *ret)
 {
     while (rest->len > 0) {
-        *ret = quo_slice_trim(quo_slice_cut(rest, '\n'), " \t\r");
+        *ret = quo_slice_trim(quo_slice_split_first(rest, '\n'), " \t\r");
         if (ret->len > 0)
             return true;
     }
@@ -18,7 +18,7 @@ static bool check_headers(const struct quo_http_request *request, bool is_atomic
     static const char *const others[] = {"idempotency-key", "consistency", "if-match",
                                          "if-none-match", "session-token"};
 
-    if (!quo_json_type_check(request, "a batch", problem))
+    if (!quo_json_check_content_type(request, "a batch", problem))
         return false;
     for (size_t i = is_atomic; i < QUO_COUNT(others); i++) {
         if (quo_request_header(request, others[i]) == NULL)
@@ -38,7 +38,7 @@ static bool check_size_limits(struct quo_slice body, struct quo_problem *problem
         return QUO_FAIL_FOR_SIZE(
             problem, body.len, QUO_HTTP_BATCH_BODY_MAX, QUO_PROBLEM_VALUE_TOO_LARGE,
             "The body has %zu bytes; a batch may have %u.", body.len, QUO_HTTP_BATCH_BODY_MAX);
-    while (quo_batch_take_line(&rest, &line))
+    while (quo_batch_next_line(&rest, &line))
         lines++;
     if (lines <= QUO_HTTP_BATCH_LINES_MAX)
         return true;
@@ -50,7 +50,7 @@ static bool check_size_limits(struct quo_slice body, struct quo_problem *problem
 bool quo_batch_body_check(const struct quo_http_request *request, bool is_atomic,
                           struct quo_slice *ret_lines, struct quo_problem *problem)
 {
-    const struct quo_slice lines = quo_json_text(request->body);
+    const struct quo_slice lines = quo_json_strip_bom(request->body);
 
     if (!check_headers(request, is_atomic, problem) || !check_size_limits(request->body, problem))
         return false;

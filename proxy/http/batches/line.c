@@ -61,7 +61,7 @@ struct maker {
 static bool is_one_of(struct quo_slice name, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (quo_slice_is(name, names[i]))
+        if (quo_slice_equals_string(name, names[i]))
             return true;
     }
     return false;
@@ -94,7 +94,7 @@ static bool check_member(const struct op *op, const struct quo_batch_member *mem
     if (is_list != (member->type == QUO_JSON_PART_LIST))
         return REFUSE(problem, "%s is %s", quoted, is_list ? "not a list of strings" : "a list");
     /* Elsewhere false stands for 0, but keep=0 deletes a whole timeline. */
-    if (member->type == QUO_JSON_PART_BOOLEAN && quo_slice_is(member->name, "keep"))
+    if (member->type == QUO_JSON_PART_BOOLEAN && quo_slice_equals_string(member->name, "keep"))
         return REFUSE(problem,
                       "%s is not a number; give the number of entries to keep, or leave "
                       "it out",
@@ -105,10 +105,11 @@ static bool check_member(const struct op *op, const struct quo_batch_member *mem
 static bool find_op(const struct quo_batch_object *object, const struct op **ret,
                     struct quo_problem *problem)
 {
-    const struct quo_batch_member *member = quo_batch_json_find(object, "op");
+    const struct quo_batch_member *member = quo_batch_json_find_member(object, "op");
 
     for (size_t i = 0; i < QUO_COUNT(ops) && member != NULL; i++) {
-        if (member->type == QUO_JSON_PART_TEXT && quo_slice_is(member->value, ops[i].name)) {
+        if (member->type == QUO_JSON_PART_TEXT &&
+            quo_slice_equals_string(member->value, ops[i].name)) {
             *ret = &ops[i];
             return true;
         }
@@ -127,15 +128,15 @@ static bool check_members(const struct quo_batch_object *object, const struct op
         if (!check_member(op, &object->members[i], problem))
             return false;
     }
-    if (quo_batch_json_find(object, "ns") == NULL)
+    if (quo_batch_json_find_member(object, "ns") == NULL)
         return REFUSE(problem, "%s", "the member ns is missing");
-    if (op->content == ID && quo_batch_json_find(object, "id") == NULL)
+    if (op->content == ID && quo_batch_json_find_member(object, "id") == NULL)
         return REFUSE(problem, "%s", "the member id is missing");
-    if ((quo_batch_json_find(object, "key") != NULL) ==
-        (quo_batch_json_find(object, "key-base64") != NULL))
+    if ((quo_batch_json_find_member(object, "key") != NULL) ==
+        (quo_batch_json_find_member(object, "key-base64") != NULL))
         return REFUSE(problem, "%s", "one of key and key-base64 must be there");
-    if (quo_batch_json_find(object, "value") != NULL &&
-        quo_batch_json_find(object, "base64") != NULL)
+    if (quo_batch_json_find_member(object, "value") != NULL &&
+        quo_batch_json_find_member(object, "base64") != NULL)
         return REFUSE(problem, "%s", "value and base64 are both there");
     return true;
 }
@@ -158,12 +159,12 @@ static bool decode(const struct quo_batch_member *member, struct quo_slice *ret,
 static bool read_bytes(const struct maker *m, const char *text, const char *base64,
                        struct quo_slice *ret)
 {
-    const struct quo_batch_member *member = quo_batch_json_find(m->object, text);
+    const struct quo_batch_member *member = quo_batch_json_find_member(m->object, text);
 
     *ret = quo_slice(NULL, 0);
     if (member != NULL)
         *ret = member->value;
-    else if ((member = quo_batch_json_find(m->object, base64)) != NULL)
+    else if ((member = quo_batch_json_find_member(m->object, base64)) != NULL)
         return decode(member, ret, m->problem);
     return true;
 }
@@ -195,7 +196,7 @@ static void make_query(struct maker *m)
         const struct quo_batch_member *member = &m->object->members[i];
 
         if (!is_parameter(member->name) ||
-            (m->op->content == ID && quo_slice_is(member->name, "id")))
+            (m->op->content == ID && quo_slice_equals_string(member->name, "id")))
             continue;
         put(m, separator);
         put_percent(m, member->name);
@@ -213,12 +214,12 @@ static bool make_target(struct maker *m)
     if (!read_bytes(m, "key", "key-base64", &key))
         return false;
     put(m, m->op->before);
-    put_percent(m, quo_batch_json_find(m->object, "ns")->value);
+    put_percent(m, quo_batch_json_find_member(m->object, "ns")->value);
     put(m, "/");
     put_percent(m, key);
     put(m, m->op->after);
     if (m->op->content == ID)
-        put_percent(m, quo_batch_json_find(m->object, "id")->value);
+        put_percent(m, quo_batch_json_find_member(m->object, "id")->value);
     make_query(m);
     m->line->request.target = quo_slice(begin, (size_t)(m->out - begin));
     return true;
@@ -249,7 +250,7 @@ static struct quo_slice quote(struct maker *m, struct quo_slice text)
 static void make_headers(struct maker *m)
 {
     for (size_t i = 0; i < QUO_COUNT(headers); i++) {
-        const struct quo_batch_member *member = quo_batch_json_find(m->object, headers[i]);
+        const struct quo_batch_member *member = quo_batch_json_find_member(m->object, headers[i]);
 
         if (member != NULL && strcmp(headers[i], "idempotency-key") == 0)
             add_header(m, headers[i], quote(m, member->value));
@@ -264,7 +265,7 @@ static void make_addition(struct maker *m)
     const char *begin = m->out, *separator = "{";
 
     for (size_t i = 0; i < QUO_COUNT(numbers); i++) {
-        const struct quo_batch_member *member = quo_batch_json_find(m->object, numbers[i]);
+        const struct quo_batch_member *member = quo_batch_json_find_member(m->object, numbers[i]);
 
         if (member == NULL)
             continue;
@@ -282,7 +283,7 @@ static void make_addition(struct maker *m)
 
 static void make_elements(struct maker *m)
 {
-    const struct quo_batch_member *member = quo_batch_json_find(m->object, "elements");
+    const struct quo_batch_member *member = quo_batch_json_find_member(m->object, "elements");
     const char *begin = m->out;
 
     put(m, "{");

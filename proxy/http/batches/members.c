@@ -129,11 +129,11 @@ bool quo_batch_json_parse(struct quo_slice line, uint8_t *arena, struct quo_batc
            (r.reader.has_ended && QUO_JSON_FAIL(&r.reader, "%s", MORE));
 }
 
-const struct quo_batch_member *quo_batch_json_find(const struct quo_batch_object *object,
-                                                   const char *name)
+const struct quo_batch_member *quo_batch_json_find_member(const struct quo_batch_object *object,
+                                                          const char *name)
 {
     for (size_t i = 0; i < object->count; i++) {
-        if (quo_slice_is(object->members[i].name, name))
+        if (quo_slice_equals_string(object->members[i].name, name))
             return &object->members[i];
     }
     return NULL;

@@ -24,7 +24,7 @@ bool quo_batch_json_parse(struct quo_slice line, uint8_t *arena, struct quo_batc
                           struct quo_problem *problem);
 
 /* Returns NULL when there is none. */
-const struct quo_batch_member *quo_batch_json_find(const struct quo_batch_object *object,
-                                                   const char *name);
+const struct quo_batch_member *quo_batch_json_find_member(const struct quo_batch_object *object,
+                                                          const char *name);
 
 #endif

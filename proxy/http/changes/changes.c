@@ -23,7 +23,7 @@ static struct quo_position_scope make_position_scope(const struct quo_http_excha
 static void put_changed_key(struct quo_json_writer *w, const struct quo_changed *item,
                             const struct quo_operation *operation)
 {
-    quo_json_percent(w, "key", item->name);
+    quo_json_percent_encoded(w, "key", item->name);
     quo_json_base64(w, "key-base64", item->name);
     if (!quo_version_is_none(operation->ask.snapshot))
         return;
@@ -32,7 +32,8 @@ static void put_changed_key(struct quo_json_writer *w, const struct quo_changed 
         return;
     }
     quo_json_etag(w, "etag", item->changed);
-    quo_value_put(w, item->value_len, item->expires_ms, item->record, operation->wants_bytes);
+    quo_value_put_json_members(w, item->value_len, item->expires_ms, item->record,
+                               operation->wants_bytes);
 }
 
 static void put_change(struct quo_json_writer *w, const struct quo_changed *item,
@@ -43,13 +44,13 @@ static void put_change(struct quo_json_writer *w, const struct quo_changed *item
     quo_json_object(w, NULL);
     if (item->collection == QUO_COLLECTION_TIMELINE) {
         quo_entry_id_format(&item->entry, id);
-        quo_json_percent(w, "timeline", item->name);
+        quo_json_percent_encoded(w, "timeline", item->name);
         quo_json_string(w, "entry", id);
     } else if (item->collection == QUO_COLLECTION_SET) {
-        quo_json_percent(w, "set", item->name);
-        quo_json_any(w, "element", item->element);
+        quo_json_percent_encoded(w, "set", item->name);
+        quo_json_bytes_as_text(w, "element", item->element);
     } else if (item->collection == QUO_COLLECTION_COUNTER) {
-        quo_json_percent(w, "counter", item->name);
+        quo_json_percent_encoded(w, "counter", item->name);
     } else {
         put_changed_key(w, item, operation);
     }
@@ -68,13 +69,13 @@ static void add_page_to_answer(struct quo_http_exchange *exchange,
     for (uint32_t i = 0; i < page->count; i++)
         put_change(&w, &page->items[i], &exchange->operation);
     quo_json_end(&w);
-    quo_json_bytes(&w, "position",
-                   quo_slice(position, quo_position_format(page->position, &scope, position)));
+    quo_json_utf8(&w, "position",
+                  quo_slice(position, quo_position_format(page->position, &scope, position)));
     quo_json_bool(&w, "complete", page->is_complete);
     if (page->lacking > 0)
         quo_json_number(&w, "partitions_without_quorum", page->lacking);
     const size_t len = quo_json_finish(&w, "\n");
-    quo_answer_add_json(&exchange->http->answer, quo_slice(exchange->http->text.data, len));
+    quo_answer_set_json_body(&exchange->http->answer, quo_slice(exchange->http->text.data, len));
 }
 
 /* Sets the problem if the failure is specific to changes. Otherwise returns false. */
@@ -124,8 +125,8 @@ static void on_changes_page(void *context, const struct quo_changes_answer *page
         return;
     }
     const struct quo_answer_case of = {&exchange->operation, &QUO_RESPONSE_OF_PAGE(page),
-                                       http->options.map, quo_http_exchange_facts(exchange)};
-    if (quo_answer_begin_page(&of, &http->answer))
+                                       http->options.map, quo_http_get_answer_facts(exchange)};
+    if (quo_answer_begin_page_or_fail(&of, &http->answer))
         add_page_to_answer(exchange, page);
     quo_http_reply(exchange, 0);
 }
@@ -143,7 +144,7 @@ static bool check_query(const struct quo_query_string *query, const struct quo_p
                         "each answer.");
     if (quo_query_has(query, QUO_PARAMETER_SNAPSHOT))
         return (!parsed->wants_values &&
-                !quo_slice_is(query->values[QUO_PARAMETER_SINCE], "now")) ||
+                !quo_slice_equals_string(query->values[QUO_PARAMETER_SINCE], "now")) ||
                QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "With snapshot, the answer only names what was written between an earlier "
                         "position and that snapshot: give such a position, and leave out values.");
@@ -163,11 +164,11 @@ static bool parse_changes_request(struct quo_parsed *ret, struct quo_problem *pr
 
     if (!quo_request_find_namespace(ret, problem) ||
         !quo_query_parse(ret->target.query, PARAMETERS, &query, problem) ||
-        !quo_paging_of_query(&query, &paging, problem) ||
-        !quo_paging_values(&query, &ret->wants_values, &ret->wants_bytes, problem) ||
-        !quo_request_parse_ask(&query, ret, problem) || !check_query(&query, ret, problem) ||
+        !quo_paging_parse_query(&query, &paging, problem) ||
+        !quo_paging_parse_values_option(&query, &ret->wants_values, &ret->wants_bytes, problem) ||
+        !quo_request_parse_options(&query, ret, problem) || !check_query(&query, ret, problem) ||
         (quo_query_has(&query, QUO_PARAMETER_WAIT) &&
-         !quo_ask_wait_of_query(&query, &ret->wait_ms, problem)))
+         !quo_ask_parse_wait(&query, &ret->wait_ms, problem)))
         return false;
     ret->limit = paging.limit;
     ret->key_len = paging.prefix_len;
@@ -190,7 +191,7 @@ static bool parse_since_position(const struct quo_http_exchange *exchange,
 
     if (!quo_query_parse_one(parsed->target.query, QUO_PARAMETER_SINCE, &query, problem))
         return false;
-    if (quo_slice_is(query.values[QUO_PARAMETER_SINCE], "now")) {
+    if (quo_slice_equals_string(query.values[QUO_PARAMETER_SINCE], "now")) {
         request->mode = is_of_all ? QUO_CHANGES_NOW_OF_ALL : QUO_CHANGES_NOW;
         return true;
     }
@@ -220,18 +221,18 @@ static void begin_changes(struct quo_http_exchange *exchange)
 
     if (!quo_http_exchange_admit(exchange))
         return;
-    exchange->operation.key = quo_http_exchange_keep(exchange, request.prefix);
+    exchange->operation.key = quo_http_exchange_copy_to_pool(exchange, request.prefix);
     if (!parse_since_position(exchange, &request, &since, &problem)) {
         quo_http_refuse(exchange, &problem);
         return;
     }
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
     const enum quo_status status =
         parsed->wait_ms > 0 && request.mode != QUO_CHANGES_NOW
-            ? quo_service_changes_wait(service, &request, parsed->wait_ms, on_changes_page,
-                                       exchange, &begun.ticket)
-            : quo_service_changes(service, &request, on_changes_page, exchange, &begun.job);
-    quo_http_exchange_begun(exchange, status, &begun);
+            ? quo_service_wait_for_changes(service, &request, parsed->wait_ms, on_changes_page,
+                                           exchange, &begun.ticket)
+            : quo_service_list_changes(service, &request, on_changes_page, exchange, &begun.job);
+    quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
 const struct quo_handler quo_changes_handler = {parse_changes_request, begin_changes};

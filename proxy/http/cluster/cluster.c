@@ -44,18 +44,18 @@ static void fill_node_view(const struct quo_http *http, uint32_t index, struct q
     const uint64_t now_us = quo_mono_us(http->env);
 
     if (is_node_up(http->options.sources, index)) {
-        ret->state = quo_node_timings_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
-        ret->latency_us = quo_service_latency_us(http->options.service, index);
+        ret->state = quo_node_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
+        ret->latency_us = quo_service_node_latency_us(http->options.service, index);
     } else {
-        ret->silent_s =
-            quo_sights_silent_s(&http->options.shared->sights, index, http->began_us, now_us);
+        ret->silent_s = quo_node_unreachable_seconds(&http->options.shared->sights, index,
+                                                     http->began_us, now_us);
     }
     ret->epoch = http->options.shared->monitor.node_epochs[index];
-    ret->knows_clock = quo_node_clocks_ahead(http->options.sources->clocks, index,
-                                             quo_wall_ms(http->env), now_us, &ret->ahead_ms);
+    ret->knows_clock = quo_node_clocks_get_offset(http->options.sources->clocks, index,
+                                                  quo_wall_ms(http->env), now_us, &ret->ahead_ms);
     for (int gauge = 0; gauge < QUO_GAUGE_COUNT; gauge++)
         ret->gauges[gauge] =
-            quo_node_gauge(&http->options.shared->gauges, index, (enum quo_gauge)gauge);
+            quo_node_gauges_get(&http->options.shared->gauges, index, (enum quo_gauge)gauge);
 }
 
 /* A partition that is moving counts for both its old and its new replicas. */
@@ -64,9 +64,10 @@ static void count_node_partitions(const struct quo_http *http, struct quo_overvi
     const struct quo_map *map = http->options.map;
 
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        const struct quo_entry *entry = quo_service_replicas(http->options.service, (uint16_t)i);
+        const struct quo_entry *entry =
+            quo_service_get_partition_entry(http->options.service, (uint16_t)i);
         for (uint32_t node = 0; node < map->node_count; node++)
-            ret->nodes[node].partitions += quo_entry_has(entry, map->nodes[node].replica);
+            ret->nodes[node].partitions += quo_entry_has_replica(entry, map->nodes[node].replica);
     }
 }
 
@@ -100,9 +101,10 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
 
     *ret = (struct quo_overview){.build = http->options.sources->build,
                                  .map = http->options.map,
-                                 .refusing = (uint32_t)quo_http_map_refused(http->options.sources),
-                                 .promises = quo_http_promises(http->options.sources)};
-    quo_http_shortage(http->options.sources, &ret->shortage);
+                                 .refusing =
+                                     (uint32_t)quo_http_count_map_refusals(http->options.sources),
+                                 .promises = quo_http_get_audit_report(http->options.sources)};
+    quo_http_get_quorum_shortage(http->options.sources, &ret->shortage);
     ret->is_alone = true;
     for (uint32_t i = 0; i < http->options.map->node_count; i++) {
         fill_node_view(http, i, &ret->nodes[i]);
@@ -113,7 +115,7 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
     for (uint32_t i = 0; i < map->proxy_count; i++)
         fill_proxy_view(http, i, &ret->listed[i]);
     for (uint32_t i = 0; i < map->namespace_count; i++)
-        ret->bytes[i] = quo_usages_bytes(&shared->usages, map, &map->namespaces[i]);
+        ret->bytes[i] = quo_usages_get_namespace_size(&shared->usages, map, &map->namespaces[i]);
     ret->due_epoch = shared->monitor.due_epoch;
     ret->stalled_s =
         progress_us != 0 && now_us > progress_us ? (now_us - progress_us) / 1000000 : 0;
@@ -126,7 +128,7 @@ static void render_overview(struct quo_http *http, const struct status_work *wor
     struct quo_cluster_state *state = http->options.updates->state;
     struct quo_overview overview;
 
-    quo_http_look(http);
+    quo_http_publish_quorum_shortage(http);
     fill_overview(http, &overview);
     overview.state_service = state->service;
     overview.is_elsewhere = quo_state_is_elsewhere(state);
@@ -148,7 +150,7 @@ static void on_node_debts(void *context, const struct quo_survey_answer *answers
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
     for (uint32_t i = 0; i < count; i++)
-        debts[i] = quo_debt_read(answers[i].node, answers[i].body);
+        debts[i] = quo_debt_decode(answers[i].node, answers[i].body);
     if (exchange->operation.route == QUO_ROUTE_CLUSTER)
         render_overview(exchange->http, exchange->work, debts, count, &exchange->http->text);
     else
@@ -164,10 +166,10 @@ static void ask_nodes_for_debts(struct quo_http_exchange *exchange, uint32_t tim
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_DEBTS,
                                                  .timeout_ms = timeout_ms};
 
-    quo_http_exchange_begun(exchange,
-                            quo_survey_debt(http->options.service, question, &message,
-                                            on_node_debts, exchange, &begun.ticket),
-                            &begun);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_survey_debt(http->options.service, question, &message,
+                                                  on_node_debts, exchange, &begun.ticket),
+                                  &begun);
 }
 
 /* Returns the time for the next of so many remaining steps. */
@@ -185,7 +187,7 @@ static void on_node_gauges(void *context, const struct quo_survey_answer *answer
 {
     struct quo_http_exchange *exchange = context;
 
-    quo_node_gauges_hear(&exchange->http->options.shared->gauges, answers, count);
+    quo_node_gauges_store_answers(&exchange->http->options.shared->gauges, answers, count);
     ask_nodes_for_debts(exchange, step_timeout_ms(exchange, 1));
 }
 
@@ -194,7 +196,7 @@ static void on_traffic_reports(void *context, const struct quo_survey_answer *an
 {
     struct quo_http_exchange *exchange = context;
     struct status_work *work = exchange->work;
-    struct quo_traffic_sum *sum = quo_http_traffic_sum(exchange->http, answers, count);
+    struct quo_traffic_sum *sum = quo_http_traffic_sum_reports(exchange->http, answers, count);
     struct quo_begun begun = {0};
     enum quo_status status = QUO_NO_MEMORY;
 
@@ -203,12 +205,12 @@ static void on_traffic_reports(void *context, const struct quo_survey_answer *an
         work->has_all_reports &= answers[i].is_there;
     if (sum != NULL) {
         work->traffic = *sum;
-        status =
-            quo_gauges_ask(exchange->http->options.service, NULL, 0, step_timeout_ms(exchange, 2),
-                           on_node_gauges, exchange, &begun.ticket);
+        status = quo_gauges_ask_nodes(exchange->http->options.service, NULL, 0,
+                                      step_timeout_ms(exchange, 2), on_node_gauges, exchange,
+                                      &begun.ticket);
     }
     free(sum);
-    quo_http_exchange_begun(exchange, status, &begun);
+    quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
 static void on_trial_finished(void *context, const struct quo_trial_result *result)
@@ -217,7 +219,7 @@ static void on_trial_finished(void *context, const struct quo_trial_result *resu
     struct status_work *work = exchange->work;
 
     work->trial = *result;
-    quo_http_traffic_ask(exchange, step_timeout_ms(exchange, 3), on_traffic_reports);
+    quo_http_traffic_fetch_reports(exchange, step_timeout_ms(exchange, 3), on_traffic_reports);
 }
 
 /* Equality */
@@ -261,7 +263,7 @@ static void ask_group_for_digests(struct quo_http_exchange *exchange)
     struct quo_begun begun = {0};
     const struct quo_msg_digest message = {
         .partition = (uint16_t)work->equality.partition,
-        .entry = quo_entry_bytes(&work->entry, entry),
+        .entry = quo_entry_encode_to_slice(&work->entry, entry),
         .replicas = group->replicas,
     };
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_DIGESTED,
@@ -271,10 +273,11 @@ static void ask_group_for_digests(struct quo_http_exchange *exchange)
 
     for (uint8_t i = 0; i < group->replicas; i++)
         nodes[i] = group->digests[i].node;
-    quo_http_exchange_begun(exchange,
-                            quo_survey_digest(exchange->http->options.service, question, &message,
-                                              on_replica_digests, exchange, &begun.ticket),
-                            &begun);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_survey_digest(exchange->http->options.service, question,
+                                                    &message, on_replica_digests, exchange,
+                                                    &begun.ticket),
+                                  &begun);
 }
 
 static void begin_replica_comparison(struct quo_http_exchange *exchange)
@@ -287,11 +290,11 @@ static void begin_replica_comparison(struct quo_http_exchange *exchange)
         return;
     }
     *work = (struct equality_work){
-        .entry = *quo_service_replicas(http->options.service, http->parsed.partition),
+        .entry = *quo_service_get_partition_entry(http->options.service, http->parsed.partition),
         .timeout_ms = http->parsed.ask.timeout_ms,
     };
     quo_equality_init(&work->equality, http->options.map, http->parsed.partition, &work->entry);
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
     compare_next_replica_group(exchange);
 }
 
@@ -302,8 +305,8 @@ static void begin_status_or_debt_request(struct quo_http_exchange *exchange)
     struct quo_begun begun = {0};
     enum quo_status status = QUO_NO_MEMORY;
 
-    exchange->operation = quo_operation_of(&http->parsed);
-    quo_http_exchange_wait(exchange);
+    exchange->operation = quo_operation_from_parsed(&http->parsed);
+    quo_http_exchange_suspend(exchange);
     if (http->parsed.route == QUO_ROUTE_DEBT) {
         ask_nodes_for_debts(exchange, timeout_ms);
         return;
@@ -312,7 +315,7 @@ static void begin_status_or_debt_request(struct quo_http_exchange *exchange)
     if (exchange->work != NULL)
         status = quo_trial_begin(http->options.service, timeout_ms / 2, on_trial_finished, exchange,
                                  &begun.job);
-    quo_http_exchange_begun(exchange, status, &begun);
+    quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
 static void serve_cluster_map(struct quo_http_exchange *exchange)
@@ -323,8 +326,10 @@ static void serve_cluster_map(struct quo_http_exchange *exchange)
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-const struct quo_handler quo_cluster_handler = {quo_cluster_parse, begin_status_or_debt_request};
-const struct quo_handler quo_equality_handler = {quo_cluster_parse, begin_replica_comparison};
+const struct quo_handler quo_cluster_handler = {quo_cluster_parse_request,
+                                                begin_status_or_debt_request};
+const struct quo_handler quo_equality_handler = {quo_cluster_parse_request,
+                                                 begin_replica_comparison};
 const struct quo_handler quo_map_handler = {NULL, serve_cluster_map};
 
 #define TIMEOUT_DEFAULT_MS 5000u
@@ -342,17 +347,18 @@ static bool parse_partition(const struct quo_query_string *query, struct quo_par
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "The partition is missing, as in partition=0; there are %u.",
                         ret->map->partition_count);
-    if (!quo_query_word(query, QUO_PARAMETER_PARTITION, digits, sizeof digits, &text, problem))
+    if (!quo_query_decode_value(query, QUO_PARAMETER_PARTITION, digits, sizeof digits, &text,
+                                problem))
         return false;
-    if (quo_query_number(text, &number) && number < ret->map->partition_count) {
+    if (quo_query_parse_number(text, &number) && number < ret->map->partition_count) {
         ret->partition = (uint16_t)number;
         return true;
     }
     snprintf(wanted, sizeof wanted, "it is none of 0 to %u", ret->map->partition_count - 1);
-    return quo_query_refuse(query, QUO_PARAMETER_PARTITION, wanted, problem);
+    return quo_query_refuse_value(query, QUO_PARAMETER_PARTITION, wanted, problem);
 }
 
-bool quo_cluster_parse(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_cluster_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned partition = ret->route == QUO_ROUTE_EQUALITY ? QUO_PARAMETER_BIT(PARTITION) : 0;
     struct quo_query_string query;

@@ -17,7 +17,7 @@
 
 /* Parses `timeout` into ret->ask and, for EQUALITY, the required `partition`. Returns false with a
  * BAD_QUERY or BAD_CONSISTENCY problem. */
-bool quo_cluster_parse(struct quo_parsed *ret, struct quo_problem *problem);
+bool quo_cluster_parse_request(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* GET /v1/cluster/debt shows the repair backlog, per node and in total: what nodes must still
  * deliver, compare and collect until all replicas are equal. These functions are pure. */
@@ -30,11 +30,12 @@ struct quo_node_debt {
 };
 
 /* Decodes the body of a DEBTS message, which is empty if the node did not answer. */
-struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body);
+struct quo_node_debt quo_debt_decode(uint32_t node, struct quo_slice body);
 
 /* Estimates the seconds until the known backlog is repaired, at the nodes' recent speed. Returns
  * false if there is no estimate, because a node is unreachable or has made no progress lately. */
-bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint64_t *ret_s);
+bool quo_debt_estimate_repair_time(const struct quo_node_debt *debts, uint32_t count,
+                                   uint64_t *ret_s);
 
 /* Hints that nodes keep. */
 struct quo_debt_hints {
@@ -43,8 +44,8 @@ struct quo_debt_hints {
 };
 
 /* Adds up the hints that all nodes keep for one replica. */
-struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint32_t count,
-                                         uint64_t replica);
+struct quo_debt_hints quo_debt_sum_hints_for(const struct quo_node_debt *debts, uint32_t count,
+                                             uint64_t replica);
 
 /* Writes the JSON document. `text` fails when out of memory. */
 void quo_debt_render(const struct quo_node_debt *debts, uint32_t count, const struct quo_map *map,
@@ -99,8 +100,8 @@ void quo_equality_render(const struct quo_equality *equality, const struct quo_m
  * % of eventual reads were up to date; the others were a median of 4 ms behind." It is empty while
  * nothing has been checked. Returns `out`. It is pure. */
 #define QUO_PROMISES_TEXT_MAX 320u
-const char *quo_promises_text(const struct quo_audit_report *promises,
-                              char out[QUO_PROMISES_TEXT_MAX]);
+const char *quo_audit_report_format(const struct quo_audit_report *promises,
+                                    char out[QUO_PROMISES_TEXT_MAX]);
 
 /* GET /v1/cluster shows the cluster's status as this proxy sees it, and whether an operator has to
  * act. These functions are pure. */
@@ -163,24 +164,24 @@ struct quo_overview {
 };
 
 /* Returns whether the map has a node at this index; removed nodes leave their places empty. */
-static inline bool quo_overview_has(const struct quo_overview *overview, uint32_t node)
+static inline bool quo_overview_has_node(const struct quo_overview *overview, uint32_t node)
 {
     return overview->map->nodes[node].port != 0;
 }
 
 /* A single step of a plan does not take this long without any copying. */
-static inline bool quo_overview_is_stalled(const struct quo_overview *overview)
+static inline bool quo_overview_is_plan_stalled(const struct quo_overview *overview)
 {
     return overview->map->plan.id != 0 && overview->stalled_s >= 120;
 }
 
-static inline uint64_t quo_trouble_seconds(const struct quo_state_trouble *trouble)
+static inline uint64_t quo_state_trouble_seconds(const struct quo_state_trouble *trouble)
 {
     return (trouble->us + 999999) / 1000000;
 }
 
 /* Returns the worst effect that losing one zone would have now, on top of the unreachable nodes. */
-struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overview);
+struct quo_zone_loss quo_overview_worst_zone_loss(const struct quo_overview *overview);
 
 #define QUO_TROUBLE_MAX 512u /* The bytes that describe one trouble. */
 

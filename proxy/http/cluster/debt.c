@@ -5,7 +5,7 @@
 
 #define TARGET_SIZE 32u /* See DEBTS in messages.def. */
 
-struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body)
+struct quo_node_debt quo_debt_decode(uint32_t node, struct quo_slice body)
 {
     struct quo_node_debt debt = {.node = node};
 
@@ -52,8 +52,8 @@ static struct quo_debt_hints sum_node_hints(const struct quo_msg_debts *says)
     return sum;
 }
 
-struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint32_t count,
-                                         uint64_t replica)
+struct quo_debt_hints quo_debt_sum_hints_for(const struct quo_node_debt *debts, uint32_t count,
+                                             uint64_t replica)
 {
     struct quo_debt_hints sum = {.count = 0};
 
@@ -67,7 +67,8 @@ struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint
     return sum;
 }
 
-bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint64_t *ret_s)
+bool quo_debt_estimate_repair_time(const struct quo_node_debt *debts, uint32_t count,
+                                   uint64_t *ret_s)
 {
     uint64_t seconds = 0;
 
@@ -101,7 +102,7 @@ static void put_node_name(struct quo_json_writer *w, const struct quo_map *map, 
     if (node >= 0)
         quo_json_string(w, "node", map->nodes[node].name);
     else
-        quo_json_format(w, "node", "%016" PRIx64, replica);
+        quo_json_printf(w, "node", "%016" PRIx64, replica);
 }
 
 static void put_hint_totals(struct quo_json_writer *w, const struct quo_debt_hints *hints)
@@ -175,7 +176,7 @@ static void put_cluster_totals(struct quo_json_writer *w, const struct quo_node_
     quo_json_number(w, "unreachable", away);
     put_hint_totals(w, &hints);
     put_repair_counters(w, &total);
-    if (quo_debt_converges(debts, count, &seconds))
+    if (quo_debt_estimate_repair_time(debts, count, &seconds))
         quo_json_number(w, "converged_in_seconds", seconds);
     else
         quo_json_null(w, "converged_in_seconds");

@@ -93,7 +93,7 @@ static void put_digest(struct quo_json_writer *w, const struct quo_map *map,
         quo_json_bool(w, "steady", digest->says.steady != 0);
         quo_json_number(w, "records", digest->says.records);
         quo_json_number(w, "bytes", digest->says.bytes);
-        quo_json_format(w, "digest", "%016" PRIx64 "%016" PRIx64, digest->says.high,
+        quo_json_printf(w, "digest", "%016" PRIx64 "%016" PRIx64, digest->says.high,
                         digest->says.low);
     }
     quo_json_end(w);

@@ -9,7 +9,7 @@
 static void put_namespace_json(struct quo_json_writer *w, const struct quo_namespace *ns,
                                uint32_t partitions)
 {
-    const struct quo_map_members settings = quo_namespace_settings();
+    const struct quo_map_members settings = quo_namespace_setting_members();
     char value[QUO_SETTING_TEXT_MAX];
 
     quo_json_object(w, NULL);
@@ -19,7 +19,7 @@ static void put_namespace_json(struct quo_json_writer *w, const struct quo_names
         const bool is_retention = member->offset == offsetof(struct quo_namespace, retention_s);
 
         if ((!is_retention || ns->kind != QUO_KIND_LWW) &&
-            quo_namespace_setting_text(ns, member, value))
+            quo_namespace_format_setting(ns, member, value))
             quo_json_raw(w, member->name, quo_slice_of(value));
     }
     quo_json_number(w, "partitions", partitions);
@@ -33,10 +33,10 @@ static void serve_namespace_list(struct quo_http_exchange *exchange)
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin(w, &http->text);
-    quo_json_format(w, "cluster", "%016" PRIx64, map->cluster);
+    quo_json_printf(w, "cluster", "%016" PRIx64, map->cluster);
     quo_json_list(w, "namespaces");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (quo_http_shows(http, &map->namespaces[i]))
+        if (quo_http_may_show_namespace(http, &map->namespaces[i]))
             put_namespace_json(w, &map->namespaces[i], map->partition_count);
     }
     quo_json_end(w);

@@ -14,7 +14,7 @@
 
 static void put_address(struct quo_json_writer *w, const char *host, uint16_t port)
 {
-    quo_json_format(w, "address", strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
+    quo_json_printf(w, "address", strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
                     (unsigned)port);
 }
 
@@ -53,7 +53,7 @@ static void put_build_epoch_uptime(struct quo_json_writer *w, const struct quo_n
     for (size_t i = 0; i < QUO_GAUGE_BUILD_MAX / 8; i++)
         quo_put_u64(build + 8 * i, node->gauges[QUO_GAUGE_BUILD + i]);
     if (node->gauges[QUO_GAUGE_BUILD] != QUO_GAUGE_UNKNOWN && build[0] != 0)
-        quo_json_any(w, "build", quo_slice_of((const char *)build));
+        quo_json_bytes_as_text(w, "build", quo_slice_of((const char *)build));
     if (node->epoch != 0 && node->state != QUO_NODE_SILENT)
         quo_json_number(w, "epoch", node->epoch);
     if (node->gauges[QUO_GAUGE_UPTIME_S] != QUO_GAUGE_UNKNOWN)
@@ -65,7 +65,7 @@ static void put_node_remarks(struct quo_json_writer *w, const struct quo_overvie
                              uint32_t index, uint64_t hints)
 {
     const struct quo_node_view *node = &overview->nodes[index];
-    const char *unreached = quo_overview_unreached(overview, index);
+    const char *unreached = quo_overview_unreached_peer_name(overview, index);
     const uint64_t damaged = node->gauges[QUO_GAUGE_DAMAGED];
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     const long long ahead_ms = node->knows_clock ? llabs(node->ahead_ms) : 0;
@@ -78,16 +78,16 @@ static void put_node_remarks(struct quo_json_writer *w, const struct quo_overvie
     if (damaged != 0 && damaged != QUO_GAUGE_UNKNOWN)
         quo_json_string(w, NULL, "damaged block");
     if (unreached != NULL)
-        quo_json_format(w, NULL, "cannot reach %s", unreached);
+        quo_json_printf(w, NULL, "cannot reach %s", unreached);
     if (node->epoch != 0 && node->epoch < overview->due_epoch)
         quo_json_string(w, NULL, "old map");
     if (hints > 0)
-        quo_json_format(w, NULL, "%" PRIu64 " write%s behind", hints, quo_plural_ending(hints));
+        quo_json_printf(w, NULL, "%" PRIu64 " write%s behind", hints, quo_plural_ending(hints));
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
-        quo_json_format(w, NULL, "catching up in %" PRIu64 " partition%s", not_voting,
+        quo_json_printf(w, NULL, "catching up in %" PRIu64 " partition%s", not_voting,
                         quo_plural_ending(not_voting));
     if (ahead_ms >= AHEAD_TOLD_MS)
-        quo_json_format(w, NULL, "clock %lld.%lld s %s", ahead_ms / 1000, ahead_ms % 1000 / 100,
+        quo_json_printf(w, NULL, "clock %lld.%lld s %s", ahead_ms / 1000, ahead_ms % 1000 / 100,
                         node->ahead_ms > 0 ? "ahead" : "behind");
     quo_json_end(w);
 }
@@ -99,12 +99,12 @@ static void put_node(struct quo_json_writer *w, const struct quo_overview *overv
     const struct quo_node_info *info = &overview->map->nodes[index];
     const struct quo_node_view *node = &overview->nodes[index];
     const struct quo_debt_hints hints =
-        quo_debt_hints_for(overview->debts, overview->debt_count, info->replica);
+        quo_debt_sum_hints_for(overview->debts, overview->debt_count, info->replica);
 
     quo_json_object(w, NULL);
     quo_json_string(w, "name", info->name);
     put_address(w, info->host, info->port);
-    quo_json_format(w, "replica", "%016" PRIx64, info->replica);
+    quo_json_printf(w, "replica", "%016" PRIx64, info->replica);
     quo_json_number(w, "weight", info->weight);
     if (info->zone[0] != '\0')
         quo_json_string(w, "zone", info->zone);
@@ -125,7 +125,7 @@ static void put_nodes(struct quo_json_writer *w, const struct quo_overview *over
 {
     quo_json_list(w, "nodes");
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (quo_overview_has(overview, i))
+        if (quo_overview_has_node(overview, i))
             put_node(w, overview, i);
     }
     quo_json_end(w);
@@ -166,7 +166,7 @@ static void put_health_summary(struct quo_json_writer *w, const struct quo_overv
     bool has_silent = false, has_slow_disk = false;
 
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (!quo_overview_has(overview, i))
+        if (!quo_overview_has_node(overview, i))
             continue;
         nodes++;
         has_silent |= overview->nodes[i].state == QUO_NODE_SILENT;
@@ -216,7 +216,7 @@ static void put_troubles(struct quo_json_writer *w, const struct quo_overview *o
     if (found.count == 0)
         quo_json_string(w, "headline", "Requests are served, and all is well.");
     else
-        quo_json_format(w, "headline", "%s there %s %zu problem%s.",
+        quo_json_printf(w, "headline", "%s there %s %zu problem%s.",
                         found.fails ? "Some requests fail, and" : "Requests are served, but",
                         found.count == 1 ? "is" : "are", found.count,
                         quo_plural_ending(found.count));
@@ -225,7 +225,8 @@ static void put_troubles(struct quo_json_writer *w, const struct quo_overview *o
 static void put_repair_backlog(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     uint64_t seconds = 0, differing = 0;
-    const bool converges = quo_debt_converges(overview->debts, overview->debt_count, &seconds);
+    const bool converges =
+        quo_debt_estimate_repair_time(overview->debts, overview->debt_count, &seconds);
     struct quo_text text = {0};
 
     for (uint32_t i = 0; i < overview->debt_count; i++)
@@ -234,7 +235,7 @@ static void put_repair_backlog(struct quo_json_writer *w, const struct quo_overv
     put_number_or_null(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
     quo_overview_describe_repair(overview, differing, converges ? &seconds : NULL, &text);
     if (text.size > 0 && !text.failed) /* The final space is left out. */
-        quo_json_bytes(w, "repair", quo_slice(text.data, text.size - 1));
+        quo_json_utf8(w, "repair", quo_slice(text.data, text.size - 1));
     else
         quo_json_null(w, "repair");
     quo_text_free(&text);
@@ -247,7 +248,7 @@ static void put_consistency_audit(struct quo_json_writer *w, const struct quo_ov
 
     quo_json_number(w, "answers_checked", promises->checked);
     quo_json_number(w, "answers_wrong", promises->violations);
-    quo_json_string(w, "promises", quo_promises_text(promises, text)[0] != 0 ? text : NULL);
+    quo_json_string(w, "promises", quo_audit_report_format(promises, text)[0] != 0 ? text : NULL);
 }
 
 static void put_state_store_status(struct quo_json_writer *w, const struct quo_overview *overview)
@@ -261,14 +262,14 @@ static void put_state_store_status(struct quo_json_writer *w, const struct quo_o
         return;
     quo_json_number(
         w, overview->state_trouble.answers ? "state_read_only_seconds" : "state_silent_seconds",
-        quo_trouble_seconds(&overview->state_trouble));
+        quo_state_trouble_seconds(&overview->state_trouble));
     quo_json_string(w, "state_trouble", overview->state_trouble.why);
 }
 
 static void put_running_plan_path(struct quo_json_writer *w, const struct quo_map *map)
 {
     if (map->plan.id != 0)
-        quo_json_format(w, "plan", "/v1/cluster/plans/%" PRIu32, map->plan.id);
+        quo_json_printf(w, "plan", "/v1/cluster/plans/%" PRIu32, map->plan.id);
     else
         quo_json_null(w, "plan");
 }
@@ -279,7 +280,7 @@ static void put_quorum_shortage(struct quo_json_writer *w, const struct quo_over
     quo_json_list(w, "namespaces_without_quorum");
     for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
         const struct quo_namespace *ns = &overview->map->namespaces[i];
-        const uint32_t partitions = quo_shortage_of(&overview->shortage, ns);
+        const uint32_t partitions = quo_shortage_count_partitions(&overview->shortage, ns);
         if (partitions == 0 || quo_namespace_is_hidden(ns))
             continue;
         quo_json_object(w, NULL);
@@ -309,7 +310,7 @@ static void put_namespace_usage(struct quo_json_writer *w, const struct quo_over
 /* Writes how well replicas are spread over zones, if there are zones. */
 static void put_zone_loss_risk(struct quo_json_writer *w, const struct quo_overview *overview)
 {
-    const struct quo_zone_loss loss = quo_overview_weigh_zones(overview);
+    const struct quo_zone_loss loss = quo_overview_worst_zone_loss(overview);
 
     if (loss.zone[0] == '\0')
         return;
@@ -328,13 +329,13 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
 
     quo_json_begin(w, text);
     put_troubles(w, overview);
-    quo_json_format(w, "cluster", "%016" PRIx64, map->cluster);
+    quo_json_printf(w, "cluster", "%016" PRIx64, map->cluster);
     quo_json_number(w, "epoch", map->epoch);
     quo_json_string(w, "release", QUO_RELEASE);
     quo_json_string(w, "build", overview->build);
     put_state_store_status(w, overview);
     put_running_plan_path(w, map);
-    if (quo_overview_is_stalled(overview))
+    if (quo_overview_is_plan_stalled(overview))
         quo_json_number(w, "plan_stalled_seconds", overview->stalled_s);
     quo_json_number(w, "replicas", map->replicas);
     quo_json_number(w, "partitions", map->partition_count);

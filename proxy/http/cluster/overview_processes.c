@@ -73,7 +73,7 @@ void quo_troubles_add_violations(struct quo_troubles *troubles, const struct quo
                 "level, the last %s ago. Writes may be lost: see audit.violation in its "
                 "log.",
                 proxy_label(proxy), count, quo_plural_ending(count),
-                quo_duration_text(proxy->values[QUO_FACT_VIOLATED_S], ago));
+                quo_format_duration(proxy->values[QUO_FACT_VIOLATED_S], ago));
     }
 }
 
@@ -93,7 +93,7 @@ static const char *unreached_node_name(const struct quo_overview *overview, uint
     return overview->map->nodes[node].name;
 }
 
-const char *quo_overview_unreached(const struct quo_overview *overview, uint32_t node)
+const char *quo_overview_unreached_peer_name(const struct quo_overview *overview, uint32_t node)
 {
     const uint64_t *gauges = overview->nodes[node].gauges;
 
@@ -108,7 +108,8 @@ static void add_node_link_trouble(struct quo_troubles *troubles,
     char others[64] = "";
 
     for (uint32_t i = overview->map->node_count; i-- > 0;) {
-        if (quo_overview_has(overview, i) && quo_overview_unreached(overview, i) != NULL) {
+        if (quo_overview_has_node(overview, i) &&
+            quo_overview_unreached_peer_name(overview, i) != NULL) {
             first = i;
             count++;
         }
@@ -121,7 +122,8 @@ static void add_node_link_trouble(struct quo_troubles *troubles,
             troubles,
             "%s cannot reach %s%s, so replicas are not repaired. Check the network and "
             "the certificates; its log says what fails.",
-            overview->map->nodes[first].name, quo_overview_unreached(overview, first), others);
+            overview->map->nodes[first].name, quo_overview_unreached_peer_name(overview, first),
+            others);
 }
 
 static void add_silent_proxy_troubles(struct quo_troubles *troubles,
@@ -141,7 +143,7 @@ static void add_silent_proxy_troubles(struct quo_troubles *troubles,
         if (listed->is_silent)
             quo_troubles_add(
                 troubles, "Proxy %s has been silent for %s. Start it, or take it out of the map.",
-                name, quo_duration_text(listed->silent_s, text));
+                name, quo_format_duration(listed->silent_s, text));
         else if (listed->has_reported && keeps_reports && overview->has_all_reports &&
                  find_proxy_report(overview, i) == NULL)
             QUO_TROUBLE_FAILS(troubles,
@@ -173,11 +175,11 @@ static void add_old_release_trouble(struct quo_troubles *troubles,
 
     for (uint32_t i = 0; i < map->node_count; i++) {
         const uint64_t oldest = overview->nodes[i].gauges[QUO_GAUGE_OLDEST_PEER];
-        const bool has_said = quo_overview_has(overview, i) && oldest != QUO_GAUGE_UNKNOWN &&
+        const bool has_said = quo_overview_has_node(overview, i) && oldest != QUO_GAUGE_UNKNOWN &&
                               overview->nodes[i].state != QUO_NODE_SILENT;
         known[i] = has_said ? oldest : QUO_PROTOCOL_NEWEST;
     }
-    if (quo_releases_find_too_old(map, known, why, sizeof why))
+    if (quo_releases_is_any_too_old(map, known, why, sizeof why))
         QUO_TROUBLE_FAILS(troubles, "A process is too old for map %u, and must be upgraded. %s",
                           map->epoch, why);
 }
@@ -187,7 +189,7 @@ void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_
     add_silent_proxy_troubles(troubles, overview);
     add_node_link_trouble(troubles, overview);
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (quo_overview_has(overview, i))
+        if (quo_overview_has_node(overview, i))
             add_old_map_trouble(troubles, overview, "", overview->map->nodes[i].name,
                                 overview->nodes[i].epoch);
     }
@@ -219,7 +221,8 @@ void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_
 
 /* Trials */
 
-void quo_troubles_add_trials(struct quo_troubles *troubles, const struct quo_overview *overview)
+void quo_troubles_add_failed_trials(struct quo_troubles *troubles,
+                                    const struct quo_overview *overview)
 {
     static const char *const kinds[] = {"Strong reads", "Sorted listings", "Requests for changes"};
     static const char *const paths[][2] = {

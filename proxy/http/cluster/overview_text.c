@@ -75,7 +75,7 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_no
 
     if (node->state == QUO_NODE_SILENT) {
         quo_troubles_add(troubles, "%s has been silent for %s.", name,
-                         quo_duration_text(node->silent_s, text));
+                         quo_format_duration(node->silent_s, text));
         return;
     }
     add_disk_trouble(troubles, node, name);
@@ -88,7 +88,7 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_no
             name);
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
         quo_troubles_add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.",
-                         name, quo_duration_text((uint64_t)llabs(node->ahead_ms) / 1000, text),
+                         name, quo_format_duration((uint64_t)llabs(node->ahead_ms) / 1000, text),
                          node->ahead_ms > 0 ? "ahead of" : "behind");
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
         quo_troubles_add(troubles,
@@ -108,7 +108,7 @@ static bool is_whole_zone_silent(const struct quo_overview *overview, uint32_t n
     bool others_are_up = false;
 
     for (uint32_t i = 0; i < map->node_count && map->nodes[node].zone[0] != '\0'; i++) {
-        const bool is_up = quo_overview_has(overview, i) && !is_node_silent(overview, i);
+        const bool is_up = quo_overview_has_node(overview, i) && !is_node_silent(overview, i);
         if (is_up && quo_same_zone(&map->nodes[i], &map->nodes[node]))
             return false;
         others_are_up = others_are_up || is_up;
@@ -116,19 +116,19 @@ static bool is_whole_zone_silent(const struct quo_overview *overview, uint32_t n
     return others_are_up;
 }
 
-struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overview)
+struct quo_zone_loss quo_overview_worst_zone_loss(const struct quo_overview *overview)
 {
     bool away[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < overview->map->node_count; i++)
         away[i] = is_node_silent(overview, i);
-    return quo_map_weigh_zones(overview->map, false, away);
+    return quo_map_find_worst_zone_loss(overview->map, false, away);
 }
 
 /* Describes what the loss of one more zone would mean, if every key still has its quorum. */
 static void describe_next_zone_loss(const struct quo_overview *overview, char out[NEXT_MAX])
 {
-    const struct quo_zone_loss next = quo_overview_weigh_zones(overview);
+    const struct quo_zone_loss next = quo_overview_worst_zone_loss(overview);
 
     out[0] = '\0';
     if (overview->shortage.partitions == 0 && next.without_quorum > 0)
@@ -148,7 +148,7 @@ static bool can_start_plan(const struct quo_overview *overview)
 static bool can_start_all_node_plan(const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (quo_overview_has(overview, i) && is_node_silent(overview, i))
+        if (quo_overview_has_node(overview, i) && is_node_silent(overview, i))
             return false;
     }
     return can_start_plan(overview);
@@ -164,7 +164,7 @@ static void advise_on_lost_zone(const struct quo_overview *overview, uint32_t fi
     uint32_t staying = 0;
 
     for (uint32_t i = 0; i < map->node_count; i++)
-        staying += quo_overview_has(overview, i) && !map->nodes[i].leaving &&
+        staying += quo_overview_has_node(overview, i) && !map->nodes[i].leaving &&
                    !quo_same_zone(&map->nodes[first], &map->nodes[i]);
     out[0] = '\0';
     if (map->plan.id == 0 && overview->shortage.below[map->replicas][majority] > 0)
@@ -188,7 +188,8 @@ static void add_lost_zone_trouble(struct quo_troubles *troubles,
     describe_next_zone_loss(overview, next);
     advise_on_lost_zone(overview, first, advice);
     for (uint32_t i = first; i < map->node_count; i++) {
-        if (!quo_overview_has(overview, i) || !quo_same_zone(&map->nodes[first], &map->nodes[i]))
+        if (!quo_overview_has_node(overview, i) ||
+            !quo_same_zone(&map->nodes[first], &map->nodes[i]))
             continue;
         silent_s = QUO_MIN(silent_s, overview->nodes[i].silent_s);
         if (len < sizeof names)
@@ -196,7 +197,7 @@ static void add_lost_zone_trouble(struct quo_troubles *troubles,
                                     map->nodes[i].name);
     }
     quo_troubles_add(troubles, "Zone %s has been silent for %s: %s%s.%s Start its nodes%s.", zone,
-                     quo_duration_text(silent_s, text), names, len < sizeof names ? "" : "...",
+                     quo_format_duration(silent_s, text), names, len < sizeof names ? "" : "...",
                      next, advice);
 }
 
@@ -204,7 +205,7 @@ static bool is_first_node_of_zone(const struct quo_overview *overview, uint32_t 
 {
     uint32_t first = 0;
 
-    while (!quo_overview_has(overview, first) ||
+    while (!quo_overview_has_node(overview, first) ||
            !quo_same_zone(&overview->map->nodes[first], &overview->map->nodes[node]))
         first++;
     return first == node;
@@ -214,7 +215,7 @@ static void add_node_and_zone_troubles(struct quo_troubles *troubles,
                                        const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (!quo_overview_has(overview, i))
+        if (!quo_overview_has_node(overview, i))
             continue;
         if (!is_whole_zone_silent(overview, i))
             add_node_troubles(troubles, &overview->nodes[i], overview->map->nodes[i].name);
@@ -227,7 +228,7 @@ static void add_quorum_trouble(struct quo_troubles *troubles, const struct quo_o
 {
     char whose[QUO_SHORTAGE_TEXT_MAX];
 
-    quo_shortage_text(overview->map, &overview->shortage, true, whose);
+    quo_shortage_format_namespaces(overview->map, &overview->shortage, true, whose);
     QUO_TROUBLE_FAILS(troubles, "%u of %u partitions lack a quorum%s: strong requests %s.",
                       overview->shortage.partitions, overview->map->partition_count, whose,
                       whose[0] == '\0' ? "fail there" : "for these keys fail");
@@ -302,7 +303,7 @@ static void add_quota_troubles(struct quo_troubles *troubles, const struct quo_o
         QUO_TROUBLE_FAILS(
             troubles,
             "Namespace %s has reached its quota of %s, and refuses new data. Delete some%s.",
-            ns->name, quo_bytes_text(ns->bytes_max, text), advice);
+            ns->name, quo_format_byte_size(ns->bytes_max, text), advice);
     }
 }
 
@@ -316,7 +317,7 @@ static void add_stuck_keys_trouble(struct quo_troubles *troubles,
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         const uint64_t count = overview->nodes[i].gauges[QUO_GAUGE_STUCK];
 
-        if (quo_overview_has(overview, i) && !is_node_silent(overview, i) &&
+        if (quo_overview_has_node(overview, i) && !is_node_silent(overview, i) &&
             count != QUO_GAUGE_UNKNOWN && count > most) {
             most = count;
             name = overview->map->nodes[i].name;
@@ -338,9 +339,9 @@ static bool may_lack_write_quorum(const struct quo_overview *overview)
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         const uint64_t *gauges = overview->nodes[i].gauges, idle = gauges[QUO_GAUGE_NOT_VOTING];
 
-        if (quo_overview_has(overview, i) && is_node_silent(overview, i))
+        if (quo_overview_has_node(overview, i) && is_node_silent(overview, i))
             silent++;
-        else if (quo_overview_has(overview, i))
+        else if (quo_overview_has_node(overview, i))
             refusing +=
                 gauges[QUO_GAUGE_TAKES_WRITES] == 0 || (idle != 0 && idle != QUO_GAUGE_UNKNOWN);
     }
@@ -374,8 +375,8 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
         quo_troubles_add(troubles, "%s %s for %s: %s. %s", overview->state_service,
                          trouble->answers ? "has refused changes to the cluster"
                                           : "has been unavailable",
-                         quo_duration_text(quo_trouble_seconds(trouble), text), trouble->why,
-                         "Reads and writes do not need it.");
+                         quo_format_duration(quo_state_trouble_seconds(trouble), text),
+                         trouble->why, "Reads and writes do not need it.");
     if (overview->is_elsewhere)
         quo_troubles_add(
             troubles,
@@ -387,13 +388,13 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     add_quota_troubles(troubles, overview);
     if (overview->shortage.partitions == 0) /* Otherwise the lost quorum is the cause. */
         add_stuck_keys_trouble(troubles, overview);
-    if (quo_overview_is_stalled(overview))
+    if (quo_overview_is_plan_stalled(overview))
         quo_troubles_add(
             troubles,
             "Plan %u has made no progress for %s. GET /v1/cluster/plans/%u says what it waits for.",
-            map->plan.id, quo_duration_text(overview->stalled_s, text), map->plan.id);
+            map->plan.id, quo_format_duration(overview->stalled_s, text), map->plan.id);
     /* The summary shows only the first trouble, so symptoms come after their possible causes. */
-    quo_troubles_add_trials(troubles, overview);
+    quo_troubles_add_failed_trials(troubles, overview);
     add_traffic_troubles(troubles, overview->traffic);
     troubles->fails |= may_lack_write_quorum(overview);
 }
@@ -410,13 +411,13 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
         pairs += overview->debts[i].is_known ? overview->debts[i].says.pairs : 0;
     }
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        const struct quo_debt_hints hints = quo_debt_hints_for(
+        const struct quo_debt_hints hints = quo_debt_sum_hints_for(
             overview->debts, overview->debt_count, overview->map->nodes[i].replica);
 
-        if (quo_overview_has(overview, i) && hints.count > 0)
+        if (quo_overview_has_node(overview, i) && hints.count > 0)
             quo_text_add(text, "%s has still to get %" PRIu64 " write%s (%s). ",
                          overview->map->nodes[i].name, hints.count, quo_plural_ending(hints.count),
-                         quo_bytes_text(hints.bytes, amount));
+                         quo_format_byte_size(hints.bytes, amount));
     }
     if (differing > 0)
         quo_text_add(text,
@@ -427,7 +428,8 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
             text,
             "Silent nodes may be missing writes; how many will be known when they are back. ");
     else if (text->size > 0 && seconds != NULL && *seconds > 0)
-        quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
+        quo_text_add(text, "All will be equal in about %s. ",
+                     quo_format_duration(*seconds, amount));
 }
 
 static size_t describe_consistency_checks(const struct quo_audit_report *promises,
@@ -467,8 +469,8 @@ static size_t describe_stale_reads(const struct quo_audit_report *promises, char
                             share / 100, share % 100, (promises->behind_us + 999) / 1000);
 }
 
-const char *quo_promises_text(const struct quo_audit_report *promises,
-                              char out[QUO_PROMISES_TEXT_MAX])
+const char *quo_audit_report_format(const struct quo_audit_report *promises,
+                                    char out[QUO_PROMISES_TEXT_MAX])
 {
     size_t len = describe_consistency_checks(promises, out);
 

@@ -25,8 +25,8 @@ static void put_zone_loss_before_after(struct quo_json_writer *w, const struct q
     /* Plan 0 changes only a namespace, and a growth changes no partition's list. */
     if (next->plan.id == 0 || next->plan.ns != 0 || !quo_map_has_zones(next))
         return;
-    const struct quo_zone_loss before = quo_map_weigh_zones(next, false, NULL);
-    const struct quo_zone_loss after = quo_map_weigh_zones(next, true, NULL);
+    const struct quo_zone_loss before = quo_map_find_worst_zone_loss(next, false, NULL);
+    const struct quo_zone_loss after = quo_map_find_worst_zone_loss(next, true, NULL);
 
     quo_json_object(w, "zone_loss");
     put_zone_loss(w, "before", &before);
@@ -245,9 +245,9 @@ static void put_progress_summary(struct quo_json_writer *w, const struct progres
         else
             quo_text_add(&text, "; partition %u %s", (unsigned)wait->partition, why);
         if (is_silent)
-            quo_text_add(
-                &text, " (silent for %s)",
-                quo_duration_text(silences[quo_map_node(of->map, wait->replica)].seconds, amount));
+            quo_text_add(&text, " (silent for %s)",
+                         quo_format_duration(silences[quo_map_node(of->map, wait->replica)].seconds,
+                                             amount));
     }
     if (!text.failed)
         quo_json_string(w, "summary", text.data);
@@ -274,7 +274,7 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
     quo_json_number(w, "partitions", map->partition_count);
     if (is_running) {
         const uint32_t count =
-            quo_move_explain(map, reports, &progress, waits, QUO_PLAN_WAITS_SHOWN);
+            quo_move_explain_progress(map, reports, &progress, waits, QUO_PLAN_WAITS_SHOWN);
         const struct progress_text of = {
             .id = id,
             .map = map,
@@ -298,14 +298,14 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
             put_wait_reason(w, map, reports, silences, &waits[i]);
         quo_json_end(w);
     } else {
-        quo_json_format(w, "summary", "plan %u %s", (unsigned)id,
+        quo_json_printf(w, "summary", "plan %u %s", (unsigned)id,
                         map->cancelled == id ? "was cancelled" : "is over");
     }
     quo_json_finish(w, "\n");
 }
 
-void quo_plan_render_unreached(const struct quo_map *next, uint32_t ns_id, const bool *informed,
-                               struct quo_text *text)
+void quo_plan_render_uninformed_nodes(const struct quo_map *next, uint32_t ns_id,
+                                      const bool *informed, struct quo_text *text)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(next, ns_id);
     const char *comma = "";
@@ -320,5 +320,5 @@ void quo_plan_render_unreached(const struct quo_map *next, uint32_t ns_id, const
     quo_text_add(text, "]");
     if (quo_namespace_is_removed(ns))
         quo_text_add(text, ",\"still_served\":%s",
-                     quo_removal_is_open(next, ns, informed) ? "true" : "false");
+                     quo_removal_is_unknown_to_quorum(next, ns, informed) ? "true" : "false");
 }

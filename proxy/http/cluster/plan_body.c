@@ -264,9 +264,9 @@ static bool refuse_unknown_setting(const char *name, struct plan_reader *r)
     char names[256];
     int at = 0;
 
-    for (size_t i = 0; i < quo_namespace_settings().count; i++)
+    for (size_t i = 0; i < quo_namespace_setting_members().count; i++)
         at += snprintf(names + at, sizeof names - (size_t)at, ", %s",
-                       quo_namespace_settings().members[i].name);
+                       quo_namespace_setting_members().members[i].name);
     return REFUSE(r, "A namespace has no member %s that a plan sets; it has name%s.",
                   QUO_QUOTE(quo_slice_of(name)), names);
 }
@@ -276,8 +276,8 @@ static bool parse_namespace_field(const char *name, yajl_val value, struct quo_n
 {
     if (strcmp(name, "name") == 0)
         return parse_namespace_name(value, ret, r);
-    for (size_t i = 0; i < quo_namespace_settings().count; i++) {
-        const struct quo_map_member *member = &quo_namespace_settings().members[i];
+    for (size_t i = 0; i < quo_namespace_setting_members().count; i++) {
+        const struct quo_map_member *member = &quo_namespace_setting_members().members[i];
         if (strcmp(name, member->name) != 0)
             continue;
         ret->said |= UINT32_C(1) << i;
@@ -286,7 +286,7 @@ static bool parse_namespace_field(const char *name, yajl_val value, struct quo_n
     return refuse_unknown_setting(name, r);
 }
 
-/* quo_namespace_change later checks whether the numbers and levels fit together. */
+/* quo_namespace_apply_spec later checks whether the numbers and levels fit together. */
 static bool parse_namespace_change(yajl_val value, enum quo_namespace_verb verb,
                                    struct quo_namespace_spec *ret, struct plan_reader *r)
 {
@@ -366,7 +366,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
                          struct quo_problem *problem)
 {
     struct plan_reader r = {ret, problem};
-    const struct quo_slice json = quo_json_text(body);
+    const struct quo_slice json = quo_json_strip_bom(body);
     char text[QUO_PLAN_BODY_MAX + 1], why[200];
 
     memset(ret, 0, sizeof *ret);
@@ -374,7 +374,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
         return QUO_FAIL(problem, QUO_PROBLEM_VALUE_TOO_LARGE,
                         "The plan has %zu bytes; at most %u are allowed.", body.len,
                         QUO_PLAN_BODY_MAX);
-    if (!quo_json_body_check(body, "body", problem))
+    if (!quo_json_check_unicode(body, "body", problem))
         return false;
     quo_slice_copy(text, json);
     text[json.len] = '\0';
@@ -388,7 +388,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
 
 /* Names */
 
-void quo_plan_name_write(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
+void quo_plan_encode_body_as_name(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
 {
     size_t len = quo_base64url_encode(body, out);
 
@@ -397,8 +397,8 @@ void quo_plan_name_write(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
     out[len] = '\0';
 }
 
-bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
-                        uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len)
+bool quo_plan_name_decode(struct quo_slice name, uint32_t *ret_number,
+                          uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len)
 {
     char text[QUO_PLAN_NAME_MAX], *end;
 

@@ -8,7 +8,7 @@
 static bool is_node_catching_up(const struct quo_http *http, uint32_t node)
 {
     const uint64_t not_voting =
-        quo_node_gauge(&http->options.shared->gauges, node, QUO_GAUGE_NOT_VOTING);
+        quo_node_gauges_get(&http->options.shared->gauges, node, QUO_GAUGE_NOT_VOTING);
 
     return not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN;
 }
@@ -30,13 +30,13 @@ static uint64_t node_gauge(const struct quo_plan_work *work, uint32_t node, enum
     const int own = quo_map_node(work->http->options.map, replica);
 
     for (uint32_t i = 0; i < work->spec.count; i++) {
-        if (quo_plan_brings_node(&work->spec.changes[i]) &&
+        if (quo_plan_change_adds_node(&work->spec.changes[i]) &&
             work->spec.changes[i].node.replica == replica)
             return work->guests[i][gauge];
     }
     if (own < 0)
         return QUO_GAUGE_UNKNOWN;
-    return quo_node_gauge(&work->http->options.shared->gauges, (uint32_t)own, gauge);
+    return quo_node_gauges_get(&work->http->options.shared->gauges, (uint32_t)own, gauge);
 }
 
 static void check_node_releases(struct quo_plan_work *work)
@@ -44,9 +44,9 @@ static void check_node_releases(struct quo_plan_work *work)
     uint64_t known[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        known[i] = quo_release_known(node_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
-                                     node_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
-    const enum quo_plan_fault fault = quo_releases_check(
+        known[i] = quo_release_from_gauges(node_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
+                                           node_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
+    const enum quo_plan_fault fault = quo_releases_check_plan_support(
         &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
     if (fault != QUO_PLAN_FINE)
         work->fault = fault;
@@ -59,7 +59,8 @@ static void check_disk_space(struct quo_plan_work *work)
     for (uint32_t i = 0; i < work->next->node_count; i++)
         disks[i] = (struct quo_plan_disk){node_gauge(work, i, QUO_GAUGE_DISK_ROOM),
                                           node_gauge(work, i, QUO_GAUGE_DISK_HELD)};
-    work->fault = quo_plan_check_room(work->next, &work->size, disks, work->why, sizeof work->why);
+    work->fault =
+        quo_plan_check_disk_space(work->next, &work->size, disks, work->why, sizeof work->why);
 }
 
 /* [K4] Returns whether the request is only about nodes that this loop cannot reach. A mover of an
@@ -72,7 +73,7 @@ static bool may_amend_running_plan(const struct quo_plan_work *work)
     for (uint32_t node = 0; node < options->map->node_count; node++) {
         if (options->map->nodes[node].port == 0 || quo_counted(&stats->node_up[node]) == 0)
             continue;
-        if (quo_node_gauge(&options->shared->gauges, node, QUO_GAUGE_OLDEST_PEER) <
+        if (quo_node_gauges_get(&options->shared->gauges, node, QUO_GAUGE_OLDEST_PEER) <
             QUO_PROTOCOL_AMENDMENTS)
             return false;
         for (uint32_t i = 0; i < work->spec.count; i++) {
@@ -83,23 +84,24 @@ static bool may_amend_running_plan(const struct quo_plan_work *work)
     return true;
 }
 
-void quo_plan_judge_proposal(struct quo_plan_work *work)
+void quo_plan_check_proposal(struct quo_plan_work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool up[QUO_NODES_MAX];
 
     work->spec.may_amend = may_amend_running_plan(work);
-    work->grows = quo_growth_is_asked(map, &work->spec.ns);
+    work->grows = quo_growth_is_requested(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
-    if (quo_plan_is_of_namespace(work)) { /* Such a plan moves nothing. */
+    if (quo_plan_is_namespace_only(work)) { /* Such a plan moves nothing. */
         work->size = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
         check_node_releases(work);
         return;
     }
     mark_usable_nodes(work, up);
-    work->fault = quo_plan_measure(work->next, up, &work->size, work->why, sizeof work->why);
+    work->fault =
+        quo_plan_count_and_check_moves(work->next, up, &work->size, work->why, sizeof work->why);
     if (work->fault == QUO_PLAN_FINE)
         check_disk_space(work);
     if (work->fault == QUO_PLAN_FINE)
@@ -109,12 +111,12 @@ void quo_plan_judge_proposal(struct quo_plan_work *work)
         work->fault = QUO_PLAN_FINE;
 }
 
-bool quo_plan_is_hopeless(struct quo_plan_work *work)
+bool quo_plan_is_already_invalid(struct quo_plan_work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
     work->spec.may_amend = may_amend_running_plan(work);
-    work->grows = quo_growth_is_asked(map, &work->spec.ns);
+    work->grows = quo_growth_is_requested(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     return work->fault != QUO_PLAN_FINE &&
            (work->fault != QUO_PLAN_INVALID || work->spec.ns.verb != QUO_NAMESPACE_KEEP);

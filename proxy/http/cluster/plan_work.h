@@ -31,16 +31,16 @@ struct quo_plan_work {
     char why[QUO_PROBLEM_DETAIL_MAX];
 };
 
-static inline bool quo_plan_is_of_namespace(const struct quo_plan_work *work)
+static inline bool quo_plan_is_namespace_only(const struct quo_plan_work *work)
 {
     return work->spec.ns.verb != QUO_NAMESPACE_KEEP && !work->grows;
 }
 
 /* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked.
  * Sets `next`, `fault` and `why`. */
-bool quo_plan_is_hopeless(struct quo_plan_work *work);
+bool quo_plan_is_already_invalid(struct quo_plan_work *work);
 
 /* Sets those and `size`. Requires that the new nodes were greeted, and the inquiry has ended. */
-void quo_plan_judge_proposal(struct quo_plan_work *work);
+void quo_plan_check_proposal(struct quo_plan_work *work);
 
 #endif

@@ -52,10 +52,10 @@ static void send_json_answer(struct quo_plan_work *work, int status, const char 
         quo_text_free(&http->text);
         return;
     }
-    quo_answer_page(status, "application/json", quo_slice(http->text.data, http->text.size),
-                    quo_http_exchange_facts(exchange), &http->answer);
+    quo_answer_with_body(status, "application/json", quo_slice(http->text.data, http->text.size),
+                         quo_http_get_answer_facts(exchange), &http->answer);
     if (status != 200)
-        quo_answer_add_copy(&http->answer, "location", location);
+        quo_answer_add_header_copy(&http->answer, "location", location);
     quo_http_reply(exchange, 0);
 }
 
@@ -88,7 +88,7 @@ static void refuse_faulty_plan(struct quo_plan_work *work)
     }
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
-    quo_http_doubt_namespace(work->http, &problem);
+    quo_http_blame_unconfirmed_map(work->http, &problem);
     refuse_request(work, &problem);
 }
 
@@ -118,7 +118,7 @@ static void answer_accepted(struct quo_plan_work *work, uint32_t id)
                  (unsigned)map->partition_count);
     if (work->changed != 0) {
         find_nodes_with_epoch(work, work->next, id, informed);
-        quo_plan_render_unreached(work->next, work->changed, informed, &work->http->text);
+        quo_plan_render_uninformed_nodes(work->next, work->changed, informed, &work->http->text);
     }
     quo_text_add(&work->http->text, "}\n");
     send_json_answer(work, 202, name);
@@ -173,24 +173,24 @@ static enum quo_plan_fault check_removals_known(struct quo_plan_work *work,
                                                 const struct quo_map *map)
 {
     const bool is_announced =
-        work->announced_epoch != 0 && work->announced_removals == quo_removal_count(map);
+        work->announced_epoch != 0 && work->announced_removals == quo_removal_count_namespaces(map);
     bool informed[QUO_NODES_MAX];
 
     find_nodes_with_epoch(work, map, is_announced ? work->announced_epoch : map->epoch, informed);
-    return quo_removal_check_add(map, informed, work->why, sizeof work->why);
+    return quo_removal_check_new_namespace(map, informed, work->why, sizeof work->why);
 }
 
 static bool start_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
 {
     struct quo_plan_work *work = context;
 
-    work->grows = quo_growth_is_asked(map, &work->spec.ns);
+    work->grows = quo_growth_is_requested(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
-    work->joined = quo_plan_is_of_namespace(work) ? 0 : map->plan.id;
+    work->joined = quo_plan_is_namespace_only(work) ? 0 : map->plan.id;
     work->changed = 0;
     if (work->fault != QUO_PLAN_FINE || next->epoch <= map->epoch)
         return false;
-    if (!quo_plan_is_of_namespace(work))
+    if (!quo_plan_is_namespace_only(work))
         return true;
     const bool adds = work->spec.ns.verb == QUO_NAMESPACE_ADD;
     if (adds && (work->fault = check_removals_known(work, map)) != QUO_PLAN_FINE) {
@@ -214,8 +214,8 @@ static bool may_start_without_quorum(const struct quo_plan_work *work)
 static void start_without_quorum(struct quo_plan_work *work)
 {
     work->is_alone = true;
-    quo_update_begin_alone(work->http->options.updates, start_plan_in_map, on_plan_start_result,
-                           work);
+    quo_update_begin_without_quorum(work->http->options.updates, start_plan_in_map,
+                                    on_plan_start_result, work);
 }
 
 static void on_ready_to_start_plan(void *context, enum quo_update_result result, uint32_t epoch)
@@ -230,8 +230,8 @@ static void on_ready_to_start_plan(void *context, enum quo_update_result result,
 static void announce_map_and_retry(struct quo_plan_work *work)
 {
     work->announced_epoch = work->next->epoch;
-    work->announced_removals = quo_removal_count(work->next);
-    quo_update_announce(work->http->options.updates, on_ready_to_start_plan, work);
+    work->announced_removals = quo_removal_count_namespaces(work->next);
+    quo_update_send_map_to_nodes(work->http->options.updates, on_ready_to_start_plan, work);
 }
 
 static void on_plan_start_result(void *context, enum quo_update_result result, uint32_t epoch)
@@ -252,7 +252,7 @@ static void on_plan_start_result(void *context, enum quo_update_result result, u
 
 static bool cancel_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
 {
-    return quo_plan_stop(map, ((struct quo_plan_work *)context)->number, next);
+    return quo_plan_cancel(map, ((struct quo_plan_work *)context)->number, next);
 }
 
 static void refuse_plan_not_running(struct quo_plan_work *work)
@@ -292,7 +292,7 @@ static void answer_plan_progress(struct quo_plan_work *work)
     if (state->service != NULL)
         state->ops->describe_trouble(state, &trouble);
     if (reports != NULL) {
-        quo_inquiry_report(&work->inquiry, map, reports);
+        quo_inquiry_make_move_reports(&work->inquiry, map, reports);
         for (uint32_t i = 0; i < map->node_count; i++) {
             const int own = quo_map_node(http->options.map, map->nodes[i].replica);
             reports->nodes[i].silent = !reports->nodes[i].answers;
@@ -300,8 +300,9 @@ static void answer_plan_progress(struct quo_plan_work *work)
                 continue;
             silences[i].is_starting = work->inquiry.nodes[own].is_starting;
             silences[i].catches_up = work->inquiry.nodes[own].catches_up;
-            silences[i].seconds = quo_sights_silent_s(&http->options.shared->sights, (uint32_t)own,
-                                                      http->began_us, quo_mono_us(http->env));
+            silences[i].seconds =
+                quo_node_unreachable_seconds(&http->options.shared->sights, (uint32_t)own,
+                                             http->began_us, quo_mono_us(http->env));
         }
         quo_plan_render_progress(work->number, map, state->service, &trouble, reports, silences,
                                  &work->http->text);
@@ -332,7 +333,7 @@ static void on_data_size_sampled(void *context)
 {
     struct quo_plan_work *work = context;
 
-    quo_sample_estimate(&work->sample, work->next->node_count, &work->size);
+    quo_sample_estimate_plan_size(&work->sample, work->next->node_count, &work->size);
     answer_proposal(work);
 }
 
@@ -341,7 +342,7 @@ static void on_loss_assessed(void *context)
     struct quo_plan_work *work = context;
     struct quo_env *env = work->http->options.updates->env;
 
-    quo_safety_describe(&work->safety, quo_wall_ms(env), work->why, sizeof work->why);
+    quo_safety_describe_data_loss(&work->safety, quo_wall_ms(env), work->why, sizeof work->why);
     refuse_faulty_plan(work);
 }
 
@@ -351,11 +352,12 @@ static void prepare_state_and_start_plan(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    if (may_start_without_quorum(work) && !quo_updates_keep_map(options->updates))
+    if (may_start_without_quorum(work) && !quo_updates_is_map_in_state(options->updates))
         start_without_quorum(work);
-    else if (quo_updates_keep_map(options->updates) &&
-             !quo_updates_keep_map(options->nodes_updates))
-        quo_update_begin(options->nodes_updates, quo_update_nothing, on_ready_to_start_plan, work);
+    else if (quo_updates_is_map_in_state(options->updates) &&
+             !quo_updates_is_map_in_state(options->nodes_updates))
+        quo_update_begin(options->nodes_updates, quo_update_decide_no_change,
+                         on_ready_to_start_plan, work);
     else
         on_ready_to_start_plan(work, QUO_UPDATE_NOTHING, 0);
 }
@@ -376,32 +378,34 @@ static void on_move_reports(void *context)
         refuse_request(work, &problem);
         return;
     }
-    quo_plan_judge_proposal(work);
+    quo_plan_check_proposal(work);
     if (work->fault == QUO_PLAN_NO_QUORUM)
-        quo_safety_begin(&work->safety, options->service, options->map, on_loss_assessed, work);
+        quo_safety_assess_data_loss(&work->safety, options->service, options->map, on_loss_assessed,
+                                    work);
     else if (work->fault != QUO_PLAN_FINE)
         refuse_faulty_plan(work);
     else if (work->route == QUO_ROUTE_PLAN_APPLY)
         prepare_state_and_start_plan(work);
-    else if (quo_plan_is_of_namespace(work))
+    else if (quo_plan_is_namespace_only(work))
         answer_proposal(work);
     else
-        quo_sample_begin(&work->sample, options->service, options->map, work->next,
-                         on_data_size_sampled, work);
+        quo_sample_ask_partition_sizes(&work->sample, options->service, options->map, work->next,
+                                       on_data_size_sampled, work);
 }
 
 static void ask_for_move_reports(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    quo_inquiry_begin(&work->inquiry, options->service, options->map, on_move_reports, work);
+    quo_inquiry_ask_about_moves(&work->inquiry, options->service, options->map, on_move_reports,
+                                work);
 }
 
 static void on_node_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_plan_work *work = context;
 
-    quo_node_gauges_hear(&work->http->options.shared->gauges, answers, count);
+    quo_node_gauges_store_answers(&work->http->options.shared->gauges, answers, count);
     ask_for_move_reports(work);
 }
 
@@ -409,8 +413,8 @@ static void ask_for_gauges_and_moves(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    if (work->number != 0 ||
-        quo_gauges_ask(options->service, NULL, 0, GAUGES_MS, on_node_gauges, work, NULL) != QUO_OK)
+    if (work->number != 0 || quo_gauges_ask_nodes(options->service, NULL, 0, GAUGES_MS,
+                                                  on_node_gauges, work, NULL) != QUO_OK)
         ask_for_move_reports(work);
 }
 
@@ -464,7 +468,7 @@ static void greet_next_new_node(struct quo_plan_work *work)
     struct quo_problem problem;
 
     while (work->greeted < work->spec.count &&
-           (!quo_plan_brings_node(&work->spec.changes[work->greeted]) ||
+           (!quo_plan_change_adds_node(&work->spec.changes[work->greeted]) ||
             is_node_already_joining(work, &work->spec.changes[work->greeted].node)))
         work->greeted++;
     if (work->greeted == work->spec.count) {
@@ -480,7 +484,7 @@ static void greet_next_new_node(struct quo_plan_work *work)
         .host = node->host,
         .port = node->port,
     };
-    if (quo_greet(&greeting, on_new_node_greeted, work))
+    if (quo_greet_node(&greeting, on_new_node_greeted, work))
         return;
     (void)QUO_FAIL_FOR_MEMORY(&problem);
     refuse_request(work, &problem);
@@ -493,7 +497,7 @@ static bool parse_proposal(struct quo_plan_work *work, struct quo_slice body,
 {
     if (!quo_plan_body_parse(body, &work->spec, problem))
         return false;
-    quo_plan_name_write(body, work->name);
+    quo_plan_encode_body_as_name(body, work->name);
     return true;
 }
 
@@ -503,7 +507,7 @@ static bool parse_plan_name(struct quo_plan_work *work, struct quo_slice name,
     uint8_t body[QUO_PLAN_BODY_ROOM];
     size_t len;
 
-    if (quo_plan_name_read(name, &work->number, body, &len) &&
+    if (quo_plan_name_decode(name, &work->number, body, &len) &&
         (work->number != 0 || (work->route != QUO_ROUTE_PLAN_CANCEL &&
                                parse_proposal(work, quo_slice(body, len), problem))))
         return true;
@@ -526,20 +530,22 @@ static void fetch_plan_progress(struct quo_plan_work *work)
 {
     struct quo_updates *updates = work->http->options.updates;
 
-    if (work->number > (*work->http->options.snapshot)->map.epoch && quo_updates_keep_map(updates))
-        quo_update_begin(updates, quo_update_nothing, on_newest_map_read, work);
+    if (work->number > (*work->http->options.snapshot)->map.epoch &&
+        quo_updates_is_map_in_state(updates))
+        quo_update_begin(updates, quo_update_decide_no_change, on_newest_map_read, work);
     else
         ask_for_gauges_and_moves(work);
 }
 
 static void dispatch_plan_request(struct quo_plan_work *work)
 {
-    if (work->route == QUO_ROUTE_PLAN_CANCEL && !quo_updates_keep_map(work->http->options.updates))
+    if (work->route == QUO_ROUTE_PLAN_CANCEL &&
+        !quo_updates_is_map_in_state(work->http->options.updates))
         refuse_plan_not_running(work);
     else if (work->route == QUO_ROUTE_PLAN_CANCEL)
         quo_update_begin(work->http->options.updates, cancel_plan_in_map, on_plan_cancel_result,
                          work);
-    else if (work->number == 0 && quo_plan_is_hopeless(work))
+    else if (work->number == 0 && quo_plan_is_already_invalid(work))
         refuse_faulty_plan(work);
     else if (work->number == 0)
         greet_next_new_node(work);
@@ -566,9 +572,9 @@ static void begin_plan_request(struct quo_http_exchange *exchange)
     work->route = parsed->route;
     work->exchange = exchange;
     exchange->holder = &work->exchange;
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
     if (parsed->route == QUO_ROUTE_PLANS
-            ? quo_json_type_check(parsed->request, "plan", &problem) &&
+            ? quo_json_check_content_type(parsed->request, "plan", &problem) &&
                   parse_proposal(work, parsed->request->body, &problem)
             : parse_plan_name(work, parsed->target.captures[0], &problem))
         dispatch_plan_request(work);

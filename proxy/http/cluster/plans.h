@@ -33,10 +33,10 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
  * has begun is named by a number. */
 #define QUO_PLAN_BODY_ROOM (QUO_PLAN_BODY_MAX + 2u)
 #define QUO_PLAN_NAME_MAX (QUO_PLAN_BODY_ROOM / 3u * 4u + 5u)
-void quo_plan_name_write(struct quo_slice body, char out[QUO_PLAN_NAME_MAX]);
+void quo_plan_encode_body_as_name(struct quo_slice body, char out[QUO_PLAN_NAME_MAX]);
 /* Sets *ret_number, or sets it to 0 and decodes the body. Returns false for an invalid name. */
-bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
-                        uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len);
+bool quo_plan_name_decode(struct quo_slice name, uint32_t *ret_number,
+                          uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len);
 
 /* Plans as JSON: what a proposal would move, and the progress of a running plan */
 
@@ -49,8 +49,8 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
 /* Adds members to the answer to a plan that has changed the namespace with this id: the nodes that
  * have not confirmed `next`, and after a removal whether they can still serve it. `informed`: by
  * index in `next`. */
-void quo_plan_render_unreached(const struct quo_map *next, uint32_t ns_id, const bool *informed,
-                               struct quo_text *text);
+void quo_plan_render_uninformed_nodes(const struct quo_map *next, uint32_t ns_id,
+                                      const bool *informed, struct quo_text *text);
 
 /* The status of a node that has not reported on its partitions. */
 struct quo_plan_silence {

@@ -55,7 +55,7 @@ static void put_busiest_keys(struct quo_json_writer *w, struct quo_http_exchange
         }
         quo_json_object(w, NULL);
         quo_json_string(w, "namespace", ns->name);
-        quo_json_percent(w, "key", quo_slice(key->bytes, key->len));
+        quo_json_percent_encoded(w, "key", quo_slice(key->bytes, key->len));
         quo_json_bool(w, "cut", key->len == QUO_TRAFFIC_TEXT_MAX);
         put_per_second(w, "requests", key->requests);
         quo_json_end(w);
@@ -112,7 +112,7 @@ static void on_traffic_reports(void *context, const struct quo_survey_answer *an
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
     const struct quo_traffic_sum *sum = exchange->work =
-        quo_http_traffic_sum(exchange->http, answers, count);
+        quo_http_traffic_sum_reports(exchange->http, answers, count);
     if (sum == NULL) {
         quo_http_refuse_for_memory(exchange);
         return;
@@ -134,8 +134,9 @@ static void on_traffic_reports(void *context, const struct quo_survey_answer *an
 
 static void begin_top_request(struct quo_http_exchange *exchange)
 {
-    quo_http_exchange_wait(exchange);
-    quo_http_traffic_ask(exchange, exchange->http->parsed.ask.timeout_ms, on_traffic_reports);
+    quo_http_exchange_suspend(exchange);
+    quo_http_traffic_fetch_reports(exchange, exchange->http->parsed.ask.timeout_ms,
+                                   on_traffic_reports);
 }
 
-const struct quo_handler quo_top_handler = {quo_cluster_parse, begin_top_request};
+const struct quo_handler quo_top_handler = {quo_cluster_parse_request, begin_top_request};

@@ -11,8 +11,8 @@
 
 _Static_assert(PATH_MAX_BYTES < QUO_OPERATION_PATH_MAX, "an answer has room for one");
 
-static struct quo_answer_case with_response(const struct quo_answer_case *of,
-                                            const struct quo_response *response)
+static struct quo_answer_case case_with_response(const struct quo_answer_case *of,
+                                                 const struct quo_response *response)
 {
     return (struct quo_answer_case){of->operation, response, of->map, of->facts};
 }
@@ -20,7 +20,7 @@ static struct quo_answer_case with_response(const struct quo_answer_case *of,
 /* Writes the path of the collection. Returns its length. */
 static size_t format_collection_path(const struct quo_answer_case *of, char *out)
 {
-    const enum quo_collection collection = quo_route_collection(of->operation->route);
+    const enum quo_collection collection = quo_route_collection_type(of->operation->route);
     const char *kind = collection == QUO_COLLECTION_TIMELINE ? "timelines" : "sets";
     const size_t len =
         (size_t)snprintf(out, 16 + QUO_NAME_MAX, "/v1/%s/%s/", kind, of->operation->ns->name);
@@ -55,7 +55,7 @@ static void add_next_page_link(const struct quo_answer_case *of, const char *sta
     }
     snprintf(link + len, sizeof link - len, "limit=%u&%s%s=%s>; rel=\"next\"", of->operation->limit,
              of->operation->wants_bytes ? "values=bytes&" : "", start, cursor);
-    quo_answer_add_copy(ret, "link", link);
+    quo_answer_add_header_copy(ret, "link", link);
 }
 
 /* The ETags */
@@ -67,29 +67,29 @@ static struct quo_version timeline_etag(const struct quo_operation *operation,
     const uint8_t about[] = {!quo_version_is_none(page->before), operation->wants_bytes};
     struct quo_page_tag tag;
 
-    quo_page_tag_begin(&tag);
-    quo_page_tag_add(&tag, about, sizeof about);
+    quo_page_etag_begin(&tag);
+    quo_page_etag_add(&tag, about, sizeof about);
     for (uint32_t i = 0; i < page->count; i++) {
         const struct quo_page_entry *entry = &page->entries[i];
         uint8_t shown[QUO_VERSION_SIZE + 1] = {0}, flags;
         struct quo_version version;
         quo_version_encode(entry->id.version, shown);
-        shown[QUO_VERSION_SIZE] = quo_value_is_shown(entry->value_len, entry->record);
-        quo_page_tag_add(&tag, shown, sizeof shown);
+        shown[QUO_VERSION_SIZE] = quo_value_is_shown_in_page(entry->value_len, entry->record);
+        quo_page_etag_add(&tag, shown, sizeof shown);
         /* The rest of an entry changes only when it is restored, which gives it another version. */
         if (entry->record.len > 0 && quo_record_peek(entry->record, &version, &flags) == QUO_OK &&
             !quo_version_equal(version, entry->id.version)) {
             quo_version_encode(version, shown);
-            quo_page_tag_add(&tag, shown, sizeof shown);
+            quo_page_etag_add(&tag, shown, sizeof shown);
         }
     }
-    return quo_page_tag_end(&tag);
+    return quo_page_etag_end(&tag);
 }
 
-bool quo_answer_timeline_is_news(const struct quo_operation *operation,
-                                 const struct quo_page_answer *page)
+bool quo_timeline_is_new_to_client(const struct quo_operation *operation,
+                                   const struct quo_page_answer *page)
 {
-    return quo_answer_tag_is_news(operation, true, timeline_etag(operation, page));
+    return quo_etag_is_new_to_client(operation, true, timeline_etag(operation, page));
 }
 
 static struct quo_version etag_of_set(const struct quo_operation *operation,
@@ -99,17 +99,18 @@ static struct quo_version etag_of_set(const struct quo_operation *operation,
     const uint8_t more = operation->route == QUO_ROUTE_SET && list->after.len > 0;
     struct quo_page_tag tag;
 
-    quo_page_tag_begin(&tag);
-    quo_page_tag_add(&tag, &more, sizeof more);
-    quo_page_tag_add(&tag, list->elements.data, list->elements.len);
-    return quo_page_tag_end(&tag);
+    quo_page_etag_begin(&tag);
+    quo_page_etag_add(&tag, &more, sizeof more);
+    quo_page_etag_add(&tag, list->elements.data, list->elements.len);
+    return quo_page_etag_end(&tag);
 }
 
-bool quo_answer_set_is_news(const struct quo_operation *operation, const struct quo_set_list *list)
+bool quo_set_is_new_to_client(const struct quo_operation *operation,
+                              const struct quo_set_list *list)
 {
     const bool is_there = operation->route == QUO_ROUTE_SET || list->count > 0;
 
-    return quo_answer_tag_is_news(operation, is_there, etag_of_set(operation, list));
+    return quo_etag_is_new_to_client(operation, is_there, etag_of_set(operation, list));
 }
 
 static void put_timeline_entries(struct quo_json_writer *w, const struct quo_page_answer *page,
@@ -124,8 +125,8 @@ static void put_timeline_entries(struct quo_json_writer *w, const struct quo_pag
         quo_entry_id_format(&entry->id, id);
         quo_json_object(w, NULL);
         quo_json_string(w, "id", id);
-        quo_json_moment(w, "time", quo_version_ms(entry->id.version));
-        quo_value_put(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
+        quo_json_timestamp(w, "time", quo_version_ms(entry->id.version));
+        quo_value_put_json_members(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
         quo_json_end(w);
     }
     quo_json_end(w);
@@ -135,20 +136,21 @@ static void finish_json_body(struct quo_json_writer *w, struct quo_answer *ret)
 {
     const size_t len = quo_json_finish(w, "");
 
-    quo_answer_add_json(ret, quo_slice(w->text->data, len));
+    quo_answer_set_json_body(ret, quo_slice(w->text->data, len));
 }
 
-void quo_answer_timeline(const struct quo_answer_case *of, const struct quo_page_answer *page,
-                         struct quo_text *body, struct quo_answer *ret)
+void quo_answer_for_timeline_page(const struct quo_answer_case *of,
+                                  const struct quo_page_answer *page, struct quo_text *body,
+                                  struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = with_response(of, &QUO_RESPONSE_OF_PAGE(page));
+    const struct quo_answer_case as_case = case_with_response(of, &QUO_RESPONSE_OF_PAGE(page));
     const bool more = !quo_version_is_none(page->before);
     char before[QUO_VERSION_TEXT + 1], sealed[QUO_VERSION_TEXT + 1];
     struct quo_json_writer w;
 
-    if (!quo_answer_begin_page(&as_case, ret) ||
-        !quo_answer_meets(&as_case,
-                          quo_answer_add_weak_etag(ret, timeline_etag(of->operation, page)), ret))
+    if (!quo_answer_begin_page_or_fail(&as_case, ret) ||
+        !quo_answer_check_preconditions(
+            &as_case, quo_answer_add_weak_etag(ret, timeline_etag(of->operation, page)), ret))
         return;
     quo_version_format(page->before, before);
     quo_version_format(page->sealed, sealed);
@@ -172,27 +174,27 @@ static void link_entry_after_timeout(const struct quo_answer_case *of,
     problem->operation = quo_slice_of(path);
 }
 
-void quo_answer_appended(const struct quo_answer_case *of, const struct quo_append_answer *appended,
-                         struct quo_answer *ret)
+void quo_answer_for_append(const struct quo_answer_case *of,
+                           const struct quo_append_answer *appended, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = with_response(of, appended->response);
+    const struct quo_answer_case as_case = case_with_response(of, appended->response);
     char path[PATH_MAX_BYTES], id[QUO_ENTRY_ID_MAX + 1];
     struct quo_problem problem;
 
     if (appended->response->verdict == QUO_VERDICT_DECLINED) {
-        quo_answer_declined(&as_case, ret);
+        quo_answer_for_declined_write(&as_case, ret);
         return;
     }
     if (appended->response->verdict != QUO_VERDICT_WRITTEN) {
-        quo_failure_problem(&as_case, &problem);
-        quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, &as_case);
+        quo_problem_from_failure(&as_case, &problem);
+        quo_answer_begin_with_receipt(ret, quo_problem_info(problem.type)->status, &as_case);
         link_entry_after_timeout(of, &appended->id, &problem, path);
-        quo_answer_add_failure(ret, &as_case, &problem);
+        quo_answer_set_failure_body(ret, &as_case, &problem);
         return;
     }
-    quo_answer_begin_data(ret, 201, &as_case);
+    quo_answer_begin_with_receipt(ret, 201, &as_case);
     format_entry_path(of, &appended->id, path);
-    quo_answer_add_copy(ret, "location", path);
+    quo_answer_add_header_copy(ret, "location", path);
     quo_answer_add_etag(ret, of->operation->is_restore && !appended->is_replayed
                                  ? appended->response->receipt.version
                                  : appended->id.version);
@@ -202,51 +204,51 @@ void quo_answer_appended(const struct quo_answer_case *of, const struct quo_appe
     quo_answer_print_json(ret, "{\"id\":\"%s\"}\n", id);
 }
 
-void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
-                      struct quo_answer *ret)
+void quo_answer_for_timeline_entry(const struct quo_answer_case *of,
+                                   const struct quo_response *response, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = with_response(of, response);
+    const struct quo_answer_case as_case = case_with_response(of, response);
 
     switch (response->verdict) {
     case QUO_VERDICT_FOUND:
     case QUO_VERDICT_ABSENT:
-        quo_answer_read(&as_case, ret);
+        quo_answer_for_key_read(&as_case, ret);
         break;
     case QUO_VERDICT_WRITTEN:
-        quo_answer_written(&as_case, ret);
+        quo_answer_for_applied_write(&as_case, ret);
         break;
     default:
-        quo_answer_failure(&as_case, ret);
+        quo_answer_for_failure(&as_case, ret);
         break;
     }
 }
 
-void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_set_changed *changed,
-                            struct quo_answer *ret)
+void quo_answer_for_set_change(const struct quo_answer_case *of,
+                               const struct quo_set_changed *changed, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = with_response(of, changed->response);
+    const struct quo_answer_case as_case = case_with_response(of, changed->response);
     const char *what = of->operation->route == QUO_ROUTE_SET_ADD ? "added" : "removed";
 
     if (changed->response->verdict != QUO_VERDICT_WRITTEN) {
-        quo_answer_failure(&as_case, ret);
+        quo_answer_for_failure(&as_case, ret);
         return;
     }
-    quo_answer_begin_data(ret, 200, &as_case);
+    quo_answer_begin_with_receipt(ret, 200, &as_case);
     quo_answer_print_json(ret, "{\"%s\":%" PRIu32 "}\n", what, changed->count);
 }
 
-void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list *list,
-                    struct quo_text *body, struct quo_answer *ret)
+void quo_answer_for_set_listing(const struct quo_answer_case *of, const struct quo_set_list *list,
+                                struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = with_response(of, &QUO_RESPONSE_OF_PAGE(list));
+    const struct quo_answer_case as_case = case_with_response(of, &QUO_RESPONSE_OF_PAGE(list));
     const bool more = list->after.len > 0;
     const uint8_t *at = list->elements.data;
     char cursor[QUO_SET_CURSOR_MAX + 1];
     struct quo_json_writer w;
 
-    if (!quo_answer_begin_page(&as_case, ret) ||
-        !quo_answer_meets(&as_case, quo_answer_add_etag(ret, etag_of_set(of->operation, list)),
-                          ret))
+    if (!quo_answer_begin_page_or_fail(&as_case, ret) ||
+        !quo_answer_check_preconditions(
+            &as_case, quo_answer_add_etag(ret, etag_of_set(of->operation, list)), ret))
         return;
     if (more) {
         quo_set_cursor_format(of->operation->ns->id, of->operation->key, list->after, cursor);
@@ -255,31 +257,31 @@ void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list 
     quo_json_begin(&w, body);
     quo_json_list(&w, "elements");
     for (uint32_t i = 0; i < list->count; i++, at += 2 + quo_get_u16(at))
-        quo_json_any(&w, NULL, quo_slice(at + 2, quo_get_u16(at)));
+        quo_json_bytes_as_text(&w, NULL, quo_slice(at + 2, quo_get_u16(at)));
     quo_json_end(&w);
     quo_json_string(&w, "cursor", more ? cursor : NULL);
     finish_json_body(&w, ret);
 }
 
-void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_list *list,
-                        struct quo_text *body, struct quo_answer *ret)
+void quo_answer_for_set_element(const struct quo_answer_case *of, const struct quo_set_list *list,
+                                struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = with_response(of, &QUO_RESPONSE_OF_PAGE(list));
+    const struct quo_answer_case as_case = case_with_response(of, &QUO_RESPONSE_OF_PAGE(list));
     struct quo_problem problem;
     struct quo_json_writer w;
 
-    if (!quo_answer_begin_page(&as_case, ret))
+    if (!quo_answer_begin_page_or_fail(&as_case, ret))
         return;
     if (list->count == 0) {
         quo_problem_set(&problem, QUO_PROBLEM_KEY_NOT_FOUND,
                         "The element is not in the set at level %s: %u of %u replicas were asked.",
                         quo_level_name(list->receipt.level), list->receipt.replies,
                         list->receipt.n);
-        quo_answer_add_document(ret, &problem, of->facts);
-    } else if (quo_answer_meets(&as_case,
-                                quo_answer_add_etag(ret, etag_of_set(of->operation, list)), ret)) {
+        quo_answer_set_problem_body(ret, &problem, of->facts);
+    } else if (quo_answer_check_preconditions(
+                   &as_case, quo_answer_add_etag(ret, etag_of_set(of->operation, list)), ret)) {
         quo_json_begin(&w, body);
-        quo_json_any(&w, "element", of->operation->element);
+        quo_json_bytes_as_text(&w, "element", of->operation->element);
         finish_json_body(&w, ret);
     }
 }

@@ -5,7 +5,7 @@
 
 #define CASE_OF(exchange)                                                                          \
     (&(struct quo_answer_case){&(exchange)->operation, NULL, (exchange)->http->options.map,        \
-                               quo_http_exchange_facts(exchange)})
+                               quo_http_get_answer_facts(exchange)})
 
 static void on_entry_appended(void *context, const struct quo_append_answer *appended)
 {
@@ -14,7 +14,7 @@ static void on_entry_appended(void *context, const struct quo_append_answer *app
 
     if (!quo_http_exchange_resume(exchange, &appended->response->receipt))
         return;
-    quo_answer_appended(CASE_OF(exchange), appended, &http->answer);
+    quo_answer_for_append(CASE_OF(exchange), appended, &http->answer);
     quo_http_reply(exchange, appended->id.version.hlc);
 }
 
@@ -25,7 +25,7 @@ static void on_entry_result(void *context, const struct quo_response *response)
 
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
-    quo_answer_entry(CASE_OF(exchange), response, &http->answer);
+    quo_answer_for_timeline_entry(CASE_OF(exchange), response, &http->answer);
     quo_http_reply(exchange, response->receipt.version.hlc);
 }
 
@@ -36,7 +36,7 @@ static void on_timeline_page(void *context, const struct quo_page_answer *page)
 
     if (!quo_http_exchange_resume(exchange, &page->receipt))
         return;
-    quo_answer_timeline(CASE_OF(exchange), page, &http->text, &http->answer);
+    quo_answer_for_timeline_page(CASE_OF(exchange), page, &http->text, &http->answer);
     quo_http_reply(exchange, page->count > 0 ? page->entries[0].id.version.hlc : 0);
 }
 
@@ -47,7 +47,7 @@ static void on_set_changed(void *context, const struct quo_set_changed *changed)
 
     if (!quo_http_exchange_resume(exchange, &changed->response->receipt))
         return;
-    quo_answer_set_changed(CASE_OF(exchange), changed, &http->answer);
+    quo_answer_for_set_change(CASE_OF(exchange), changed, &http->answer);
     quo_http_reply(exchange, changed->response->receipt.version.hlc);
 }
 
@@ -58,8 +58,9 @@ static void on_set_listed(void *context, const struct quo_set_list *list)
 
     if (!quo_http_exchange_resume(exchange, &list->receipt))
         return;
-    (exchange->operation.route == QUO_ROUTE_ELEMENT ? quo_answer_element : quo_answer_set)(
-        CASE_OF(exchange), list, &http->text, &http->answer);
+    (exchange->operation.route == QUO_ROUTE_ELEMENT
+         ? quo_answer_for_set_element
+         : quo_answer_for_set_listing)(CASE_OF(exchange), list, &http->text, &http->answer);
     quo_http_reply(exchange, 0);
 }
 
@@ -99,8 +100,8 @@ static enum quo_status read_or_delete_entry(struct quo_http_exchange *exchange,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
     };
 
-    return quo_service_entry(exchange->http->options.service, &request, on_entry_result, exchange,
-                             ret_job);
+    return quo_service_get_or_delete_entry(exchange->http->options.service, &request,
+                                           on_entry_result, exchange, ret_job);
 }
 
 static bool has_page_changed(void *context, const struct quo_page_answer *page)
@@ -108,14 +109,14 @@ static bool has_page_changed(void *context, const struct quo_page_answer *page)
     const struct quo_http_exchange *exchange = context;
 
     /* Without the request, whose pool held the conditions, the wait ends. */
-    return exchange->request == NULL || quo_answer_timeline_is_news(&exchange->operation, page);
+    return exchange->request == NULL || quo_timeline_is_new_to_client(&exchange->operation, page);
 }
 
 static bool has_set_changed(void *context, const struct quo_set_list *list)
 {
     const struct quo_http_exchange *exchange = context;
 
-    return exchange->request == NULL || quo_answer_set_is_news(&exchange->operation, list);
+    return exchange->request == NULL || quo_set_is_new_to_client(&exchange->operation, list);
 }
 
 static enum quo_status read_timeline_page(struct quo_http_exchange *exchange,
@@ -132,8 +133,8 @@ static enum quo_status read_timeline_page(struct quo_http_exchange *exchange,
     };
 
     if (parsed->wait_ms > 0)
-        return quo_service_page_wait(service, &request, parsed->wait_ms, has_page_changed,
-                                     on_timeline_page, exchange, &ret->ticket);
+        return quo_service_wait_for_timeline(service, &request, parsed->wait_ms, has_page_changed,
+                                             on_timeline_page, exchange, &ret->ticket);
     return quo_service_page(service, &request, on_timeline_page, exchange, &ret->job);
 }
 
@@ -169,14 +170,15 @@ static enum quo_status list_set(struct quo_http_exchange *exchange, const struct
     };
 
     if (parsed->wait_ms > 0)
-        return quo_service_set_wait(service, &request, parsed->wait_ms, has_set_changed,
-                                    on_set_listed, exchange, &ret->ticket);
+        return quo_service_wait_for_set(service, &request, parsed->wait_ms, has_set_changed,
+                                        on_set_listed, exchange, &ret->ticket);
     return quo_service_set_list(service, &request, on_set_listed, exchange, &ret->job);
 }
 
-static enum quo_status start_job(struct quo_http_exchange *exchange,
-                                 const struct quo_parsed *parsed, struct quo_slice elements,
-                                 uint32_t element_count, struct quo_begun *ret)
+static enum quo_status start_collection_job(struct quo_http_exchange *exchange,
+                                            const struct quo_parsed *parsed,
+                                            struct quo_slice elements, uint32_t element_count,
+                                            struct quo_begun *ret)
 {
     switch (parsed->route) {
     case QUO_ROUTE_TIMELINE:
@@ -211,14 +213,15 @@ static void begin_request(struct quo_http_exchange *exchange)
         }
     }
     exchange->operation.key =
-        quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
+        quo_http_exchange_copy_to_pool(exchange, quo_slice(parsed->key, parsed->key_len));
     exchange->operation.element =
-        quo_http_exchange_keep(exchange, quo_slice(parsed->element, parsed->element_len));
+        quo_http_exchange_copy_to_pool(exchange, quo_slice(parsed->element, parsed->element_len));
     if (parsed->route != QUO_ROUTE_ENTRY)
         exchange->operation.if_match = quo_slice(NULL, 0); /* These routes ignore If-Match. */
-    quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(
-        exchange, start_job(exchange, parsed, quo_slice(elements, len), count, &begun), &begun);
+    quo_http_exchange_suspend(exchange);
+    quo_http_track_work_or_refuse(
+        exchange, start_collection_job(exchange, parsed, quo_slice(elements, len), count, &begun),
+        &begun);
 }
 
 const struct quo_handler quo_collection_handler = {quo_collection_request_parse, begin_request};

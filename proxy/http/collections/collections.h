@@ -31,23 +31,25 @@ bool quo_set_body_parse(struct quo_slice body, uint8_t *out, uint32_t *ret_count
  */
 
 /* Each makes a complete answer. `of` needs no response. A long body is written to `body`. */
-void quo_answer_appended(const struct quo_answer_case *of, const struct quo_append_answer *appended,
-                         struct quo_answer *ret);
-void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
-                      struct quo_answer *ret);
-void quo_answer_timeline(const struct quo_answer_case *of, const struct quo_page_answer *page,
-                         struct quo_text *body, struct quo_answer *ret);
-void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_set_changed *changed,
-                            struct quo_answer *ret);
-void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list *list,
-                    struct quo_text *body, struct quo_answer *ret);
-void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_list *list,
-                        struct quo_text *body, struct quo_answer *ret);
+void quo_answer_for_append(const struct quo_answer_case *of,
+                           const struct quo_append_answer *appended, struct quo_answer *ret);
+void quo_answer_for_timeline_entry(const struct quo_answer_case *of,
+                                   const struct quo_response *response, struct quo_answer *ret);
+void quo_answer_for_timeline_page(const struct quo_answer_case *of,
+                                  const struct quo_page_answer *page, struct quo_text *body,
+                                  struct quo_answer *ret);
+void quo_answer_for_set_change(const struct quo_answer_case *of,
+                               const struct quo_set_changed *changed, struct quo_answer *ret);
+void quo_answer_for_set_listing(const struct quo_answer_case *of, const struct quo_set_list *list,
+                                struct quo_text *body, struct quo_answer *ret);
+void quo_answer_for_set_element(const struct quo_answer_case *of, const struct quo_set_list *list,
+                                struct quo_text *body, struct quo_answer *ret);
 
 /* Returns whether a page with the verdict FOUND differs from the one whose ETag the client sent. */
-bool quo_answer_timeline_is_news(const struct quo_operation *operation,
-                                 const struct quo_page_answer *page);
+bool quo_timeline_is_new_to_client(const struct quo_operation *operation,
+                                   const struct quo_page_answer *page);
 /* The same for a set, or for one of its elements, as the operation's route says. */
-bool quo_answer_set_is_news(const struct quo_operation *operation, const struct quo_set_list *list);
+bool quo_set_is_new_to_client(const struct quo_operation *operation,
+                              const struct quo_set_list *list);
 
 #endif

@@ -44,13 +44,13 @@ static bool parse_paging(const struct quo_query_string *query, struct quo_parsed
     struct quo_entry_id before = {0}, after = {0};
     struct quo_paging paging;
 
-    if (!quo_paging_of_query(query, &paging, problem) ||
-        !quo_paging_values(query, &ret->wants_values, &ret->wants_bytes, problem))
+    if (!quo_paging_parse_query(query, &paging, problem) ||
+        !quo_paging_parse_values_option(query, &ret->wants_values, &ret->wants_bytes, problem))
         return false;
     if (quo_query_has(query, QUO_PARAMETER_VALUES) && !ret->wants_values)
-        return quo_query_refuse(query, QUO_PARAMETER_VALUES,
-                                "entries are shown with their values, so 1 or bytes was expected",
-                                problem);
+        return quo_query_refuse_value(
+            query, QUO_PARAMETER_VALUES,
+            "entries are shown with their values, so 1 or bytes was expected", problem);
     ret->limit = paging.limit;
     if ((paging.before.len > 0 &&
          !quo_request_parse_entry_id(query, QUO_PARAMETER_BEFORE, &before, problem)) ||
@@ -60,8 +60,8 @@ static bool parse_paging(const struct quo_query_string *query, struct quo_parsed
     ret->newer_than = after.version;
     return paging.cursor.len == 0 ||
            quo_set_cursor_parse(paging.cursor, ret->ns->id, name, ret->after, &ret->after_len) ||
-           quo_query_refuse(query, QUO_PARAMETER_CURSOR,
-                            "a cursor from a page of this set was expected", problem);
+           quo_query_refuse_value(query, QUO_PARAMETER_CURSOR,
+                                  "a cursor from a page of this set was expected", problem);
 }
 
 static unsigned allowed_parameters(enum quo_route route)
@@ -89,7 +89,7 @@ static bool parse_wait_time(const struct quo_query_string *query, struct quo_par
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "An entry cannot be waited for: use wait with "
                         "its timeline, which answers when entries are added or removed.");
-    return quo_ask_wait_of_query(query, &ret->wait_ms, problem);
+    return quo_ask_parse_wait(query, &ret->wait_ms, problem);
 }
 
 static bool parse_read(struct quo_parsed *ret, struct quo_problem *problem)
@@ -98,9 +98,9 @@ static bool parse_read(struct quo_parsed *ret, struct quo_problem *problem)
 
     if (!quo_query_parse(ret->target.query, allowed_parameters(ret->route), &query, problem) ||
         !parse_paging(&query, ret, problem) || !parse_wait_time(&query, ret, problem) ||
-        !quo_request_parse_ask(&query, ret, problem))
+        !quo_request_parse_options(&query, ret, problem))
         return false;
-    return quo_request_resolve_scan(ret, problem);
+    return quo_request_set_scan_consistency(ret, problem);
 }
 
 /* Writes to timelines and sets take no conditions, and only appends take an Idempotency-Key. */
@@ -132,12 +132,13 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
     if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | id,
                          &query, problem) ||
         !quo_request_parse_entry_id(&query, QUO_PARAMETER_ID, &ret->entry, problem) ||
-        !quo_request_parse_ask(&query, ret, problem) || !check_write_headers(ret, problem) ||
+        !quo_request_parse_options(&query, ret, problem) || !check_write_headers(ret, problem) ||
         !quo_body_check(ret, problem))
         return false;
     if ((ret->route == QUO_ROUTE_SET_ADD || ret->route == QUO_ROUTE_SET_REMOVE) &&
-        !quo_json_size_check(ret->request, ret->route == QUO_ROUTE_SET_ADD ? ":add" : ":remove",
-                             QUO_SET_BODY_MAX, problem))
+        !quo_json_check_type_and_size(ret->request,
+                                      ret->route == QUO_ROUTE_SET_ADD ? ":add" : ":remove",
+                                      QUO_SET_BODY_MAX, problem))
         return false;
     if (ret->write.has_opid)
         ret->write.digest = quo_idempotency_digest(ret, ret->request->body);
@@ -150,7 +151,7 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
 bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (!quo_request_find_namespace(ret, problem) || !quo_collection_check_kind(ret, problem) ||
-        !quo_request_parse_key(ret, problem) || !quo_request_check_name(ret, problem))
+        !quo_request_parse_key(ret, problem) || !quo_request_check_name_length(ret, problem))
         return false;
     if (ret->route == QUO_ROUTE_ENTRY && !parse_entry_id(ret->target.captures[2], ret, problem))
         return false;

@@ -27,7 +27,7 @@ static inline struct quo_slice add_reserved_header(struct quo_answer *answer, co
     return value;
 }
 
-void quo_answer_add_copy(struct quo_answer *answer, const char *name, const char *value)
+void quo_answer_add_header_copy(struct quo_answer *answer, const char *name, const char *value)
 {
     size_t len = strlen(value);
 
@@ -54,7 +54,7 @@ void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_fa
     add_reserved_header(answer, "server-timing", (size_t)(end - out));
 }
 
-void quo_answer_add_caching(struct quo_answer *answer)
+void quo_answer_add_cache_control(struct quo_answer *answer)
 {
     quo_answer_add(answer, "cache-control", quo_slice_of("no-cache"));
 }
@@ -69,7 +69,7 @@ void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_an
     answer->header_count = 0;
     answer->passing = 0;
     answer->text_len = 0;
-    quo_answer_add_copy(answer, "request-id", facts->request_id);
+    quo_answer_add_header_copy(answer, "request-id", facts->request_id);
 }
 
 static void add_receipt_header(struct quo_answer *answer, const struct quo_answer_case *of)
@@ -92,7 +92,8 @@ static void add_operation_id_header(struct quo_answer *answer, const struct quo_
     add_reserved_header(answer, "operation-id", len);
 }
 
-void quo_answer_begin_data(struct quo_answer *answer, int status, const struct quo_answer_case *of)
+void quo_answer_begin_with_receipt(struct quo_answer *answer, int status,
+                                   const struct quo_answer_case *of)
 {
     quo_answer_begin(answer, status, of->facts);
     quo_answer_add_timing(answer, of->facts, &of->response->elapsed_us);
@@ -100,7 +101,7 @@ void quo_answer_begin_data(struct quo_answer *answer, int status, const struct q
     const bool is_write = quo_method_is_write(of->operation->method);
     if (is_write)
         add_operation_id_header(answer, of->response);
-    quo_answer_add_caching(answer);
+    quo_answer_add_cache_control(answer);
     if (!is_write)
         quo_answer_add(answer, "vary", quo_slice_of(QUO_VARY_READS));
 }
@@ -135,10 +136,10 @@ const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_versi
     return etag + 2;
 }
 
-void quo_answer_add_change(struct quo_answer *answer, const struct quo_response *response)
+void quo_answer_add_etag_and_ttl(struct quo_answer *answer, const struct quo_response *response)
 {
-    const struct quo_record *value = quo_response_value(response);
-    struct quo_version changed = quo_response_changed(response);
+    const struct quo_record *value = quo_response_live_record(response);
+    struct quo_version changed = quo_response_written_version(response);
 
     if (!quo_version_is_none(changed))
         quo_answer_add_etag(answer, changed);
@@ -177,10 +178,10 @@ static bool is_browser_safe_type(struct quo_slice type)
            quo_is_media_type(type, "application/octet-stream");
 }
 
-void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *record)
+void quo_answer_set_value_body(struct quo_answer *answer, const struct quo_record *record)
 {
     if (record->content_type.len > 0)
-        quo_answer_add_passing(answer, "content-type", record->content_type);
+        quo_answer_add_borrowed_header(answer, "content-type", record->content_type);
     else
         quo_answer_add(answer, "content-type", quo_slice_of("application/octet-stream"));
     /* A client stored these bytes, so browsers must not guess that they are a page of this site. */
@@ -191,8 +192,8 @@ void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *re
     answer->body = record->value;
 }
 
-void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem *problem,
-                             const struct quo_answer_facts *facts)
+void quo_answer_set_problem_body(struct quo_answer *answer, const struct quo_problem *problem,
+                                 const struct quo_answer_facts *facts)
 {
     const struct quo_problem_info *info = quo_problem_info(problem->type);
 
@@ -209,7 +210,7 @@ void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem
                                                                   facts->line, answer->document));
 }
 
-struct quo_version quo_response_changed(const struct quo_response *response)
+struct quo_version quo_response_written_version(const struct quo_response *response)
 {
     return response->is_consensus ? response->change.changed : response->receipt.version;
 }
@@ -219,14 +220,14 @@ const struct quo_record *quo_response_record(const struct quo_response *response
     return quo_version_is_none(response->record.version) ? NULL : &response->record;
 }
 
-const struct quo_record *quo_response_value(const struct quo_response *response)
+const struct quo_record *quo_response_live_record(const struct quo_response *response)
 {
     const struct quo_record *record = quo_response_record(response);
 
     return record != NULL && (record->flags & QUO_RECORD_TOMBSTONE) == 0 ? record : NULL;
 }
 
-void quo_answer_add_json(struct quo_answer *answer, struct quo_slice json)
+void quo_answer_set_json_body(struct quo_answer *answer, struct quo_slice json)
 {
     quo_answer_add(answer, "content-type", quo_slice_of("application/json"));
     answer->body = json;
@@ -241,65 +242,66 @@ void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
     va_start(arguments, format);
     const int len = vsnprintf(answer->document, sizeof answer->document, format, arguments);
     va_end(arguments);
-    quo_answer_add_json(answer, quo_slice(answer->document, (size_t)len));
+    quo_answer_set_json_body(answer, quo_slice(answer->document, (size_t)len));
 }
 
-void quo_answer_problem(const struct quo_problem *problem, const struct quo_answer_facts *facts,
-                        struct quo_answer *ret)
+void quo_answer_for_problem(const struct quo_problem *problem, const struct quo_answer_facts *facts,
+                            struct quo_answer *ret)
 {
     quo_answer_begin(ret, quo_problem_info(problem->type)->status, facts);
     quo_answer_add_timing(ret, facts, NULL);
-    quo_answer_add_caching(ret);
+    quo_answer_add_cache_control(ret);
     if (problem->allowed != 0) {
         char list[QUO_ALLOW_MAX];
 
         quo_methods_format(problem->allowed, list);
-        quo_answer_add_copy(ret, "allow", list);
+        quo_answer_add_header_copy(ret, "allow", list);
     }
     if (problem->type == QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED)
         quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
     if (problem->challenge != NULL)
         quo_answer_add(ret, "www-authenticate", quo_slice_of(problem->challenge));
-    quo_answer_add_document(ret, problem, facts);
+    quo_answer_set_problem_body(ret, problem, facts);
 }
 
-void quo_answer_page(int status, const char *type, struct quo_slice body,
-                     const struct quo_answer_facts *facts, struct quo_answer *ret)
+void quo_answer_with_body(int status, const char *type, struct quo_slice body,
+                          const struct quo_answer_facts *facts, struct quo_answer *ret)
 {
     quo_answer_begin(ret, status, facts);
     quo_answer_add(ret, "content-type", quo_slice_of(type));
-    quo_answer_add_caching(ret);
+    quo_answer_add_cache_control(ret);
     ret->body = body;
 }
 
-void quo_answer_index(struct quo_slice body, const char *policy,
-                      const struct quo_answer_facts *facts, struct quo_answer *ret)
+void quo_answer_for_index_page(struct quo_slice body, const char *policy,
+                               const struct quo_answer_facts *facts, struct quo_answer *ret)
 {
-    quo_answer_page(200, policy != NULL ? "text/html; charset=utf-8" : "text/plain; charset=utf-8",
-                    body, facts, ret);
+    quo_answer_with_body(200,
+                         policy != NULL ? "text/html; charset=utf-8" : "text/plain; charset=utf-8",
+                         body, facts, ret);
     quo_answer_add(ret, "vary", quo_slice_of(QUO_VARY_INDEX));
     if (policy == NULL)
         return;
-    quo_answer_add_copy(ret, "content-security-policy", policy);
+    quo_answer_add_header_copy(ret, "content-security-policy", policy);
     quo_answer_add(ret, "x-content-type-options", quo_slice_of("nosniff"));
     quo_answer_add(ret, "referrer-policy", quo_slice_of("no-referrer"));
 }
 
-void quo_answer_options(uint32_t allowed, const struct quo_answer_facts *facts,
-                        struct quo_answer *ret)
+void quo_answer_for_http_options(uint32_t allowed, const struct quo_answer_facts *facts,
+                                 struct quo_answer *ret)
 {
     char list[QUO_ALLOW_MAX];
 
     quo_answer_begin(ret, 204, facts);
-    quo_answer_add_caching(ret);
+    quo_answer_add_cache_control(ret);
     ret->has_length = false;
     quo_methods_format(allowed, list);
-    quo_answer_add_copy(ret, "allow", list);
+    quo_answer_add_header_copy(ret, "allow", list);
     if ((allowed & QUO_METHOD_PATCH) != 0)
         quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
 }
 
-struct quo_operation quo_operation_of(const struct quo_parsed *parsed)
+struct quo_operation quo_operation_from_parsed(const struct quo_parsed *parsed)
 {
     return (struct quo_operation){
         .route = parsed->route,
@@ -329,24 +331,25 @@ struct quo_operation quo_operation_of(const struct quo_parsed *parsed)
 static void set_cache_control_private(struct quo_answer *answer)
 {
     for (size_t i = 0; i < answer->header_count; i++) {
-        if (quo_slice_is(answer->headers[i].name, "cache-control"))
+        if (quo_slice_equals_string(answer->headers[i].name, "cache-control"))
             answer->headers[i].value = quo_slice_of("private, no-cache");
     }
 }
 
-void quo_answer_add_token(struct quo_answer *answer, const struct quo_token *token,
-                          const struct quo_token_secret *secret)
+void quo_answer_add_session_token(struct quo_answer *answer, const struct quo_token *token,
+                                  const struct quo_token_secret *secret)
 {
     char text[QUO_TOKEN_TEXT_MAX + 1];
 
     if (quo_token_encode(token, secret, text) != QUO_OK)
         return;
-    quo_answer_add_copy(answer, "session-token", text);
+    quo_answer_add_header_copy(answer, "session-token", text);
     set_cache_control_private(answer);
 }
 
-void quo_answer_merged(const struct quo_token *token, const struct quo_token_secret *secret,
-                       const struct quo_answer_facts *facts, struct quo_answer *ret)
+void quo_answer_for_session_merge(const struct quo_token *token,
+                                  const struct quo_token_secret *secret,
+                                  const struct quo_answer_facts *facts, struct quo_answer *ret)
 {
     char text[QUO_TOKEN_TEXT_MAX + 1];
 
@@ -355,8 +358,8 @@ void quo_answer_merged(const struct quo_token *token, const struct quo_token_sec
     if (ret->lacks_memory)
         return;
     quo_answer_add_timing(ret, facts, NULL);
-    quo_answer_add_caching(ret);
+    quo_answer_add_cache_control(ret);
     quo_answer_print_json(ret, "{\"token\":\"%s\"}\n", text);
-    quo_answer_add_copy(ret, "session-token", text);
+    quo_answer_add_header_copy(ret, "session-token", text);
     set_cache_control_private(ret);
 }

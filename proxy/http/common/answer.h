@@ -67,42 +67,44 @@ struct quo_operation {
 };
 
 /* Copies what the response will need. `if_match`, `if_none_match` and `key` stay empty. */
-struct quo_operation quo_operation_of(const struct quo_parsed *parsed);
+struct quo_operation quo_operation_from_parsed(const struct quo_parsed *parsed);
 
 /* Returns whether the result of a read, FOUND or ABSENT, differs from what the client has. It does
  * not if the status would be 304, or 404 for a client that knows no value. */
-bool quo_answer_is_news(const struct quo_operation *operation, const struct quo_response *response);
+bool quo_value_is_new_to_client(const struct quo_operation *operation,
+                                const struct quo_response *response);
 
 /* Adds the Session-Token header. If memory runs out, the header is left out and the client keeps
  * its old token. */
-void quo_answer_add_token(struct quo_answer *answer, const struct quo_token *token,
-                          const struct quo_token_secret *secret);
+void quo_answer_add_session_token(struct quo_answer *answer, const struct quo_token *token,
+                                  const struct quo_token_secret *secret);
 
 /* Makes the answer to POST /v1/sessions:merge. */
-void quo_answer_merged(const struct quo_token *token, const struct quo_token_secret *secret,
-                       const struct quo_answer_facts *facts, struct quo_answer *ret);
+void quo_answer_for_session_merge(const struct quo_token *token,
+                                  const struct quo_token_secret *secret,
+                                  const struct quo_answer_facts *facts, struct quo_answer *ret);
 
 /* Makes the answer for a failure. */
-void quo_answer_problem(const struct quo_problem *problem, const struct quo_answer_facts *facts,
-                        struct quo_answer *ret);
+void quo_answer_for_problem(const struct quo_problem *problem, const struct quo_answer_facts *facts,
+                            struct quo_answer *ret);
 
 /* Makes an answer with a body that outlives it. `type` is static. */
-void quo_answer_page(int status, const char *type, struct quo_slice body,
-                     const struct quo_answer_facts *facts, struct quo_answer *ret);
+void quo_answer_with_body(int status, const char *type, struct quo_slice body,
+                          const struct quo_answer_facts *facts, struct quo_answer *ret);
 
 /* Makes the response to `/`, which depends on what the client accepts. `policy` is the page's
  * Content-Security-Policy, and is copied; NULL means that the body is plain text. */
-void quo_answer_index(struct quo_slice body, const char *policy,
-                      const struct quo_answer_facts *facts, struct quo_answer *ret);
+void quo_answer_for_index_page(struct quo_slice body, const char *policy,
+                               const struct quo_answer_facts *facts, struct quo_answer *ret);
 
 /* Makes the answer to OPTIONS. */
-void quo_answer_options(uint32_t allowed, const struct quo_answer_facts *facts,
-                        struct quo_answer *ret);
+void quo_answer_for_http_options(uint32_t allowed, const struct quo_answer_facts *facts,
+                                 struct quo_answer *ret);
 
 /* Adds the CORS headers that let a web page from `origin` read the response or, after OPTIONS, send
  * further requests (Fetch standard, "CORS protocol"). `origin` must outlive the response, and is
  * empty if no allowed page sent the request. Call this only if the proxy allows other origins. */
-void quo_answer_share(struct quo_answer *answer, struct quo_slice origin);
+void quo_answer_add_cors_headers(struct quo_answer *answer, struct quo_slice origin);
 
 /* The building blocks of responses */
 
@@ -123,7 +125,8 @@ struct quo_answer_case {
 void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_answer_facts *facts);
 /* Begins the response to a data operation with Server-Timing, the receipt and, for a consensus
  * write, its Operation-Id. */
-void quo_answer_begin_data(struct quo_answer *answer, int status, const struct quo_answer_case *of);
+void quo_answer_begin_with_receipt(struct quo_answer *answer, int status,
+                                   const struct quo_answer_case *of);
 
 /* Adds a header whose `name` and `value` are static. It is inline so that the compiler computes the
  * lengths of literals. */
@@ -136,20 +139,20 @@ static inline void quo_answer_add(struct quo_answer *answer, const char *name,
 }
 
 /* Adds a header whose value outlives the answer but may be gone before it has been sent. */
-static inline void quo_answer_add_passing(struct quo_answer *answer, const char *name,
-                                          struct quo_slice value)
+static inline void quo_answer_add_borrowed_header(struct quo_answer *answer, const char *name,
+                                                  struct quo_slice value)
 {
     answer->passing |= 1u << answer->header_count;
     quo_answer_add(answer, name, value);
 }
 
-void quo_answer_add_copy(struct quo_answer *answer, const char *name, const char *value);
+void quo_answer_add_header_copy(struct quo_answer *answer, const char *name, const char *value);
 /* Adds Server-Timing (W3C), in milliseconds. `quorum_us` is NULL if no replica was asked. */
 void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
                            const uint64_t *quorum_us);
 /* Adds Cache-Control, which makes caches revalidate: only the replicas know whether a copy is still
  * current. Every response has it, or caches would keep what they keep by default, such as a 404. */
-void quo_answer_add_caching(struct quo_answer *answer);
+void quo_answer_add_cache_control(struct quo_answer *answer);
 /* Adds Quorate-Ttl, the seconds until the value expires, unless it never expires. */
 void quo_answer_add_ttl(struct quo_answer *answer, const struct quo_response *response);
 /* Adds the ETag and returns it, NUL-terminated and borrowed from the answer. */
@@ -158,9 +161,9 @@ const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version ve
  * Returns the part after the W/. */
 const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_version version);
 /* Adds Idempotent-Replayed if the result is that of an earlier attempt. */
-void quo_answer_add_replayed(struct quo_answer *answer, const struct quo_response *response);
+void quo_answer_mark_if_replayed(struct quo_answer *answer, const struct quo_response *response);
 /* Adds the ETag and the Quorate-Ttl of the value that a write has made. */
-void quo_answer_add_change(struct quo_answer *answer, const struct quo_response *response);
+void quo_answer_add_etag_and_ttl(struct quo_answer *answer, const struct quo_response *response);
 /* Adds Content-Location with the path of the key's value. */
 void quo_answer_add_location(struct quo_answer *answer, const struct quo_operation *operation);
 /* Adds a Link to a write's operation, and returns its path, borrowed from the answer. */
@@ -169,52 +172,54 @@ struct quo_slice quo_answer_add_operation_link(struct quo_answer *answer,
                                                const struct quo_operation_id *id);
 /* Evaluates the conditions of a read of an existing value (RFC 9110 section 13.2.2). `etag` is ""
  * if the value has none. Returns false if it has completed the response, as 412 or 304. */
-bool quo_answer_meets(const struct quo_answer_case *of, const char *etag, struct quo_answer *ret);
-/* Works like quo_answer_is_news. `tag` is the ETag of what was read, if `is_there`. */
-bool quo_answer_tag_is_news(const struct quo_operation *operation, bool is_there,
-                            struct quo_version tag);
+bool quo_answer_check_preconditions(const struct quo_answer_case *of, const char *etag,
+                                    struct quo_answer *ret);
+/* Works like quo_value_is_new_to_client. `tag` is the ETag of what was read, if `is_there`. */
+bool quo_etag_is_new_to_client(const struct quo_operation *operation, bool is_there,
+                               struct quo_version tag);
 /* Sets the problem for an If-Match that does not list `etag`, the tag of the existing value.
  * `has_weak_tag` says that it lists a weak tag that would, or might, match if it were strong. */
-void quo_answer_mismatch(const char *etag, bool has_weak_tag, struct quo_problem *ret);
+void quo_problem_set_etag_mismatch(const char *etag, bool has_weak_tag, struct quo_problem *ret);
 /* Sets a record's value as the body, with its Content-Type. */
-void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *record);
+void quo_answer_set_value_body(struct quo_answer *answer, const struct quo_record *record);
 /* Sets a JSON document as the body. An empty one means that there was no memory for it. */
-void quo_answer_add_json(struct quo_answer *answer, struct quo_slice json);
+void quo_answer_set_json_body(struct quo_answer *answer, struct quo_slice json);
 /* Formats a short JSON body, which may contain numbers and strings that need no escaping. */
 void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Sets the problem document as the body, with its status and headers. */
-void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem *problem,
-                             const struct quo_answer_facts *facts);
+void quo_answer_set_problem_body(struct quo_answer *answer, const struct quo_problem *problem,
+                                 const struct quo_answer_facts *facts);
 
-/* Adds the document for a problem from quo_failure_problem, with advice that fits the response. */
-void quo_answer_add_failure(struct quo_answer *answer, const struct quo_answer_case *of,
-                            struct quo_problem *problem);
+/* Adds the document for a problem from quo_problem_from_failure, with advice that fits the
+ * response. */
+void quo_answer_set_failure_body(struct quo_answer *answer, const struct quo_answer_case *of,
+                                 struct quo_problem *problem);
 
 /* The kinds of responses. Each function makes a complete one. */
 
 /* Answers the verdicts FOUND and ABSENT for a key. */
-void quo_answer_read(const struct quo_answer_case *of, struct quo_answer *ret);
+void quo_answer_for_key_read(const struct quo_answer_case *of, struct quo_answer *ret);
 /* Answers the verdict WRITTEN. */
-void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret);
+void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_answer *ret);
 /* Answers the verdict DECLINED. */
-void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *ret);
+void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_answer *ret);
 /* Returns the seconds until a record or counter slot whose ring is full has room again. */
-uint32_t quo_answer_room_s(const struct quo_answer_case *of);
+uint32_t quo_seconds_until_ring_has_room(const struct quo_answer_case *of);
 /* Sets the problem for UNAVAILABLE, TIMEOUT or REFUSED, without the link to the operation. */
-void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *problem);
+void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_problem *problem);
 /* Answers the verdicts UNAVAILABLE, TIMEOUT and REFUSED. */
-void quo_answer_failure(const struct quo_answer_case *of, struct quo_answer *ret);
+void quo_answer_for_failure(const struct quo_answer_case *of, struct quo_answer *ret);
 
 /* Returns the problem type for a declined write. Requires a code other than DONE. */
-enum quo_problem_type quo_declined_problem(enum quo_change_code code);
+enum quo_problem_type quo_declined_write_problem_type(enum quo_change_code code);
 
 /* Returns the version that a write has given the key, or none if it made no version. */
-struct quo_version quo_response_changed(const struct quo_response *response);
+struct quo_version quo_response_written_version(const struct quo_response *response);
 /* Returns the response's record, which may be a tombstone, or NULL if there is none. */
 const struct quo_record *quo_response_record(const struct quo_response *response);
 /* Works like quo_response_record, but returns NULL for a tombstone. */
-const struct quo_record *quo_response_value(const struct quo_response *response);
+const struct quo_record *quo_response_live_record(const struct quo_response *response);
 
 /* Converts the result of a job that reads a page into a response without a record. */
 #define QUO_RESPONSE_OF_PAGE(page)                                                                 \
@@ -224,6 +229,6 @@ const struct quo_record *quo_response_value(const struct quo_response *response)
                            .receipt = (page)->receipt,                                             \
                            .elapsed_us = (page)->elapsed_us})
 /* Begins the response for a page. If the read failed, completes it and returns false. */
-bool quo_answer_begin_page(const struct quo_answer_case *of, struct quo_answer *ret);
+bool quo_answer_begin_page_or_fail(const struct quo_answer_case *of, struct quo_answer *ret);
 
 #endif

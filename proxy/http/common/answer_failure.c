@@ -196,7 +196,7 @@ static bool is_slot_refusal(enum quo_status refusal)
            refusal == QUO_HISTORY_LOST;
 }
 
-uint32_t quo_answer_room_s(const struct quo_answer_case *of)
+uint32_t quo_seconds_until_ring_has_room(const struct quo_answer_case *of)
 {
     const uint64_t room_ms = of->response->room_ms;
 
@@ -215,7 +215,7 @@ static void set_addition_refused(struct quo_problem *problem, const struct quo_a
                     quo_status_text(response->refusal));
     problem->outcome = response->outcome;
     if (response->refusal == QUO_RING_FULL)
-        problem->retry_after_s = quo_answer_room_s(of);
+        problem->retry_after_s = quo_seconds_until_ring_has_room(of);
     /* This attempt did nothing; an earlier one of the same operation may have. */
     if (response->refusal == QUO_HISTORY_LOST)
         problem->outcome = QUO_UNKNOWN;
@@ -263,7 +263,7 @@ static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_a
     return true;
 }
 
-void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *problem)
+void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_problem *problem)
 {
     const struct quo_response *response = of->response;
     bool unknown = quo_method_is_write(of->operation->method) && response->outcome == QUO_UNKNOWN;
@@ -359,29 +359,29 @@ static const char *advice_after_timeout(const struct quo_answer_case *of,
     return "Send the request again: doing it twice has the same effect as doing it once.";
 }
 
-void quo_answer_add_failure(struct quo_answer *answer, const struct quo_answer_case *of,
-                            struct quo_problem *problem)
+void quo_answer_set_failure_body(struct quo_answer *answer, const struct quo_answer_case *of,
+                                 struct quo_problem *problem)
 {
     if (quo_problem_info(problem->type)->status == 504)
         problem->advice = advice_after_timeout(of, problem);
-    quo_answer_add_document(answer, problem, of->facts);
+    quo_answer_set_problem_body(answer, problem, of->facts);
 }
 
-void quo_answer_failure(const struct quo_answer_case *of, struct quo_answer *ret)
+void quo_answer_for_failure(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     struct quo_problem problem;
 
-    quo_failure_problem(of, &problem);
-    quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, of);
+    quo_problem_from_failure(of, &problem);
+    quo_answer_begin_with_receipt(ret, quo_problem_info(problem.type)->status, of);
     add_operation_link(&problem, of, ret);
-    quo_answer_add_failure(ret, of, &problem);
+    quo_answer_set_failure_body(ret, of, &problem);
 }
 
-bool quo_answer_begin_page(const struct quo_answer_case *of, struct quo_answer *ret)
+bool quo_answer_begin_page_or_fail(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     if (of->response->verdict == QUO_VERDICT_FOUND)
-        quo_answer_begin_data(ret, 200, of);
+        quo_answer_begin_with_receipt(ret, 200, of);
     else
-        quo_answer_failure(of, ret);
+        quo_answer_for_failure(of, ret);
     return of->response->verdict == QUO_VERDICT_FOUND;
 }

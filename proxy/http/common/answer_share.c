@@ -17,7 +17,7 @@
 static struct quo_http_header *find_header(struct quo_answer *answer, const char *name)
 {
     for (size_t i = 0; i < answer->header_count; i++) {
-        if (quo_slice_is(answer->headers[i].name, name))
+        if (quo_slice_equals_string(answer->headers[i].name, name))
             return &answer->headers[i];
     }
     return NULL;
@@ -30,13 +30,13 @@ static void add_vary_origin(struct quo_answer *answer)
 
     if (before == NULL)
         quo_answer_add(answer, "vary", quo_slice_of("origin"));
-    else if (quo_slice_is(before->value, QUO_VARY_INDEX))
+    else if (quo_slice_equals_string(before->value, QUO_VARY_INDEX))
         before->value = quo_slice_of(QUO_VARY_INDEX ", origin");
     else
         before->value = quo_slice_of(QUO_VARY_READS ", origin");
 }
 
-void quo_answer_share(struct quo_answer *answer, struct quo_slice origin)
+void quo_answer_add_cors_headers(struct quo_answer *answer, struct quo_slice origin)
 {
     const struct quo_http_header *allowed = find_header(answer, "allow");
 

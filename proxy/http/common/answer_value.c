@@ -4,7 +4,7 @@
 #include "proxy/http/common/answer.h"
 #include "proxy/http/syntax/etag.h"
 
-void quo_answer_mismatch(const char *etag, bool has_weak_tag, struct quo_problem *ret)
+void quo_problem_set_etag_mismatch(const char *etag, bool has_weak_tag, struct quo_problem *ret)
 {
     if (etag[0] == 0) {
         quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
@@ -25,15 +25,16 @@ void quo_answer_mismatch(const char *etag, bool has_weak_tag, struct quo_problem
                   "API in the HTTP proxy that does it.";
 }
 
-bool quo_answer_meets(const struct quo_answer_case *of, const char *etag, struct quo_answer *ret)
+bool quo_answer_check_preconditions(const struct quo_answer_case *of, const char *etag,
+                                    struct quo_answer *ret)
 {
     const struct quo_slice if_match = of->operation->if_match;
     const struct quo_slice if_none_match = of->operation->if_none_match;
     struct quo_problem problem;
 
     if (if_match.len > 0 && !quo_etag_listed(if_match, etag, false)) {
-        quo_answer_mismatch(etag, quo_etag_listed(if_match, etag, true), &problem);
-        quo_answer_add_document(ret, &problem, of->facts);
+        quo_problem_set_etag_mismatch(etag, quo_etag_listed(if_match, etag, true), &problem);
+        quo_answer_set_problem_body(ret, &problem, of->facts);
         return false;
     }
     if (if_none_match.len > 0 && quo_etag_listed(if_none_match, etag, true)) {
@@ -44,24 +45,25 @@ bool quo_answer_meets(const struct quo_answer_case *of, const char *etag, struct
     return true;
 }
 
-bool quo_answer_tag_is_news(const struct quo_operation *operation, bool is_there,
-                            struct quo_version tag)
+bool quo_etag_is_new_to_client(const struct quo_operation *operation, bool is_there,
+                               struct quo_version tag)
 {
     const struct quo_slice if_match = operation->if_match, known = operation->if_none_match;
     char etag[QUO_ETAG_SIZE + 1];
 
     /* curl's --etag-compare sends an empty tag when it has none. */
     if (!is_there)
-        return known.len > 0 && !quo_slice_is(known, "\"\"");
+        return known.len > 0 && !quo_slice_equals_string(known, "\"\"");
     quo_etag_format(tag, etag);
     return !quo_etag_listed(known, etag, true) ||
            (if_match.len > 0 && !quo_etag_listed(if_match, etag, false));
 }
 
-bool quo_answer_is_news(const struct quo_operation *operation, const struct quo_response *response)
+bool quo_value_is_new_to_client(const struct quo_operation *operation,
+                                const struct quo_response *response)
 {
-    return quo_answer_tag_is_news(operation, response->verdict == QUO_VERDICT_FOUND,
-                                  response->record.changed);
+    return quo_etag_is_new_to_client(operation, response->verdict == QUO_VERDICT_FOUND,
+                                     response->record.changed);
 }
 
 static void answer_found_value(const struct quo_answer_case *of, struct quo_answer *ret)
@@ -70,8 +72,8 @@ static void answer_found_value(const struct quo_answer_case *of, struct quo_answ
     const char *etag = quo_answer_add_etag(ret, record->changed);
 
     quo_answer_add_ttl(ret, of->response);
-    if (quo_answer_meets(of, etag, ret))
-        quo_answer_add_value(ret, record);
+    if (quo_answer_check_preconditions(of, etag, ret))
+        quo_answer_set_value_body(ret, record);
 }
 
 /* Conditions are ignored: they apply only if the read would succeed (RFC 9110 section 13.2.1). */
@@ -83,19 +85,19 @@ static void answer_key_not_found(const struct quo_answer_case *of, struct quo_an
     quo_problem_set(&problem, QUO_PROBLEM_KEY_NOT_FOUND,
                     "There is no such key at level %s: %u of %u replicas were asked.",
                     quo_level_name(receipt->level), receipt->replies, receipt->n);
-    quo_answer_add_document(ret, &problem, of->facts);
+    quo_answer_set_problem_body(ret, &problem, of->facts);
 }
 
-void quo_answer_read(const struct quo_answer_case *of, struct quo_answer *ret)
+void quo_answer_for_key_read(const struct quo_answer_case *of, struct quo_answer *ret)
 {
-    quo_answer_begin_data(ret, 200, of);
+    quo_answer_begin_with_receipt(ret, 200, of);
     if (of->response->verdict == QUO_VERDICT_FOUND)
         answer_found_value(of, ret);
     else
         answer_key_not_found(of, ret);
 }
 
-enum quo_problem_type quo_declined_problem(enum quo_change_code code)
+enum quo_problem_type quo_declined_write_problem_type(enum quo_change_code code)
 {
     switch (code) {
     case QUO_CHANGE_CONDITION:
@@ -129,7 +131,7 @@ enum quo_problem_type quo_declined_problem(enum quo_change_code code)
     QUO_UNREACHABLE();
 }
 
-void quo_answer_add_replayed(struct quo_answer *answer, const struct quo_response *response)
+void quo_answer_mark_if_replayed(struct quo_answer *answer, const struct quo_response *response)
 {
     if (response->change.replayed)
         quo_answer_add(answer, "idempotent-replayed", quo_slice_of("?1"));
@@ -142,18 +144,18 @@ static void add_current_value(const struct quo_answer_case *of, const struct quo
 {
     quo_answer_add(ret, "preference-applied", quo_slice_of("return=representation"));
     quo_answer_add_location(ret, of->operation);
-    quo_answer_add_value(ret, record);
+    quo_answer_set_value_body(ret, record);
 }
 
-void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret)
+void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_response *response = of->response;
-    const struct quo_record *value = quo_response_value(response);
-    struct quo_version changed = quo_response_changed(response);
+    const struct quo_record *value = quo_response_live_record(response);
+    struct quo_version changed = quo_response_written_version(response);
 
-    quo_answer_begin_data(ret, 200, of);
-    quo_answer_add_replayed(ret, response);
-    quo_answer_add_change(ret, response);
+    quo_answer_begin_with_receipt(ret, 200, of);
+    quo_answer_mark_if_replayed(ret, response);
+    quo_answer_add_etag_and_ttl(ret, response);
     if (of->operation->prefers_representation && response->is_consensus && value != NULL &&
         quo_version_equal(value->changed, changed)) {
         /* The value is shown only if no other write has replaced it since the first attempt. */
@@ -166,7 +168,7 @@ void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret
 
 static void describe_failed_condition(const struct quo_answer_case *of, struct quo_problem *ret)
 {
-    const struct quo_record *value = quo_response_value(of->response);
+    const struct quo_record *value = quo_response_live_record(of->response);
     char etag[QUO_ETAG_SIZE + 1] = "";
 
     if (value != NULL)
@@ -188,7 +190,7 @@ static void describe_failed_condition(const struct quo_answer_case *of, struct q
         quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
                         "There is no such key, so If-Match cannot be met.");
     else
-        quo_answer_mismatch(etag, of->operation->has_weak_tag, ret);
+        quo_problem_set_etag_mismatch(etag, of->operation->has_weak_tag, ret);
 }
 
 static void describe_counter_bound(const struct quo_answer_case *of, struct quo_problem *ret)
@@ -213,7 +215,7 @@ static void describe_counter_bound(const struct quo_answer_case *of, struct quo_
 static void describe_declined_write(const struct quo_answer_case *of, struct quo_problem *ret)
 {
     const struct quo_change_result *change = &of->response->change;
-    enum quo_problem_type type = quo_declined_problem(change->code);
+    enum quo_problem_type type = quo_declined_write_problem_type(change->code);
 
     switch (change->code) {
     case QUO_CHANGE_CONDITION:
@@ -234,7 +236,7 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
                         "s, the retention of namespace %s.",
                         QUO_RING_KEYED_MAX, of->operation->ns->retention_s,
                         of->operation->ns->name);
-        ret->retry_after_s = quo_answer_room_s(of);
+        ret->retry_after_s = quo_seconds_until_ring_has_room(of);
         break;
     case QUO_CHANGE_IS_NEW:
         quo_problem_quota(ret, of->operation->ns, of->operation->bytes_held);
@@ -248,15 +250,15 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
         ret->outcome = QUO_UNKNOWN;
 }
 
-void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *ret)
+void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_response *response = of->response;
-    const struct quo_record *value = quo_response_value(response);
+    const struct quo_record *value = quo_response_live_record(response);
     struct quo_problem problem;
 
     describe_declined_write(of, &problem);
-    quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, of);
-    quo_answer_add_replayed(ret, response);
+    quo_answer_begin_with_receipt(ret, quo_problem_info(problem.type)->status, of);
+    quo_answer_mark_if_replayed(ret, response);
     bool is_of_now =
         response->change.code != QUO_CHANGE_BOUND || !quo_version_is_none(response->change.changed);
     if (ret->status == 412 && value != NULL && is_of_now)
@@ -265,5 +267,5 @@ void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *re
         of->operation->prefers_representation)
         add_current_value(of, value, ret);
     else
-        quo_answer_add_document(ret, &problem, of->facts);
+        quo_answer_set_problem_body(ret, &problem, of->facts);
 }

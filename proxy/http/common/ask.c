@@ -101,12 +101,13 @@ static bool parse_duration(struct quo_slice text, enum quo_parameter parameter, 
         digits++;
     struct quo_slice unit = quo_slice(text.data + digits, text.len - digits);
     for (size_t i = 0; i < unit_count && unit.len > 0; i++) {
-        if (quo_slice_is(unit, units[i].name)) {
+        if (quo_slice_equals_string(unit, units[i].name)) {
             scale = units[i].ms;
             unit.len = 0;
         }
     }
-    if (unit.len > 0 || scale == 0 || !quo_query_number(quo_slice(text.data, digits), &number))
+    if (unit.len > 0 || scale == 0 ||
+        !quo_query_parse_number(quo_slice(text.data, digits), &number))
         return false;
     if (__builtin_mul_overflow(number, scale, ret_ms))
         *ret_ms = UINT64_MAX;
@@ -119,11 +120,11 @@ static bool parse_quorum_size(enum quo_parameter parameter, const struct quo_que
 {
     uint64_t count;
 
-    if (!quo_query_number(value, &count))
-        return quo_query_refuse(query, parameter, "a decimal number of replicas was expected",
-                                problem);
+    if (!quo_query_parse_number(value, &count))
+        return quo_query_refuse_value(query, parameter, "a decimal number of replicas was expected",
+                                      problem);
     if (count > COUNT_MAX)
-        return quo_query_refuse(query, parameter, "there are not so many replicas", problem);
+        return quo_query_refuse_value(query, parameter, "there are not so many replicas", problem);
     set_quorum_size(parameter, (uint32_t)count, ask);
     return true;
 }
@@ -134,8 +135,8 @@ static bool parse_timestamp(enum quo_parameter parameter, const struct quo_query
     uint64_t ms;
 
     if (!quo_moment_parse(value, &ms))
-        return quo_query_refuse(query, parameter,
-                                "a moment like 2026-12-18T19:00:09.828Z was expected", problem);
+        return quo_query_refuse_value(
+            query, parameter, "a moment like 2026-12-18T19:00:09.828Z was expected", problem);
     *ret_ms = QUO_MAX(ms, 1); /* 0 would mean that it was not given. */
     return true;
 }
@@ -147,7 +148,7 @@ static bool parse_query_option(enum quo_parameter parameter, const struct quo_qu
     struct quo_slice value;
     uint64_t ms;
 
-    if (!quo_query_word(query, parameter, decoded, sizeof decoded, &value, problem))
+    if (!quo_query_decode_value(query, parameter, decoded, sizeof decoded, &value, problem))
         return false;
     if (parameter == QUO_PARAMETER_LEVEL)
         return set_consistency_level(value, ask, problem);
@@ -155,24 +156,24 @@ static bool parse_query_option(enum quo_parameter parameter, const struct quo_qu
         return parse_level(value, &ask->fallback, problem);
     if (is_duration_option(parameter)) {
         if (!parse_duration(value, parameter, &ms))
-            return quo_query_refuse(query, parameter,
-                                    "a duration like 250ms, 2s or 250 (milliseconds) was expected",
-                                    problem);
+            return quo_query_refuse_value(
+                query, parameter, "a duration like 250ms, 2s or 250 (milliseconds) was expected",
+                problem);
         return set_duration_option(parameter, ms, ask, problem);
     }
     if (parameter == QUO_PARAMETER_SLOPPY) {
-        ask->sloppy = quo_slice_is(value, "1");
-        return ask->sloppy || quo_slice_is(value, "0") ||
-               quo_query_refuse(query, parameter, "1 or 0 was expected", problem);
+        ask->sloppy = quo_slice_equals_string(value, "1");
+        return ask->sloppy || quo_slice_equals_string(value, "0") ||
+               quo_query_refuse_value(query, parameter, "1 or 0 was expected", problem);
     }
     if (parameter == QUO_PARAMETER_TTL) {
-        ask->never_expires = quo_slice_is(value, "none");
+        ask->never_expires = quo_slice_equals_string(value, "none");
         if (ask->never_expires)
             return true;
         if (!parse_duration(value, parameter, &ms))
-            return quo_query_refuse(query, parameter,
-                                    "a duration like 500ms, 30s, 5m, 12h or 30d was expected",
-                                    problem);
+            return quo_query_refuse_value(query, parameter,
+                                          "a duration like 500ms, 30s, 5m, 12h or 30d was expected",
+                                          problem);
         return set_ttl(ms, ask, problem);
     }
     if (parameter == QUO_PARAMETER_EXPIRES)
@@ -184,8 +185,8 @@ static bool parse_query_option(enum quo_parameter parameter, const struct quo_qu
     return parse_quorum_size(parameter, query, value, ask, problem);
 }
 
-bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
-                      struct quo_problem *problem)
+bool quo_ask_parse_query(const struct quo_query_string *query, struct quo_ask *ret,
+                         struct quo_problem *problem)
 {
     unsigned rest = query->given & (QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD);
     struct quo_ask ask = QUO_ASK_NOTHING;
@@ -198,19 +199,20 @@ bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
     return true;
 }
 
-bool quo_ask_wait_of_query(const struct quo_query_string *query, uint32_t *ret_ms,
-                           struct quo_problem *problem)
+bool quo_ask_parse_wait(const struct quo_query_string *query, uint32_t *ret_ms,
+                        struct quo_problem *problem)
 {
     uint8_t decoded[VALUE_MAX];
     struct quo_slice value;
     uint64_t ms;
 
-    if (!quo_query_word(query, QUO_PARAMETER_WAIT, decoded, sizeof decoded, &value, problem))
+    if (!quo_query_decode_value(query, QUO_PARAMETER_WAIT, decoded, sizeof decoded, &value,
+                                problem))
         return false;
     if (!parse_duration(value, QUO_PARAMETER_WAIT, &ms) || ms > QUO_WAIT_MAX_MS)
-        return quo_query_refuse(query, QUO_PARAMETER_WAIT,
-                                "a duration like 500ms, 50s or 2m was expected, 5m at most",
-                                problem);
+        return quo_query_refuse_value(query, QUO_PARAMETER_WAIT,
+                                      "a duration like 500ms, 50s or 2m was expected, 5m at most",
+                                      problem);
     *ret_ms = (uint32_t)ms;
     return true;
 }
@@ -280,7 +282,7 @@ bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct qu
     return true;
 }
 
-bool quo_ask_is_nothing(const struct quo_ask *ask)
+bool quo_ask_is_empty(const struct quo_ask *ask)
 {
     struct quo_ask nothing = QUO_ASK_NOTHING;
 

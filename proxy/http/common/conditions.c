@@ -62,7 +62,7 @@ static bool parse_if_match(const struct quo_http_request *request, struct quo_wr
     struct quo_slice field = {NULL, 0};
 
     for (size_t i = 0; i < request->header_count; i++) {
-        if (!quo_slice_is(request->headers[i].name, "if-match"))
+        if (!quo_slice_equals_string(request->headers[i].name, "if-match"))
             continue;
         field = request->headers[i].value;
         if (!read_if_match(&reader, field, problem))
@@ -87,7 +87,8 @@ static bool parse_if_none_match(const struct quo_http_request *request, struct q
 {
     const struct quo_http_header *header = quo_request_header(request, "if-none-match");
 
-    if (quo_request_header_count(request, "if-none-match") > 1 || !quo_slice_is(header->value, "*"))
+    if (quo_request_header_count(request, "if-none-match") > 1 ||
+        !quo_slice_equals_string(header->value, "*"))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "If-None-Match: %s: a write can only have *, which requires that the key "
                         "has no value; entity tags are for If-Match.",

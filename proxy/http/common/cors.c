@@ -63,7 +63,7 @@ enum quo_status quo_origins_parse(const char *text, struct quo_origins *ret, cha
     return QUO_OK;
 }
 
-struct quo_slice quo_origins_of_page(const struct quo_http_request *request)
+struct quo_slice quo_request_allowed_origin(const struct quo_http_request *request)
 {
     const struct quo_origins *origins = request->origins;
     const struct quo_http_header *its;
@@ -85,7 +85,7 @@ static bool needs_no_preflight(const struct quo_http_request *request)
                                         "text/plain"};
     const struct quo_http_header *type = quo_request_header(request, "content-type");
 
-    if (!quo_slice_is(request->method, "POST"))
+    if (!quo_slice_equals_string(request->method, "POST"))
         return false;
     for (size_t i = 0; i < QUO_COUNT(types) && type != NULL; i++) {
         if (quo_is_media_type(type->value, types[i]))
@@ -129,16 +129,16 @@ bool quo_cross_site_check(const struct quo_http_request *request, struct quo_pro
     const struct quo_http_header *site = quo_request_header(request, "sec-fetch-site");
     const struct quo_http_header *origin = quo_request_header(request, "origin");
 
-    if (quo_origins_of_page(request).len > 0)
+    if (quo_request_allowed_origin(request).len > 0)
         return true;
     if (site != NULL) {
-        const bool is_same_site = quo_slice_is(site->value, "same-site");
+        const bool is_same_site = quo_slice_equals_string(site->value, "same-site");
 
-        if (quo_slice_is(site->value, "cross-site") ||
+        if (quo_slice_equals_string(site->value, "cross-site") ||
             (is_same_site && needs_no_preflight(request)))
             return refuse_cross_site("Sec-Fetch-Site", site->value, problem);
-        if (is_same_site || quo_slice_is(site->value, "same-origin") ||
-            quo_slice_is(site->value, "none"))
+        if (is_same_site || quo_slice_equals_string(site->value, "same-origin") ||
+            quo_slice_equals_string(site->value, "none"))
             return true;
     }
     if (origin == NULL || !needs_no_preflight(request) || is_own_origin(request, origin->value))

@@ -24,7 +24,7 @@ enum quo_status quo_origins_parse(const char *text, struct quo_origins *ret, cha
 
 /* Returns the origin of the page that sent the request if it is in request->origins, from which the
  * result is borrowed. Otherwise returns an empty slice. */
-struct quo_slice quo_origins_of_page(const struct quo_http_request *request);
+struct quo_slice quo_request_allowed_origin(const struct quo_http_request *request);
 
 /* This pure check stops cross-site request forgery (CSRF), in which a web page makes its visitor's
  * browser send a write. Without access rules anybody who reaches the proxy may write, and a browser

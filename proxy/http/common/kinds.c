@@ -5,7 +5,7 @@ static bool has_only_blind_writes(const struct quo_namespace *ns)
     return ns->kind == QUO_KIND_LWW || ns->kind == QUO_KIND_CRDT;
 }
 
-bool quo_kinds_needs_consensus(const struct quo_parsed *parsed)
+bool quo_kinds_write_needs_consensus(const struct quo_parsed *parsed)
 {
     return parsed->write.condition != QUO_CONDITION_NONE || parsed->write.has_opid ||
            parsed->method == QUO_METHOD_PATCH || parsed->route == QUO_ROUTE_ADD;
@@ -26,7 +26,7 @@ bool quo_kinds_check_write(const struct quo_parsed *parsed, struct quo_problem *
     const struct quo_namespace *ns = parsed->ns;
 
     if (has_only_blind_writes(ns)) {
-        if (!quo_kinds_needs_consensus(parsed))
+        if (!quo_kinds_write_needs_consensus(parsed))
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "The write %s, but in namespace %s, of kind %s, writes do not read the "
@@ -52,7 +52,7 @@ bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_pro
                         "level %s with w=%u and dw=%u is below its quorum of %u. Leave out the "
                         "level and numbers, or ask for strong or all.",
                         ns->name, quo_level_name(want->level), want->w, want->dw, ns->ws);
-    if (!quo_kinds_needs_consensus(parsed))
+    if (!quo_kinds_write_needs_consensus(parsed))
         return true;
     return QUO_FAIL(
         problem, QUO_PROBLEM_KIND_MISMATCH,
@@ -96,7 +96,7 @@ bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *pro
                     "This write takes no else: %s. Leave out else and within.", need);
 }
 
-bool quo_kinds_check_operation(const struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_kinds_check_operation_id(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     if (parsed->operation.is_blind) {
         if (parsed->route != QUO_ROUTE_RESOLVE)
@@ -132,7 +132,7 @@ bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route)
     return is_counter && ns->kind == QUO_KIND_CRDT;
 }
 
-enum quo_collection quo_route_collection(enum quo_route route)
+enum quo_collection quo_route_collection_type(enum quo_route route)
 {
     const bool is_timeline =
         route == QUO_ROUTE_TIMELINE || route == QUO_ROUTE_ENTRY || route == QUO_ROUTE_TIMELINES;
@@ -143,7 +143,7 @@ enum quo_collection quo_route_collection(enum quo_route route)
 bool quo_collection_check_kind(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     const struct quo_namespace *ns = parsed->ns;
-    const bool is_timeline = quo_route_collection(parsed->route) == QUO_COLLECTION_TIMELINE;
+    const bool is_timeline = quo_route_collection_type(parsed->route) == QUO_COLLECTION_TIMELINE;
 
     if (ns->kind == QUO_KIND_CRDT)
         return true;

@@ -21,38 +21,39 @@ static void put_text_or_base64(struct quo_json_writer *w, const char *text, cons
                                struct quo_slice bytes)
 {
     if (quo_utf8_is_valid(bytes))
-        quo_json_bytes(w, text, bytes);
+        quo_json_utf8(w, text, bytes);
     else
         quo_json_base64(w, base64, bytes);
 }
 
-void quo_value_put_write(struct quo_json_writer *w, struct quo_slice key,
-                         const struct quo_record *record, uint64_t expires_ms)
+void quo_value_put_as_batch_line(struct quo_json_writer *w, struct quo_slice key,
+                                 const struct quo_record *record, uint64_t expires_ms)
 {
     put_text_or_base64(w, "key", "key-base64", key);
-    if (record->content_type.len > 0 && !quo_slice_is(record->content_type, ANY_TYPE))
-        quo_json_any(w, "content-type", record->content_type);
-    quo_json_moment(w, "expires", expires_ms);
+    if (record->content_type.len > 0 && !quo_slice_equals_string(record->content_type, ANY_TYPE))
+        quo_json_bytes_as_text(w, "content-type", record->content_type);
+    quo_json_timestamp(w, "expires", expires_ms);
     put_text_or_base64(w, "value", "base64", record->value);
 }
 
-void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
-                   struct quo_slice bytes, bool as_bytes)
+void quo_value_put_json_members(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
+                                struct quo_slice bytes, bool as_bytes)
 {
     struct quo_record record;
 
     quo_json_number(w, "size", len);
-    quo_json_moment(w, "expires", expires_ms);
-    if (!quo_value_is_shown(len, bytes) || quo_record_decode(bytes, &record) != QUO_OK)
+    quo_json_timestamp(w, "expires", expires_ms);
+    if (!quo_value_is_shown_in_page(len, bytes) || quo_record_decode(bytes, &record) != QUO_OK)
         return;
-    quo_json_any(w, "content-type",
-                 record.content_type.len > 0 ? record.content_type : quo_slice_of(ANY_TYPE));
+    quo_json_bytes_as_text(w, "content-type",
+                           record.content_type.len > 0 ? record.content_type
+                                                       : quo_slice_of(ANY_TYPE));
     if (!as_bytes && is_json_value(&record)) {
         quo_json_string(w, "encoding", "json");
-        quo_json_raw(w, "value", quo_json_text(record.value));
+        quo_json_raw(w, "value", quo_json_strip_bom(record.value));
         return;
     }
     const bool is_text = quo_utf8_is_valid(record.value);
     quo_json_string(w, "encoding", is_text ? "text" : "base64");
-    (is_text ? quo_json_bytes : quo_json_base64)(w, "value", record.value);
+    (is_text ? quo_json_utf8 : quo_json_base64)(w, "value", record.value);
 }

@@ -14,7 +14,7 @@
 
 /* Returns whether a page shows a value of `len` bytes. It does if the record came with the page and
  * the value is short enough; a client reads longer values separately. */
-static inline bool quo_value_is_shown(uint32_t len, struct quo_slice record)
+static inline bool quo_value_is_shown_in_page(uint32_t len, struct quo_slice record)
 {
     return len <= QUO_PAGE_VALUE_MAX && record.len > 0;
 }
@@ -22,11 +22,11 @@ static inline bool quo_value_is_shown(uint32_t len, struct quo_slice record)
 /* Writes the members size and expires and, if the value is shown, content-type, encoding and value.
  * `bytes` is the encoded record. With `as_bytes` the value is never embedded as JSON, which would
  * lose the whitespace around it. */
-void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
-                   struct quo_slice bytes, bool as_bytes);
+void quo_value_put_json_members(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
+                                struct quo_slice bytes, bool as_bytes);
 /* Writes the members of a batch line that would put this record, except for op and ns. */
-void quo_value_put_write(struct quo_json_writer *w, struct quo_slice key,
-                         const struct quo_record *record, uint64_t expires_ms);
+void quo_value_put_as_batch_line(struct quo_json_writer *w, struct quo_slice key,
+                                 const struct quo_record *record, uint64_t expires_ms);
 
 /* The ETag of an answer that is made of many records: a hash of what it shows, so that it is the
  * same from every proxy. Pure.
@@ -36,18 +36,18 @@ struct quo_page_tag {
     XXH3_state_t state;
 };
 
-static inline void quo_page_tag_begin(struct quo_page_tag *tag)
+static inline void quo_page_etag_begin(struct quo_page_tag *tag)
 {
     XXH3_128bits_reset(&tag->state);
 }
 
 /* Requires that the boundaries between the pieces can be told from their content. */
-static inline void quo_page_tag_add(struct quo_page_tag *tag, const void *bytes, size_t len)
+static inline void quo_page_etag_add(struct quo_page_tag *tag, const void *bytes, size_t len)
 {
     XXH3_128bits_update(&tag->state, bytes, len);
 }
 
-static inline struct quo_version quo_page_tag_end(const struct quo_page_tag *tag)
+static inline struct quo_version quo_page_etag_end(const struct quo_page_tag *tag)
 {
     const XXH128_hash_t hash = XXH3_128bits_digest(&tag->state);
 

@@ -42,7 +42,7 @@ bool quo_request_parse_key(struct quo_parsed *ret, struct quo_problem *problem)
     return true;
 }
 
-bool quo_request_check_name(const struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_request_check_name_length(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     return parsed->key_len <= QUO_COLLECTION_NAME_MAX ||
            QUO_FAIL_FOR_SIZE(problem, parsed->key_len, QUO_COLLECTION_NAME_MAX,
@@ -56,7 +56,7 @@ bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_p
                                 struct quo_entry_id *ret, struct quo_problem *problem)
 {
     return !quo_query_has(query, parameter) || quo_entry_id_parse(query->values[parameter], ret) ||
-           quo_query_refuse(query, parameter, "the id of an entry was expected", problem);
+           quo_query_refuse_value(query, parameter, "the id of an entry was expected", problem);
 }
 
 static bool parse_consistency(const struct quo_http_request *request,
@@ -66,7 +66,7 @@ static bool parse_consistency(const struct quo_http_request *request,
     const struct quo_http_header *header = quo_request_header(request, "consistency");
     struct quo_ask from_header;
 
-    if (!quo_ask_of_query(query, ret, problem))
+    if (!quo_ask_parse_query(query, ret, problem))
         return false;
     if (quo_period_is_given(request->period) &&
         quo_method_is_write(quo_method_parse(request->method)))
@@ -77,7 +77,7 @@ static bool parse_consistency(const struct quo_http_request *request,
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Consistency is given twice.");
     if (!quo_ask_parse_header(header->value, &from_header, problem))
         return false;
-    if (!quo_ask_is_nothing(ret) && !quo_ask_equal(ret, &from_header))
+    if (!quo_ask_is_empty(ret) && !quo_ask_equal(ret, &from_header))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                         "The Consistency header and the query string say different things; "
                         "use one of them.");
@@ -123,8 +123,8 @@ static bool parse_snapshot_id(const struct quo_query_string *query, struct quo_a
     meant.timeout_ms = ask->timeout_ms;
     if (!quo_version_parse((const char *)id.data, id.len, &meant.snapshot) ||
         quo_version_is_none(meant.snapshot))
-        return quo_query_refuse(query, QUO_PARAMETER_SNAPSHOT,
-                                "an id from POST /v1/snapshots was expected", problem);
+        return quo_query_refuse_value(query, QUO_PARAMETER_SNAPSHOT,
+                                      "an id from POST /v1/snapshots was expected", problem);
     if (quo_query_has(query, QUO_PARAMETER_WAIT))
         return QUO_FAIL(
             problem, QUO_PROBLEM_BAD_QUERY,
@@ -139,8 +139,8 @@ static bool parse_snapshot_id(const struct quo_query_string *query, struct quo_a
     return true;
 }
 
-bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_parsed *parsed,
-                           struct quo_problem *problem)
+bool quo_request_parse_options(const struct quo_query_string *query, struct quo_parsed *parsed,
+                               struct quo_problem *problem)
 {
     return parse_consistency(parsed->request, query, &parsed->ask, problem) &&
            check_ttl(parsed, problem) &&
@@ -151,14 +151,14 @@ bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_pars
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
                                struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (!quo_ask_of_query(query, &parsed->ask, problem))
+    if (!quo_ask_parse_query(query, &parsed->ask, problem))
         return false;
     if (parsed->ask.timeout_ms == 0)
         parsed->ask.timeout_ms = default_ms;
     return true;
 }
 
-bool quo_request_resolve_scan(struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_request_set_scan_consistency(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     char why[256];
 
@@ -167,7 +167,8 @@ bool quo_request_resolve_scan(struct quo_parsed *parsed, struct quo_problem *pro
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_problem *problem)
+bool quo_request_resolve_times(struct quo_parsed *parsed, uint64_t now_ms,
+                               struct quo_problem *problem)
 {
     const uint64_t expires_ms = parsed->ask.expires_ms;
 
@@ -226,7 +227,7 @@ static enum quo_request_type service_request_type(const struct quo_parsed *parse
     }
 }
 
-struct quo_request quo_request_submission(const struct quo_parsed *parsed, struct quo_slice body)
+struct quo_request quo_request_from_parsed(const struct quo_parsed *parsed, struct quo_slice body)
 {
     enum quo_request_type type = service_request_type(parsed);
     struct quo_request ret = {
@@ -240,7 +241,7 @@ struct quo_request quo_request_submission(const struct quo_parsed *parsed, struc
     if (type == QUO_REQUEST_PUT)
         ret.write.value = body;
     else if (type == QUO_REQUEST_PATCH)
-        ret.write.value = quo_json_text(body);
+        ret.write.value = quo_json_strip_bom(body);
     if (quo_counter_has_slots(parsed->ns, parsed->route)) {
         ret.collection = QUO_COLLECTION_COUNTER;
         ret.key = quo_slice(parsed->prefix, parsed->prefix_len);
@@ -284,7 +285,7 @@ static bool check_content_encoding(const struct quo_http_request *request,
 {
     const struct quo_http_header *encoding = quo_request_header(request, "content-encoding");
 
-    if (encoding != NULL && !quo_slice_is(encoding->value, "identity"))
+    if (encoding != NULL && !quo_slice_equals_string(encoding->value, "identity"))
         return QUO_FAIL(problem, QUO_PROBLEM_ENCODING_UNSUPPORTED,
                         "Content-Encoding %s is not kept with a value.",
                         QUO_QUOTE(encoding->value));

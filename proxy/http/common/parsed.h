@@ -82,7 +82,8 @@ struct quo_parsed {
  * once. Without any expiry, sets the namespace's default ttl. Also notes whether a requested
  * operation is old. Returns false with a BAD_QUERY problem if `expires` or an entry's id is too far
  * in the future. */
-bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_problem *problem);
+bool quo_request_resolve_times(struct quo_parsed *parsed, uint64_t now_ms,
+                               struct quo_problem *problem);
 
 /* Returns false with QUOTA_EXCEEDED if the request would add data to its namespace, which has a
  * quota and has used it up with these `bytes`. A write with an Idempotency-Key may have taken
@@ -91,7 +92,7 @@ bool quo_request_check_quota(struct quo_parsed *parsed, uint64_t bytes,
                              struct quo_problem *problem);
 
 /* Returns the service request for a parsed data request. It borrows from `parsed` and `body`. */
-struct quo_request quo_request_submission(const struct quo_parsed *parsed, struct quo_slice body);
+struct quo_request quo_request_from_parsed(const struct quo_parsed *parsed, struct quo_slice body);
 
 /* Helpers that the parsers of all features share */
 
@@ -100,14 +101,14 @@ bool quo_request_find_namespace(struct quo_parsed *ret, struct quo_problem *prob
 
 /* Sets `ask`: the consistency, time to live and snapshot. A request may give its consistency in
  * both the header and the query string if they agree. Returns false with the problem. */
-bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_parsed *parsed,
-                           struct quo_problem *problem);
+bool quo_request_parse_options(const struct quo_query_string *query, struct quo_parsed *parsed,
+                               struct quo_problem *problem);
 
 /* Sets key and key_len. Returns false with the problem. */
 bool quo_request_parse_key(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* Checks the length of a key that names a collection. Returns false with KEY_TOO_LONG. */
-bool quo_request_check_name(const struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_request_check_name_length(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Reads a parameter, if it is given. Returns false with BAD_QUERY. */
 bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_parameter parameter,
@@ -118,7 +119,7 @@ bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t de
                                struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Sets the consistency of a read of many records. Returns false with BAD_CONSISTENCY. */
-bool quo_request_resolve_scan(struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_request_set_scan_consistency(struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* If-Match and If-None-Match on writes (RFC 9110 section 13.1) */
 
@@ -146,7 +147,7 @@ uint64_t quo_idempotency_digest(const struct quo_parsed *parsed, struct quo_slic
 
 /* Whether a write can only be decided by consensus, whatever the namespace: it has a condition or
  * an Idempotency-Key, or depends on the value that is there. */
-bool quo_kinds_needs_consensus(const struct quo_parsed *parsed);
+bool quo_kinds_write_needs_consensus(const struct quo_parsed *parsed);
 
 /* Checks a write once its conditions and its key are parsed, before its consistency is known.
  * Returns true, or false with a KIND_MISMATCH or IDEMPOTENCY_KEY_REQUIRED problem. */
@@ -161,7 +162,7 @@ bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *pro
 
 /* Checks that the id of an operation that is looked up, or decided with RESOLVE, fits the namespace
  * and the route. Returns true, or false with KIND_MISMATCH. */
-bool quo_kinds_check_operation(const struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_kinds_check_operation_id(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks that the namespace's kind has counters. Returns true, or false with KIND_MISMATCH. */
 bool quo_kinds_check_counter(const struct quo_parsed *parsed, struct quo_problem *problem);
@@ -172,7 +173,7 @@ bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route)
 /* Returns false with KIND_MISMATCH if the request's namespace has no timelines and sets. */
 bool quo_collection_check_kind(const struct quo_parsed *parsed, struct quo_problem *problem);
 /* Returns the type of collection for a route of timelines or sets. */
-enum quo_collection quo_route_collection(enum quo_route route);
+enum quo_collection quo_route_collection_type(enum quo_route route);
 
 /* Checks of a write's body and of the headers that describe it */
 

@@ -22,7 +22,7 @@ const struct quo_problem_info *quo_problem_info(enum quo_problem_type type)
 enum quo_problem_type quo_problem_by_slug(struct quo_slice slug)
 {
     for (int type = QUO_PROBLEM_NONE + 1; type < QUO_PROBLEM_COUNT; type++) {
-        if (quo_slice_is(slug, registry[type].slug))
+        if (quo_slice_equals_string(slug, registry[type].slug))
             return (enum quo_problem_type)type;
     }
     return QUO_PROBLEM_NONE;
@@ -95,8 +95,8 @@ size_t quo_problem_render(const struct quo_problem *problem, const char *request
     const struct quo_problem_info *info = quo_problem_info(problem->type);
     struct quo_json_writer writer, *w = &writer;
 
-    quo_json_begin_in(w, out, QUO_PROBLEM_DOCUMENT_MAX);
-    quo_json_format(w, "type", "/problems/%s", info->slug);
+    quo_json_begin_in_buffer(w, out, QUO_PROBLEM_DOCUMENT_MAX);
+    quo_json_printf(w, "type", "/problems/%s", info->slug);
     quo_json_string(w, "title", problem->title != NULL ? problem->title : info->title);
     quo_json_signed(w, "status", info->status);
     quo_json_string(w, "detail", problem->detail);
@@ -110,11 +110,11 @@ size_t quo_problem_render(const struct quo_problem *problem, const char *request
     quo_json_string(w, "do", problem->advice != NULL ? problem->advice : info->advice);
     quo_json_string(w, "request_id", request_id);
     if (problem->has_value && problem->value_is_text)
-        quo_json_format(w, "value", "%" PRId64, problem->value);
+        quo_json_printf(w, "value", "%" PRId64, problem->value);
     else if (problem->has_value)
         quo_json_signed(w, "value", problem->value);
     if (problem->operation.len > 0)
-        quo_json_bytes(w, "operation", problem->operation);
+        quo_json_utf8(w, "operation", problem->operation);
     return quo_json_finish(w, "\n");
 }
 

@@ -44,7 +44,7 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)
 {
     for (int i = 0; i < QUO_PARAMETER_COUNT; i++) {
-        if (quo_slice_is(name, names[i])) {
+        if (quo_slice_equals_string(name, names[i])) {
             *ret = (enum quo_parameter)i;
             return true;
         }
@@ -74,7 +74,7 @@ static bool parse_name_value(struct quo_slice pair, unsigned allowed,
                              struct quo_query_string *query, struct quo_problem *problem)
 {
     struct quo_slice value = pair;
-    const struct quo_slice name = quo_slice_cut(&value, '=');
+    const struct quo_slice name = quo_slice_split_first(&value, '=');
     enum quo_parameter parameter;
 
     if (!quo_parameter_find(name, &parameter) || (allowed >> parameter & 1) == 0)
@@ -92,7 +92,7 @@ bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_s
 {
     ret->given = 0;
     while (text.len > 0) {
-        const struct quo_slice pair = quo_slice_cut(&text, '&');
+        const struct quo_slice pair = quo_slice_split_first(&text, '&');
 
         if (pair.len > 0 && !parse_name_value(pair, allowed, ret, problem))
             return false;
@@ -105,37 +105,38 @@ bool quo_query_parse_one(struct quo_slice text, enum quo_parameter parameter,
 {
     ret->given = 0;
     while (text.len > 0) {
-        const struct quo_slice pair = quo_slice_cut(&text, '&');
+        const struct quo_slice pair = quo_slice_split_first(&text, '&');
         struct quo_slice value = pair;
 
-        if (quo_slice_is(quo_slice_cut(&value, '='), names[parameter]) &&
+        if (quo_slice_equals_string(quo_slice_split_first(&value, '='), names[parameter]) &&
             !parse_name_value(pair, 1u << parameter, ret, problem))
             return false;
     }
     return true;
 }
 
-bool quo_query_refuse(const struct quo_query_string *query, enum quo_parameter parameter,
-                      const char *wanted, struct quo_problem *problem)
+bool quo_query_refuse_value(const struct quo_query_string *query, enum quo_parameter parameter,
+                            const char *wanted, struct quo_problem *problem)
 {
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY, "%s=%s is not valid: %s.", names[parameter],
                     QUO_QUOTE(query->values[parameter]), wanted);
 }
 
-bool quo_query_word(const struct quo_query_string *query, enum quo_parameter parameter,
-                    uint8_t *out, size_t size, struct quo_slice *ret, struct quo_problem *problem)
+bool quo_query_decode_value(const struct quo_query_string *query, enum quo_parameter parameter,
+                            uint8_t *out, size_t size, struct quo_slice *ret,
+                            struct quo_problem *problem)
 {
     const struct quo_slice value = query->values[parameter];
     size_t len, at;
 
     if (quo_percent_decode_form(value, out, size, &len, &at) != QUO_OK)
-        return quo_query_refuse(query, parameter, "it is too long or has a broken percent-escape",
-                                problem);
+        return quo_query_refuse_value(query, parameter,
+                                      "it is too long or has a broken percent-escape", problem);
     *ret = quo_slice(out, len);
     return true;
 }
 
-bool quo_query_number(struct quo_slice text, uint64_t *ret)
+bool quo_query_parse_number(struct quo_slice text, uint64_t *ret)
 {
     uint64_t value = 0;
 
@@ -152,14 +153,14 @@ bool quo_query_number(struct quo_slice text, uint64_t *ret)
     return text.len > 0;
 }
 
-bool quo_query_switch(const struct quo_query_string *query, enum quo_parameter parameter, bool *ret,
-                      struct quo_problem *problem)
+bool quo_query_parse_bool(const struct quo_query_string *query, enum quo_parameter parameter,
+                          bool *ret, struct quo_problem *problem)
 {
     if (!quo_query_has(query, parameter))
         return true;
-    *ret = quo_slice_is(query->values[parameter], "1");
-    return *ret || quo_slice_is(query->values[parameter], "0") ||
-           quo_query_refuse(query, parameter, "1 or 0 was expected", problem);
+    *ret = quo_slice_equals_string(query->values[parameter], "1");
+    return *ret || quo_slice_equals_string(query->values[parameter], "0") ||
+           quo_query_refuse_value(query, parameter, "1 or 0 was expected", problem);
 }
 
 #define LIMIT_DIGITS_MAX 32u
@@ -172,14 +173,14 @@ static bool parse_limit(const struct quo_query_string *query, struct quo_paging 
     char wanted[64];
     uint64_t limit;
 
-    if (!quo_query_word(query, QUO_PARAMETER_LIMIT, digits, sizeof digits, &text, problem))
+    if (!quo_query_decode_value(query, QUO_PARAMETER_LIMIT, digits, sizeof digits, &text, problem))
         return false;
-    if (quo_query_number(text, &limit) && limit >= 1 && limit <= QUO_SCAN_COUNT_MAX) {
+    if (quo_query_parse_number(text, &limit) && limit >= 1 && limit <= QUO_SCAN_COUNT_MAX) {
         paging->limit = (uint32_t)limit;
         return true;
     }
     snprintf(wanted, sizeof wanted, "a number from 1 to %u was expected", QUO_SCAN_COUNT_MAX);
-    return quo_query_refuse(query, QUO_PARAMETER_LIMIT, wanted, problem);
+    return quo_query_refuse_value(query, QUO_PARAMETER_LIMIT, wanted, problem);
 }
 
 static bool parse_prefix(struct quo_slice text, struct quo_paging *paging,
@@ -209,8 +210,8 @@ static struct quo_slice value_or_empty(const struct quo_query_string *query,
     return quo_query_has(query, parameter) ? query->values[parameter] : quo_slice(NULL, 0);
 }
 
-bool quo_paging_of_query(const struct quo_query_string *query, struct quo_paging *ret,
-                         struct quo_problem *problem)
+bool quo_paging_parse_query(const struct quo_query_string *query, struct quo_paging *ret,
+                            struct quo_problem *problem)
 {
     ret->limit = QUO_PAGE_DEFAULT;
     ret->cursor = value_or_empty(query, QUO_PARAMETER_CURSOR);
@@ -220,13 +221,15 @@ bool quo_paging_of_query(const struct quo_query_string *query, struct quo_paging
     return parse_prefix(value_or_empty(query, QUO_PARAMETER_PREFIX), ret, problem);
 }
 
-bool quo_paging_values(const struct quo_query_string *query, bool *ret_values, bool *ret_bytes,
-                       struct quo_problem *problem)
+bool quo_paging_parse_values_option(const struct quo_query_string *query, bool *ret_values,
+                                    bool *ret_bytes, struct quo_problem *problem)
 {
     const struct quo_slice text = value_or_empty(query, QUO_PARAMETER_VALUES);
 
-    *ret_bytes = quo_slice_is(text, "bytes");
-    *ret_values = *ret_bytes || quo_slice_is(text, "1");
-    return !quo_query_has(query, QUO_PARAMETER_VALUES) || *ret_values || quo_slice_is(text, "0") ||
-           quo_query_refuse(query, QUO_PARAMETER_VALUES, "1, bytes or 0 was expected", problem);
+    *ret_bytes = quo_slice_equals_string(text, "bytes");
+    *ret_values = *ret_bytes || quo_slice_equals_string(text, "1");
+    return !quo_query_has(query, QUO_PARAMETER_VALUES) || *ret_values ||
+           quo_slice_equals_string(text, "0") ||
+           quo_query_refuse_value(query, QUO_PARAMETER_VALUES, "1, bytes or 0 was expected",
+                                  problem);
 }

@@ -82,19 +82,20 @@ static inline bool quo_query_has(const struct quo_query_string *query, enum quo_
 
 /* Decodes the value of a parameter, which must be given. `size` must be enough for every valid
  * value. Returns false with a BAD_QUERY problem. */
-bool quo_query_word(const struct quo_query_string *query, enum quo_parameter parameter,
-                    uint8_t *out, size_t size, struct quo_slice *ret, struct quo_problem *problem);
+bool quo_query_decode_value(const struct quo_query_string *query, enum quo_parameter parameter,
+                            uint8_t *out, size_t size, struct quo_slice *ret,
+                            struct quo_problem *problem);
 
 /* Refuses a value: "NAME=VALUE is not valid: WANTED." Returns false. */
-bool quo_query_refuse(const struct quo_query_string *query, enum quo_parameter parameter,
-                      const char *wanted, struct quo_problem *problem);
+bool quo_query_refuse_value(const struct quo_query_string *query, enum quo_parameter parameter,
+                            const char *wanted, struct quo_problem *problem);
 
 /* Parses decimal digits, saturating at UINT64_MAX. Returns false for any other text. */
-bool quo_query_number(struct quo_slice text, uint64_t *ret);
+bool quo_query_parse_number(struct quo_slice text, uint64_t *ret);
 
 /* Reads 1 or 0, if the parameter is given. Returns false with a BAD_QUERY problem. */
-bool quo_query_switch(const struct quo_query_string *query, enum quo_parameter parameter, bool *ret,
-                      struct quo_problem *problem);
+bool quo_query_parse_bool(const struct quo_query_string *query, enum quo_parameter parameter,
+                          bool *ret, struct quo_problem *problem);
 
 /* The query parameters of a request for a page, apart from its consistency. For example:
  *
@@ -110,12 +111,12 @@ struct quo_paging {
 
 /* Reads the paging parameters of a query. Returns true with *ret, or false with BAD_QUERY or, for
  * the prefix, BAD_KEY. */
-bool quo_paging_of_query(const struct quo_query_string *query, struct quo_paging *ret,
-                         struct quo_problem *problem);
+bool quo_paging_parse_query(const struct quo_query_string *query, struct quo_paging *ret,
+                            struct quo_problem *problem);
 
 /* Reads `values`, if it is given: "1" for values as they are easiest to read, "bytes" for values as
  * text or base64, "0" for none. Returns false with a BAD_QUERY problem. */
-bool quo_paging_values(const struct quo_query_string *query, bool *ret_values, bool *ret_bytes,
-                       struct quo_problem *problem);
+bool quo_paging_parse_values_option(const struct quo_query_string *query, bool *ret_values,
+                                    bool *ret_bytes, struct quo_problem *problem);
 
 #endif

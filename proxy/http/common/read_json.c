@@ -5,11 +5,11 @@
 
 #include "proxy/text/json/text.h"
 
-bool quo_json_body_check(struct quo_slice text, const char *what, struct quo_problem *problem)
+bool quo_json_check_unicode(struct quo_slice text, const char *what, struct quo_problem *problem)
 {
     struct quo_json_fault fault;
 
-    if (quo_json_text_check(text, &fault))
+    if (quo_json_check_strings(text, &fault))
         return true;
     if (fault.name.len > 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
@@ -90,9 +90,9 @@ bool quo_json_body_read(struct quo_slice text, struct quo_json_reader *reader)
         .yajl_start_array = on_list_begin,
         .yajl_end_array = on_list_end,
     };
-    const struct quo_slice document = quo_json_text(text);
+    const struct quo_slice document = quo_json_strip_bom(text);
 
-    if (!quo_json_body_check(text, reader->what, reader->problem))
+    if (!quo_json_check_unicode(text, reader->what, reader->problem))
         return false;
     yajl_handle handle = yajl_alloc(&callbacks, NULL, reader);
     if (handle == NULL)
@@ -125,7 +125,8 @@ static bool on_list_token(struct quo_json_reader *reader, enum quo_json_part par
     list->last = part;
     if (part == QUO_JSON_PART_TEXT && in_list)
         return list->take(list->context, text, reader->problem);
-    return (part == QUO_JSON_PART_NAME && last == 0 && quo_slice_is(text, list->member)) ||
+    return (part == QUO_JSON_PART_NAME && last == 0 &&
+            quo_slice_equals_string(text, list->member)) ||
            (part == QUO_JSON_PART_LIST && last == QUO_JSON_PART_NAME) ||
            part == QUO_JSON_PART_LIST_END || QUO_JSON_FAIL(reader, "%s", reader->wanted);
 }
@@ -146,7 +147,7 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
            (list.last != 0 || QUO_JSON_FAIL(&list.reader, "%s", wanted));
 }
 
-bool quo_may_be_json(const struct quo_http_request *request)
+bool quo_content_type_may_be_json(const struct quo_http_request *request)
 {
     static const char *const types[] = {
         "application/json",
@@ -171,20 +172,20 @@ bool quo_may_be_json(const struct quo_http_request *request)
     return false;
 }
 
-bool quo_json_type_check(const struct quo_http_request *request, const char *what,
-                         struct quo_problem *problem)
+bool quo_json_check_content_type(const struct quo_http_request *request, const char *what,
+                                 struct quo_problem *problem)
 {
-    if (quo_may_be_json(request))
+    if (quo_content_type_may_be_json(request))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_BODY_TYPE_UNSUPPORTED,
                     "The Content-Type of %s is %s, and it takes JSON only.", what,
                     QUO_QUOTE(quo_request_header(request, "content-type")->value));
 }
 
-bool quo_json_size_check(const struct quo_http_request *request, const char *what, uint32_t max,
-                         struct quo_problem *problem)
+bool quo_json_check_type_and_size(const struct quo_http_request *request, const char *what,
+                                  uint32_t max, struct quo_problem *problem)
 {
-    return quo_json_type_check(request, what, problem) &&
+    return quo_json_check_content_type(request, what, problem) &&
            (request->body.len <= max ||
             QUO_FAIL_FOR_SIZE(problem, request->body.len, max, QUO_PROBLEM_VALUE_TOO_LARGE,
                               "The body has %zu bytes; %s allows at most %u.", request->body.len,

@@ -38,7 +38,7 @@ struct quo_json_reader {
              (reader)->what, __VA_ARGS__)
 
 /* Checks that all strings in a JSON text are valid Unicode. Returns false with BAD_BODY. */
-bool quo_json_body_check(struct quo_slice text, const char *what, struct quo_problem *problem);
+bool quo_json_check_unicode(struct quo_slice text, const char *what, struct quo_problem *problem);
 
 /* Reads a text that is one whole object. Returns false with the problem: that of `take`, BAD_BODY,
  * or OVERLOADED when out of memory. */
@@ -59,14 +59,14 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
 
 /* Returns whether the Content-Type is compatible with JSON. A missing one is; one that names
  * another format, such as text/xml or a JSON Patch, is not. */
-bool quo_may_be_json(const struct quo_http_request *request);
+bool quo_content_type_may_be_json(const struct quo_http_request *request);
 
 /* Checks this for a request that messages call `what`. Returns false with BODY_TYPE_UNSUPPORTED. */
-bool quo_json_type_check(const struct quo_http_request *request, const char *what,
-                         struct quo_problem *problem);
+bool quo_json_check_content_type(const struct quo_http_request *request, const char *what,
+                                 struct quo_problem *problem);
 
 /* Checks the type, and also fails with VALUE_TOO_LARGE if the body exceeds `max` bytes. */
-bool quo_json_size_check(const struct quo_http_request *request, const char *what, uint32_t max,
-                         struct quo_problem *problem);
+bool quo_json_check_type_and_size(const struct quo_http_request *request, const char *what,
+                                  uint32_t max, struct quo_problem *problem);
 
 #endif

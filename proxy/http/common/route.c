@@ -31,7 +31,7 @@ static const struct {
 enum quo_method quo_method_parse(struct quo_slice name)
 {
     for (size_t i = 0; i < QUO_COUNT(methods); i++) {
-        if (quo_slice_is(name, methods[i].name))
+        if (quo_slice_equals_string(name, methods[i].name))
             return methods[i].method;
     }
     return QUO_METHOD_OTHER;

@@ -2,8 +2,8 @@
 
 #define HEADER "session-token"
 
-bool quo_session_add(struct quo_slice text, const struct quo_token_secret *secret,
-                     struct quo_token *token, struct quo_problem *problem)
+bool quo_session_merge_token(struct quo_slice text, const struct quo_token_secret *secret,
+                             struct quo_token *token, struct quo_problem *problem)
 {
     struct quo_token one;
 
@@ -29,8 +29,8 @@ static bool merge_header_tokens(struct quo_slice line, const struct quo_token_se
                                 struct quo_token *token, struct quo_problem *problem)
 {
     do {
-        if (!quo_session_add(quo_slice_trim(quo_slice_cut(&line, ','), " \t"), secret, token,
-                             problem))
+        if (!quo_session_merge_token(quo_slice_trim(quo_slice_split_first(&line, ','), " \t"),
+                                     secret, token, problem))
             return false;
     } while (line.data != NULL);
     return true;

@@ -17,15 +17,15 @@ bool quo_session_parse(const struct quo_http_request *request,
                        struct quo_problem *problem);
 
 /* Merges the token of this text into *token. Returns false with the problem. */
-bool quo_session_add(struct quo_slice text, const struct quo_token_secret *secret,
-                     struct quo_token *token, struct quo_problem *problem);
+bool quo_session_merge_token(struct quo_slice text, const struct quo_token_secret *secret,
+                             struct quo_token *token, struct quo_problem *problem);
 
 /* Has the operation heed the token. */
-void quo_session_ask(const struct quo_token *token, struct quo_token_key key,
-                     struct quo_request *operation);
+void quo_session_apply_to_request(const struct quo_token *token, struct quo_token_key key,
+                                  struct quo_request *operation);
 
 /* Adds what its answer shows. */
-void quo_session_learn(struct quo_token *token, struct quo_token_key key,
-                       const struct quo_response *response);
+void quo_session_record_response(struct quo_token *token, struct quo_token_key key,
+                                 const struct quo_response *response);
 
 #endif

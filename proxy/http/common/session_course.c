@@ -10,8 +10,8 @@ static void require_durable_write(struct quo_consistency *want)
         want->dw = 1;
 }
 
-void quo_session_ask(const struct quo_token *token, struct quo_token_key key,
-                     struct quo_request *operation)
+void quo_session_apply_to_request(const struct quo_token *token, struct quo_token_key key,
+                                  struct quo_request *operation)
 {
     bool is_session = operation->consistency.level == QUO_LEVEL_SESSION ||
                       operation->consistency.fallback == QUO_LEVEL_SESSION;
@@ -32,8 +32,8 @@ void quo_session_ask(const struct quo_token *token, struct quo_token_key key,
     }
 }
 
-void quo_session_learn(struct quo_token *token, struct quo_token_key key,
-                       const struct quo_response *response)
+void quo_session_record_response(struct quo_token *token, struct quo_token_key key,
+                                 const struct quo_response *response)
 {
     const struct quo_receipt *receipt = &response->receipt;
     struct quo_version shown = receipt->version;

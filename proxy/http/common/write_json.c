@@ -40,13 +40,13 @@ void quo_json_begin(struct quo_json_writer *w, struct quo_text *text)
     quo_json_object(w, NULL);
 }
 
-void quo_json_begin_in(struct quo_json_writer *w, char *out, size_t size)
+void quo_json_begin_in_buffer(struct quo_json_writer *w, char *out, size_t size)
 {
     w->fixed = (struct quo_text){.data = out, .capacity = size};
     quo_json_begin(w, &w->fixed);
 }
 
-void quo_json_next(struct quo_json_writer *w, const char *ending)
+void quo_json_next_document(struct quo_json_writer *w, const char *ending)
 {
     quo_json_end(w);
     if (w->gen != NULL)
@@ -84,7 +84,7 @@ void quo_json_end(struct quo_json_writer *w)
     w->lists >>= 1;
 }
 
-void quo_json_bytes(struct quo_json_writer *w, const char *name, struct quo_slice text)
+void quo_json_utf8(struct quo_json_writer *w, const char *name, struct quo_slice text)
 {
     if (put_member_name(w, name))
         yajl_gen_string(w->gen, text.len > 0 ? text.data : (const uint8_t *)"", text.len);
@@ -93,12 +93,12 @@ void quo_json_bytes(struct quo_json_writer *w, const char *name, struct quo_slic
 void quo_json_string(struct quo_json_writer *w, const char *name, const char *text)
 {
     if (text != NULL)
-        quo_json_bytes(w, name, quo_slice_of(text));
+        quo_json_utf8(w, name, quo_slice_of(text));
     else
         quo_json_null(w, name);
 }
 
-void quo_json_format(struct quo_json_writer *w, const char *name, const char *format, ...)
+void quo_json_printf(struct quo_json_writer *w, const char *name, const char *format, ...)
 {
     char text[1024];
     va_list arguments;
@@ -144,27 +144,27 @@ void quo_json_base64(struct quo_json_writer *w, const char *name, struct quo_sli
     char *text = bytes.len <= QUO_KEY_MAX ? small : malloc(QUO_BASE64_SIZE(bytes.len));
 
     if (text != NULL)
-        quo_json_bytes(w, name, quo_slice(text, quo_base64_encode(bytes, text)));
+        quo_json_utf8(w, name, quo_slice(text, quo_base64_encode(bytes, text)));
     else
         w->text->failed = true;
     if (text != small)
         free(text);
 }
 
-void quo_json_any(struct quo_json_writer *w, const char *name, struct quo_slice bytes)
+void quo_json_bytes_as_text(struct quo_json_writer *w, const char *name, struct quo_slice bytes)
 {
     char text[2 * QUO_MAX(QUO_ELEMENT_MAX, QUO_CONTENT_TYPE_MAX)];
 
     QUO_REQUIRE(bytes.len <= sizeof text / 2);
-    quo_json_bytes(w, name, quo_slice(text, quo_utf8_of_any(bytes, text)));
+    quo_json_utf8(w, name, quo_slice(text, quo_utf8_from_utf8_or_latin1(bytes, text)));
 }
 
-void quo_json_percent(struct quo_json_writer *w, const char *name, struct quo_slice key)
+void quo_json_percent_encoded(struct quo_json_writer *w, const char *name, struct quo_slice key)
 {
     char text[3 * QUO_KEY_MAX];
 
     QUO_REQUIRE(key.len <= QUO_KEY_MAX);
-    quo_json_bytes(w, name, quo_slice(text, quo_percent_encode(key, text)));
+    quo_json_utf8(w, name, quo_slice(text, quo_percent_encode(key, text)));
 }
 
 void quo_json_etag(struct quo_json_writer *w, const char *name, struct quo_version version)
@@ -175,7 +175,7 @@ void quo_json_etag(struct quo_json_writer *w, const char *name, struct quo_versi
     quo_json_string(w, name, text);
 }
 
-void quo_json_moment(struct quo_json_writer *w, const char *name, uint64_t ms)
+void quo_json_timestamp(struct quo_json_writer *w, const char *name, uint64_t ms)
 {
     char text[QUO_MOMENT_SIZE + 1];
 

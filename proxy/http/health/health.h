@@ -60,11 +60,11 @@ struct quo_http_sources {
 
 /* Returns the highest count of partitions without a quorum among the loops. Any thread may call it.
  */
-uint64_t quo_http_lacking(const struct quo_http_sources *sources);
+uint64_t quo_http_count_without_quorum(const struct quo_http_sources *sources);
 /* Does the same for each combination of replica count and quorum, and so for each namespace. */
-void quo_http_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret);
+void quo_http_get_quorum_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret);
 /* Returns in how many partitions nodes refuse the proxy's map, as the highest count of any loop. */
-uint64_t quo_http_map_refused(const struct quo_http_sources *sources);
+uint64_t quo_http_count_map_refusals(const struct quo_http_sources *sources);
 
 /* The results of the proxy's audit of its own answers against the guarantees of their levels. */
 struct quo_audit_report {
@@ -75,15 +75,15 @@ struct quo_audit_report {
     uint64_t behind;    /* The reads that missed a write. */
     uint64_t behind_us; /* The median age of the missed writes. */
 };
-struct quo_audit_report quo_http_promises(const struct quo_http_sources *sources);
+struct quo_audit_report quo_http_get_audit_report(const struct quo_http_sources *sources);
 
 /* Writes /metrics, summed over all loops. Any thread may call it, with its own map and env. */
-void quo_http_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
-                         struct quo_env *env, struct quo_text *text);
+void quo_http_render_metrics(const struct quo_http_sources *sources, const struct quo_map *map,
+                             struct quo_env *env, struct quo_text *text);
 /* Writes the additional metrics of a proxy with an access file. Any thread that may currently read
  * `access` can call it. */
-void quo_http_access_exposition(const struct quo_http_sources *sources,
-                                const struct quo_access *access, struct quo_text *text);
+void quo_http_render_access_metrics(const struct quo_http_sources *sources,
+                                    const struct quo_access *access, struct quo_text *text);
 
 /* The readiness functions tell whether the proxy can serve, and what else is wrong. Any thread may
  * call them. */
@@ -91,14 +91,15 @@ void quo_http_access_exposition(const struct quo_http_sources *sources,
 /* Writes the text of /readyz for a proxy that is not stopping, and returns whether it is ready.
  * With `needs_quorum`, every partition must have a quorum. `shows_names` allows naming namespaces,
  * which not everybody may know. `map` is the calling thread's. */
-bool quo_http_readiness(const struct quo_http_sources *sources, const struct quo_map *map,
-                        bool needs_quorum, bool shows_names, struct quo_env *env,
-                        struct quo_text *text);
+bool quo_http_render_readiness(const struct quo_http_sources *sources, const struct quo_map *map,
+                               bool needs_quorum, bool shows_names, struct quo_env *env,
+                               struct quo_text *text);
 
 /* Returns how many nodes' clocks differ from ours by more than replicas allow (QUO_SKEW_MAX_MS). If
  * any do, the outputs describe the one that differs most. */
-uint32_t quo_http_clocks_apart(const struct quo_http_sources *sources, const struct quo_map *map,
-                               struct quo_env *env, const char **ret_node, int64_t *ret_ahead_ms);
+uint32_t quo_http_count_skewed_clocks(const struct quo_http_sources *sources,
+                                      const struct quo_map *map, struct quo_env *env,
+                                      const char **ret_node, int64_t *ret_ahead_ms);
 
 /* The text that names the namespaces that lack a quorum */
 
@@ -107,8 +108,9 @@ uint32_t quo_http_clocks_apart(const struct quo_http_sources *sources, const str
 /* Writes the words that follow "4 partitions lack a quorum": " for namespace prices", " for
  * namespaces prices, rights and 3 others", or nothing if all namespaces are affected. Without
  * `shows_names` it gives only their number. Returns `out`. It is pure. */
-const char *quo_shortage_text(const struct quo_map *map, const struct quo_shortage *shortage,
-                              bool shows_names, char out[QUO_SHORTAGE_TEXT_MAX]);
+const char *quo_shortage_format_namespaces(const struct quo_map *map,
+                                           const struct quo_shortage *shortage, bool shows_names,
+                                           char out[QUO_SHORTAGE_TEXT_MAX]);
 
 /* The proxy caches the gauges that each storage node last reported. One loop asks all nodes
  * periodically for the whole proxy, and so does each request for the cluster's status.
@@ -125,15 +127,16 @@ struct quo_node_gauges {
 };
 
 /* Returns a gauge, or QUO_GAUGE_UNKNOWN if the node did not report it when it was last asked. */
-uint64_t quo_node_gauge(const struct quo_node_gauges *gauges, uint32_t node, enum quo_gauge gauge);
+uint64_t quo_node_gauges_get(const struct quo_node_gauges *gauges, uint32_t node,
+                             enum quo_gauge gauge);
 
 /* Asks the nodes of the service's map if it is time to. `gauges` outlives the service. */
-void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *service,
-                          const struct quo_map *map, uint64_t now_us);
+void quo_node_gauges_poll_if_due(struct quo_node_gauges *gauges, struct quo_service *service,
+                                 const struct quo_map *map, uint64_t now_us);
 
-/* Takes in the answers to quo_gauges_ask. */
-void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_survey_answer *answers,
-                          uint32_t count);
+/* Takes in the answers to quo_gauges_ask_nodes. */
+void quo_node_gauges_store_answers(struct quo_node_gauges *gauges,
+                                   const struct quo_survey_answer *answers, uint32_t count);
 
 /* These pure functions decide which nodes are reported as slow. One late answer means little on a
  * busy machine, so a node has to be late for a long time. Distance does not make a node late: its
@@ -161,10 +164,10 @@ struct quo_node_timings {
 /* Checks each node's latency against `way_us`, the last round-trip time of a message that had
  * nothing to wait for. In both, 0 means unknown or unreachable. A latency that has not changed
  * since the last check comes from no new answer, and does not count. */
-void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latency_us,
-                           const uint32_t *way_us, uint32_t count, uint64_t now_us);
+void quo_node_timings_detect_slow(struct quo_node_timings *pace, const uint32_t *latency_us,
+                                  const uint32_t *way_us, uint32_t count, uint64_t now_us);
 
-static inline bool quo_node_timings_is_slow(const struct quo_node_timings *pace, uint32_t node)
+static inline bool quo_node_is_slow(const struct quo_node_timings *pace, uint32_t node)
 {
     return pace->late[node] >= QUO_PACE_LOOKS;
 }
@@ -178,20 +181,21 @@ struct quo_sights {
 };
 
 /* Every loop must call this at least once a second. */
-void quo_sights_look(struct quo_sights *sights, const struct quo_service *service,
-                     const struct quo_map *map, uint64_t now_us);
+void quo_record_reachable_nodes(struct quo_sights *sights, const struct quo_service *service,
+                                const struct quo_map *map, uint64_t now_us);
 
 /* Returns for how many seconds no loop has reached the node. `began_us` is the proxy's start. */
-uint64_t quo_sights_silent_s(const struct quo_sights *sights, uint32_t node, uint64_t began_us,
-                             uint64_t now_us);
+uint64_t quo_node_unreachable_seconds(const struct quo_sights *sights, uint32_t node,
+                                      uint64_t began_us, uint64_t now_us);
 
 /* Updates `pace` with the latencies that the service's loop sees. Call it at least once a second.
  */
-void quo_http_view_pace(const struct quo_service *service, const struct quo_peers *nodes,
-                        const struct quo_map *map, uint64_t now_us, struct quo_node_timings *pace);
+void quo_http_update_node_timings(const struct quo_service *service, const struct quo_peers *nodes,
+                                  const struct quo_map *map, uint64_t now_us,
+                                  struct quo_node_timings *pace);
 
 /* Writes the metrics for the gauges that nodes have reported. */
-void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
-                                struct quo_text *text);
+void quo_node_gauges_render_metrics(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                                    struct quo_text *text);
 
 #endif

@@ -26,7 +26,8 @@ struct place {
 #define HTTP(field) ((struct place){PART_HTTP, offsetof(struct quo_http_stats, field)})
 
 /* The counter `index` places after `place`, summed over the loops. */
-static uint64_t sum_loops(const struct quo_http_sources *sources, struct place place, size_t index)
+static uint64_t sum_counter_over_loops(const struct quo_http_sources *sources, struct place place,
+                                       size_t index)
 {
     uint64_t total = 0;
 
@@ -61,7 +62,8 @@ static void add_unlabelled_counters(const struct quo_http_sources *sources, stru
 {
     for (size_t i = 0; i < QUO_COUNT(counters); i++) {
         quo_metric_head(text, counters[i].metric, "counter", counters[i].help);
-        quo_metric_value(text, counters[i].metric, "", sum_loops(sources, counters[i].place, 0));
+        quo_metric_value(text, counters[i].metric, "",
+                         sum_counter_over_loops(sources, counters[i].place, 0));
     }
 }
 
@@ -111,7 +113,8 @@ static void add_verdict_counters(const struct quo_http_sources *sources, struct 
     for (int op = 0; op < 2; op++) {
         for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
             for (int verdict = QUO_VERDICT_FOUND; verdict < (int)QUO_VERDICTS; verdict++) {
-                uint64_t count = sum_loops(sources, SERVICE(verdicts[op][level]), (size_t)verdict);
+                uint64_t count =
+                    sum_counter_over_loops(sources, SERVICE(verdicts[op][level]), (size_t)verdict);
 
                 if (count == 0 && !is_verdict_possible(op == 1, level, verdict))
                     continue;
@@ -135,8 +138,9 @@ static void add_fallback_counters(const struct quo_http_sources *sources, struct
         for (int level = QUO_LEVEL_EVENTUAL; level < asked; level++) {
             snprintf(labels, sizeof labels, "asked=\"%s\",level=\"%s\"",
                      quo_level_name((enum quo_level)asked), quo_level_name((enum quo_level)level));
-            quo_metric_value(text, name, labels,
-                             sum_loops(sources, SERVICE(fallbacks[asked]), (size_t)level));
+            quo_metric_value(
+                text, name, labels,
+                sum_counter_over_loops(sources, SERVICE(fallbacks[asked]), (size_t)level));
         }
     }
 }
@@ -161,7 +165,7 @@ static void add_staleness_metrics(const struct quo_http_sources *sources, struct
     for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_BOUNDED; level++) {
         snprintf(labels, sizeof labels, "level=\"%s\"", quo_level_name((enum quo_level)level));
         quo_metric_value(text, current, labels,
-                         sum_loops(sources, SERVICE(not_behind), (size_t)level));
+                         sum_counter_over_loops(sources, SERVICE(not_behind), (size_t)level));
     }
 }
 
@@ -176,7 +180,8 @@ static void add_scan_metrics(const struct quo_http_sources *sources, struct quo_
     quo_metric_head(text, name, "counter", "Scans of a partition, by outcome.");
     for (size_t i = 0; i < QUO_COUNT(ends); i++) {
         snprintf(labels, sizeof labels, "verdict=\"%s\"", verdict_names[ends[i]]);
-        quo_metric_value(text, name, labels, sum_loops(sources, SERVICE(scan_verdicts), ends[i]));
+        quo_metric_value(text, name, labels,
+                         sum_counter_over_loops(sources, SERVICE(scan_verdicts), ends[i]));
     }
     quo_metric_head(text, duration, "histogram", "Time from the start of a scan to its result.");
     for (uint32_t i = 0; i < sources->loops; i++)
@@ -191,7 +196,7 @@ static void add_status_code_counters(const struct quo_http_sources *sources, str
 
     quo_metric_head(text, name, "counter", "Responses by status code.");
     for (int status = 100; status < 600; status++) {
-        uint64_t count = sum_loops(sources, HTTP(responses), (size_t)status);
+        uint64_t count = sum_counter_over_loops(sources, HTTP(responses), (size_t)status);
 
         if (count == 0)
             continue;
@@ -208,11 +213,12 @@ static void add_flood_counters(const struct quo_http_sources *sources, struct qu
     quo_metric_head(text, name, "counter", "HTTP/2 connections closed for a flood of frames.");
     for (int flood = QUO_FLOOD_NONE + 1; flood < QUO_FLOOD_COUNT; flood++) {
         snprintf(labels, sizeof labels, "kind=\"%s\"", quo_flood_name((enum quo_flood)flood));
-        quo_metric_value(text, name, labels, sum_loops(sources, HTTP(floods), (size_t)flood));
+        quo_metric_value(text, name, labels,
+                         sum_counter_over_loops(sources, HTTP(floods), (size_t)flood));
     }
 }
 
-uint64_t quo_http_lacking(const struct quo_http_sources *sources)
+uint64_t quo_http_count_without_quorum(const struct quo_http_sources *sources)
 {
     uint64_t most = 0;
 
@@ -221,9 +227,9 @@ uint64_t quo_http_lacking(const struct quo_http_sources *sources)
     return most;
 }
 
-void quo_http_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret)
+void quo_http_get_quorum_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret)
 {
-    *ret = (struct quo_shortage){.partitions = (uint32_t)quo_http_lacking(sources)};
+    *ret = (struct quo_shortage){.partitions = (uint32_t)quo_http_count_without_quorum(sources)};
     for (uint32_t i = 0; i < sources->loops; i++) {
         for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
             for (uint8_t need = 1; need <= QUO_REPLICAS_MAX; need++) {
@@ -247,24 +253,24 @@ static uint64_t histogram_median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS]
     return quo_histogram_bounds_us[bucket];
 }
 
-struct quo_audit_report quo_http_promises(const struct quo_http_sources *sources)
+struct quo_audit_report quo_http_get_audit_report(const struct quo_http_sources *sources)
 {
     struct quo_audit_report ret = {
-        .checked = sum_loops(sources, SERVICE(audit_checked), 0),
-        .violations = sum_loops(sources, SERVICE(audit_violations), 0),
-        .current = sum_loops(sources, SERVICE(not_behind), QUO_LEVEL_EVENTUAL),
+        .checked = sum_counter_over_loops(sources, SERVICE(audit_checked), 0),
+        .violations = sum_counter_over_loops(sources, SERVICE(audit_violations), 0),
+        .current = sum_counter_over_loops(sources, SERVICE(not_behind), QUO_LEVEL_EVENTUAL),
     };
     uint64_t counts[QUO_HISTOGRAM_BUCKETS];
 
     for (size_t i = 0; i < QUO_HISTOGRAM_BUCKETS; i++) {
-        counts[i] = sum_loops(sources, SERVICE(behind[QUO_LEVEL_EVENTUAL].buckets), i);
+        counts[i] = sum_counter_over_loops(sources, SERVICE(behind[QUO_LEVEL_EVENTUAL].buckets), i);
         ret.behind += counts[i];
     }
     ret.behind_us = ret.behind > 0 ? histogram_median_us(counts, ret.behind) : 0;
     return ret;
 }
 
-uint64_t quo_http_map_refused(const struct quo_http_sources *sources)
+uint64_t quo_http_count_map_refusals(const struct quo_http_sources *sources)
 {
     uint64_t most = 0;
 
@@ -282,25 +288,25 @@ static void add_gauge(struct quo_text *text, const char *name, const char *help,
 static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_text *text)
 {
     /* The counts of ends are read before those of beginnings, so that no difference is negative. */
-    uint64_t closed = sum_loops(sources, HTTP(closed), 0);
-    uint64_t tls_closed = sum_loops(sources, HTTP(tls_closed), 0);
-    uint64_t ended = sum_loops(sources, HTTP(cancelled), 0);
+    uint64_t closed = sum_counter_over_loops(sources, HTTP(closed), 0);
+    uint64_t tls_closed = sum_counter_over_loops(sources, HTTP(tls_closed), 0);
+    uint64_t ended = sum_counter_over_loops(sources, HTTP(cancelled), 0);
 
     for (size_t status = 100; status < 600; status++)
-        ended += sum_loops(sources, HTTP(responses), status);
+        ended += sum_counter_over_loops(sources, HTTP(responses), status);
     add_gauge(text, "quo_http_connections", "Connections that are open.",
-              sum_loops(sources, HTTP(accepted), 0) - closed);
+              sum_counter_over_loops(sources, HTTP(accepted), 0) - closed);
     add_gauge(text, "quo_tls_connections", "Open connections that use TLS.",
-              sum_loops(sources, HTTP(tls_handshakes), 0) - tls_closed);
+              sum_counter_over_loops(sources, HTTP(tls_handshakes), 0) - tls_closed);
     add_gauge(text, "quo_http_requests_waiting", "Requests that are waiting for their response.",
-              sum_loops(sources, HTTP(requests), 0) - ended);
+              sum_counter_over_loops(sources, HTTP(requests), 0) - ended);
     add_gauge(text, "quo_partitions_lacking_quorum",
               "Partitions in which strong operations of some namespace would fail now.",
-              quo_http_lacking(sources));
+              quo_http_count_without_quorum(sources));
     add_gauge(text, "quo_partitions_refusing_map",
               "Partitions whose nodes have refused this proxy's cluster map: it needs the nodes' "
               "map and a restart.",
-              quo_http_map_refused(sources));
+              quo_http_count_map_refusals(sources));
     if (sources->tls != NULL)
         add_gauge(text, "quo_tls_certificate_expires_seconds",
                   "When the HTTPS certificate expires, in seconds since 1970.",
@@ -313,7 +319,7 @@ static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_
         add_gauge(text, "quo_links_certificate_expires_seconds",
                   "When this proxy's certificate for nodes and other proxies expires, in seconds "
                   "since 1970.",
-                  (uint64_t)quo_member_tls_expires(sources->links));
+                  (uint64_t)quo_member_tls_earliest_expiry(sources->links));
 }
 
 static void add_namespace_quorum_gauges(const struct quo_http_sources *sources,
@@ -323,14 +329,15 @@ static void add_namespace_quorum_gauges(const struct quo_http_sources *sources,
     struct quo_shortage shortage;
     char labels[QUO_NAME_MAX + 16];
 
-    quo_http_shortage(sources, &shortage);
+    quo_http_get_quorum_shortage(sources, &shortage);
     quo_metric_head(text, metric, "gauge",
                     "Partitions in which strong operations of the namespace would fail now.");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (quo_namespace_is_hidden(&map->namespaces[i]))
             continue;
         snprintf(labels, sizeof labels, "namespace=\"%s\"", map->namespaces[i].name);
-        quo_metric_value(text, metric, labels, quo_shortage_of(&shortage, &map->namespaces[i]));
+        quo_metric_value(text, metric, labels,
+                         quo_shortage_count_partitions(&shortage, &map->namespaces[i]));
     }
 }
 
@@ -363,7 +370,7 @@ static void add_node_link_gauges(const struct quo_http_sources *sources, const s
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0)
             quo_metric_value(text, "quo_node_up", format_node_labels(&map->nodes[i], labels),
-                             sum_loops(sources, SERVICE(node_up), i) > 0);
+                             sum_counter_over_loops(sources, SERVICE(node_up), i) > 0);
     }
 
     quo_metric_head(text, loops, "gauge",
@@ -371,7 +378,7 @@ static void add_node_link_gauges(const struct quo_http_sources *sources, const s
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0)
             quo_metric_value(text, loops, format_node_labels(&map->nodes[i], labels),
-                             sum_loops(sources, SERVICE(node_up), i));
+                             sum_counter_over_loops(sources, SERVICE(node_up), i));
     }
     quo_metric_head(text, clock, "gauge",
                     "By how much the storage node's clock is ahead of this proxy's, as of its last "
@@ -379,8 +386,9 @@ static void add_node_link_gauges(const struct quo_http_sources *sources, const s
     for (uint32_t i = 0; i < map->node_count; i++) {
         int64_t ahead_ms;
 
-        if (map->nodes[i].port != 0 && quo_node_clocks_ahead(sources->clocks, i, quo_wall_ms(env),
-                                                             quo_mono_us(env), &ahead_ms))
+        if (map->nodes[i].port != 0 &&
+            quo_node_clocks_get_offset(sources->clocks, i, quo_wall_ms(env), quo_mono_us(env),
+                                       &ahead_ms))
             quo_metric_signed_ms(text, clock, format_node_labels(&map->nodes[i], labels), ahead_ms);
     }
 }
@@ -395,8 +403,8 @@ static void add_build_info(const struct quo_http_sources *sources, struct quo_te
     quo_metric_value(text, "quo_build_info", labels, 1);
 }
 
-void quo_http_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
-                         struct quo_env *env, struct quo_text *text)
+void quo_http_render_metrics(const struct quo_http_sources *sources, const struct quo_map *map,
+                             struct quo_env *env, struct quo_text *text)
 {
     add_build_info(sources, text);
     add_latency_histograms(sources, text);
@@ -424,7 +432,8 @@ static void add_access_refusal_counters(const struct quo_http_sources *sources,
                     "Requests, and lines of batches, that were refused for who sent them.");
     for (int why = QUO_REFUSAL_NONE + 1; why < QUO_REFUSAL_COUNT; why++) {
         snprintf(labels, sizeof labels, "why=\"%s\"", quo_refusal_name((enum quo_refusal)why));
-        quo_metric_value(text, name, labels, sum_loops(sources, HTTP(refusals), (size_t)why));
+        quo_metric_value(text, name, labels,
+                         sum_counter_over_loops(sources, HTTP(refusals), (size_t)why));
     }
 }
 
@@ -445,8 +454,8 @@ static void add_requests_per_identity(const struct quo_access *access, struct qu
     }
 }
 
-void quo_http_access_exposition(const struct quo_http_sources *sources,
-                                const struct quo_access *access, struct quo_text *text)
+void quo_http_render_access_metrics(const struct quo_http_sources *sources,
+                                    const struct quo_access *access, struct quo_text *text)
 {
     char labels[2 * QUO_SHA256_SIZE + 16];
 
@@ -467,14 +476,14 @@ static void add_node_gauge(const struct quo_node_gauges *gauges, const struct qu
 
     quo_metric_head(text, metric, "gauge", help);
     for (uint32_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].port != 0 && quo_node_gauge(gauges, i, gauge) != QUO_GAUGE_UNKNOWN)
+        if (map->nodes[i].port != 0 && quo_node_gauges_get(gauges, i, gauge) != QUO_GAUGE_UNKNOWN)
             quo_metric_value(text, metric, format_node_labels(&map->nodes[i], labels),
-                             quo_node_gauge(gauges, i, gauge));
+                             quo_node_gauges_get(gauges, i, gauge));
     }
 }
 
-void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
-                                struct quo_text *text)
+void quo_node_gauges_render_metrics(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                                    struct quo_text *text)
 {
     add_node_gauge(gauges, map, QUO_GAUGE_DISK_FREE, "quo_node_disk_free_bytes",
                    "Free bytes on the storage node's disk, as reported within the last 15 seconds.",

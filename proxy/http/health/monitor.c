@@ -6,8 +6,9 @@
 #define SETTLE_US (QUO_MONITOR_SETTLE_S * SECOND_US)
 #define TRIAL_MS 4000u
 
-void quo_monitor_maps(struct quo_monitor *monitor, const struct quo_map_sharing *sharing,
-                      const struct quo_node_gauges *gauges, uint64_t now_us)
+void quo_monitor_track_map_progress(struct quo_monitor *monitor,
+                                    const struct quo_map_sharing *sharing,
+                                    const struct quo_node_gauges *gauges, uint64_t now_us)
 {
     const struct quo_map *map = sharing->options.map;
     uint32_t newest = map->epoch;
@@ -18,7 +19,7 @@ void quo_monitor_maps(struct quo_monitor *monitor, const struct quo_map_sharing 
 
         monitor->node_epochs[i] = has;
         newest = QUO_MAX(newest, has);
-        progress += quo_node_gauge(gauges, i, QUO_GAUGE_COPIED);
+        progress += quo_node_gauges_get(gauges, i, QUO_GAUGE_COPIED);
     }
     if (now_us >= monitor->next_us) {
         monitor->due_epoch = monitor->next_epoch;
@@ -30,8 +31,8 @@ void quo_monitor_maps(struct quo_monitor *monitor, const struct quo_map_sharing 
     monitor->progress = progress;
 }
 
-void quo_monitor_proxies(struct quo_monitor *monitor, const struct quo_peers *proxies,
-                         const struct quo_map *map, uint64_t now_us)
+void quo_monitor_mark_reached_proxies(struct quo_monitor *monitor, const struct quo_peers *proxies,
+                                      const struct quo_map *map, uint64_t now_us)
 {
     for (uint32_t i = 0; proxies != NULL && i < map->proxy_count; i++) {
         if (quo_peers_up(proxies, i))
@@ -41,8 +42,8 @@ void quo_monitor_proxies(struct quo_monitor *monitor, const struct quo_peers *pr
     }
 }
 
-void quo_monitor_reports(struct quo_monitor *monitor, const struct quo_traffic_sum *sum,
-                         const struct quo_map *map)
+void quo_monitor_mark_proxy_reports(struct quo_monitor *monitor, const struct quo_traffic_sum *sum,
+                                    const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->proxy_count; i++) {
         for (uint32_t at = 0; at < sum->proxy_count; at++) {
@@ -61,9 +62,9 @@ static void on_trial_finished(void *context, const struct quo_trial_result *resu
         monitor->failed[kind] = result->failed[kind];
 }
 
-void quo_monitor_failures(struct quo_monitor *monitor, struct quo_service *service,
-                          const struct quo_http_sources *sources, const struct quo_map *map,
-                          uint64_t now_us)
+void quo_monitor_run_trial_if_failing(struct quo_monitor *monitor, struct quo_service *service,
+                                      const struct quo_http_sources *sources,
+                                      const struct quo_map *map, uint64_t now_us)
 {
     uint64_t failures = 0;
     struct quo_job *job;
@@ -87,11 +88,12 @@ void quo_monitor_failures(struct quo_monitor *monitor, struct quo_service *servi
         monitor->is_trying = false;
 }
 
-void quo_monitor_facts(struct quo_monitor *monitor, const struct quo_http_sources *sources,
-                       const struct quo_sights *sights, const struct quo_map *map,
-                       uint64_t began_us, uint64_t now_us, struct quo_proxy_facts *ret)
+void quo_monitor_get_proxy_facts(struct quo_monitor *monitor,
+                                 const struct quo_http_sources *sources,
+                                 const struct quo_sights *sights, const struct quo_map *map,
+                                 uint64_t began_us, uint64_t now_us, struct quo_proxy_facts *ret)
 {
-    const uint64_t violations = quo_http_promises(sources).violations;
+    const uint64_t violations = quo_http_get_audit_report(sources).violations;
 
     if (violations > monitor->violations) {
         monitor->violated_us = now_us;
@@ -101,14 +103,14 @@ void quo_monitor_facts(struct quo_monitor *monitor, const struct quo_http_source
     *ret = (struct quo_proxy_facts){
         .values = {[QUO_FACT_EPOCH] = map->epoch,
                    [QUO_FACT_UPTIME_S] = (now_us - began_us) / SECOND_US,
-                   [QUO_FACT_REFUSED] = quo_http_map_refused(sources),
+                   [QUO_FACT_REFUSED] = quo_http_count_map_refusals(sources),
                    [QUO_FACT_VIOLATIONS] = violations,
                    [QUO_FACT_VIOLATED_S] = (now_us - violated_us) / SECOND_US}};
     for (int kind = 0; kind < QUO_TRIAL_KINDS; kind++)
         ret->values[QUO_FACT_FAILED + kind] = monitor->failed[kind];
     for (uint32_t i = map->node_count; i-- > 0;) {
         if (map->nodes[i].port == 0 ||
-            quo_sights_silent_s(sights, i, began_us, now_us) < QUO_MONITOR_SETTLE_S)
+            quo_node_unreachable_seconds(sights, i, began_us, now_us) < QUO_MONITOR_SETTLE_S)
             continue;
         ret->values[QUO_FACT_UNREACHED]++;
         ret->values[QUO_FACT_UNREACHED_FIRST] = map->nodes[i].replica;

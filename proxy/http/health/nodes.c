@@ -7,18 +7,19 @@
 #define ASK_AGAIN_US UINT64_C(2000000)
 #define TIMEOUT_MS 5000u
 
-uint64_t quo_node_gauge(const struct quo_node_gauges *gauges, uint32_t node, enum quo_gauge gauge)
+uint64_t quo_node_gauges_get(const struct quo_node_gauges *gauges, uint32_t node,
+                             enum quo_gauge gauge)
 {
     return atomic_load_explicit(&gauges->more[node][gauge], memory_order_relaxed) - 1;
 }
 
-void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_survey_answer *answers,
-                          uint32_t count)
+void quo_node_gauges_store_answers(struct quo_node_gauges *gauges,
+                                   const struct quo_survey_answer *answers, uint32_t count)
 {
     uint64_t values[QUO_GAUGE_COUNT];
 
     for (uint32_t i = 0; i < count; i++) {
-        (void)quo_gauges_read(&answers[i], values);
+        (void)quo_gauges_decode_reply(&answers[i], values);
         for (size_t at = 0; at < QUO_GAUGE_COUNT; at++)
             atomic_store_explicit(&gauges->more[answers[i].node][at], values[at] + 1,
                                   memory_order_relaxed);
@@ -27,7 +28,7 @@ void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_surve
 
 static void on_gauge_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    quo_node_gauges_hear(context, answers, count);
+    quo_node_gauges_store_answers(context, answers, count);
 }
 
 /* Nodes are asked again sooner if a reachable one reported nothing the last time. */
@@ -44,8 +45,8 @@ static bool is_gauge_poll_due(const struct quo_node_gauges *gauges,
     return passed_us >= (is_complete ? ASK_EVERY_US : ASK_AGAIN_US);
 }
 
-void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *service,
-                          const struct quo_map *map, uint64_t now_us)
+void quo_node_gauges_poll_if_due(struct quo_node_gauges *gauges, struct quo_service *service,
+                                 const struct quo_map *map, uint64_t now_us)
 {
     uint64_t asked_us = atomic_load(&gauges->asked_us);
     quo_ticket ticket = 0;
@@ -55,7 +56,8 @@ void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *se
         !atomic_compare_exchange_strong(&gauges->asked_us, &asked_us, now_us))
         return;
     /* If no node can be reached, as at the start, the next call tries again. */
-    if (quo_gauges_ask(service, NULL, 0, TIMEOUT_MS, on_gauge_answers, gauges, &ticket) != QUO_OK ||
+    if (quo_gauges_ask_nodes(service, NULL, 0, TIMEOUT_MS, on_gauge_answers, gauges, &ticket) !=
+            QUO_OK ||
         ticket == 0)
         atomic_store(&gauges->asked_us, 0);
 }
@@ -78,8 +80,8 @@ static void record_min_round_trips(struct quo_node_timings *pace, const uint32_t
         pace->way_us[i] = min_round_trip(pace->way_us[i], way_us[i]);
 }
 
-void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latency_us,
-                           const uint32_t *way_us, uint32_t count, uint64_t now_us)
+void quo_node_timings_detect_slow(struct quo_node_timings *pace, const uint32_t *latency_us,
+                                  const uint32_t *way_us, uint32_t count, uint64_t now_us)
 {
     uint64_t best_us = UINT32_MAX;
 
@@ -104,8 +106,8 @@ void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latenc
     }
 }
 
-void quo_sights_look(struct quo_sights *sights, const struct quo_service *service,
-                     const struct quo_map *map, uint64_t now_us)
+void quo_record_reachable_nodes(struct quo_sights *sights, const struct quo_service *service,
+                                const struct quo_map *map, uint64_t now_us)
 {
     const struct quo_service_stats *stats = quo_service_stats(service);
 
@@ -115,16 +117,17 @@ void quo_sights_look(struct quo_sights *sights, const struct quo_service *servic
     }
 }
 
-uint64_t quo_sights_silent_s(const struct quo_sights *sights, uint32_t node, uint64_t began_us,
-                             uint64_t now_us)
+uint64_t quo_node_unreachable_seconds(const struct quo_sights *sights, uint32_t node,
+                                      uint64_t began_us, uint64_t now_us)
 {
     const uint64_t since_us = QUO_MAX(quo_counted(&sights->seen_us[node]), began_us);
 
     return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
 }
 
-void quo_http_view_pace(const struct quo_service *service, const struct quo_peers *nodes,
-                        const struct quo_map *map, uint64_t now_us, struct quo_node_timings *pace)
+void quo_http_update_node_timings(const struct quo_service *service, const struct quo_peers *nodes,
+                                  const struct quo_map *map, uint64_t now_us,
+                                  struct quo_node_timings *pace)
 {
     const struct quo_service_stats *stats = quo_service_stats(service);
     uint32_t latency_us[QUO_NODES_MAX] = {0}, way_us[QUO_NODES_MAX] = {0};
@@ -132,8 +135,8 @@ void quo_http_view_pace(const struct quo_service *service, const struct quo_peer
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (quo_counted(&stats->node_up[i]) == 0)
             continue;
-        latency_us[i] = quo_service_latency_us(service, i);
+        latency_us[i] = quo_service_node_latency_us(service, i);
         way_us[i] = quo_peers_way_us(nodes, i);
     }
-    quo_node_timings_look(pace, latency_us, way_us, map->node_count, now_us);
+    quo_node_timings_detect_slow(pace, latency_us, way_us, map->node_count, now_us);
 }

@@ -21,8 +21,9 @@ static const char *format_namespace_names(const char *const names[NAMED_MAX], ui
     return out;
 }
 
-const char *quo_shortage_text(const struct quo_map *map, const struct quo_shortage *shortage,
-                              bool shows_names, char out[QUO_SHORTAGE_TEXT_MAX])
+const char *quo_shortage_format_namespaces(const struct quo_map *map,
+                                           const struct quo_shortage *shortage, bool shows_names,
+                                           char out[QUO_SHORTAGE_TEXT_MAX])
 {
     const char *names[NAMED_MAX] = {0};
     uint32_t lacking = 0, all = 0;
@@ -33,7 +34,7 @@ const char *quo_shortage_text(const struct quo_map *map, const struct quo_shorta
         if (quo_namespace_is_hidden(ns))
             continue;
         all++;
-        if (quo_shortage_of(shortage, ns) == 0)
+        if (quo_shortage_count_partitions(shortage, ns) == 0)
             continue;
         if (lacking < NAMED_MAX)
             names[lacking] = ns->name;
@@ -62,8 +63,9 @@ static bool is_cut_off_from_nodes(const struct quo_http_sources *sources, const 
     return false;
 }
 
-uint32_t quo_http_clocks_apart(const struct quo_http_sources *sources, const struct quo_map *map,
-                               struct quo_env *env, const char **ret_node, int64_t *ret_ahead_ms)
+uint32_t quo_http_count_skewed_clocks(const struct quo_http_sources *sources,
+                                      const struct quo_map *map, struct quo_env *env,
+                                      const char **ret_node, int64_t *ret_ahead_ms)
 {
     const uint64_t wall_ms = quo_wall_ms(env), mono_us = quo_mono_us(env);
     uint32_t apart = 0;
@@ -73,7 +75,7 @@ uint32_t quo_http_clocks_apart(const struct quo_http_sources *sources, const str
         int64_t ahead_ms;
 
         if (map->nodes[i].port == 0 ||
-            !quo_node_clocks_ahead(sources->clocks, i, wall_ms, mono_us, &ahead_ms) ||
+            !quo_node_clocks_get_offset(sources->clocks, i, wall_ms, mono_us, &ahead_ms) ||
             llabs(ahead_ms) <= QUO_SKEW_MAX_MS)
             continue;
         apart++;
@@ -96,7 +98,7 @@ static void add_clock_skew_warning(const struct quo_http_sources *sources,
 
     for (uint32_t i = 0; i < map->node_count; i++)
         count += map->nodes[i].port != 0;
-    const uint32_t apart = quo_http_clocks_apart(sources, map, env, &node, &ahead_ms);
+    const uint32_t apart = quo_http_count_skewed_clocks(sources, map, env, &node, &ahead_ms);
 
     if (apart > 0)
         quo_text_add(text,
@@ -107,18 +109,18 @@ static void add_clock_skew_warning(const struct quo_http_sources *sources,
                      ahead_ms > 0 ? "ahead" : "behind");
 }
 
-bool quo_http_readiness(const struct quo_http_sources *sources, const struct quo_map *map,
-                        bool needs_quorum, bool shows_names, struct quo_env *env,
-                        struct quo_text *text)
+bool quo_http_render_readiness(const struct quo_http_sources *sources, const struct quo_map *map,
+                               bool needs_quorum, bool shows_names, struct quo_env *env,
+                               struct quo_text *text)
 {
     const unsigned partitions = map->partition_count;
-    const uint64_t refused = quo_http_map_refused(sources);
+    const uint64_t refused = quo_http_count_map_refusals(sources);
     struct quo_shortage shortage;
     char whose[QUO_SHORTAGE_TEXT_MAX];
     bool ready = false;
 
-    quo_http_shortage(sources, &shortage);
-    quo_shortage_text(map, &shortage, shows_names, whose);
+    quo_http_get_quorum_shortage(sources, &shortage);
+    quo_shortage_format_namespaces(map, &shortage, shows_names, whose);
 
     if (refused > 0)
         quo_text_add(text,

@@ -57,8 +57,8 @@ static void count_hot_key(struct quo_hot_keys *hot, uint32_t ns, struct quo_slic
     hot->keys[at].requests += weight;
 }
 
-void quo_traffic_sample(struct quo_traffic *traffic, struct quo_key_sampler *sampler, uint32_t ns,
-                        struct quo_slice key)
+void quo_traffic_sample_key(struct quo_traffic *traffic, struct quo_key_sampler *sampler,
+                            uint32_t ns, struct quo_slice key)
 {
     const uint32_t weight = sampler->taken > 0 ? sampler->skipped + 1 : 1;
 
@@ -73,8 +73,9 @@ void quo_traffic_sample(struct quo_traffic *traffic, struct quo_key_sampler *sam
 
 /* Reports */
 
-bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sources *sources,
-                         const struct quo_map *map, uint64_t seed, uint64_t now_us)
+bool quo_traffic_tick_report_schedule(struct quo_traffic *traffic,
+                                      const struct quo_http_sources *sources,
+                                      const struct quo_map *map, uint64_t seed, uint64_t now_us)
 {
     pthread_mutex_lock(&traffic->lock);
     if (traffic->id == 0) {
@@ -119,8 +120,8 @@ static void put_hot_key_rows(struct quo_text *out, const struct quo_hot_keys *ho
     }
 }
 
-bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
-                        const struct quo_map *map, uint64_t now_us, struct quo_text *out)
+bool quo_traffic_put_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
+                            const struct quo_map *map, uint64_t now_us, struct quo_text *out)
 {
     bool has_requests = false;
 
@@ -148,8 +149,8 @@ bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sourc
     return has_requests;
 }
 
-void quo_traffic_report_facts(const struct quo_traffic *traffic,
-                              const struct quo_proxy_facts *facts, struct quo_text *out)
+void quo_traffic_put_proxy_facts(const struct quo_traffic *traffic,
+                                 const struct quo_proxy_facts *facts, struct quo_text *out)
 {
     char text[sizeof facts->build + sizeof facts->name];
     uint64_t values[QUO_FACTS];
@@ -186,8 +187,8 @@ static void add_namespace_metric(const struct quo_http_sources *sources, const s
     }
 }
 
-void quo_traffic_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
-                            struct quo_text *text)
+void quo_traffic_render_metrics(const struct quo_http_sources *sources, const struct quo_map *map,
+                                struct quo_text *text)
 {
     static const char duration[] = "quo_namespace_request_duration_seconds";
     const struct quo_histogram *histograms[QUO_LOOPS_MAX];

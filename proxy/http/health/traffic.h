@@ -112,21 +112,22 @@ struct quo_traffic {
 struct quo_http_sources;
 
 /* Counts a key. Call it when sampler->skip is 0, and otherwise only decrement that. */
-void quo_traffic_sample(struct quo_traffic *traffic, struct quo_key_sampler *sampler, uint32_t ns,
-                        struct quo_slice key);
+void quo_traffic_sample_key(struct quo_traffic *traffic, struct quo_key_sampler *sampler,
+                            uint32_t ns, struct quo_slice key);
 /* Begins a new period if one is due. Call it every second; the first call's `seed` becomes the
  * proxy's id. Returns whether the caller should post a report now. */
-bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sources *sources,
-                         const struct quo_map *map, uint64_t seed, uint64_t now_us);
+bool quo_traffic_tick_report_schedule(struct quo_traffic *traffic,
+                                      const struct quo_http_sources *sources,
+                                      const struct quo_map *map, uint64_t seed, uint64_t now_us);
 /* Appends the proxy's report, without the last row. Returns whether it has had any requests. */
-bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
-                        const struct quo_map *map, uint64_t now_us, struct quo_text *out);
+bool quo_traffic_put_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
+                            const struct quo_map *map, uint64_t now_us, struct quo_text *out);
 /* Appends that row. */
-void quo_traffic_report_facts(const struct quo_traffic *traffic,
-                              const struct quo_proxy_facts *facts, struct quo_text *out);
+void quo_traffic_put_proxy_facts(const struct quo_traffic *traffic,
+                                 const struct quo_proxy_facts *facts, struct quo_text *out);
 /* Writes the metrics by namespace. */
-void quo_traffic_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
-                            struct quo_text *text);
+void quo_traffic_render_metrics(const struct quo_http_sources *sources, const struct quo_map *map,
+                                struct quo_text *text);
 
 /* The following functions add up reports and judge them. They are pure. */
 
@@ -149,8 +150,8 @@ struct quo_traffic_sum {
 
 /* Adds reports that follow each other, up to the first malformed row. It skips the proxies that it
  * already has, and the namespaces that `map` lacks or hides. `map` must outlive the sum. */
-void quo_traffic_add(struct quo_traffic_sum *sum, const struct quo_map *map,
-                     struct quo_slice reports);
+void quo_traffic_add_reports(struct quo_traffic_sum *sum, const struct quo_map *map,
+                             struct quo_slice reports);
 
 /* Returns whether the namespace sends so much that it may itself be why its requests wait. */
 bool quo_traffic_is_heavy(const struct quo_namespace_traffic *traffic);
@@ -177,7 +178,7 @@ struct quo_history {
 };
 
 /* Adds a point. `sum` was made with `map`. */
-void quo_history_add(struct quo_history *history, const struct quo_traffic_sum *sum,
-                     const struct quo_map *map);
+void quo_history_add_point(struct quo_history *history, const struct quo_traffic_sum *sum,
+                           const struct quo_map *map);
 
 #endif

@@ -136,8 +136,8 @@ static int compare_key_requests(const void *a, const void *b)
     return (x->requests < y->requests) - (x->requests > y->requests);
 }
 
-void quo_traffic_add(struct quo_traffic_sum *sum, const struct quo_map *map,
-                     struct quo_slice reports)
+void quo_traffic_add_reports(struct quo_traffic_sum *sum, const struct quo_map *map,
+                             struct quo_slice reports)
 {
     struct quo_proxy_facts *proxy = NULL;
     struct row row;
@@ -202,8 +202,8 @@ static uint32_t clamp_to_u32(uint64_t count)
     return (uint32_t)QUO_MIN(count, UINT32_MAX);
 }
 
-void quo_history_add(struct quo_history *history, const struct quo_traffic_sum *sum,
-                     const struct quo_map *map)
+void quo_history_add_point(struct quo_history *history, const struct quo_traffic_sum *sum,
+                           const struct quo_map *map)
 {
     static const struct quo_namespace_traffic nothing;
 

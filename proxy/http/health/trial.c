@@ -95,7 +95,8 @@ static enum quo_status start_probe(struct chain *chain)
                                                     .mode = QUO_CHANGES_NOW,
                                                     .limit = 1,
                                                     .timeout_ms = ask.timeout_ms};
-        return quo_service_changes(trial->job.service, &changes, on_feed_probe_done, chain, &job);
+        return quo_service_list_changes(trial->job.service, &changes, on_feed_probe_done, chain,
+                                        &job);
     }
     if (quo_scan_resolve(ns, &ask, &list.consistency, why, sizeof why) != QUO_OK)
         return QUO_INVALID;
@@ -122,7 +123,7 @@ static void choose_namespaces_to_probe(struct trial *trial, uint64_t chance)
     for (uint32_t i = 0; i < map->namespace_count && trial->count < NAMESPACES_MAX; i++) {
         const struct quo_namespace *ns = &map->namespaces[(chance + i) % map->namespace_count];
 
-        if (!quo_namespace_is_hidden(ns) && quo_shortage_of(&shortage, ns) == 0)
+        if (!quo_namespace_is_hidden(ns) && quo_shortage_count_partitions(&shortage, ns) == 0)
             trial->namespaces[trial->count++] = ns;
     }
 }

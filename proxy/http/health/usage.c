@@ -42,8 +42,8 @@ static void on_usage_answers(void *context, const struct quo_survey_answer *answ
         estimate_namespace_bytes(usages, i, answers, count);
 }
 
-void quo_usages_look(struct quo_usages *usages, struct quo_service *service,
-                     const struct quo_map *map, uint64_t now_us)
+void quo_usages_poll_if_due(struct quo_usages *usages, struct quo_service *service,
+                            const struct quo_map *map, uint64_t now_us)
 {
     uint64_t asked_us = usages->asked_us, every_us = ASK_US;
 
@@ -56,12 +56,12 @@ void quo_usages_look(struct quo_usages *usages, struct quo_service *service,
     /* Only the loop that succeeds in storing the time asks. */
     if (now_us >= asked_us + every_us &&
         atomic_compare_exchange_strong(&usages->asked_us, &asked_us, now_us) &&
-        !quo_usage_ask(service, TIMEOUT_MS, on_usage_answers, usages))
+        !quo_usage_ask_nodes(service, TIMEOUT_MS, on_usage_answers, usages))
         usages->asked_us = 0;
 }
 
-uint64_t quo_usages_bytes(const struct quo_usages *usages, const struct quo_map *map,
-                          const struct quo_namespace *ns)
+uint64_t quo_usages_get_namespace_size(const struct quo_usages *usages, const struct quo_map *map,
+                                       const struct quo_namespace *ns)
 {
     const uint64_t more = usages->more[ns - map->namespaces];
 
@@ -80,12 +80,13 @@ static void add_bytes_gauge(const struct quo_usages *usages, const struct quo_ma
             continue;
         snprintf(labels, sizeof labels, "namespace=\"%s\"", ns->name);
         quo_metric_value(text, name, labels,
-                         usages != NULL ? quo_usages_bytes(usages, map, ns) : ns->bytes_max);
+                         usages != NULL ? quo_usages_get_namespace_size(usages, map, ns)
+                                        : ns->bytes_max);
     }
 }
 
-void quo_usages_exposition(const struct quo_usages *usages, const struct quo_map *map,
-                           struct quo_text *text)
+void quo_usages_render_metrics(const struct quo_usages *usages, const struct quo_map *map,
+                               struct quo_text *text)
 {
     add_bytes_gauge(usages, map, "quo_namespace_bytes",
                     "Bytes of one copy of the namespace's data, before compression.", text);

@@ -20,15 +20,15 @@ struct quo_usages {
 
 /* Asks the nodes of the service's map if it is time to. Call it at least once a second. `usages`
  * outlives the service. */
-void quo_usages_look(struct quo_usages *usages, struct quo_service *service,
-                     const struct quo_map *map, uint64_t now_us);
+void quo_usages_poll_if_due(struct quo_usages *usages, struct quo_service *service,
+                            const struct quo_map *map, uint64_t now_us);
 
 /* Returns the bytes of one copy of the data of `ns`, which is in `map`; 0 if they are unknown. */
-uint64_t quo_usages_bytes(const struct quo_usages *usages, const struct quo_map *map,
-                          const struct quo_namespace *ns);
+uint64_t quo_usages_get_namespace_size(const struct quo_usages *usages, const struct quo_map *map,
+                                       const struct quo_namespace *ns);
 
 /* Writes the metrics for the space and the quota of each namespace. */
-void quo_usages_exposition(const struct quo_usages *usages, const struct quo_map *map,
-                           struct quo_text *text);
+void quo_usages_render_metrics(const struct quo_usages *usages, const struct quo_map *map,
+                               struct quo_text *text);
 
 #endif

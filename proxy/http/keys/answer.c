@@ -16,10 +16,10 @@ static void answer_counter_addition(const struct quo_answer_case *of, struct quo
 {
     const struct quo_response *response = of->response;
 
-    quo_answer_begin_data(ret, 200, of);
-    quo_answer_add_replayed(ret, response);
+    quo_answer_begin_with_receipt(ret, 200, of);
+    quo_answer_mark_if_replayed(ret, response);
     if (response->change.has_counter) {
-        quo_answer_add_change(ret, response);
+        quo_answer_add_etag_and_ttl(ret, response);
         add_counter_json(of, ret, response->change.counter);
         return;
     }
@@ -30,20 +30,20 @@ static void answer_counter_addition(const struct quo_answer_case *of, struct quo
 }
 
 /* Answers with `value`, or with a problem if `fault` gives the reason why there is no number. */
-static void answer_counter(const struct quo_answer_case *of, const char *fault, int64_t value,
-                           struct quo_version tag, struct quo_answer *ret)
+static void answer_counter_value(const struct quo_answer_case *of, const char *fault, int64_t value,
+                                 struct quo_version tag, struct quo_answer *ret)
 {
     struct quo_problem problem;
 
-    quo_answer_begin_data(ret, 200, of);
+    quo_answer_begin_with_receipt(ret, 200, of);
     if (fault != NULL) {
         quo_problem_set(&problem, QUO_PROBLEM_NOT_A_COUNTER, "%s", fault);
-        quo_answer_add_document(ret, &problem, of->facts);
+        quo_answer_set_problem_body(ret, &problem, of->facts);
         return;
     }
     const char *etag = quo_answer_add_etag(ret, tag);
     quo_answer_add_ttl(ret, of->response);
-    if (quo_answer_meets(of, etag, ret))
+    if (quo_answer_check_preconditions(of, etag, ret))
         add_counter_json(of, ret, value);
 }
 
@@ -54,12 +54,12 @@ static void answer_counter_read(const struct quo_answer_case *of, struct quo_ans
     int64_t value = 0;
 
     if (of->response->verdict != QUO_VERDICT_FOUND) {
-        quo_answer_read(of, ret);
+        quo_answer_for_key_read(of, ret);
         return;
     }
     const bool is_number = quo_counter_parse(record->value, &value);
-    answer_counter(of, is_number ? NULL : "The value of the key is not a number.", value,
-                   record->changed, ret);
+    answer_counter_value(of, is_number ? NULL : "The value of the key is not a number.", value,
+                         record->changed, ret);
 }
 
 /* No single version identifies the sum of all slots, so the ETag is made from the number. */
@@ -68,33 +68,36 @@ static struct quo_version etag_of_counter(const struct quo_operation *operation,
     return (struct quo_version){operation->numbers_are_text, (uint64_t)value};
 }
 
-bool quo_answer_sum_is_news(const struct quo_operation *operation,
-                            const struct quo_response *response, const struct quo_slot_sum *sum)
+bool quo_slot_sum_is_new_to_client(const struct quo_operation *operation,
+                                   const struct quo_response *response,
+                                   const struct quo_slot_sum *sum)
 {
     const bool is_there = response->verdict == QUO_VERDICT_FOUND;
     int64_t value = 0;
 
     return (is_there && !quo_slot_sum_value(sum, &value)) ||
-           quo_answer_tag_is_news(operation, is_there, etag_of_counter(operation, value));
+           quo_etag_is_new_to_client(operation, is_there, etag_of_counter(operation, value));
 }
 
-void quo_answer_sum(const struct quo_operation *operation, const struct quo_response *response,
-                    const struct quo_slot_sum *sum, const struct quo_map *map,
-                    const struct quo_answer_facts *facts, struct quo_answer *ret)
+void quo_answer_for_slot_sum(const struct quo_operation *operation,
+                             const struct quo_response *response, const struct quo_slot_sum *sum,
+                             const struct quo_map *map, const struct quo_answer_facts *facts,
+                             struct quo_answer *ret)
 {
     const struct quo_answer_case of = {operation, response, map, facts};
     int64_t value = 0;
 
     if (response->verdict != QUO_VERDICT_FOUND) {
-        quo_answer_data(operation, response, map, facts, ret);
+        quo_answer_for_key_operation(operation, response, map, facts, ret);
         return;
     }
     const bool fits = quo_slot_sum_value(sum, &value);
-    answer_counter(&of,
-                   fits ? NULL
-                        : "The sum of what the replicas have added does not fit into 64 bits. Add "
-                          "in the other direction.",
-                   value, etag_of_counter(operation, value), ret);
+    answer_counter_value(
+        &of,
+        fits ? NULL
+             : "The sum of what the replicas have added does not fit into 64 bits. Add "
+               "in the other direction.",
+        value, etag_of_counter(operation, value), ret);
 }
 
 /* The outcome of a write, as it is reported to the client. */
@@ -193,7 +196,8 @@ static const char *operation_state_name(enum quo_operation_state state)
 
 static const char *change_code_name(enum quo_change_code code)
 {
-    return code == QUO_CHANGE_DONE ? "done" : quo_problem_info(quo_declined_problem(code))->slug;
+    return code == QUO_CHANGE_DONE ? "done"
+                                   : quo_problem_info(quo_declined_write_problem_type(code))->slug;
 }
 
 static void put_outcome_json(const struct quo_operation *operation, const struct story *story,
@@ -202,20 +206,20 @@ static void put_outcome_json(const struct quo_operation *operation, const struct
     char path[QUO_OPERATION_PATH_MAX];
     struct quo_json_writer writer, *w = &writer;
 
-    quo_json_begin_in(w, ret->document, sizeof ret->document);
-    quo_json_bytes(w, "operation",
-                   quo_slice(path, quo_operation_path(operation->ns->name, operation->key,
-                                                      &operation->id, path)));
+    quo_json_begin_in_buffer(w, ret->document, sizeof ret->document);
+    quo_json_utf8(w, "operation",
+                  quo_slice(path, quo_operation_path(operation->ns->name, operation->key,
+                                                     &operation->id, path)));
     quo_json_string(w, "state", operation_state_name(story->state));
     if (story->has_code)
         quo_json_string(w, "code", change_code_name(story->code));
     if (story->state == QUO_OPERATION_APPLIED && !quo_version_is_none(story->changed))
         quo_json_etag(w, "etag", story->changed);
     if (story->has_value && operation->numbers_are_text)
-        quo_json_format(w, "value", "%" PRId64, story->value);
+        quo_json_printf(w, "value", "%" PRId64, story->value);
     else if (story->has_value)
         quo_json_signed(w, "value", story->value);
-    quo_answer_add_json(ret, quo_slice(ret->document, quo_json_finish(w, "\n")));
+    quo_answer_set_json_body(ret, quo_slice(ret->document, quo_json_finish(w, "\n")));
 }
 
 static void answer_write_outcome(const struct quo_answer_case *of, struct quo_answer *ret)
@@ -225,11 +229,11 @@ static void answer_write_outcome(const struct quo_answer_case *of, struct quo_an
     struct story story;
 
     if (!is_read && is_resolution_undecided(response->change.code)) {
-        quo_answer_declined(of, ret);
+        quo_answer_for_declined_write(of, ret);
         return;
     }
     story = is_read ? outcome_from_record(of) : outcome_from_resolution(&response->change);
-    quo_answer_begin_data(ret, 200, of);
+    quo_answer_begin_with_receipt(ret, 200, of);
     put_outcome_json(of->operation, &story, ret);
 }
 
@@ -241,9 +245,9 @@ static bool is_outcome_lost(const struct quo_answer_case *of)
            of->response->change.code == QUO_CHANGE_HISTORY_LOST;
 }
 
-void quo_answer_data(const struct quo_operation *operation, const struct quo_response *response,
-                     const struct quo_map *map, const struct quo_answer_facts *facts,
-                     struct quo_answer *ret)
+void quo_answer_for_key_operation(const struct quo_operation *operation,
+                                  const struct quo_response *response, const struct quo_map *map,
+                                  const struct quo_answer_facts *facts, struct quo_answer *ret)
 {
     const struct quo_answer_case of = {operation, response, map, facts};
     bool is_key = operation->route != QUO_ROUTE_OPERATION && operation->route != QUO_ROUTE_RESOLVE;
@@ -254,22 +258,22 @@ void quo_answer_data(const struct quo_operation *operation, const struct quo_res
         if (operation->route == QUO_ROUTE_COUNTER)
             answer_counter_read(&of, ret);
         else
-            (is_key ? quo_answer_read : answer_write_outcome)(&of, ret);
+            (is_key ? quo_answer_for_key_read : answer_write_outcome)(&of, ret);
         break;
     case QUO_VERDICT_WRITTEN:
         if (operation->route == QUO_ROUTE_ADD)
             answer_counter_addition(&of, ret);
         else
-            (is_key ? quo_answer_written : answer_write_outcome)(&of, ret);
+            (is_key ? quo_answer_for_applied_write : answer_write_outcome)(&of, ret);
         break;
     case QUO_VERDICT_DECLINED:
-        (is_key ? quo_answer_declined : answer_write_outcome)(&of, ret);
+        (is_key ? quo_answer_for_declined_write : answer_write_outcome)(&of, ret);
         break;
     case QUO_VERDICT_UNAVAILABLE:
     case QUO_VERDICT_TIMEOUT:
     case QUO_VERDICT_REFUSED:
     case QUO_VERDICT_UNSATISFIED:
-        (is_outcome_lost(&of) ? answer_write_outcome : quo_answer_failure)(&of, ret);
+        (is_outcome_lost(&of) ? answer_write_outcome : quo_answer_for_failure)(&of, ret);
         break;
     }
 }

@@ -64,17 +64,17 @@ static bool refuse_crdt_option(const struct quo_parsed *parsed, const char *what
                     what, parsed->ns->name);
 }
 
-bool quo_counter_check(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_counter_check_crdt_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (ret->write.condition != QUO_CONDITION_NONE)
         return refuse_crdt_option(ret, "a condition", problem);
-    if (!quo_request_check_name(ret, problem))
+    if (!quo_request_check_name_length(ret, problem))
         return false;
     ret->prefix_len = quo_collection_prefix(quo_slice(ret->key, ret->key_len), ret->prefix);
     return resolve_crdt_level(ret, problem);
 }
 
-bool quo_counter_check_body(const struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_counter_check_crdt_body(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     return !parsed->write.has_min && !parsed->write.has_max
                ? true
@@ -105,7 +105,7 @@ static bool read_member_name(struct addition *a, struct quo_slice name)
     };
 
     for (size_t i = 0; i < QUO_COUNT(members); i++) {
-        if (!quo_slice_is(name, members[i].name))
+        if (!quo_slice_equals_string(name, members[i].name))
             continue;
         if (*members[i].has)
             return QUO_JSON_FAIL(&a->reader, "the member %s is given twice", QUO_QUOTE(name));

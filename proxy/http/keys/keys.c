@@ -8,7 +8,7 @@
 #include "proxy/service/reads/note_lookup.h"
 #include "quorate/note.h"
 
-static void answer_key(struct quo_http_exchange *exchange, const struct quo_response *response)
+static void send_key_answer(struct quo_http_exchange *exchange, const struct quo_response *response)
 {
     struct quo_http *http = exchange->http;
     const struct quo_operation *operation = &exchange->operation;
@@ -16,10 +16,10 @@ static void answer_key(struct quo_http_exchange *exchange, const struct quo_resp
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
     const bool has_slots = quo_counter_has_slots(operation->ns, operation->route);
-    quo_answer_data(operation, response, http->options.map, quo_http_exchange_facts(exchange),
-                    &http->answer);
+    quo_answer_for_key_operation(operation, response, http->options.map,
+                                 quo_http_get_answer_facts(exchange), &http->answer);
     if (exchange->in_session && !has_slots)
-        quo_session_learn(&exchange->token, exchange->session_key, response);
+        quo_session_record_response(&exchange->token, exchange->session_key, response);
     quo_http_reply(exchange, has_slots ? response->receipt.version.hlc : 0);
 }
 
@@ -46,7 +46,7 @@ static void on_note_read(void *context, const struct quo_response *response)
     if (exchange->request == NULL)
         quo_http_exchange_resume(exchange, NULL);
     else
-        answer_key(exchange, quo_note_lookup_end(exchange->kept, response));
+        send_key_answer(exchange, quo_note_lookup_end(exchange->kept, response));
 }
 
 static uint32_t time_left_ms(const struct quo_http_exchange *exchange)
@@ -71,10 +71,10 @@ static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_re
     exchange->kept = lookup;
     const struct quo_request request =
         quo_note_lookup_begin(lookup, operation->key, response, time_left_ms(exchange), key);
-    quo_http_exchange_begun(exchange,
-                            quo_service_submit(exchange->http->options.service, &request,
-                                               on_note_read, exchange, &begun.ticket),
-                            &begun);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_service_submit(exchange->http->options.service, &request,
+                                                     on_note_read, exchange, &begun.ticket),
+                                  &begun);
 }
 
 /* Keys */
@@ -86,7 +86,7 @@ static void on_key_answer(void *context, const struct quo_response *response)
     if (exchange->request != NULL && may_have_note(&exchange->operation, response))
         ask_for_note(exchange, response);
     else
-        answer_key(exchange, response);
+        send_key_answer(exchange, response);
 }
 
 static void on_deferrable_answer(void *context, const struct quo_response *response)
@@ -96,11 +96,11 @@ static void on_deferrable_answer(void *context, const struct quo_response *respo
 
     /* If the request is gone, so is `kept`, which was in its pool. */
     if (exchange->request == NULL ||
-        !quo_service_defer(exchange->http->options.service, exchange->kept, response, on_key_answer,
-                           exchange, &begun.job))
-        answer_key(exchange, response);
+        !quo_service_try_defer_addition(exchange->http->options.service, exchange->kept, response,
+                                        on_key_answer, exchange, &begun.job))
+        send_key_answer(exchange, response);
     else if (begun.job != NULL)
-        quo_http_exchange_begun(exchange, QUO_OK, &begun);
+        quo_http_track_work_or_refuse(exchange, QUO_OK, &begun);
 }
 
 static bool should_end_key_wait(void *context, const struct quo_response *response)
@@ -108,30 +108,30 @@ static bool should_end_key_wait(void *context, const struct quo_response *respon
     const struct quo_http_exchange *exchange = context;
 
     /* Without the request, whose pool held the conditions, the wait ends. */
-    return exchange->request == NULL || quo_answer_is_news(&exchange->operation, response);
+    return exchange->request == NULL || quo_value_is_new_to_client(&exchange->operation, response);
 }
 
 static enum quo_status submit_key_request(struct quo_http_exchange *exchange,
                                           const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
-    struct quo_request request = quo_request_submission(parsed, parsed->request->body);
+    struct quo_request request = quo_request_from_parsed(parsed, parsed->request->body);
 
     if (exchange->in_session) {
-        quo_session_ask(&exchange->token, exchange->session_key, &request);
+        quo_session_apply_to_request(&exchange->token, exchange->session_key, &request);
         exchange->operation.consistency = request.consistency;
     }
     if (quo_request_can_be_deferred(&request)) {
         struct quo_request *kept = exchange->kept = quo_http_exchange_alloc(exchange, sizeof *kept);
         request.may_be_deferred = true;
         *kept = request;
-        kept->key = quo_http_exchange_keep(exchange, request.key);
+        kept->key = quo_http_exchange_copy_to_pool(exchange, request.key);
         return quo_service_submit(service, &request, on_deferrable_answer, exchange, &ret->ticket);
     }
     if (parsed->wait_ms == 0)
         return quo_service_submit(service, &request, on_key_answer, exchange, &ret->ticket);
-    return quo_service_wait(service, &request, parsed->wait_ms, should_end_key_wait, on_key_answer,
-                            exchange, &ret->ticket);
+    return quo_service_wait_for_key(service, &request, parsed->wait_ms, should_end_key_wait,
+                                    on_key_answer, exchange, &ret->ticket);
 }
 
 /* Counters of kind crdt, which are the sum of their slots */
@@ -143,8 +143,8 @@ static void on_counter_sum(void *context, const struct quo_sum_answer *found)
 
     if (!quo_http_exchange_resume(exchange, &found->response->receipt))
         return;
-    quo_answer_sum(&exchange->operation, found->response, &found->sum, http->options.map,
-                   quo_http_exchange_facts(exchange), &http->answer);
+    quo_answer_for_slot_sum(&exchange->operation, found->response, &found->sum, http->options.map,
+                            quo_http_get_answer_facts(exchange), &http->answer);
     quo_http_reply(exchange, found->newest);
 }
 
@@ -153,7 +153,7 @@ static bool should_end_sum_wait(void *context, const struct quo_sum_answer *foun
     const struct quo_http_exchange *exchange = context;
 
     return exchange->request == NULL ||
-           quo_answer_sum_is_news(&exchange->operation, found->response, &found->sum);
+           quo_slot_sum_is_new_to_client(&exchange->operation, found->response, &found->sum);
 }
 
 static enum quo_status submit_sum_read(struct quo_http_exchange *exchange,
@@ -167,9 +167,9 @@ static enum quo_status submit_sum_read(struct quo_http_exchange *exchange,
     };
 
     if (parsed->wait_ms == 0)
-        return quo_service_sum(service, &request, on_counter_sum, exchange, &ret->job);
-    return quo_service_sum_wait(service, &request, parsed->wait_ms, should_end_sum_wait,
-                                on_counter_sum, exchange, &ret->ticket);
+        return quo_service_sum_counter(service, &request, on_counter_sum, exchange, &ret->job);
+    return quo_service_wait_for_counter(service, &request, parsed->wait_ms, should_end_sum_wait,
+                                        on_counter_sum, exchange, &ret->ticket);
 }
 
 static void begin_key_request(struct quo_http_exchange *exchange)
@@ -184,11 +184,11 @@ static void begin_key_request(struct quo_http_exchange *exchange)
     /* The answer to a read of a value does not name its key. */
     if (quo_method_is_write(parsed->method) || parsed->route == QUO_ROUTE_OPERATION)
         exchange->operation.key =
-            quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
-    quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(
+            quo_http_exchange_copy_to_pool(exchange, quo_slice(parsed->key, parsed->key_len));
+    quo_http_exchange_suspend(exchange);
+    quo_http_track_work_or_refuse(
         exchange, (is_sum ? submit_sum_read : submit_key_request)(exchange, parsed, &begun),
         &begun);
 }
 
-const struct quo_handler quo_key_handler = {quo_key_parse, begin_key_request};
+const struct quo_handler quo_key_handler = {quo_key_parse_request, begin_key_request};

@@ -10,9 +10,9 @@
 /* Checks the name and options of a request for such a counter, and resolves its level. Requires
  * that the route, key, `ask` and, for :add, the conditions are parsed. Returns true with `prefix`
  * and `consistency` of *ret, or false with KEY_TOO_LONG, KIND_MISMATCH or BAD_CONSISTENCY. */
-bool quo_counter_check(struct quo_parsed *ret, struct quo_problem *problem);
+bool quo_counter_check_crdt_request(struct quo_parsed *ret, struct quo_problem *problem);
 /* Checks the parsed body of its :add. Returns false with KIND_MISMATCH if it has bounds. */
-bool quo_counter_check_body(const struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_counter_check_crdt_body(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* The body of POST /v1/counters/{ns}/{key}:add. Pure, but that the JSON library allocates.
  *
@@ -26,19 +26,21 @@ bool quo_counter_body_parse(struct quo_slice body, struct quo_write *ret,
                             struct quo_problem *problem);
 
 /* This is the `parse` function of the handler (struct quo_handler). */
-bool quo_key_parse(struct quo_parsed *ret, struct quo_problem *problem);
+bool quo_key_parse_request(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* Makes the answer to a data operation. */
-void quo_answer_data(const struct quo_operation *operation, const struct quo_response *response,
-                     const struct quo_map *map, const struct quo_answer_facts *facts,
-                     struct quo_answer *ret);
+void quo_answer_for_key_operation(const struct quo_operation *operation,
+                                  const struct quo_response *response, const struct quo_map *map,
+                                  const struct quo_answer_facts *facts, struct quo_answer *ret);
 /* Makes the answer to a read of a counter made of slots. It shows their sum if the verdict is
- * FOUND, and otherwise works like quo_answer_data. */
-void quo_answer_sum(const struct quo_operation *operation, const struct quo_response *response,
-                    const struct quo_slot_sum *sum, const struct quo_map *map,
-                    const struct quo_answer_facts *facts, struct quo_answer *ret);
-/* Works like quo_answer_is_news for such a counter. */
-bool quo_answer_sum_is_news(const struct quo_operation *operation,
-                            const struct quo_response *response, const struct quo_slot_sum *sum);
+ * FOUND, and otherwise works like quo_answer_for_key_operation. */
+void quo_answer_for_slot_sum(const struct quo_operation *operation,
+                             const struct quo_response *response, const struct quo_slot_sum *sum,
+                             const struct quo_map *map, const struct quo_answer_facts *facts,
+                             struct quo_answer *ret);
+/* Works like quo_value_is_new_to_client for such a counter. */
+bool quo_slot_sum_is_new_to_client(const struct quo_operation *operation,
+                                   const struct quo_response *response,
+                                   const struct quo_slot_sum *sum);
 
 #endif

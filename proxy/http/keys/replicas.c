@@ -67,8 +67,8 @@ static void on_replica_answers(void *context, const struct quo_survey_answer *an
     struct quo_slice bytes;
 
     for (uint32_t i = 0; i < count; i++) {
-        quo_key_replicas_hear(&work->replicas, work->asked[i], answers[i].body, answers[i].took_us,
-                              &bytes);
+        quo_key_replicas_store_answer(&work->replicas, work->asked[i], answers[i].body,
+                                      answers[i].took_us, &bytes);
         if (bytes.len > 0 && quo_entry_decode(bytes, &entry) == QUO_OK && entry.epoch > newer.epoch)
             newer = entry;
     }
@@ -102,7 +102,7 @@ static void query_chosen_replicas(struct quo_http_exchange *exchange, uint32_t c
         .partition = work->partition,
         .ns = work->ns->id,
         .kind = (uint8_t)work->ns->kind,
-        .entry = quo_entry_bytes(&work->entry, entry),
+        .entry = quo_entry_encode_to_slice(&work->entry, entry),
         .value_max = in_full ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
         .key = quo_slice(work->key, work->key_len),
     };
@@ -113,10 +113,11 @@ static void query_chosen_replicas(struct quo_http_exchange *exchange, uint32_t c
 
     for (uint32_t i = 0; i < count; i++)
         nodes[i] = (uint32_t)work->replicas.of[work->asked[i]].node;
-    quo_http_exchange_begun(exchange,
-                            quo_survey_query(exchange->http->options.service, question, &message,
-                                             on_replica_answers, exchange, &begun.ticket),
-                            &begun);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_survey_query(exchange->http->options.service, question,
+                                                   &message, on_replica_answers, exchange,
+                                                   &begun.ticket),
+                                  &begun);
 }
 
 static void query_all_replicas(struct quo_http_exchange *exchange)
@@ -137,7 +138,7 @@ static void query_all_replicas(struct quo_http_exchange *exchange)
 static bool fetch_missing_record(struct quo_http_exchange *exchange)
 {
     struct replicas_work *work = exchange->work;
-    const int unknown = quo_key_replicas_unknown(&work->replicas);
+    const int unknown = quo_key_replicas_next_to_fetch(&work->replicas);
 
     if (unknown < 0 || quo_mono_us(exchange->http->env) >= work->deadline_us)
         return false;
@@ -163,7 +164,7 @@ static void begin_replicas_request(struct quo_http_exchange *exchange)
     struct quo_http *http = exchange->http;
     const struct quo_slice key = quo_slice(parsed->key, parsed->key_len);
 
-    if (!quo_http_exchange_has_room(exchange))
+    if (!quo_http_check_operation_limit(exchange))
         return;
     struct replicas_work *work = malloc(sizeof *work + key.len);
     if (work == NULL) {
@@ -177,9 +178,10 @@ static void begin_replicas_request(struct quo_http_exchange *exchange)
         .key_len = key.len,
     };
     memcpy(work->key, key.data, key.len);
-    reset_replica_list(work, quo_service_replicas(http->options.service, work->partition),
+    reset_replica_list(work,
+                       quo_service_get_partition_entry(http->options.service, work->partition),
                        http->options.map);
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
     exchange->work = work;
     query_all_replicas(exchange);
 }

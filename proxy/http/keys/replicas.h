@@ -46,12 +46,13 @@ struct quo_key_replicas {
 /* Records the answer of replica `i`. `body` is that of a REPLY, or empty if none came. After
  * WRONG_EPOCH, *ret_entry is the replica's own entry, borrowed from the body; otherwise it is
  * empty. */
-void quo_key_replicas_hear(struct quo_key_replicas *replicas, uint8_t i, struct quo_slice body,
-                           uint64_t took_us, struct quo_slice *ret_entry);
+void quo_key_replicas_store_answer(struct quo_key_replicas *replicas, uint8_t i,
+                                   struct quo_slice body, uint64_t took_us,
+                                   struct quo_slice *ret_entry);
 
 /* Returns the index of a replica whose version's record is still unknown and which has not been
  * asked for it in full, or -1 if there is none. */
-int quo_key_replicas_unknown(const struct quo_key_replicas *replicas);
+int quo_key_replicas_next_to_fetch(const struct quo_key_replicas *replicas);
 
 /* Writes the JSON document. `now_ms`: decides what has expired. `text` fails when out of memory. */
 void quo_key_replicas_render(const struct quo_key_replicas *replicas, const struct quo_map *map,

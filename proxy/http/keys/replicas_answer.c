@@ -39,7 +39,7 @@ static void save_intent_holder(struct quo_key_holder *holder, const struct quo_r
 {
     struct quo_intent intent;
 
-    if (!quo_intent_of(record, &intent))
+    if (!quo_intent_decode(record, &intent))
         return;
     holder->of = record->version;
     holder->id = (struct quo_operation_id){.opid = intent.opid, .since = intent.next.version.hlc};
@@ -80,8 +80,9 @@ static void copy_details_of_same_version(struct quo_key_replicas *replicas, uint
     }
 }
 
-void quo_key_replicas_hear(struct quo_key_replicas *replicas, uint8_t i, struct quo_slice body,
-                           uint64_t took_us, struct quo_slice *ret_entry)
+void quo_key_replicas_store_answer(struct quo_key_replicas *replicas, uint8_t i,
+                                   struct quo_slice body, uint64_t took_us,
+                                   struct quo_slice *ret_entry)
 {
     struct quo_key_replica *one = &replicas->of[i];
     struct quo_msg_reply reply;
@@ -117,7 +118,7 @@ static bool has_record(const struct quo_key_replica *one)
     return one->is_heard && one->refusal == QUO_OK && !quo_version_is_none(one->version);
 }
 
-int quo_key_replicas_unknown(const struct quo_key_replicas *replicas)
+int quo_key_replicas_next_to_fetch(const struct quo_key_replicas *replicas)
 {
     for (uint8_t i = 0; i < replicas->count; i++) {
         const struct quo_key_replica *one = &replicas->of[i];
@@ -259,11 +260,11 @@ static void put_value_metadata(struct quo_json_writer *w, const struct quo_key_r
     if (!one->is_known)
         return;
     quo_json_etag(w, "etag", one->changed);
-    quo_json_moment(w, "changed", quo_version_ms(one->changed));
+    quo_json_timestamp(w, "changed", quo_version_ms(one->changed));
     if ((one->flags & QUO_RECORD_TOMBSTONE) != 0)
         return;
     quo_json_number(w, "size", one->size);
-    quo_json_moment(w, "expires", one->expires_ms);
+    quo_json_timestamp(w, "expires", one->expires_ms);
 }
 
 static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
@@ -300,8 +301,8 @@ static void put_intent_holder(struct quo_json_writer *w, const struct quo_key_re
     const size_t len =
         quo_operation_path(ns->name, quo_slice(holder->key, holder->key_len), &holder->id, path);
     quo_json_object(w, "held");
-    quo_json_moment(w, "since", holder->id.since >> 16);
-    quo_json_bytes(w, "operation", quo_slice(path, len));
+    quo_json_timestamp(w, "since", holder->id.since >> 16);
+    quo_json_utf8(w, "operation", quo_slice(path, len));
     quo_json_end(w);
 }
 

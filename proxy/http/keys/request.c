@@ -8,7 +8,7 @@
  * application/json. */
 static bool is_json_object(struct quo_slice body)
 {
-    const struct quo_slice text = quo_json_text(body);
+    const struct quo_slice text = quo_json_strip_bom(body);
     size_t at = 0;
 
     while (at < text.len && memchr(" \t\r\n", text.data[at], 4) != NULL)
@@ -22,7 +22,7 @@ static bool check_merge_patch(const struct quo_parsed *parsed, struct quo_proble
     char why[256];
     const bool is_said = type != NULL && quo_is_media_type(type->value, QUO_PATCH_TYPE);
 
-    if (type != NULL && !is_said && !quo_may_be_json(parsed->request))
+    if (type != NULL && !is_said && !quo_content_type_may_be_json(parsed->request))
         return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
                         "The Content-Type of a PATCH must be " QUO_PATCH_TYPE ", not %s.",
                         QUO_QUOTE(type->value));
@@ -38,7 +38,7 @@ static bool check_merge_patch(const struct quo_parsed *parsed, struct quo_proble
     case QUO_NO_MEMORY:
         return QUO_FAIL_FOR_MEMORY(problem);
     default:
-        return quo_json_body_check(parsed->request->body, "patch", problem) &&
+        return quo_json_check_unicode(parsed->request->body, "patch", problem) &&
                QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "The patch is not JSON: %s", why);
     }
 }
@@ -50,7 +50,7 @@ static bool check_body(struct quo_parsed *ret, struct quo_problem *problem)
     if (ret->method == QUO_METHOD_PATCH)
         return check_merge_patch(ret, problem);
     return ret->method != QUO_METHOD_POST ||
-           (quo_json_size_check(ret->request, ":add", QUO_COUNTER_BODY_MAX, problem) &&
+           (quo_json_check_type_and_size(ret->request, ":add", QUO_COUNTER_BODY_MAX, problem) &&
             quo_counter_body_parse(ret->request->body, &ret->write, problem));
 }
 
@@ -103,7 +103,7 @@ static bool check_kind_and_level(struct quo_parsed *parsed, struct quo_problem *
 {
     return quo_kinds_check_write(parsed, problem) &&
            resolve_consistency(
-               parsed, quo_kinds_needs_consensus(parsed) || parsed->ns->kind == QUO_KIND_CAS,
+               parsed, quo_kinds_write_needs_consensus(parsed) || parsed->ns->kind == QUO_KIND_CAS,
                problem) &&
            quo_kinds_check_consistency(parsed, problem);
 }
@@ -115,11 +115,12 @@ static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *prob
     if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem) ||
         !parse_idempotency_key(ret, problem))
         return false;
-    if (has_slots ? !quo_counter_check(ret, problem) : !check_kind_and_level(ret, problem))
+    if (has_slots ? !quo_counter_check_crdt_request(ret, problem)
+                  : !check_kind_and_level(ret, problem))
         return false;
     if (!quo_kinds_check_fallback(ret, problem))
         return false;
-    if (!check_body(ret, problem) || (has_slots && !quo_counter_check_body(ret, problem)))
+    if (!check_body(ret, problem) || (has_slots && !quo_counter_check_crdt_body(ret, problem)))
         return false;
     ret->prefers_representation = quo_prefers_representation(ret->request);
     if (ret->write.has_opid)
@@ -138,7 +139,7 @@ static bool parse_operation_id(struct quo_slice id, struct quo_parsed *ret,
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "This write is not an atomic batch, and only their outcome can be stated. "
                         "Leave out as.");
-    if (!quo_kinds_check_operation(ret, problem) || !resolve_consistency(ret, true, problem))
+    if (!quo_kinds_check_operation_id(ret, problem) || !resolve_consistency(ret, true, problem))
         return false;
     if (!ret->consistency.strong || ret->consistency.fallback != 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
@@ -162,13 +163,13 @@ static bool parse_assumed_outcome(const struct quo_query_string *query, struct q
     if (!quo_query_has(query, QUO_PARAMETER_AS))
         return true;
     const struct quo_slice value = query->values[QUO_PARAMETER_AS];
-    if (quo_slice_is(value, "applied"))
+    if (quo_slice_equals_string(value, "applied"))
         ret->write.by = 1;
-    else if (quo_slice_is(value, "not-applied"))
+    else if (quo_slice_equals_string(value, "not-applied"))
         ret->write.by = -1;
     else
-        return quo_query_refuse(query, QUO_PARAMETER_AS, "applied or not-applied was expected",
-                                problem);
+        return quo_query_refuse_value(query, QUO_PARAMETER_AS,
+                                      "applied or not-applied was expected", problem);
     return true;
 }
 
@@ -189,23 +190,23 @@ static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
         !parse_assumed_outcome(ret_query, ret, problem))
         return false;
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&
-        !quo_ask_wait_of_query(ret_query, &ret->wait_ms, problem))
+        !quo_ask_parse_wait(ret_query, &ret->wait_ms, problem))
         return false;
     if (!quo_query_has(ret_query, QUO_PARAMETER_NUMBERS))
         return true;
     const struct quo_slice value = ret_query->values[QUO_PARAMETER_NUMBERS];
-    ret->numbers_are_text = quo_slice_is(value, "text");
+    ret->numbers_are_text = quo_slice_equals_string(value, "text");
     return ret->numbers_are_text ||
-           quo_query_refuse(ret_query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
+           quo_query_refuse_value(ret_query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
 }
 
-bool quo_key_parse(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_key_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
     if (!quo_request_find_namespace(ret, problem) || !quo_request_parse_key(ret, problem) ||
         !parse_query(ret->target.query, ret, &query, problem) ||
-        !quo_request_parse_ask(&query, ret, problem))
+        !quo_request_parse_options(&query, ret, problem))
         return false;
     ret->write.ttl_ms = ret->ask.ttl_ms;
     if (ret->route == QUO_ROUTE_OPERATION || ret->route == QUO_ROUTE_RESOLVE)
@@ -214,6 +215,6 @@ bool quo_key_parse(struct quo_parsed *ret, struct quo_problem *problem)
         return parse_write_request(ret, problem);
     if (ret->route == QUO_ROUTE_COUNTER && !quo_kinds_check_counter(ret, problem))
         return false;
-    return quo_counter_has_slots(ret->ns, ret->route) ? quo_counter_check(ret, problem)
+    return quo_counter_has_slots(ret->ns, ret->route) ? quo_counter_check_crdt_request(ret, problem)
                                                       : resolve_consistency(ret, false, problem);
 }

@@ -39,23 +39,23 @@ static struct quo_version page_etag(const struct quo_operation *operation,
     };
     struct quo_page_tag tag;
 
-    quo_page_tag_begin(&tag);
-    quo_page_tag_add(&tag, about, sizeof about);
+    quo_page_etag_begin(&tag);
+    quo_page_etag_add(&tag, about, sizeof about);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct quo_listed_key *key = &list->keys[i];
         uint8_t head[4 + QUO_VERSION_SIZE];
         quo_put_u32(head, (uint32_t)key->key.len);
         quo_version_encode(key->changed, head + 4);
-        quo_page_tag_add(&tag, head, sizeof head);
-        quo_page_tag_add(&tag, key->key.data, key->key.len);
+        quo_page_etag_add(&tag, head, sizeof head);
+        quo_page_etag_add(&tag, key->key.data, key->key.len);
     }
-    return quo_page_tag_end(&tag);
+    return quo_page_etag_end(&tag);
 }
 
-bool quo_answer_list_is_news(const struct quo_operation *operation,
-                             const struct quo_list_answer *list)
+bool quo_listing_is_new_to_client(const struct quo_operation *operation,
+                                  const struct quo_list_answer *list)
 {
-    return quo_answer_tag_is_news(operation, true, page_etag(operation, list));
+    return quo_etag_is_new_to_client(operation, true, page_etag(operation, list));
 }
 
 /* Returns the path segment for the type of thing that is listed. */
@@ -98,16 +98,16 @@ static void add_next_page_link(struct quo_text *text, const struct listing_body 
 
 static void put_key(struct quo_json_writer *w, const struct quo_listed_key *key, bool as_bytes)
 {
-    quo_json_percent(w, "key", key->key);
+    quo_json_percent_encoded(w, "key", key->key);
     quo_json_base64(w, "key-base64", key->key); /* This is the form that a batch takes. */
     quo_json_etag(w, "etag", key->changed);
-    quo_value_put(w, key->value_len, key->expires_ms, key->record, as_bytes);
+    quo_value_put_json_members(w, key->value_len, key->expires_ms, key->record, as_bytes);
 }
 
 static void put_cursor(struct quo_json_writer *w, const struct listing_body *page)
 {
     if (page->cursor_len > 0)
-        quo_json_bytes(w, "cursor", quo_slice(page->cursor, page->cursor_len));
+        quo_json_utf8(w, "cursor", quo_slice(page->cursor, page->cursor_len));
     else
         quo_json_null(w, "cursor");
 }
@@ -122,15 +122,15 @@ static void put_backup_lines(struct quo_json_writer *w, const struct listing_bod
         const struct quo_listed_key *key = &page->list->keys[i];
         struct quo_record record;
 
-        if (quo_value_is_shown(key->value_len, key->record) &&
+        if (quo_value_is_shown_in_page(key->value_len, key->record) &&
             quo_record_decode(key->record, &record) == QUO_OK) {
             quo_json_string(w, "op", "put");
             quo_json_string(w, "ns", page->operation->ns->name);
-            quo_value_put_write(w, key->key, &record, key->expires_ms);
+            quo_value_put_as_batch_line(w, key->key, &record, key->expires_ms);
         } else {
             put_key(w, key, true);
         }
-        quo_json_next(w, "\n");
+        quo_json_next_document(w, "\n");
         largest = QUO_MAX(largest, key->value_len);
     }
     put_cursor(w, page);
@@ -147,23 +147,25 @@ static void put_page_json(struct quo_json_writer *w, const struct listing_body *
         if (is_of_keys)
             put_key(w, &page->list->keys[i], page->operation->wants_bytes);
         else
-            quo_json_percent(w, "name", page->list->keys[i].key);
+            quo_json_percent_encoded(w, "name", page->list->keys[i].key);
         quo_json_end(w);
     }
     quo_json_end(w);
     put_cursor(w, page);
 }
 
-void quo_answer_list(const struct quo_operation *operation, const struct quo_list_answer *list,
-                     const struct quo_map *map, const struct quo_answer_facts *facts,
-                     struct quo_text *text, struct quo_answer *ret)
+void quo_answer_for_listing(const struct quo_operation *operation,
+                            const struct quo_list_answer *list, const struct quo_map *map,
+                            const struct quo_answer_facts *facts, struct quo_text *text,
+                            struct quo_answer *ret)
 {
     const struct quo_answer_case of = {operation, &QUO_RESPONSE_OF_PAGE(list), map, facts};
     struct listing_body page = {.operation = operation, .list = list};
     struct quo_json_writer w;
 
-    if (!quo_answer_begin_page(&of, ret) ||
-        !quo_answer_meets(&of, quo_answer_add_etag(ret, page_etag(operation, list)), ret))
+    if (!quo_answer_begin_page_or_fail(&of, ret) ||
+        !quo_answer_check_preconditions(&of, quo_answer_add_etag(ret, page_etag(operation, list)),
+                                        ret))
         return;
     make_next_page_cursor(&page, map);
     if (page.cursor_len > 0)
@@ -177,6 +179,6 @@ void quo_answer_list(const struct quo_operation *operation, const struct quo_lis
     quo_answer_add(ret, "content-type",
                    quo_slice_of(operation->wants_lines ? QUO_HTTP_BATCH_TYPE : "application/json"));
     if (link_len > 0)
-        quo_answer_add_passing(ret, "link", quo_slice(text->data, link_len));
+        quo_answer_add_borrowed_header(ret, "link", quo_slice(text->data, link_len));
     ret->body = quo_slice(text->data + link_len, text->size - link_len);
 }

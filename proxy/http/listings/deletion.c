@@ -13,7 +13,7 @@ static bool parse_prefix(const struct quo_query_string *query, struct quo_parsed
 {
     struct quo_paging paging;
 
-    if (!quo_paging_of_query(query, &paging, problem))
+    if (!quo_paging_parse_query(query, &paging, problem))
         return false;
     memcpy(ret->key, paging.prefix, paging.prefix_len);
     ret->key_len = paging.prefix_len;
@@ -34,10 +34,10 @@ static bool parse_timeline_trim(const struct quo_query_string *query, struct quo
                         "before and keep both say which entries stay: leave one of them out.");
     _Static_assert(QUO_KEEP_MAX == 10000, "the sentence names it");
     if (quo_query_has(query, QUO_PARAMETER_KEEP) &&
-        (!quo_query_number(query->values[QUO_PARAMETER_KEEP], &keep) || keep > QUO_KEEP_MAX))
-        return quo_query_refuse(query, QUO_PARAMETER_KEEP,
-                                "a number from 0 to 10000 was expected; to keep more, use before",
-                                problem);
+        (!quo_query_parse_number(query->values[QUO_PARAMETER_KEEP], &keep) || keep > QUO_KEEP_MAX))
+        return quo_query_refuse_value(
+            query, QUO_PARAMETER_KEEP,
+            "a number from 0 to 10000 was expected; to keep more, use before", problem);
     if (!quo_request_parse_entry_id(query, QUO_PARAMETER_BEFORE, &before, problem))
         return false;
     ret->before = before.version;
@@ -55,8 +55,8 @@ static bool parse_collection_name(const struct quo_query_string *query, struct q
         return false;
     if (ret->ns->kind != QUO_KIND_CRDT)
         return true;
-    ret->listed = is_counter ? QUO_COLLECTION_COUNTER : quo_route_collection(ret->route);
-    return quo_request_check_name(ret, problem) && parse_timeline_trim(query, ret, problem);
+    ret->listed = is_counter ? QUO_COLLECTION_COUNTER : quo_route_collection_type(ret->route);
+    return quo_request_check_name_length(ret, problem) && parse_timeline_trim(query, ret, problem);
 }
 
 static bool check_delete_options(struct quo_parsed *ret, struct quo_problem *problem)
@@ -93,7 +93,7 @@ static bool parse_delete_request(struct quo_parsed *ret, struct quo_problem *pro
                            QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | own, &query,
                            problem) &&
            (is_prefix ? parse_prefix : parse_collection_name)(&query, ret, problem) &&
-           quo_request_parse_ask(&query, ret, problem) && check_delete_options(ret, problem);
+           quo_request_parse_options(&query, ret, problem) && check_delete_options(ret, problem);
 }
 
 static void on_deletion_done(void *context, const struct quo_deletion_answer *deleted)
@@ -106,13 +106,13 @@ static void on_deletion_done(void *context, const struct quo_deletion_answer *de
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
     const struct quo_answer_case of = {&exchange->operation, response, http->options.map,
-                                       quo_http_exchange_facts(exchange)};
+                                       quo_http_get_answer_facts(exchange)};
     if (response->verdict != QUO_VERDICT_WRITTEN) {
-        quo_answer_failure(&of, &http->answer);
+        quo_answer_for_failure(&of, &http->answer);
         quo_http_reply(exchange, hlc);
         return;
     }
-    quo_answer_begin_data(&http->answer, 200, &of);
+    quo_answer_begin_with_receipt(&http->answer, 200, &of);
     quo_answer_print_json(&http->answer, "{\"deleted\":%" PRIu32 ",\"more\":%s}\n", deleted->count,
                           deleted->more ? "true" : "false");
     /* The token has no room for these keys, so the session assumes any key may be deleted up to
@@ -139,11 +139,12 @@ static void begin_deletion(struct quo_http_exchange *exchange)
         .consistency = parsed->consistency,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
     };
-    quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange,
-                            quo_service_delete(exchange->http->options.service, &request,
-                                               on_deletion_done, exchange, &begun.job),
-                            &begun);
+    quo_http_exchange_suspend(exchange);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_service_delete_records(exchange->http->options.service,
+                                                             &request, on_deletion_done, exchange,
+                                                             &begun.job),
+                                  &begun);
 }
 
 const struct quo_handler quo_deletion_handler = {parse_delete_request, begin_deletion};

@@ -10,8 +10,8 @@ static void on_page_listed(void *context, const struct quo_list_answer *list)
 
     if (!quo_http_exchange_resume(exchange, &list->receipt))
         return;
-    quo_answer_list(&exchange->operation, list, http->options.map,
-                    quo_http_exchange_facts(exchange), &http->text, &http->answer);
+    quo_answer_for_listing(&exchange->operation, list, http->options.map,
+                           quo_http_get_answer_facts(exchange), &http->text, &http->answer);
     quo_http_reply(exchange, list->newest.hlc);
 }
 
@@ -43,10 +43,10 @@ static void answer_or_retry_unsorted(void *context, const struct quo_list_answer
     struct quo_list_request request = make_list_request(&exchange->operation);
     request.consistency.timeout_ms -= (uint32_t)elapsed_ms;
     struct quo_begun begun = {0};
-    quo_http_exchange_begun(exchange,
-                            quo_service_list(exchange->http->options.service, &request, 0,
-                                             on_page_listed, exchange, &begun.job),
-                            &begun);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_service_list(exchange->http->options.service, &request, 0,
+                                                   on_page_listed, exchange, &begun.job),
+                                  &begun);
 }
 
 static bool has_page_changed(void *context, const struct quo_list_answer *list)
@@ -54,7 +54,7 @@ static bool has_page_changed(void *context, const struct quo_list_answer *list)
     const struct quo_http_exchange *exchange = context;
 
     /* Without the request, whose pool held the conditions, the wait ends. */
-    return exchange->request == NULL || quo_answer_list_is_news(&exchange->operation, list);
+    return exchange->request == NULL || quo_listing_is_new_to_client(&exchange->operation, list);
 }
 
 static enum quo_status start_listing_job(struct quo_http_exchange *exchange,
@@ -69,12 +69,13 @@ static enum quo_status start_listing_job(struct quo_http_exchange *exchange,
     request.partition = parsed->place.partition;
     request.after = quo_slice(parsed->place.after, parsed->place.after_len);
     if (parsed->route != QUO_ROUTE_LIST)
-        return quo_service_names(service, &request, on_page_listed, exchange, &ret->job);
+        return quo_service_list_names(service, &request, on_page_listed, exchange, &ret->job);
     if (!parsed->place.is_sorted)
         return quo_service_list(service, &request, value_max, on_page_listed, exchange, &ret->job);
     if (parsed->wait_ms > 0)
-        return quo_service_list_wait(service, &request, value_max, parsed->wait_ms,
-                                     has_page_changed, on_page_listed, exchange, &ret->ticket);
+        return quo_service_wait_for_listing(service, &request, value_max, parsed->wait_ms,
+                                            has_page_changed, on_page_listed, exchange,
+                                            &ret->ticket);
     return quo_service_list_sorted(service, &request, value_max,
                                    parsed->wants_order ? on_page_listed : answer_or_retry_unsorted,
                                    exchange, &ret->job);
@@ -89,9 +90,9 @@ static void begin_listing(struct quo_http_exchange *exchange)
         return;
     exchange->operation.if_match = quo_slice(NULL, 0); /* Listings ignore If-Match. */
     exchange->operation.key =
-        quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
-    quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange, start_listing_job(exchange, parsed, &begun), &begun);
+        quo_http_exchange_copy_to_pool(exchange, quo_slice(parsed->key, parsed->key_len));
+    quo_http_exchange_suspend(exchange);
+    quo_http_track_work_or_refuse(exchange, start_listing_job(exchange, parsed, &begun), &begun);
 }
 
-const struct quo_handler quo_listing_handler = {quo_listing_parse, begin_listing};
+const struct quo_handler quo_listing_handler = {quo_listing_parse_request, begin_listing};

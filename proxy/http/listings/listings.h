@@ -21,13 +21,14 @@
  */
 
 /* Makes the answer; its body and Link are in `text`, which outlives it. */
-void quo_answer_list(const struct quo_operation *operation, const struct quo_list_answer *list,
-                     const struct quo_map *map, const struct quo_answer_facts *facts,
-                     struct quo_text *text, struct quo_answer *ret);
+void quo_answer_for_listing(const struct quo_operation *operation,
+                            const struct quo_list_answer *list, const struct quo_map *map,
+                            const struct quo_answer_facts *facts, struct quo_text *text,
+                            struct quo_answer *ret);
 
 /* Returns whether the listing differs from the one whose ETag the client sent. */
-bool quo_answer_list_is_news(const struct quo_operation *operation,
-                             const struct quo_list_answer *list);
+bool quo_listing_is_new_to_client(const struct quo_operation *operation,
+                                  const struct quo_list_answer *list);
 
 /* A cursor tells where a listing continues. It is opaque to clients, has a checksum, and is valid
  * only for the namespace and prefix that it was issued for. These functions are pure.
@@ -60,6 +61,6 @@ bool quo_list_cursor_parse(const struct quo_list_scope *scope, struct quo_slice 
                            struct quo_list_place *ret);
 
 /* This is the `parse` function of the handler (struct quo_handler). */
-bool quo_listing_parse(struct quo_parsed *ret, struct quo_problem *problem);
+bool quo_listing_parse_request(struct quo_parsed *ret, struct quo_problem *problem);
 
 #endif

@@ -21,7 +21,7 @@ static bool set_collection_type(struct quo_parsed *ret, struct quo_problem *prob
             ret->listed = QUO_COLLECTION_COUNTER;
         return quo_kinds_check_counter(ret, problem);
     }
-    ret->listed = quo_route_collection(ret->route);
+    ret->listed = quo_route_collection_type(ret->route);
     return quo_collection_check_kind(ret, problem);
 }
 
@@ -34,7 +34,7 @@ static bool parse_wait_time(const struct quo_query_string *query, struct quo_par
     if (!quo_query_has(query, QUO_PARAMETER_WAIT))
         return true;
     if (ret->route == QUO_ROUTE_LIST)
-        return quo_ask_wait_of_query(query, &ret->wait_ms, problem);
+        return quo_ask_parse_wait(query, &ret->wait_ms, problem);
     return QUO_FAIL(
         problem, QUO_PROBLEM_BAD_QUERY,
         "A listing of names cannot wait, because any write may change it: repeat it from time to "
@@ -46,23 +46,25 @@ static bool parse_values_option(const struct quo_query_string *query, struct quo
 {
     const struct quo_slice text = query->values[QUO_PARAMETER_VALUES];
 
-    ret->wants_lines = quo_query_has(query, QUO_PARAMETER_VALUES) && quo_slice_is(text, "lines");
+    ret->wants_lines =
+        quo_query_has(query, QUO_PARAMETER_VALUES) && quo_slice_equals_string(text, "lines");
     ret->wants_values = ret->wants_bytes = ret->wants_lines;
     return ret->wants_lines ||
-           quo_paging_values(query, &ret->wants_values, &ret->wants_bytes, problem) ||
-           quo_query_refuse(query, QUO_PARAMETER_VALUES, "lines, 1, bytes or 0 was expected",
-                            problem);
+           quo_paging_parse_values_option(query, &ret->wants_values, &ret->wants_bytes, problem) ||
+           quo_query_refuse_value(query, QUO_PARAMETER_VALUES, "lines, 1, bytes or 0 was expected",
+                                  problem);
 }
 
 /* Parses a range such as "0-255", or a single number such as "7". */
 static bool parse_partition_range(struct quo_slice text, uint32_t count,
                                   struct quo_list_partitions *ret)
 {
-    const struct quo_slice from = quo_slice_cut(&text, '-');
+    const struct quo_slice from = quo_slice_split_first(&text, '-');
     uint64_t first, last;
 
-    if (!quo_query_number(from, &first) ||
-        !quo_query_number(text.data != NULL ? text : from, &last) || first > last || last >= count)
+    if (!quo_query_parse_number(from, &first) ||
+        !quo_query_parse_number(text.data != NULL ? text : from, &last) || first > last ||
+        last >= count)
         return false;
     *ret = (struct quo_list_partitions){(uint32_t)first, (uint32_t)last + 1};
     return true;
@@ -87,7 +89,7 @@ static bool parse_partitions_option(const struct quo_query_string *query, struct
     snprintf(wanted, sizeof wanted, "a number or a range within 0-%u was expected",
              ret->map->partition_count - 1);
     return parse_partition_range(text, ret->map->partition_count, &ret->partitions) ||
-           quo_query_refuse(query, QUO_PARAMETER_PARTITIONS, wanted, problem);
+           quo_query_refuse_value(query, QUO_PARAMETER_PARTITIONS, wanted, problem);
 }
 
 static bool parse_order_values_wait(const struct quo_query_string *query, struct quo_parsed *ret,
@@ -95,8 +97,8 @@ static bool parse_order_values_wait(const struct quo_query_string *query, struct
 {
     const struct quo_slice order = query->values[QUO_PARAMETER_ORDER];
 
-    if (quo_query_has(query, QUO_PARAMETER_ORDER) && !quo_slice_is(order, "key"))
-        return quo_query_refuse(query, QUO_PARAMETER_ORDER, "key was expected", problem);
+    if (quo_query_has(query, QUO_PARAMETER_ORDER) && !quo_slice_equals_string(order, "key"))
+        return quo_query_refuse_value(query, QUO_PARAMETER_ORDER, "key was expected", problem);
     if (!parse_values_option(query, ret, problem))
         return false;
     ret->wants_order = ret->route != QUO_ROUTE_LIST || ret->wants_values ||
@@ -119,13 +121,13 @@ static bool parse_after_key(const struct quo_query_string *query, struct quo_par
         return true;
     if (quo_percent_decode_form(text, place->after, sizeof place->after, &place->after_len, &at) !=
         QUO_OK)
-        return quo_query_refuse(query, QUO_PARAMETER_AFTER, "a percent-encoded key was expected",
-                                problem);
+        return quo_query_refuse_value(query, QUO_PARAMETER_AFTER,
+                                      "a percent-encoded key was expected", problem);
     const size_t shared = QUO_MIN(place->after_len, ret->key_len);
     const int order = shared == 0 ? 0 : memcmp(place->after, ret->key, shared);
     if (order > 0)
-        return quo_query_refuse(query, QUO_PARAMETER_AFTER,
-                                "it comes after all keys with the prefix", problem);
+        return quo_query_refuse_value(query, QUO_PARAMETER_AFTER,
+                                      "it comes after all keys with the prefix", problem);
     if (order < 0 || place->after_len < ret->key_len)
         place->after_len = 0;
     return true;
@@ -178,21 +180,21 @@ static bool enforce_name_length(struct quo_parsed *ret, struct quo_problem *prob
                     QUO_COLLECTION_NAME_MAX);
 }
 
-bool quo_listing_parse(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_listing_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_paging paging;
     struct quo_query_string query;
     const unsigned of_keys = ret->route == QUO_ROUTE_LIST ? PARAMETERS_OF_KEYS : 0;
     if (!quo_request_find_namespace(ret, problem) || !set_collection_type(ret, problem) ||
         !quo_query_parse(ret->target.query, PARAMETERS | of_keys, &query, problem) ||
-        !quo_paging_of_query(&query, &paging, problem) ||
+        !quo_paging_parse_query(&query, &paging, problem) ||
         !parse_order_values_wait(&query, ret, problem) ||
         !parse_partitions_option(&query, ret, problem) ||
-        !quo_request_parse_ask(&query, ret, problem))
+        !quo_request_parse_options(&query, ret, problem))
         return false;
     ret->limit = paging.limit;
     ret->key_len = paging.prefix_len;
     memcpy(ret->key, paging.prefix, paging.prefix_len);
-    return quo_request_resolve_scan(ret, problem) && parse_page_start(&query, ret, problem) &&
-           enforce_name_length(ret, problem);
+    return quo_request_set_scan_consistency(ret, problem) &&
+           parse_page_start(&query, ret, problem) && enforce_name_length(ret, problem);
 }

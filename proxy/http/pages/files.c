@@ -24,7 +24,7 @@ __asm__(".pushsection .rodata\n"
 
 extern const uint8_t quo_page_begin[], quo_page_end[];
 
-struct quo_slice quo_page(void)
+struct quo_slice quo_index_page_html(void)
 {
     return quo_slice(quo_page_begin, (size_t)(quo_page_end - quo_page_begin));
 }
@@ -32,7 +32,7 @@ struct quo_slice quo_page(void)
 /* Returns the text of the page between the first `tag` and the next `end`. */
 static struct quo_slice text_between(const char *tag, const char *end)
 {
-    const struct quo_slice page = quo_page();
+    const struct quo_slice page = quo_index_page_html();
     const uint8_t *from = memmem(page.data, page.len, tag, strlen(tag));
 
     QUO_INVARIANT(from != NULL);
@@ -52,7 +52,7 @@ static bool sha256_base64(struct quo_slice text, char out[QUO_BASE64_SIZE(QUO_SH
     return true;
 }
 
-bool quo_page_policy(char out[QUO_PAGE_POLICY_MAX])
+bool quo_page_make_security_policy(char out[QUO_PAGE_POLICY_MAX])
 {
     char style[QUO_BASE64_SIZE(QUO_SHA256_SIZE) + 1], script[sizeof style];
 
@@ -74,7 +74,7 @@ __asm__(".pushsection .rodata\n"
 
 extern const uint8_t quo_openapi_begin[], quo_openapi_end[];
 
-struct quo_slice quo_openapi(void)
+struct quo_slice quo_openapi_document(void)
 {
     return quo_slice(quo_openapi_begin, (size_t)(quo_openapi_end - quo_openapi_begin));
 }

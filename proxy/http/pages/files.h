@@ -9,13 +9,13 @@
 
 #define QUO_PAGE_POLICY_MAX 384u
 
-struct quo_slice quo_page(void);
+struct quo_slice quo_index_page_html(void);
 /* Writes the page's Content-Security-Policy. It allows only the page's own script and styles, named
  * by their SHA-256, and connections only to this proxy. Returns false when out of memory. */
-bool quo_page_policy(char out[QUO_PAGE_POLICY_MAX]);
+bool quo_page_make_security_policy(char out[QUO_PAGE_POLICY_MAX]);
 
 /* api/http/openapi.yaml, byte for byte, as it was when the program was built. */
 
-struct quo_slice quo_openapi(void);
+struct quo_slice quo_openapi_document(void);
 
 #endif

@@ -22,23 +22,25 @@ static void serve_index(struct quo_http_exchange *exchange)
     struct quo_http *http = exchange->http;
     char page[PAGE_MAX], policy[QUO_PAGE_POLICY_MAX];
 
-    if (http->parsed.wants_page && quo_page_policy(policy))
-        quo_answer_index(quo_page(), policy, quo_http_exchange_facts(exchange), &http->answer);
+    if (http->parsed.wants_page && quo_page_make_security_policy(policy))
+        quo_answer_for_index_page(quo_index_page_html(), policy,
+                                  quo_http_get_answer_facts(exchange), &http->answer);
     else
-        quo_answer_index(quo_slice(page, quo_routes_page(page, sizeof page)), NULL,
-                         quo_http_exchange_facts(exchange), &http->answer);
+        quo_answer_for_index_page(quo_slice(page, quo_routes_page(page, sizeof page)), NULL,
+                                  quo_http_get_answer_facts(exchange), &http->answer);
     quo_http_reply(exchange, 0);
 }
 
 static void send_page(struct quo_http_exchange *exchange, const char *type, struct quo_slice page)
 {
-    quo_answer_page(200, type, page, quo_http_exchange_facts(exchange), &exchange->http->answer);
+    quo_answer_with_body(200, type, page, quo_http_get_answer_facts(exchange),
+                         &exchange->http->answer);
     quo_http_reply(exchange, 0);
 }
 
 static void serve_openapi(struct quo_http_exchange *exchange)
 {
-    send_page(exchange, "application/yaml", quo_openapi());
+    send_page(exchange, "application/yaml", quo_openapi_document());
 }
 
 static void serve_liveness(struct quo_http_exchange *exchange)
@@ -62,7 +64,7 @@ static bool is_connecting_to_nodes(struct quo_http *http)
 {
     struct quo_http_shared *shared = http->options.shared;
 
-    if (quo_http_lacking(http->options.sources) == 0)
+    if (quo_http_count_without_quorum(http->options.sources) == 0)
         atomic_store(&shared->complete, true);
     return !atomic_load(&shared->complete) &&
            quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US;
@@ -73,7 +75,7 @@ static bool parse_readiness_query(struct quo_parsed *ret, struct quo_problem *pr
     struct quo_query_string query;
 
     return quo_query_parse_one(ret->target.query, QUO_PARAMETER_QUORUM, &query, problem) &&
-           quo_query_switch(&query, QUO_PARAMETER_QUORUM, &ret->needs_quorum, problem);
+           quo_query_parse_bool(&query, QUO_PARAMETER_QUORUM, &ret->needs_quorum, problem);
 }
 
 static void serve_readiness(struct quo_http_exchange *exchange)
@@ -82,16 +84,17 @@ static void serve_readiness(struct quo_http_exchange *exchange)
     struct quo_text *text = &http->text;
     bool ready = false;
 
-    quo_http_look(http);
+    quo_http_publish_quorum_shortage(http);
     if (atomic_load(&http->options.shared->stopping))
         quo_text_add(text, "not ready: stopping\n");
-    else if (quo_http_lacking(http->options.sources) == 0 && !quo_http_knows_map(http) &&
+    else if (quo_http_count_without_quorum(http->options.sources) == 0 &&
+             !quo_http_is_map_confirmed(http) &&
              quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US)
         quo_text_add(text, "not ready: asking the nodes for their cluster map\n");
     else
-        ready = quo_http_readiness(http->options.sources, http->options.map,
-                                   http->parsed.needs_quorum || is_connecting_to_nodes(http),
-                                   http->access == NULL, http->env, text);
+        ready = quo_http_render_readiness(http->options.sources, http->options.map,
+                                          http->parsed.needs_quorum || is_connecting_to_nodes(http),
+                                          http->access == NULL, http->env, text);
     if (ready)
         record_readiness_poll(http);
     quo_http_reply_text(exchange, ready ? 200 : 503, PLAIN);
@@ -128,7 +131,7 @@ static const char relation_page[] =
 
 static void serve_link_relation_page(struct quo_http_exchange *exchange)
 {
-    if (quo_slice_is(exchange->http->parsed.target.captures[0], "operation"))
+    if (quo_slice_equals_string(exchange->http->parsed.target.captures[0], "operation"))
         send_page(exchange, PLAIN, quo_slice_of(relation_page));
     else
         refuse_not_found(exchange, "relation");
@@ -152,13 +155,13 @@ static void serve_metrics(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
 
-    quo_http_exposition(http->options.sources, http->options.map, http->env, &http->text);
-    quo_traffic_exposition(http->options.sources, http->options.map, &http->text);
-    quo_node_gauges_exposition(&http->options.shared->gauges, http->options.map, &http->text);
-    quo_usages_exposition(&http->options.shared->usages, http->options.map, &http->text);
+    quo_http_render_metrics(http->options.sources, http->options.map, http->env, &http->text);
+    quo_traffic_render_metrics(http->options.sources, http->options.map, &http->text);
+    quo_node_gauges_render_metrics(&http->options.shared->gauges, http->options.map, &http->text);
+    quo_usages_render_metrics(&http->options.shared->usages, http->options.map, &http->text);
     add_etcd_outage_metric(http->options.updates->state, &http->text);
     if (http->access != NULL)
-        quo_http_access_exposition(http->options.sources, http->access, &http->text);
+        quo_http_render_access_metrics(http->options.sources, http->access, &http->text);
     quo_http_reply_text(exchange, 200, "text/plain; version=0.0.4; charset=utf-8");
 }
 

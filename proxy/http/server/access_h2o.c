@@ -82,7 +82,7 @@ static enum quo_refusal find_identity(const struct quo_connection *connection,
     enum quo_refusal refusal;
 
     quo_secure_show(connection, &shown);
-    refusal = quo_access_identify(http->access, &shown, &caller->who);
+    refusal = quo_access_identify_client(http->access, &shown, &caller->who);
     if (refusal == QUO_REFUSAL_NONE)
         caller->table = http->server->access_table;
     return refusal;
@@ -108,9 +108,10 @@ RARE static enum quo_refusal identify_uncached(struct quo_connection *connection
     uint8_t decoded[QUO_BASIC_MAX];
     enum quo_refusal refusal;
 
-    const bool is_password = caller.has_token && !quo_authorization_token(field, &token);
-    if (field_count > 1 || (is_password && (is_from_browser(input) ||
-                                            !quo_authorization_password(field, decoded, &token))))
+    const bool is_password = caller.has_token && !quo_parse_bearer_authorization(field, &token);
+    if (field_count > 1 ||
+        (is_password &&
+         (is_from_browser(input) || !quo_parse_basic_auth_password(field, decoded, &token))))
         refusal = QUO_REFUSAL_MALFORMED;
     else if (caller.has_token && !quo_sha256(token, caller.sha256))
         refusal = QUO_REFUSAL_TOKEN;
@@ -226,11 +227,11 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
     case QUO_ROUTE_IS_KNOWN:
         return true;
     case QUO_ROUTE_IS_READER:
-        return who->grant_count > 0 || quo_identity_has(who, QUO_RIGHT_OPERATE);
+        return who->grant_count > 0 || quo_identity_has_right(who, QUO_RIGHT_OPERATE);
     case QUO_ROUTE_IS_DATA:
-        return quo_identity_may(who, want->right, want->ns, want->has_key, want->key);
+        return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key);
     case QUO_ROUTE_IS_CLUSTER:
-        return quo_identity_has(who, want->right);
+        return quo_identity_has_right(who, want->right);
     }
     QUO_UNREACHABLE();
 }
@@ -275,7 +276,7 @@ static void describe_missing_right(const struct quo_access_identity *who, bool i
     char what[WHAT_MAX], rights[256];
 
     describe_resource(want, what);
-    quo_identity_describe(who, rights, sizeof rights);
+    quo_identity_describe_rights(who, rights, sizeof rights);
     if (is_anyone) {
         quo_problem_set(
             problem, QUO_PROBLEM_UNAUTHENTICATED,
@@ -351,7 +352,8 @@ static void log_refusal(const struct quo_http_exchange *exchange,
             "identity=%s from=%s method=%s namespace=%s why=%s suppressed=%" PRIu64
             " do=\"nothing if that is intended; otherwise change the access file, and send "
             "SIGHUP\"",
-            who != NULL ? who->name : "-", quo_connection_from(exchange->connection, from),
+            who != NULL ? who->name : "-",
+            quo_connection_format_peer_ip(exchange->connection, from),
             quo_log_quote(input->method, method, sizeof method),
             want->access == QUO_ROUTE_IS_DATA ? quo_log_quote(want->ns, ns, sizeof ns) : "-",
             quo_refusal_name(refusal), http->server->refusal_log.left_out);
@@ -383,12 +385,13 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
     atomic_fetch_add_explicit(&who->meter->requests, 1, memory_order_relaxed);
     if (!has_right(who, want))
         return QUO_REFUSAL_NO_RIGHT;
-    if (who->rate != 0 && !quo_rate_take(&who->meter->due_ns, who->rate, 1, exchange->started_us))
+    if (who->rate != 0 &&
+        !quo_rate_try_consume(&who->meter->due_ns, who->rate, 1, exchange->started_us))
         return QUO_REFUSAL_RATE;
     /* A batch is not data itself, so only its lines count. */
     if (who->rate_bytes != 0 && want->access == QUO_ROUTE_IS_DATA && input->body.len > 0 &&
-        !quo_rate_take(&who->meter->bytes_due_ns, who->rate_bytes, (uint32_t)input->body.len,
-                       exchange->started_us))
+        !quo_rate_try_consume(&who->meter->bytes_due_ns, who->rate_bytes, (uint32_t)input->body.len,
+                              exchange->started_us))
         return QUO_REFUSAL_RATE;
     return QUO_REFUSAL_NONE;
 }
@@ -406,8 +409,9 @@ RARE static void report_refusal(struct quo_http_exchange *exchange,
     log_refusal(exchange, input, refusal, http->who, &want);
 }
 
-bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http_request *input,
-                       const struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_access_check_request(struct quo_http_exchange *exchange,
+                              const struct quo_http_request *input, const struct quo_parsed *parsed,
+                              struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
     const struct want want = right_for_request(http, input, parsed);
@@ -417,8 +421,9 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
     if (want.access == QUO_ROUTE_IS_OPEN)
         return true;
     refusal = check_rights_and_rate(exchange, input, &want);
-    if (quo_http_logs_requests(http) && http->who != NULL && !is_batch_line(exchange))
-        exchange->identity = quo_http_exchange_keep(exchange, quo_slice_of(http->who->name));
+    if (quo_http_may_log_requests(http) && http->who != NULL && !is_batch_line(exchange))
+        exchange->identity =
+            quo_http_exchange_copy_to_pool(exchange, quo_slice_of(http->who->name));
     if (refusal != QUO_REFUSAL_NONE) {
         report_refusal(exchange, input, parsed, refusal, problem);
         return false;
@@ -428,11 +433,12 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
     return true;
 }
 
-bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns)
+bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_namespace *ns)
 {
     return !quo_namespace_is_hidden(ns) &&
-           (http->who == NULL || quo_identity_may(http->who, QUO_RIGHT_READ, quo_slice_of(ns->name),
-                                                  false, quo_slice(NULL, 0)));
+           (http->who == NULL ||
+            quo_identity_may_access(http->who, QUO_RIGHT_READ, quo_slice_of(ns->name), false,
+                                    quo_slice(NULL, 0)));
 }
 
 bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
@@ -442,10 +448,10 @@ bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_na
 
     return exchange->http->access == NULL ||
            (identify_batch_line(exchange, &who) == QUO_REFUSAL_NONE &&
-            quo_identity_may(who, QUO_RIGHT_READ, quo_slice_of(ns->name), true, key));
+            quo_identity_may_access(who, QUO_RIGHT_READ, quo_slice_of(ns->name), true, key));
 }
 
-void quo_access_look_again(struct quo_http *http)
+void quo_access_force_reauth(struct quo_http *http)
 {
     http->server->access_table++;
     http->who = NULL;
@@ -453,11 +459,11 @@ void quo_access_look_again(struct quo_http *http)
     quo_service_end_waits(http->options.service);
 }
 
-void quo_http_set_access(struct quo_http *http, const struct quo_access *access)
+void quo_http_set_access_table(struct quo_http *http, const struct quo_access *access)
 {
     QUO_REQUIRE(http->access != NULL && access != NULL);
     http->access = access;
-    quo_access_look_again(http);
+    quo_access_force_reauth(http);
 }
 
 void quo_credential_free(struct quo_connection *connection)

@@ -39,7 +39,7 @@ static void remove_delayed_refusal(struct quo_http_queue *queue, struct quo_admi
     admission->state = QUO_ADMISSION_NONE;
 }
 
-void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes)
+void quo_admission_release_request(struct quo_http_exchange *exchange, size_t answer_bytes)
 {
     struct quo_http_queue *queue = &exchange->http->server->queue;
     struct quo_admission *admission = &exchange->admission;
@@ -48,7 +48,7 @@ void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes
         uint32_t *average = average_answer_size(queue, &admission->item);
 
         *average += (uint32_t)(answer_bytes / ANSWER_AVERAGE) - *average / ANSWER_AVERAGE;
-        quo_windows_release(queue->windows, &admission->item);
+        quo_windows_release_room(queue->windows, &admission->item);
     } else if (admission->state == QUO_ADMISSION_QUEUED) {
         quo_fair_remove(&queue->fair, &admission->item);
         free(admission->request);
@@ -98,7 +98,7 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     if (queue->held_count++ == 0)
         queue->tick = now_us / QUO_FAIR_SWEEP_US;
     QUO_LIST_PUSH(*delayed_refusals_at(queue, admission->item.expires_us), &admission->item);
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
 }
 
 static void send_delayed_refusals(struct quo_http_queue *queue, uint64_t now_us)
@@ -126,7 +126,7 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
     const bool is_line = exchange->line != NULL;
     size_t size;
 
-    if (!quo_http_exchange_has_room(exchange))
+    if (!quo_http_check_operation_limit(exchange))
         return;
     admission->timeout_ms = timeout_ms;
     admission->request = quo_request_copy(http->parsed.request, &size);
@@ -143,7 +143,7 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
         admission->batch->admission.has_queued_line = true;
     http->server->queue.windows->has_news = true;
     quo_count(&http->stats.queued, 1);
-    quo_http_exchange_wait(exchange);
+    quo_http_exchange_suspend(exchange);
 }
 
 /* The lines of a batch share one turn. If each waited for its own, each would be parsed twice and
@@ -156,13 +156,14 @@ static bool try_bypass_queue(struct quo_http_exchange *exchange, uint64_t now_us
     if (!quo_windows_have_room(queue->windows, item, now_us))
         return false;
     if (exchange->line == NULL || exchange->admission.batch != queue->batch_in_turn)
-        return quo_fair_pass(&queue->fair, item, false, now_us);
-    quo_fair_charge(&queue->fair, item);
+        return quo_fair_try_bypass_queue(&queue->fair, item, false, now_us);
+    quo_fair_charge_namespace(&queue->fair, item);
     return true;
 }
 
-bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
-                                 uint32_t cost, uint32_t *timeout_ms)
+bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
+                                  const struct quo_namespace *ns, uint32_t cost,
+                                  uint32_t *timeout_ms)
 {
     struct quo_http *http = exchange->http;
     struct quo_http_queue *queue = &http->server->queue;
@@ -176,7 +177,7 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
     item->is_large = cost > QUO_COST_SMALL_MAX || (batch != NULL && batch->admission.is_long_batch);
     item->continues = batch != NULL && batch->admission.keeps_turn;
     item->cost = cost + *average_answer_size(queue, item);
-    quo_windows_note(queue->windows, item, now_us);
+    quo_windows_mark_active(queue->windows, item, now_us);
     if (!admission->has_waited && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;
@@ -186,7 +187,7 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
     /* A read that waits for a change costs nothing meanwhile, and has a limit of its own. */
     if (http->parsed.wait_ms == 0) {
         admission->state = QUO_ADMISSION_RUNNING;
-        quo_windows_take(queue->windows, item);
+        quo_windows_reserve_room(queue->windows, item);
     }
     return true;
 }
@@ -234,7 +235,7 @@ static void serve_queued_requests(struct quo_timed *timed, uint64_t now_us)
         serve_or_expire_request(http, item, now_us);
     }
     send_delayed_refusals(queue, now_us);
-    while ((item = quo_fair_take(&queue->fair, false, now_us, window_has_room, http)) != NULL)
+    while ((item = quo_fair_take_next(&queue->fair, false, now_us, window_has_room, http)) != NULL)
         serve_or_expire_request(http, item, now_us);
     queue->windows->has_news = false;
 }
@@ -250,27 +251,27 @@ static uint64_t queue_deadline(struct quo_timed *timed)
     return QUO_MIN(quo_fair_deadline(&queue->fair), held_us);
 }
 
-void quo_admission_end_turn(struct quo_http *http)
+void quo_admission_adjust_windows(struct quo_http *http)
 {
     struct quo_windows *windows = http->server->queue.windows;
     const uint64_t now_us = quo_mono_us(http->env);
     uint32_t distance_us;
 
     http->lines_refused = 0;
-    if (!quo_windows_want_probe(windows, now_us))
+    if (!quo_windows_is_probe_due(windows, now_us))
         return;
     const bool is_delayed =
         quo_peers_probe(http->options.nodes, QUO_WINDOWS_DELAY_US, &distance_us);
-    quo_windows_adjust(windows, is_delayed, distance_us, now_us);
+    quo_windows_resize_after_probe(windows, is_delayed, distance_us, now_us);
 }
 
-void quo_admission_open(struct quo_http *http)
+void quo_admission_init(struct quo_http *http)
 {
     struct quo_http_queue *queue = &http->server->queue;
 
     queue->fair.bytes_max = http->options.shared->bodies_max / http->options.sources->loops;
     queue->fair.guaranteed = QUO_COST_GUARANTEED;
-    queue->windows = quo_service_windows(http->options.service);
+    queue->windows = quo_service_get_windows(http->options.service);
     queue->timed = (struct quo_timed){.deadline = queue_deadline, .expire = serve_queued_requests};
     quo_loop_add_timed(http->options.loop, &queue->timed);
 }

@@ -5,22 +5,23 @@
 /* A request can take this many round trips, and a node's latency is smoothed over half as many. */
 #define ROUND_TRIPS_MAX 16u
 
-size_t quo_blame_nodes(const struct quo_http *http, const struct quo_receipt *receipt,
-                       uint64_t took_us, char out[QUO_WAITED_MAX])
+size_t quo_blame_format_slow_nodes(const struct quo_http *http, const struct quo_receipt *receipt,
+                                   uint64_t took_us, char out[QUO_WAITED_MAX])
 {
     const struct quo_http_options *options = &http->options;
     bool suspects[QUO_NODES_MAX] = {false};
     uint64_t best_us = 0;
 
     for (uint32_t i = 0; i < options->map->node_count; i++) {
-        const uint64_t latency_us = quo_service_latency_us(options->service, i);
+        const uint64_t latency_us = quo_service_node_latency_us(options->service, i);
 
         if (latency_us > 0 && (best_us == 0 || latency_us < best_us))
             best_us = latency_us;
     }
     for (uint32_t i = 0; i < options->map->node_count; i++) {
-        const uint64_t latency_us = quo_service_latency_us(options->service, i);
-        const uint64_t disk = quo_node_gauge(&options->shared->gauges, i, QUO_GAUGE_SLOW_COMMIT_MS);
+        const uint64_t latency_us = quo_service_node_latency_us(options->service, i);
+        const uint64_t disk =
+            quo_node_gauges_get(&options->shared->gauges, i, QUO_GAUGE_SLOW_COMMIT_MS);
 
         suspects[i] =
             (disk != 0 && disk != QUO_GAUGE_UNKNOWN) ||

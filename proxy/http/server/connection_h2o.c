@@ -17,7 +17,7 @@ struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket)
     return socket->on_close.data;
 }
 
-struct quo_connection *quo_connection_of(h2o_req_t *request)
+struct quo_connection *quo_connection_of_request(h2o_req_t *request)
 {
     return quo_connection_of_socket(request->conn->callbacks->get_socket(request->conn));
 }
@@ -29,24 +29,25 @@ static void on_socket_closed(void *data)
 
     if (connection->ret_closed != NULL)
         *connection->ret_closed = true;
-    quo_http_exchange_disown(connection);
+    quo_http_abandon_pending_work(connection);
     h2o_linklist_unlink(&connection->link);
     if (h2o_linklist_is_linked(&connection->attended))
         h2o_linklist_unlink(&connection->attended);
     quo_count(&http->stats.closed, 1);
     if (connection->guard != NULL)
-        http->server->body_bytes -= quo_guard_held(connection->guard);
-    quo_http_release(http, connection->held);
+        http->server->body_bytes -= quo_guard_buffered_size(connection->guard);
+    quo_http_release_body_memory(http, connection->held);
     free(connection->guard);
     quo_credential_free(connection);
     quo_secure_free(connection);
     if (connection->kept_fd >= 0)
         quo_linger_begin(http, connection->kept_fd);
-    quo_room_leave(connection);
+    quo_room_remove_connection(connection);
     free(connection);
 }
 
-const char *quo_connection_from(const struct quo_connection *connection, char out[QUO_FROM_MAX])
+const char *quo_connection_format_peer_ip(const struct quo_connection *connection,
+                                          char out[QUO_FROM_MAX])
 {
     struct sockaddr_storage address;
     struct sockaddr *at = (struct sockaddr *)&address;
@@ -59,16 +60,16 @@ const char *quo_connection_from(const struct quo_connection *connection, char ou
     return out;
 }
 
-void quo_connection_cut(struct quo_connection *connection)
+void quo_connection_abort(struct quo_connection *connection)
 {
     /* Reads and writes fail from now on; the next read cleans up. */
     connection->cut = true;
     shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
     if (connection->http1 != NULL)
-        quo_http1_notice_end(connection->http1);
+        quo_http1_read_to_detect_close(connection->http1);
 }
 
-void quo_connection_flooded(struct quo_connection *connection, enum quo_flood flood)
+void quo_connection_abort_for_flood(struct quo_connection *connection, enum quo_flood flood)
 {
     struct quo_http *http = connection->http;
 
@@ -79,7 +80,7 @@ void quo_connection_flooded(struct quo_connection *connection, enum quo_flood fl
         quo_log(QUO_LOG_WARN, "http.flood",
                 "kind=%s do=\"find the client in the access log, and block it if it is malicious\"",
                 quo_flood_name(flood));
-    quo_connection_cut(connection);
+    quo_connection_abort(connection);
 }
 
 /* Returns the version of HTTP, as far as the bytes received so far show it. */
@@ -139,7 +140,7 @@ void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t 
     quo_count(&http->stats.accepted, 1);
     socket->on_close.cb = on_socket_closed;
     socket->on_close.data = connection;
-    quo_room_enter(connection);
+    quo_room_add_connection(connection);
     if (listener->secure)
         quo_secure_begin(connection);
     else
@@ -149,7 +150,7 @@ void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t 
 static void abort_and_count(struct quo_connection *connection, _Atomic uint64_t *counter)
 {
     quo_count(counter, 1);
-    quo_connection_cut(connection);
+    quo_connection_abort(connection);
 }
 
 /* Ends an idle connection at once. A request in transit then has no effect, which the client learns
@@ -163,7 +164,7 @@ static bool close_idle_connection(struct quo_connection *connection)
     if (h2o_socket_is_reading(socket))
         socket->_cb.read(socket, h2o_socket_error_closed);
     else
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
     return true;
 }
 
@@ -172,7 +173,7 @@ static void enforce_handshake_timeout(struct quo_connection *connection, uint64_
     struct quo_http *http = connection->http;
 
     if (http->draining)
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
     else if (now_us - connection->quiet_since > (uint64_t)http->options.request_timeout_ms * 1000)
         abort_and_count(connection, &http->stats.tls_slow);
 }
@@ -183,7 +184,7 @@ static void enforce_http2_write_timeout(struct quo_connection *connection, uint6
 {
     struct quo_http *http = connection->http;
 
-    quo_http2_attend(connection);
+    quo_http2_check_at_turn_end(connection);
     if (h2o_socket_is_reading(connection->socket))
         connection->partial_since = 0;
     else if (connection->partial_since == 0)
@@ -213,7 +214,7 @@ static void enforce_idle_and_read_timeouts(struct quo_connection *connection, ui
     }
 }
 
-uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us)
+uint64_t quo_connection_enforce_timeouts(struct quo_connection *connection, uint64_t now_us)
 {
     const uint64_t held = connection->socket->input->size;
 
@@ -225,7 +226,7 @@ uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us
     }
     if (connection->version == QUO_HTTP_2) {
         enforce_http2_write_timeout(connection, now_us);
-        return quo_guard_held(connection->guard) + held;
+        return quo_guard_buffered_size(connection->guard) + held;
     }
     if (connection->open > 0)
         return 0;
@@ -233,7 +234,7 @@ uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us
     return held;
 }
 
-void quo_connection_end_outlived(struct quo_connection *connection, uint64_t now_us)
+void quo_connection_end_cert_expired(struct quo_connection *connection, uint64_t now_us)
 {
     if (connection->cut)
         return;
@@ -270,11 +271,11 @@ void quo_connection_drain(struct quo_connection *connection, uint64_t now_us)
     if (connection->cut)
         return;
     if (quo_secure_shaking(connection))
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
     else if (is_idle && now_us - connection->http->server->drain_us >= QUO_HTTP_GAP_US)
         close_idle_connection(connection);
     else if (is_client_stalled(connection, now_us))
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
     else if (connection->version == QUO_HTTP_2)
         quo_http2_drain(connection, now_us);
 }

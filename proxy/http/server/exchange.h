@@ -1,9 +1,9 @@
 /* One request, from its arrival to its answer, as the features see it.
  *
- * A handler either answers at once, or calls quo_http_exchange_wait, hands work to the service, and
- * calls quo_http_exchange_resume when that has ended. The client may be gone by then: the exchange
- * lives until both the request and the work have ended. Every request ends with quo_http_reply,
- * quo_http_reply_text or quo_http_refuse, after which the exchange may be gone.
+ * A handler either answers at once, or calls quo_http_exchange_suspend, hands work to the service,
+ * and calls quo_http_exchange_resume when that has ended. The client may be gone by then: the
+ * exchange lives until both the request and the work have ended. Every request ends with
+ * quo_http_reply, quo_http_reply_text or quo_http_refuse, after which the exchange may be gone.
  *
  * Threads: the loop's.
  */
@@ -139,11 +139,12 @@ TAILQ_HEAD(quo_http_exchanges, quo_http_exchange);
 
 /* These allocate memory, and copy bytes, in the request's pool. */
 void *quo_http_exchange_alloc(struct quo_http_exchange *exchange, size_t size);
-struct quo_slice quo_http_exchange_keep(struct quo_http_exchange *exchange, struct quo_slice bytes);
+struct quo_slice quo_http_exchange_copy_to_pool(struct quo_http_exchange *exchange,
+                                                struct quo_slice bytes);
 /* Whether the connection has as many operations under way as it may. */
-bool quo_http_exchange_is_full(const struct quo_http_exchange *exchange);
+bool quo_http_is_at_operation_limit(const struct quo_http_exchange *exchange);
 /* Refuses the request and returns false if the connection is full in that sense. */
-bool quo_http_exchange_has_room(struct quo_http_exchange *exchange);
+bool quo_http_check_operation_limit(struct quo_http_exchange *exchange);
 /* Admits a data request: checks that the connection has room, reads the session token, and saves in
  * `operation` what the response will need, except the key. Returns false if it refused the request.
  */
@@ -152,11 +153,12 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange);
 /* Returns true if the request in http->parsed may begin now, and takes the time that it has waited
  * off *timeout_ms. Otherwise it has been refused, or queued: then it is served anew in its turn.
  * `cost` is as in api/fair_queue.h. */
-bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
-                                 uint32_t cost, uint32_t *timeout_ms);
+bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
+                                  const struct quo_namespace *ns, uint32_t cost,
+                                  uint32_t *timeout_ms);
 
 /* Returns whether the namespace is not hidden and the sender may read something in it. */
-bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns);
+bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_namespace *ns);
 
 /* Returns whether the sender may read the key now. Requires a route of the access CLUSTER. */
 bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
@@ -165,11 +167,11 @@ bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_na
 /* Waiting */
 
 /* Call this before passing work to the service, which may complete it at once. */
-void quo_http_exchange_wait(struct quo_http_exchange *exchange);
+void quo_http_exchange_suspend(struct quo_http_exchange *exchange);
 /* Call this after passing the work. It refuses the request unless `status` is QUO_OK. If `begun`
  * names no work, the request has been answered already, and the exchange is not touched. */
-void quo_http_exchange_begun(struct quo_http_exchange *exchange, enum quo_status status,
-                             const struct quo_begun *begun);
+void quo_http_track_work_or_refuse(struct quo_http_exchange *exchange, enum quo_status status,
+                                   const struct quo_begun *begun);
 /* Call this when the work has ended. `receipt`, which may be NULL, tells the log which nodes were
  * waited for. Returns false if the request is gone; the exchange has then been freed. */
 bool quo_http_exchange_resume(struct quo_http_exchange *exchange,
@@ -178,7 +180,7 @@ bool quo_http_exchange_resume(struct quo_http_exchange *exchange,
 /* Ending. Each requires that the request exists and nothing is awaited. */
 
 /* Returns the facts that the response reports about its request, with the time taken so far. */
-const struct quo_answer_facts *quo_http_exchange_facts(struct quo_http_exchange *exchange);
+const struct quo_answer_facts *quo_http_get_answer_facts(struct quo_http_exchange *exchange);
 /* Sends http->answer with the session's token, and empties http->text. If either ran out of memory,
  * it sends that problem instead. `seen` is the highest hlc that the client is shown, or 0; the
  * session's later writes get versions above it. */
@@ -207,25 +209,26 @@ struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange
 /* For dispatch.c and the pages about the proxy */
 
 /* Works like quo_http_new, but the server hands all requests to `ops`, which is static. */
-struct quo_http *quo_http_serve(const struct quo_http_options *options,
-                                const struct quo_http_ops *ops);
+struct quo_http *quo_http_new_with_ops(const struct quo_http_options *options,
+                                       const struct quo_http_ops *ops);
 /* Publishes how many partitions lack a quorum. */
-void quo_http_look(struct quo_http *http);
+void quo_http_publish_quorum_shortage(struct quo_http *http);
 /* Whether the nodes have said, since the start, that the map of this loop is not out of date. */
-bool quo_http_knows_map(const struct quo_http *http);
+bool quo_http_is_map_confirmed(const struct quo_http *http);
 /* [C10] Turns NAMESPACE_NOT_FOUND into MAP_OUTDATED unless the nodes have confirmed the map lately,
  * because the namespace may have been added since. Leaves other problems alone. */
-void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem);
+void quo_http_blame_unconfirmed_map(const struct quo_http *http, struct quo_problem *problem);
 /* Checks that the sender has the right to make this request, and sets http->who. Requires
  * http->access. `parsed` is NULL if the request could not be parsed. Returns false with a problem
  * that must replace any other, because another one could reveal what exists. */
-bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http_request *input,
-                       const struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_access_check_request(struct quo_http_exchange *exchange,
+                              const struct quo_http_request *input, const struct quo_parsed *parsed,
+                              struct quo_problem *problem);
 /* Keeps the query out of the log: one that was not understood may hold a misplaced secret. */
-void quo_http_exchange_forget_query(struct quo_http_exchange *exchange);
+void quo_http_omit_query_from_log(struct quo_http_exchange *exchange);
 
 /* Returns whether requests may be logged, in the access log or as slow requests. */
-static inline bool quo_http_logs_requests(const struct quo_http *http)
+static inline bool quo_http_may_log_requests(const struct quo_http *http)
 {
     return http->options.access_log || http->options.slow_us != 0;
 }

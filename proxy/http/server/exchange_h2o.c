@@ -24,8 +24,8 @@ struct quo_pieces {
 
 static void free_exchange(struct quo_http_exchange *exchange)
 {
-    quo_http_traffic_cancelled(exchange);
-    quo_admission_leave(exchange, 0);
+    quo_http_traffic_count_cancelled(exchange);
+    quo_admission_release_request(exchange, 0);
     free(exchange->work);
     h2o_mem_free_recycle(&exchange->http->server->exchanges, exchange);
 }
@@ -33,7 +33,7 @@ static void free_exchange(struct quo_http_exchange *exchange)
 /* Starts the write timeout, so that a client that takes nothing for too long is cut off. */
 static void start_write_timeout(struct quo_http_exchange *exchange)
 {
-    quo_http2_attend(exchange->connection);
+    quo_http2_check_at_turn_end(exchange->connection);
     exchange->answered_us = quo_mono_us(exchange->http->env);
     exchange->is_unsent = true;
     TAILQ_INSERT_TAIL(&exchange->http->server->unsent, exchange, link);
@@ -57,7 +57,7 @@ static void count_cancelled_request(struct quo_http_exchange *exchange, uint64_t
         enum quo_flood flood = quo_guard_cancelled(connection->guard, now_us);
 
         if (flood != QUO_FLOOD_NONE)
-            quo_connection_flooded(connection, flood);
+            quo_connection_abort_for_flood(connection, flood);
     }
 }
 
@@ -80,7 +80,7 @@ static void on_request_freed(void *data)
     if (exchange->is_pending || (exchange->pieces != NULL && exchange->pieces_ops->gone(exchange)))
         count_cancelled_request(exchange, now_us);
     if (exchange->is_pending) {
-        quo_service_hurry(exchange->http->options.service, exchange->begun.ticket);
+        quo_service_end_wait(exchange->http->options.service, exchange->begun.ticket);
         return;
     }
     stop_write_timeout(exchange);
@@ -109,7 +109,8 @@ void *quo_http_exchange_alloc(struct quo_http_exchange *exchange, size_t size)
     return h2o_mem_alloc_pool(&exchange->request->pool, size);
 }
 
-struct quo_slice quo_http_exchange_keep(struct quo_http_exchange *exchange, struct quo_slice bytes)
+struct quo_slice quo_http_exchange_copy_to_pool(struct quo_http_exchange *exchange,
+                                                struct quo_slice bytes)
 {
     return quo_slice(h2o_strdup(&exchange->request->pool, (const char *)bytes.data, bytes.len).base,
                      bytes.len);
@@ -118,39 +119,41 @@ struct quo_slice quo_http_exchange_keep(struct quo_http_exchange *exchange, stru
 static struct quo_http_exchange *open_exchange(struct quo_http *http, h2o_req_t *request,
                                                const struct quo_http_request *input)
 {
-    struct quo_http_exchange *exchange = alloc_exchange(http, quo_connection_of(request), request);
+    struct quo_http_exchange *exchange =
+        alloc_exchange(http, quo_connection_of_request(request), request);
     struct anchor *anchor = h2o_mem_alloc_shared(&request->pool, sizeof *anchor, on_request_freed);
     const struct quo_http_header *id = quo_request_header(input, "request-id");
 
     quo_count(&http->stats.requests, 1);
     exchange->connection->open++;
     anchor->exchange = exchange;
-    exchange->origin = quo_origins_of_page(input);
-    if (quo_http_logs_requests(http)) {
-        exchange->method = quo_http_exchange_keep(exchange, input->method);
-        exchange->target = quo_http_exchange_keep(exchange, input->target);
+    exchange->origin = quo_request_allowed_origin(input);
+    if (quo_http_may_log_requests(http)) {
+        exchange->method = quo_http_exchange_copy_to_pool(exchange, input->method);
+        exchange->target = quo_http_exchange_copy_to_pool(exchange, input->target);
         const struct quo_slice trace = quo_request_traceparent(input);
         if (trace.len > 0)
-            exchange->traceparent = (const char *)quo_http_exchange_keep(exchange, trace).data;
+            exchange->traceparent =
+                (const char *)quo_http_exchange_copy_to_pool(exchange, trace).data;
     }
     if (id != NULL && quo_is_token(id->value, QUO_REQUEST_ID_MAX)) {
         memcpy(exchange->request_id, id->value.data, id->value.len);
         exchange->request_id[id->value.len] = 0;
     } else {
-        quo_http_make_id(http, exchange->request_id);
+        quo_http_make_request_id(http, exchange->request_id);
     }
     return exchange;
 }
 
-void quo_http_exchange_forget_query(struct quo_http_exchange *exchange)
+void quo_http_omit_query_from_log(struct quo_http_exchange *exchange)
 {
     struct quo_slice target = exchange->target;
 
-    exchange->target = quo_slice_cut(&target, '?');
+    exchange->target = quo_slice_split_first(&target, '?');
 }
 
-void quo_http_take(struct quo_http *http, h2o_req_t *request, const struct quo_http_request *input,
-                   size_t header_count)
+void quo_http_serve_request(struct quo_http *http, h2o_req_t *request,
+                            const struct quo_http_request *input, size_t header_count)
 {
     struct quo_http_exchange *exchange = open_exchange(http, request, input);
     struct quo_problem problem;
@@ -160,38 +163,39 @@ void quo_http_take(struct quo_http *http, h2o_req_t *request, const struct quo_h
         return;
     }
     exchange->operation.method = quo_method_parse(input->method);
-    quo_http_exchange_forget_query(exchange);
+    quo_http_omit_query_from_log(exchange);
     quo_problem_set(&problem, QUO_PROBLEM_HEADERS_TOO_LARGE,
                     "The request has %zu header fields; at most %u are allowed.", header_count,
                     QUO_HTTP_HEADER_COUNT_MAX);
     quo_http_refuse(exchange, &problem);
 }
 
-void quo_http_reject(struct quo_http *http, h2o_req_t *request,
-                     const struct quo_http_request *input, const struct quo_problem *problem)
+void quo_http_refuse_unparsed(struct quo_http *http, h2o_req_t *request,
+                              const struct quo_http_request *input,
+                              const struct quo_problem *problem)
 {
     struct quo_http_exchange *exchange = open_exchange(http, request, input);
     struct quo_problem other;
 
     exchange->operation.method = quo_method_parse(input->method);
-    quo_http_exchange_forget_query(exchange);
+    quo_http_omit_query_from_log(exchange);
     /* The size limit reveals something about the namespace, so rights are checked first. */
     if (http->access != NULL && problem->type == QUO_PROBLEM_VALUE_TOO_LARGE &&
-        !quo_access_admits(exchange, input, NULL, &other))
+        !quo_access_check_request(exchange, input, NULL, &other))
         problem = &other;
     quo_http_refuse(exchange, problem);
 }
 
-bool quo_http_exchange_is_full(const struct quo_http_exchange *exchange)
+bool quo_http_is_at_operation_limit(const struct quo_http_exchange *exchange)
 {
     return exchange->connection->operations >= QUO_HTTP_CONN_OPS_MAX;
 }
 
-bool quo_http_exchange_has_room(struct quo_http_exchange *exchange)
+bool quo_http_check_operation_limit(struct quo_http_exchange *exchange)
 {
     struct quo_problem problem;
 
-    if (!quo_http_exchange_is_full(exchange))
+    if (!quo_http_is_at_operation_limit(exchange))
         return true;
     quo_count(&exchange->http->stats.refused_in_flight, 1);
     quo_problem_set(&problem, QUO_PROBLEM_TOO_MANY_IN_FLIGHT,
@@ -204,10 +208,10 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange)
 static struct quo_slice copy_request_header(struct quo_http_exchange *exchange, const char *name)
 {
     const struct quo_http_request *input = exchange->http->parsed.request;
-    const size_t len = quo_request_join(input, name, NULL, 0);
+    const size_t len = quo_request_join_header_values(input, name, NULL, 0);
     char *out = len > 0 ? quo_http_exchange_alloc(exchange, len) : NULL;
 
-    return quo_slice(out, len > 0 ? quo_request_join(input, name, out, len) : 0);
+    return quo_slice(out, len > 0 ? quo_request_join_header_values(input, name, out, len) : 0);
 }
 
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
@@ -216,7 +220,7 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
     struct quo_problem problem;
     bool has_token;
 
-    if (!quo_http_exchange_has_room(exchange))
+    if (!quo_http_check_operation_limit(exchange))
         return false;
     if (!quo_session_parse(parsed->request, exchange->http->options.secret, &has_token,
                            &exchange->token, &problem)) {
@@ -229,7 +233,7 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
                            parsed->consistency.level == QUO_LEVEL_SESSION ||
                            parsed->consistency.fallback == QUO_LEVEL_SESSION;
     exchange->session_key = quo_token_key(parsed->ns->id, quo_slice(parsed->key, parsed->key_len));
-    exchange->operation = quo_operation_of(parsed);
+    exchange->operation = quo_operation_from_parsed(parsed);
     if (!quo_method_is_write(parsed->method)) {
         exchange->operation.if_match = copy_request_header(exchange, "if-match");
         exchange->operation.if_none_match = copy_request_header(exchange, "if-none-match");
@@ -239,15 +243,15 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
 
 /* Waiting */
 
-void quo_http_exchange_wait(struct quo_http_exchange *exchange)
+void quo_http_exchange_suspend(struct quo_http_exchange *exchange)
 {
     exchange->is_pending = true;
     exchange->connection->operations++;
     TAILQ_INSERT_TAIL(&exchange->connection->pending, exchange, link);
 }
 
-void quo_http_exchange_begun(struct quo_http_exchange *exchange, enum quo_status status,
-                             const struct quo_begun *begun)
+void quo_http_track_work_or_refuse(struct quo_http_exchange *exchange, enum quo_status status,
+                                   const struct quo_begun *begun)
 {
     struct quo_problem problem;
 
@@ -282,22 +286,22 @@ bool quo_http_exchange_resume(struct quo_http_exchange *exchange, const struct q
     }
     if (receipt != NULL && http->options.slow_us != 0 &&
         is_slow_request(exchange, quo_mono_us(http->env)))
-        exchange->waited_for = quo_http_exchange_keep(
-            exchange, quo_slice(names, quo_blame_nodes(
+        exchange->waited_for = quo_http_exchange_copy_to_pool(
+            exchange, quo_slice(names, quo_blame_format_slow_nodes(
                                            http, receipt,
                                            quo_mono_us(http->env) - exchange->started_us, names)));
     return true;
 }
 
-void quo_http_exchange_hurry(struct quo_connection *connection)
+void quo_http_end_long_polls(struct quo_connection *connection)
 {
     const struct quo_http_exchange *exchange;
 
     TAILQ_FOREACH(exchange, &connection->pending, link)
-    quo_service_hurry(connection->http->options.service, exchange->begun.ticket);
+    quo_service_end_wait(connection->http->options.service, exchange->begun.ticket);
 }
 
-void quo_http_exchange_disown(struct quo_connection *connection)
+void quo_http_abandon_pending_work(struct quo_connection *connection)
 {
     struct quo_http_exchange *exchange;
 
@@ -329,7 +333,7 @@ static void log_answer(const struct quo_http_exchange *exchange, int status, uin
              exchange->request_id, quo_log_quote(exchange->method, method, sizeof method),
              quo_log_quote(exchange->target, target, sizeof target), status, bytes,
              exchange->answered_us - exchange->started_us,
-             quo_connection_from(exchange->connection, from),
+             quo_connection_format_peer_ip(exchange->connection, from),
              exchange->identity.len > 0 ? (int)exchange->identity.len : 1,
              exchange->identity.len > 0 ? (const char *)exchange->identity.data : "-",
              exchange->traceparent != NULL ? " traceparent=" : "",
@@ -345,7 +349,7 @@ static void log_answer(const struct quo_http_exchange *exchange, int status, uin
                 http->server->slow_log.left_out);
 }
 
-const struct quo_answer_facts *quo_http_exchange_facts(struct quo_http_exchange *exchange)
+const struct quo_answer_facts *quo_http_get_answer_facts(struct quo_http_exchange *exchange)
 {
     exchange->facts.total_us = quo_mono_us(exchange->http->env) - exchange->started_us;
     return &exchange->facts;
@@ -361,7 +365,7 @@ static void send_response_headers(struct quo_http_exchange *exchange, h2o_genera
         exchange->request->version < 0x200)
         exchange->request->http1_is_persistent = 0;
     if (http->options.origins != NULL)
-        quo_answer_share(&http->answer, exchange->origin);
+        quo_answer_add_cors_headers(&http->answer, exchange->origin);
     quo_head_put(&http->server->names, exchange->request, &http->answer);
     h2o_start_response(exchange->request, generator);
 }
@@ -373,8 +377,8 @@ static void deliver_answer(struct quo_http_exchange *exchange)
     h2o_iovec_t body = {NULL, 0};
 
     http->text = (struct quo_text){0};
-    quo_http_traffic_answered(exchange);
-    quo_admission_leave(exchange, http->answer.body.len);
+    quo_http_traffic_count_answer(exchange);
+    quo_admission_release_request(exchange, http->answer.body.len);
     if (exchange->line != NULL) {
         exchange->pieces_ops->answered(exchange);
         free_exchange(exchange);
@@ -394,7 +398,7 @@ static void deliver_answer(struct quo_http_exchange *exchange)
 
 void quo_http_refuse(struct quo_http_exchange *exchange, const struct quo_problem *problem)
 {
-    quo_answer_problem(problem, quo_http_exchange_facts(exchange), &exchange->http->answer);
+    quo_answer_for_problem(problem, quo_http_get_answer_facts(exchange), &exchange->http->answer);
     deliver_answer(exchange);
 }
 
@@ -424,7 +428,7 @@ void quo_http_reply(struct quo_http_exchange *exchange, uint64_t seen)
     }
     if (exchange->in_session) {
         quo_token_raise(&exchange->token, seen);
-        quo_answer_add_token(&http->answer, &exchange->token, http->options.secret);
+        quo_answer_add_session_token(&http->answer, &exchange->token, http->options.secret);
     }
     deliver_answer(exchange);
 }
@@ -433,8 +437,8 @@ void quo_http_reply_text(struct quo_http_exchange *exchange, int status, const c
 {
     struct quo_http *http = exchange->http;
 
-    quo_answer_page(status, type, quo_slice(http->text.data, http->text.size),
-                    quo_http_exchange_facts(exchange), &http->answer);
+    quo_answer_with_body(status, type, quo_slice(http->text.data, http->text.size),
+                         quo_http_get_answer_facts(exchange), &http->answer);
     quo_http_reply(exchange, 0);
 }
 
@@ -472,8 +476,8 @@ void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
                                             .timer.cb = on_stream_wakeup,
                                             .yielded.run = on_stream_yield_over,
                                             .exchange = exchange};
-    quo_answer_page(200, type, quo_slice(NULL, 0), quo_http_exchange_facts(exchange),
-                    &exchange->http->answer);
+    quo_answer_with_body(200, type, quo_slice(NULL, 0), quo_http_get_answer_facts(exchange),
+                         &exchange->http->answer);
     exchange->http->answer.has_length = false;
     send_response_headers(exchange, &exchange->pieces->generator);
     quo_pieces_wake(exchange);
@@ -507,7 +511,7 @@ void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes,
 void quo_pieces_cut(struct quo_http_exchange *exchange)
 {
     if (!exchange->connection->cut)
-        quo_connection_cut(exchange->connection);
+        quo_connection_abort(exchange->connection);
 }
 
 struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange, void *line)

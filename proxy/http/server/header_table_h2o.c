@@ -36,7 +36,7 @@ static void send_headers_without_table(h2o_ostream_t *stream, h2o_req_t *request
     (*out)->size++;
 }
 
-void quo_http2_mind_table(h2o_req_t *request)
+void quo_http2_obey_hpack_table_size(h2o_req_t *request)
 {
     const h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)request->conn;
     const h2o_hpack_header_table_t *table = &conn->_output_header_table;

@@ -56,7 +56,7 @@ static bool is_answering(const struct quo_http1 *self)
 
 void quo_http1_release_body(struct quo_http1 *self)
 {
-    quo_http_release(self->connection->http, self->held);
+    quo_http_release_body_memory(self->connection->http, self->held);
     self->held = 0;
 }
 
@@ -72,14 +72,14 @@ static void close_connection(struct quo_http1 *self, bool in_stages)
     connection->http1 = NULL;
     free(self);
     if (in_stages)
-        quo_connection_close_in_stages(connection);
+        quo_connection_close_with_linger(connection);
     else
         h2o_socket_close(connection->socket);
 }
 
 /* Answers */
 
-static char *append(char *out, const char *text, size_t len)
+static char *append_bytes(char *out, const char *text, size_t len)
 {
     memcpy(out, text, len);
     return out + len;
@@ -90,19 +90,20 @@ static char *put_status_and_base_headers(char *out, const h2o_req_t *request, co
 {
     const h2o_res_t *res = &request->res;
 
-    out = append(out, H2O_STRLIT("HTTP/1.1 "));
+    out = append_bytes(out, H2O_STRLIT("HTTP/1.1 "));
     out += quo_put_decimal(out, (uint64_t)res->status);
-    out = append(out, H2O_STRLIT(" "));
-    out = append(out, res->reason, strlen(res->reason));
-    out = append(out, H2O_STRLIT("\r\nDate: "));
-    out = append(out, date, H2O_TIMESTR_RFC1123_LEN);
-    out = request->http1_is_persistent ? append(out, H2O_STRLIT("\r\nConnection: keep-alive\r\n"))
-                                       : append(out, H2O_STRLIT("\r\nConnection: close\r\n"));
+    out = append_bytes(out, H2O_STRLIT(" "));
+    out = append_bytes(out, res->reason, strlen(res->reason));
+    out = append_bytes(out, H2O_STRLIT("\r\nDate: "));
+    out = append_bytes(out, date, H2O_TIMESTR_RFC1123_LEN);
+    out = request->http1_is_persistent
+              ? append_bytes(out, H2O_STRLIT("\r\nConnection: keep-alive\r\n"))
+              : append_bytes(out, H2O_STRLIT("\r\nConnection: close\r\n"));
     if (res->content_length == SIZE_MAX)
         return out;
-    out = append(out, H2O_STRLIT("Content-Length: "));
+    out = append_bytes(out, H2O_STRLIT("Content-Length: "));
     out += quo_put_decimal(out, res->content_length);
-    return append(out, H2O_STRLIT("\r\n"));
+    return append_bytes(out, H2O_STRLIT("\r\n"));
 }
 
 static h2o_iovec_t format_response_head(struct quo_http1 *self)
@@ -120,12 +121,12 @@ static h2o_iovec_t format_response_head(struct quo_http1 *self)
     base = out = h2o_mem_alloc_pool(&request->pool, size);
     out = put_status_and_base_headers(out, request, context->_timestamp_cache.value->rfc1123);
     for (const h2o_header_t *at = res->headers.entries; at < end; at++) {
-        out = append(out, at->name->base, at->name->len);
-        out = append(out, ": ", 2);
-        out = append(out, at->value.base, at->value.len);
-        out = append(out, "\r\n", 2);
+        out = append_bytes(out, at->name->base, at->name->len);
+        out = append_bytes(out, ": ", 2);
+        out = append_bytes(out, at->value.base, at->value.len);
+        out = append_bytes(out, "\r\n", 2);
     }
-    out = append(out, "\r\n", 2);
+    out = append_bytes(out, "\r\n", 2);
     QUO_INVARIANT((size_t)(out - base) <= size);
     return h2o_iovec_init(base, out - base);
 }
@@ -245,7 +246,7 @@ static void refuse_request(struct quo_http1 *self, const struct quo_head *head,
         self->may_send = true;
         self->request.http1_is_persistent = 0;
     }
-    quo_http_reject(connection->http, &self->request, &request, problem);
+    quo_http_refuse_unparsed(connection->http, &self->request, &request, problem);
     self->unread = goes_on ? rest - here : 0;
     h2o_buffer_consume(input, goes_on ? head->size + here : (*input)->size);
 }
@@ -326,7 +327,7 @@ static bool admit_body(struct quo_http1 *self, const struct quo_head *head)
         refuse_too_large(self, head, head->length, limit, rest);
         return false;
     }
-    if (!quo_http_hold(http, head->length)) {
+    if (!quo_http_reserve_body_memory(http, head->length)) {
         refuse_for_memory(self, head, rest);
         return false;
     }
@@ -350,11 +351,11 @@ static bool admit_or_park_request(struct quo_http1 *self, const struct quo_head 
 {
     struct quo_problem problem;
 
-    if (quo_room_admits(self->connection, head->target))
+    if (quo_room_may_serve_request(self->connection, head->target))
         return true;
     self->is_parked = !self->is_dismissed;
     if (self->is_dismissed) {
-        quo_room_problem(self->connection->http, &problem);
+        quo_room_set_full_problem(self->connection->http, &problem);
         refuse_request(self, head, &problem, UINT64_MAX);
     }
     return false;
@@ -370,7 +371,7 @@ static bool read_request_head(struct quo_http1 *self, struct quo_head *ret)
     if (self->known == 0)
         drop_empty_lines(input);
     if (self->known > 0 && (*input)->size <= QUO_HTTP_HEAD_MAX &&
-        !quo_head_may_end(input_bytes(self), (*input)->size, self->known)) {
+        !quo_head_may_be_complete(input_bytes(self), (*input)->size, self->known)) {
         self->known = (*input)->size;
         return false;
     }
@@ -437,7 +438,7 @@ static bool count_chunked_bytes(struct quo_http1 *self, size_t content)
         refuse_too_large(self, &head, self->body_size, limit, UINT64_MAX);
         return false;
     }
-    if (!quo_http_hold(http, self->body_size - self->held)) {
+    if (!quo_http_reserve_body_memory(http, self->body_size - self->held)) {
         refuse_for_memory(self, &head, UINT64_MAX);
         return false;
     }
@@ -523,7 +524,7 @@ static void process_input(struct quo_http1 *self)
         .body = quo_slice(input_bytes(self) + self->head_size, self->body_size),
         .origins = connection->http->options.origins,
     };
-    quo_http_take(connection->http, &self->request, &request, head.field_count);
+    quo_http_serve_request(connection->http, &self->request, &request, head.field_count);
     h2o_buffer_consume(input, self->head_size + self->body_size);
 }
 
@@ -548,13 +549,13 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
     if (err != NULL) {
         self->has_ended = true;
         self->request.http1_is_persistent = 0;
-        quo_http_exchange_hurry(self->connection);
+        quo_http_end_long_polls(self->connection);
     }
 }
 
 /* Interface */
 
-void quo_http1_notice_end(struct quo_http1 *self)
+void quo_http1_read_to_detect_close(struct quo_http1 *self)
 {
     h2o_socket_read_start(self->connection->socket, on_socket_read);
 }
@@ -573,7 +574,7 @@ void quo_http1_unpark(struct quo_http1 *self)
     process_input(self);
 }
 
-void quo_http1_dismiss(struct quo_http1 *self)
+void quo_http1_refuse_parked(struct quo_http1 *self)
 {
     self->is_dismissed = true;
     quo_http1_unpark(self);

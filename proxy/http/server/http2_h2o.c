@@ -44,9 +44,9 @@ static void update_stream_count(struct quo_connection *connection, const h2o_htt
 
     if (conn == NULL || guard->head_bytes == 0)
         return;
-    connection->http->server->body_bytes -= quo_guard_held(guard);
+    connection->http->server->body_bytes -= quo_guard_buffered_size(guard);
     quo_guard_open(guard, conn->streams->size);
-    connection->http->server->body_bytes += quo_guard_held(guard);
+    connection->http->server->body_bytes += quo_guard_buffered_size(guard);
 }
 
 /* Feeds new bytes to the guard, and updates the total of bytes that all connections hold. */
@@ -59,17 +59,17 @@ static enum quo_flood detect_flood(struct quo_connection *connection, struct quo
     enum quo_flood flood;
 
     connection->bytes_written = socket->bytes_written;
-    http->server->body_bytes -= quo_guard_held(guard);
+    http->server->body_bytes -= quo_guard_buffered_size(guard);
     flood = quo_guard_feed(guard, bytes, deaf, quo_mono_us(http->env));
-    http->server->body_bytes += quo_guard_held(guard);
+    http->server->body_bytes += quo_guard_buffered_size(guard);
     if (flood == QUO_FLOOD_NONE && http->server->body_bytes > QUO_HTTP_INPUT_MAX &&
-        quo_guard_held(guard) > QUO_HTTP_INPUT_LARGE)
-        flood =
-            quo_guard_held(guard) / 2 > guard->head_bytes ? QUO_FLOOD_BODIES : QUO_FLOOD_HEADERS;
+        quo_guard_buffered_size(guard) > QUO_HTTP_INPUT_LARGE)
+        flood = quo_guard_buffered_size(guard) / 2 > guard->head_bytes ? QUO_FLOOD_BODIES
+                                                                       : QUO_FLOOD_HEADERS;
     return flood;
 }
 
-void quo_http2_attend(struct quo_connection *connection)
+void quo_http2_check_at_turn_end(struct quo_connection *connection)
 {
     if (connection->version == QUO_HTTP_2 && !h2o_linklist_is_linked(&connection->attended))
         h2o_linklist_insert(&connection->http->server->attended, &connection->attended);
@@ -110,8 +110,8 @@ static void account_body_memory(struct quo_connection *connection, const h2o_htt
     }
     if (bytes == connection->held)
         return;
-    quo_http_release(connection->http, connection->held);
-    quo_http_hold_anyway(connection->http, bytes);
+    quo_http_release_body_memory(connection->http, connection->held);
+    quo_http_overcommit_body_memory(connection->http, bytes);
     connection->held = bytes;
 }
 
@@ -134,14 +134,14 @@ static bool admit_body(struct quo_connection *connection, const h2o_http2_stream
         quo_problem_too_large(problem, size, limit);
         return false;
     }
-    if (quo_http_has_room(http, size - come))
+    if (quo_http_has_body_memory(http, size - come))
         return true;
     quo_count(&http->stats.refused_bodies, 1);
     quo_problem_no_memory_for_body(problem, http->options.shared->bodies_max);
     return false;
 }
 
-static struct quo_http_request convert_request(struct quo_http *http, const h2o_req_t *request)
+static struct quo_http_request convert_h2o_request(struct quo_http *http, const h2o_req_t *request)
 {
     struct quo_http_request ret = {
         .method = quo_slice(request->input.method.base, request->input.method.len),
@@ -207,7 +207,7 @@ static void refuse_stream(struct quo_connection *connection, const h2o_http2_con
 {
     struct quo_http *http = connection->http;
     h2o_req_t *request = &stream->req;
-    const struct quo_http_request input = convert_request(http, request);
+    const struct quo_http_request input = convert_h2o_request(http, request);
     h2o_ostream_t *early = h2o_mem_alloc_pool(&request->pool, sizeof *early);
 
     *early = (h2o_ostream_t){.do_send = write_early_response};
@@ -216,7 +216,7 @@ static void refuse_stream(struct quo_connection *connection, const h2o_http2_con
     quo_guard_refused(connection->guard, stream->stream_id);
     connection->refused_us = quo_mono_us(http->env);
     h2o_req_bind_conf(request, conn->super.hosts[0], &conn->super.hosts[0]->fallback_path);
-    quo_http_reject(http, request, &input, problem);
+    quo_http_refuse_unparsed(http, request, &input, problem);
 }
 
 static void reset_stream(h2o_http2_stream_t *stream, int error)
@@ -265,9 +265,9 @@ static void enforce_body_limits(struct quo_connection *connection, h2o_http2_con
         else
             unfinished += stream->_req_body->size;
     }
-    connection->http->server->body_bytes -= quo_guard_held(connection->guard);
+    connection->http->server->body_bytes -= quo_guard_buffered_size(connection->guard);
     quo_guard_bodies(connection->guard, unfinished);
-    connection->http->server->body_bytes += quo_guard_held(connection->guard);
+    connection->http->server->body_bytes += quo_guard_buffered_size(connection->guard);
     account_body_memory(connection, conn);
 }
 
@@ -294,7 +294,7 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
 
         connection->read_us = quo_mono_us(connection->http->env);
         if (flood != QUO_FLOOD_NONE) {
-            quo_connection_flooded(connection, flood);
+            quo_connection_abort_for_flood(connection, flood);
             err = h2o_socket_error_io;
         }
     }
@@ -307,7 +307,7 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
     if (conn != NULL && may_be_receiving_bodies(connection, conn))
         enforce_body_limits(connection, conn);
     if (socket->_cb.read != on_socket_read || connection->held > 0)
-        quo_http2_attend(connection);
+        quo_http2_check_at_turn_end(connection);
 }
 
 /* Gives the connection to the library. The input is hidden meanwhile, because the library would
@@ -321,7 +321,7 @@ static void hand_connection_to_h2o(struct quo_connection *connection, struct tim
     socket->input->size = 0;
     h2o_http2_accept(&http->server->accept, socket, connected_at);
     socket->input->size = come;
-    quo_http2_raise_streams(connection, socket->data);
+    quo_http2_raise_stream_limit(connection, socket->data);
     http->server->library_read = socket->_cb.read;
     socket->_cb.read = on_socket_read;
 }
@@ -339,7 +339,7 @@ void quo_http2_begin(struct quo_connection *connection, struct timeval connected
     quo_count(&http->stats.http2, 1);
     flood = detect_flood(connection, quo_slice(socket->input->bytes, socket->input->size));
     if (flood != QUO_FLOOD_NONE) {
-        quo_connection_flooded(connection, flood);
+        quo_connection_abort_for_flood(connection, flood);
         h2o_socket_close(socket);
         return;
     }
@@ -354,7 +354,7 @@ void quo_http2_begin(struct quo_connection *connection, struct timeval connected
         enforce_body_limits(connection, conn);
 }
 
-void quo_http2_end_turn(struct quo_http *http)
+void quo_http2_run_turn_end_checks(struct quo_http *http)
 {
     h2o_linklist_t *at = http->server->attended.next;
 
@@ -380,21 +380,21 @@ static void serve_or_reject_request(struct quo_http *http, h2o_req_t *request,
 {
     struct quo_problem problem;
 
-    if (quo_room_admits(quo_connection_of(request), input->target)) {
-        quo_http_take(http, request, input, request->headers.size);
+    if (quo_room_may_serve_request(quo_connection_of_request(request), input->target)) {
+        quo_http_serve_request(http, request, input, request->headers.size);
         return;
     }
-    quo_room_problem(http, &problem);
-    quo_http_reject(http, request, input, &problem);
+    quo_room_set_full_problem(http, &problem);
+    quo_http_refuse_unparsed(http, request, input, &problem);
 }
 
 int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
 {
     struct quo_http *http = ((struct quo_library_handler *)(void *)handler)->http;
-    const struct quo_connection *connection = quo_connection_of(request);
+    const struct quo_connection *connection = quo_connection_of_request(request);
     h2o_http2_stream_t *stream = QUO_CONTAINER_OF(request, h2o_http2_stream_t, req);
     const size_t length = stream->_expected_content_length;
-    const struct quo_http_request input = convert_request(http, request);
+    const struct quo_http_request input = convert_h2o_request(http, request);
 
     if (is_stream_answered(stream)) {
         /* Its body was refused, and has ended now. */
@@ -406,7 +406,7 @@ int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
         /* The library checks the length only if there is a body (RFC 9113 section 8.1.1). */
         reset_stream(stream, -H2O_HTTP2_ERROR_PROTOCOL);
     } else {
-        quo_http2_mind_table(request);
+        quo_http2_obey_hpack_table_size(request);
         serve_or_reject_request(http, request, &input);
     }
     return 0;
@@ -444,7 +444,7 @@ void quo_http2_drain(struct quo_connection *connection, uint64_t now_us)
         connection->last_stream = conn->pull_stream_ids.max_open;
         send_goaway(conn, connection->last_stream);
     } else if (connection->takes_no_more && is_connection_idle(conn)) {
-        quo_connection_keep_for_stages(connection);
+        quo_connection_prepare_linger(connection);
         connection->http->server->library_read(connection->socket, h2o_socket_error_closed);
     }
 }

@@ -49,16 +49,16 @@ static void discard_incoming_bytes(h2o_socket_t *socket, const char *err)
         close_lingering_socket(ending);
 }
 
-void quo_connection_keep_for_stages(struct quo_connection *connection)
+void quo_connection_prepare_linger(struct quo_connection *connection)
 {
     if (connection->kept_fd < 0 &&
         connection->http->server->lingering_count < connection->http->options.lingering_max)
         connection->kept_fd = fcntl(h2o_socket_get_fd(connection->socket), F_DUPFD_CLOEXEC, 0);
 }
 
-void quo_connection_close_in_stages(struct quo_connection *connection)
+void quo_connection_close_with_linger(struct quo_connection *connection)
 {
-    quo_connection_keep_for_stages(connection);
+    quo_connection_prepare_linger(connection);
     h2o_socket_close(connection->socket);
 }
 
@@ -78,7 +78,7 @@ void quo_linger_begin(struct quo_http *http, int fd)
     h2o_socket_read_start(ending->socket, discard_incoming_bytes);
 }
 
-void quo_linger_sweep(struct quo_http *http, uint64_t now_us)
+void quo_linger_close_expired(struct quo_http *http, uint64_t now_us)
 {
     const uint64_t silence_us = http->draining ? SILENCE_STOPPING_US : SILENCE_US;
     const uint64_t whole_us = (uint64_t)http->options.request_timeout_ms * 1000;

@@ -58,7 +58,7 @@ static void replace(struct quo_http *http, h2o_req_t *request, struct replacemen
     struct quo_problem problem;
     size_t len;
 
-    quo_http_make_id(http, id);
+    quo_http_make_request_id(http, id);
     describe(http, request->res.status, &problem);
     request->res.status = quo_problem_info(problem.type)->status;
     request->res.reason = quo_http_reason(request->res.status);

@@ -46,7 +46,7 @@ static void accept_connections(h2o_socket_t *listening, const char *err)
     }
 }
 
-void quo_room_resume(struct quo_http *http)
+void quo_room_resume_accepting(struct quo_http *http)
 {
     for (uint32_t i = 0; i < http->server->listener_count; i++) {
         struct quo_http_listener *listener = &http->server->listeners[i];
@@ -58,7 +58,8 @@ void quo_room_resume(struct quo_http *http)
     }
 }
 
-void quo_room_open(struct quo_http *http, const struct quo_listeners *listeners, bool secure)
+void quo_room_open_listeners(struct quo_http *http, const struct quo_listeners *listeners,
+                             bool secure)
 {
     for (uint32_t i = 0; i < listeners->count; i++) {
         struct quo_http_listener *listener =
@@ -71,7 +72,7 @@ void quo_room_open(struct quo_http *http, const struct quo_listeners *listeners,
     }
 }
 
-void quo_room_close(struct quo_http_listener *listener)
+void quo_room_close_listener(struct quo_http_listener *listener)
 {
     if (listener->socket == NULL)
         return;
@@ -83,7 +84,7 @@ void quo_room_close(struct quo_http_listener *listener)
 
 /* Admission */
 
-bool quo_room_admits(const struct quo_connection *connection, struct quo_slice target)
+bool quo_room_may_serve_request(const struct quo_connection *connection, struct quo_slice target)
 {
     enum quo_route route;
 
@@ -93,7 +94,7 @@ bool quo_room_admits(const struct quo_connection *connection, struct quo_slice t
     return route == QUO_ROUTE_LIVE || route == QUO_ROUTE_READY || route == QUO_ROUTE_METRICS;
 }
 
-void quo_room_problem(const struct quo_http *http, struct quo_problem *ret)
+void quo_room_set_full_problem(const struct quo_http *http, struct quo_problem *ret)
 {
     quo_problem_set(ret, QUO_PROBLEM_OVERLOADED,
                     "All %u connections of this event loop (see connections_max) are taken, and "
@@ -110,12 +111,12 @@ static struct quo_connection *oldest_extra_connection(const struct quo_http *htt
 static void turn_away_connection(struct quo_connection *connection)
 {
     if (connection->http1 != NULL && quo_http1_is_parked(connection->http1))
-        quo_http1_dismiss(connection->http1);
+        quo_http1_refuse_parked(connection->http1);
     else if (!connection->cut)
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
 }
 
-void quo_room_enter(struct quo_connection *connection)
+void quo_room_add_connection(struct quo_connection *connection)
 {
     struct quo_http *http = connection->http;
 
@@ -141,7 +142,7 @@ static void dequeue_extra_connection(struct quo_connection *connection)
     connection->http->server->extra_count--;
 }
 
-void quo_room_leave(struct quo_connection *connection)
+void quo_room_remove_connection(struct quo_connection *connection)
 {
     struct quo_http *http = connection->http;
 
@@ -157,5 +158,5 @@ void quo_room_leave(struct quo_connection *connection)
         if (next->http1 != NULL)
             quo_http1_unpark(next->http1);
     }
-    quo_room_resume(http);
+    quo_room_resume_accepting(http);
 }

@@ -31,7 +31,7 @@ static void log_failure(struct quo_connection *connection, const char *why)
     quo_log(QUO_LOG_WARN, "tls.handshake_failed",
             "from=%s why=%s suppressed=%" PRIu64
             " do=\"nothing if the client is not yours; otherwise correct what the reason names\"",
-            quo_connection_from(connection, from),
+            quo_connection_format_peer_ip(connection, from),
             quo_log_quote(quo_slice_of(why), quoted, sizeof quoted),
             http->server->handshake_log.left_out);
 }
@@ -44,7 +44,7 @@ static void handshake_failed(struct quo_connection *connection, const char *err)
     } else if (err != h2o_socket_error_closed && err != h2o_socket_error_io) {
         log_failure(connection, quo_tls_failure());
         /* A TLS 1.3 client may have sent its first request already. */
-        quo_connection_keep_for_stages(connection);
+        quo_connection_prepare_linger(connection);
     }
     h2o_socket_close(connection->socket);
 }
@@ -75,7 +75,7 @@ static void on_handshake(h2o_socket_t *socket, const char *err)
         handshake_failed(connection, err);
     else
         handshake_done(connection);
-    quo_room_resume(http);
+    quo_room_resume_accepting(http);
 }
 
 enum quo_http_version quo_secure_version(const struct quo_connection *connection)
@@ -99,7 +99,7 @@ static void on_ending(h2o_timeout_entry_t *entry)
     if (h2o_socket_is_reading(socket))
         socket->_cb.read(socket, h2o_socket_error_closed);
     else
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
 }
 
 /* At the end of the turn, since the socket may be in use now. */

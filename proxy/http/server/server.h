@@ -91,7 +91,7 @@ struct quo_http *quo_http_new(const struct quo_http_options *options);
 const struct quo_http_stats *quo_http_stats(const struct quo_http *http);
 
 /* Replaces the access table; the old one is not used afterwards. Requires that there was one. */
-void quo_http_set_access(struct quo_http *http, const struct quo_access *access);
+void quo_http_set_access_table(struct quo_http *http, const struct quo_access *access);
 
 /* Pass these as on_end and on_client in the options with which `tls` is created. */
 void quo_secure_on_end(void *transport);
@@ -101,6 +101,6 @@ void quo_secure_on_client(void *transport, struct x509_st *certificate, const ch
 /* Stops accepting, closes idle connections, and lets the others end with their current requests. */
 void quo_http_drain(struct quo_http *http);
 /* Whether the last connection has ended. */
-bool quo_http_drained(const struct quo_http *http);
+bool quo_http_is_drained(const struct quo_http *http);
 
 #endif

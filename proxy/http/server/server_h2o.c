@@ -17,7 +17,7 @@
 /* The library's limit on bodies is so high that the proxy's own comes first; see http2_h2o.c. */
 #define ENTITY_MAX (1024u * 1024 * 1024)
 
-void quo_http_make_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1])
+void quo_http_make_request_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1])
 {
     quo_put_hex(out, http->server->id_base + http->server->id_next++);
     out[QUO_HEX_TEXT] = 0;
@@ -35,7 +35,7 @@ static void close_stalled_readers(struct quo_http *http, uint64_t now_us)
             return;
         if (!exchange->connection->cut) {
             quo_count(&http->stats.stuck_writes, 1);
-            quo_connection_cut(exchange->connection);
+            quo_connection_abort(exchange->connection);
         }
     }
 }
@@ -50,7 +50,7 @@ static uint64_t enforce_connection_timeouts(struct quo_http *http, uint64_t now_
         struct quo_connection *connection = QUO_CONTAINER_OF(at, struct quo_connection, link);
 
         at = at->next;
-        held += quo_connection_sweep(connection, now_us);
+        held += quo_connection_enforce_timeouts(connection, now_us);
     }
     return held;
 }
@@ -69,10 +69,10 @@ static void close_on_certificate_expiry(struct quo_http *http, uint64_t now_us)
         at = at->next;
         has_any_ended |= quo_secure_look_at_date(connection, now_s);
         if (quo_secure_has_outlived(connection))
-            quo_connection_end_outlived(connection, now_us);
+            quo_connection_end_cert_expired(connection, now_us);
     }
     if (has_any_ended)
-        quo_access_look_again(http);
+        quo_access_force_reauth(http);
 }
 
 static void drain_connections(struct quo_http *http, uint64_t now_us)
@@ -93,17 +93,17 @@ static void close_large_input_holders(struct quo_http *http, uint64_t held, uint
     for (h2o_linklist_t *at = http->server->connections.next;
          at != &http->server->connections && held > QUO_HTTP_INPUT_MAX; at = at->next) {
         struct quo_connection *connection = QUO_CONTAINER_OF(at, struct quo_connection, link);
-        uint64_t own = quo_connection_sweep(connection, now_us);
+        uint64_t own = quo_connection_enforce_timeouts(connection, now_us);
 
         if (own < QUO_HTTP_INPUT_LARGE || connection->cut)
             continue;
         quo_count(&http->stats.input_cuts, 1);
-        quo_connection_cut(connection);
+        quo_connection_abort(connection);
         held -= own;
     }
 }
 
-void quo_http_look(struct quo_http *http)
+void quo_http_publish_quorum_shortage(struct quo_http *http)
 {
     struct quo_shortage shortage;
 
@@ -125,7 +125,7 @@ static uint64_t health_refresh_deadline(struct quo_timed *timed)
 static void log_refused_map_once(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;
-    const uint64_t refused = quo_http_map_refused(http->options.sources);
+    const uint64_t refused = quo_http_count_map_refusals(http->options.sources);
 
     if (refused > 0 && !atomic_flag_test_and_set(&told))
         quo_log(QUO_LOG_ERROR, "map.refused",
@@ -141,8 +141,8 @@ static void log_clock_skew_once(const struct quo_http *http)
     const char *node;
     int64_t ahead_ms;
 
-    if (quo_http_clocks_apart(http->options.sources, http->options.map, http->env, &node,
-                              &ahead_ms) > 0 &&
+    if (quo_http_count_skewed_clocks(http->options.sources, http->options.map, http->env, &node,
+                                     &ahead_ms) > 0 &&
         !atomic_flag_test_and_set(&told))
         quo_log(QUO_LOG_ERROR, "clock.differs",
                 "node=%s ahead_seconds=%lld do=\"set the clock that is wrong, and keep all "
@@ -155,20 +155,20 @@ static void refresh_health_state(struct quo_timed *timed, uint64_t now_us)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, look)->http;
 
-    quo_http_look(http);
+    quo_http_publish_quorum_shortage(http);
     log_refused_map_once(http);
     log_clock_skew_once(http);
-    quo_sights_look(&http->options.shared->sights, http->options.service, http->options.map,
-                    now_us);
-    quo_http_view_pace(http->options.service, http->options.nodes, http->options.map, now_us,
-                       &http->pace);
-    quo_node_gauges_look(&http->options.shared->gauges, http->options.service, http->options.map,
-                         now_us);
-    quo_monitor_proxies(&http->options.shared->monitor, http->options.proxies, http->options.map,
-                        now_us);
-    quo_http_traffic_look(http, http->server->id_base, now_us);
-    quo_usages_look(&http->options.shared->usages, http->options.service, http->options.map,
-                    now_us);
+    quo_record_reachable_nodes(&http->options.shared->sights, http->options.service,
+                               http->options.map, now_us);
+    quo_http_update_node_timings(http->options.service, http->options.nodes, http->options.map,
+                                 now_us, &http->pace);
+    quo_node_gauges_poll_if_due(&http->options.shared->gauges, http->options.service,
+                                http->options.map, now_us);
+    quo_monitor_mark_reached_proxies(&http->options.shared->monitor, http->options.proxies,
+                                     http->options.map, now_us);
+    quo_http_traffic_report_if_due(http, http->server->id_base, now_us);
+    quo_usages_poll_if_due(&http->options.shared->usages, http->options.service, http->options.map,
+                           now_us);
     http->server->next_look_us =
         now_us + (quo_counted(&http->stats.lacking) > 0 ? LOOK_US : SWEEP_US);
 }
@@ -183,7 +183,7 @@ static void on_connection_sweep_timer(struct quo_timed *timed, uint64_t now_us)
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, sweep)->http;
     uint64_t held;
 
-    quo_linger_sweep(http, now_us);
+    quo_linger_close_expired(http, now_us);
     if (http->draining) {
         http->server->next_sweep_us = now_us + SWEEP_STOPPING_US;
         drain_connections(http, now_us);
@@ -198,7 +198,7 @@ static void on_connection_sweep_timer(struct quo_timed *timed, uint64_t now_us)
     held = enforce_connection_timeouts(http, now_us);
     if (held > QUO_HTTP_INPUT_MAX)
         close_large_input_holders(http, held, now_us);
-    quo_room_resume(http);
+    quo_room_resume_accepting(http);
 }
 
 static void configure_h2o(struct quo_http *http)
@@ -224,8 +224,8 @@ static void on_event_loop_turn_end(struct quo_turn_hook *hook)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(hook, struct quo_http_server, turn)->http;
 
-    quo_http2_end_turn(http);
-    quo_admission_end_turn(http);
+    quo_http2_run_turn_end_checks(http);
+    quo_admission_adjust_windows(http);
 }
 
 /* Large bodies stay in memory, which is bounded, instead of becoming files in /tmp. */
@@ -234,8 +234,8 @@ static void keep_bodies_in_memory(void)
     h2o_socket_buffer_mmap_settings.threshold = SIZE_MAX;
 }
 
-struct quo_http *quo_http_serve(const struct quo_http_options *options,
-                                const struct quo_http_ops *ops)
+struct quo_http *quo_http_new_with_ops(const struct quo_http_options *options,
+                                       const struct quo_http_ops *ops)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct quo_http_server *server = calloc(1, sizeof *server);
@@ -267,16 +267,16 @@ struct quo_http *quo_http_serve(const struct quo_http_options *options,
     http->began_us = quo_mono_us(http->env);
     http->server->next_sweep_us = http->began_us + SWEEP_US;
     quo_loop_add_timed(options->loop, &http->server->sweep);
-    quo_http_look(http);
+    quo_http_publish_quorum_shortage(http);
     http->server->look.deadline = health_refresh_deadline;
     http->server->look.expire = refresh_health_state;
     quo_loop_add_timed(options->loop, &http->server->look);
-    quo_admission_open(http);
+    quo_admission_init(http);
     http->server->turn.run = on_event_loop_turn_end;
     quo_loop_add_turn_hook(options->loop, &http->server->turn);
-    quo_room_open(http, &options->listeners, false);
-    quo_room_open(http, &options->tls_listeners, true);
-    quo_room_resume(http);
+    quo_room_open_listeners(http, &options->listeners, false);
+    quo_room_open_listeners(http, &options->tls_listeners, true);
+    quo_room_resume_accepting(http);
     return http;
 }
 
@@ -287,7 +287,7 @@ const struct quo_http_stats *quo_http_stats(const struct quo_http *http)
 
 /* Memory for bodies */
 
-bool quo_http_has_room(const struct quo_http *http, uint64_t bytes)
+bool quo_http_has_body_memory(const struct quo_http *http, uint64_t bytes)
 {
     const struct quo_http_shared *shared = http->options.shared;
 
@@ -295,24 +295,24 @@ bool quo_http_has_room(const struct quo_http *http, uint64_t bytes)
            shared->bodies_max;
 }
 
-void quo_http_hold_anyway(struct quo_http *http, uint64_t bytes)
+void quo_http_overcommit_body_memory(struct quo_http *http, uint64_t bytes)
 {
     if (bytes > 0)
         atomic_fetch_add_explicit(&http->options.shared->bodies_held, bytes, memory_order_relaxed);
 }
 
-bool quo_http_hold(struct quo_http *http, uint64_t bytes)
+bool quo_http_reserve_body_memory(struct quo_http *http, uint64_t bytes)
 {
     struct quo_http_shared *shared = http->options.shared;
 
     if (atomic_fetch_add_explicit(&shared->bodies_held, bytes, memory_order_relaxed) + bytes <=
         shared->bodies_max)
         return true;
-    quo_http_release(http, bytes);
+    quo_http_release_body_memory(http, bytes);
     return false;
 }
 
-void quo_http_release(struct quo_http *http, uint64_t bytes)
+void quo_http_release_body_memory(struct quo_http *http, uint64_t bytes)
 {
     if (bytes > 0)
         atomic_fetch_sub_explicit(&http->options.shared->bodies_held, bytes, memory_order_relaxed);
@@ -330,30 +330,31 @@ void quo_http_drain(struct quo_http *http)
     http->server->drain_us = now_us;
     quo_service_end_waits(http->options.service);
     for (uint32_t i = 0; i < http->server->listener_count; i++)
-        quo_room_close(&http->server->listeners[i]);
+        quo_room_close_listener(&http->server->listeners[i]);
     drain_connections(http, now_us);
     http->server->next_sweep_us = now_us + SWEEP_STOPPING_US;
 }
 
-bool quo_http_drained(const struct quo_http *http)
+bool quo_http_is_drained(const struct quo_http *http)
 {
     return http->draining && http->server->connection_count == 0 &&
            http->server->lingering_count == 0;
 }
 
-bool quo_http_knows_map(const struct quo_http *http)
+bool quo_http_is_map_confirmed(const struct quo_http *http)
 {
     const uint32_t epoch = atomic_load(&http->options.shared->current_epoch);
 
     return epoch != 0 && http->options.map->epoch >= epoch;
 }
 
-void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem)
+void quo_http_blame_unconfirmed_map(const struct quo_http *http, struct quo_problem *problem)
 {
     const uint64_t confirmed_us = atomic_load(&http->options.shared->current_us);
 
     if (problem->type != QUO_PROBLEM_NAMESPACE_NOT_FOUND ||
-        (quo_http_knows_map(http) && quo_mono_us(http->env) < confirmed_us + QUO_MAP_LEASE_US))
+        (quo_http_is_map_confirmed(http) &&
+         quo_mono_us(http->env) < confirmed_us + QUO_MAP_LEASE_US))
         return;
     quo_problem_set(problem, QUO_PROBLEM_MAP_OUTDATED,
                     "This proxy's cluster map has no such namespace, but too few nodes have "

@@ -125,7 +125,7 @@ struct quo_http_server {
     h2o_socket_cb library_read;       /* The library's read callback for HTTP/2. */
     struct quo_http_exchanges unsent; /* Responses that clients have not taken, oldest first. */
     h2o_mem_recycle_t exchanges;
-    uint64_t body_bytes; /* The sum of quo_guard_held() over HTTP/2 connections. */
+    uint64_t body_bytes; /* The sum of quo_guard_buffered_size() over HTTP/2 connections. */
     uint64_t id_base;    /* The random start of the request ids. */
     uint64_t id_next;
     uint32_t access_table; /* A generation number; raising it voids cached identities. */
@@ -137,72 +137,74 @@ struct quo_http_server {
 
 /* admission_h2o.c */
 
-void quo_admission_open(struct quo_http *http);
-void quo_admission_end_turn(struct quo_http *http);
+void quo_admission_init(struct quo_http *http);
+void quo_admission_adjust_windows(struct quo_http *http);
 /* Takes a request out of the queue, or gives its room back. Calling it again does nothing. */
-void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes);
+void quo_admission_release_request(struct quo_http_exchange *exchange, size_t answer_bytes);
 
 /* connection_h2o.c */
 
 /* Takes over a socket that the listener has accepted. */
 void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t *socket);
-struct quo_connection *quo_connection_of(h2o_req_t *request);
+struct quo_connection *quo_connection_of_request(h2o_req_t *request);
 struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket);
 /* Reads until the client's first bytes show its version of HTTP, and then begins to serve it. */
 void quo_connection_await_first_bytes(struct quo_connection *connection);
 /* Writes the client's address, "?" if there is none any more. Returns `out`. */
 #define QUO_FROM_MAX 1025u
-const char *quo_connection_from(const struct quo_connection *connection, char out[QUO_FROM_MAX]);
+const char *quo_connection_format_peer_ip(const struct quo_connection *connection,
+                                          char out[QUO_FROM_MAX]);
 /* Aborts a connection, whatever it is doing. It is freed in a later turn. */
-void quo_connection_cut(struct quo_connection *connection);
+void quo_connection_abort(struct quo_connection *connection);
 /* Aborts a connection because of a flood, and counts and logs that. */
-void quo_connection_flooded(struct quo_connection *connection, enum quo_flood flood);
+void quo_connection_abort_for_flood(struct quo_connection *connection, enum quo_flood flood);
 /* Called each second; the connection may be gone then. Returns the bytes that unfinished requests
  * hold. */
-uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us);
+uint64_t quo_connection_enforce_timeouts(struct quo_connection *connection, uint64_t now_us);
 /* Called each second once the client's certificate has expired. Ends the connection as soon as the
  * requests received so far are answered. The connection may be gone when this returns. */
-void quo_connection_end_outlived(struct quo_connection *connection, uint64_t now_us);
+void quo_connection_end_cert_expired(struct quo_connection *connection, uint64_t now_us);
 /* Called often while the proxy stops. Ends the connection as soon as nothing is under way. */
 void quo_connection_drain(struct quo_connection *connection, uint64_t now_us);
 
 /* linger_h2o.c */
 
 /* Closes the socket in stages, so that a client that is still sending can read its response. */
-void quo_connection_close_in_stages(struct quo_connection *connection);
+void quo_connection_close_with_linger(struct quo_connection *connection);
 /* Arranges that a later close of the socket happens in stages. */
-void quo_connection_keep_for_stages(struct quo_connection *connection);
+void quo_connection_prepare_linger(struct quo_connection *connection);
 /* Begins the lingering close. Takes ownership of `fd`, a duplicate of the closed socket. */
 void quo_linger_begin(struct quo_http *http, int fd);
-void quo_linger_sweep(struct quo_http *http, uint64_t now_us);
+void quo_linger_close_expired(struct quo_http *http, uint64_t now_us);
 
 /* room_h2o.c */
 
-void quo_room_open(struct quo_http *http, const struct quo_listeners *listeners, bool secure);
-void quo_room_close(struct quo_http_listener *listener);
+void quo_room_open_listeners(struct quo_http *http, const struct quo_listeners *listeners,
+                             bool secure);
+void quo_room_close_listener(struct quo_http_listener *listener);
 /* Accepts again where it was paused, if there is room. */
-void quo_room_resume(struct quo_http *http);
+void quo_room_resume_accepting(struct quo_http *http);
 /* The first returns whether the connection may have this request served now. The second sets the
  * problem for a request that is turned away for lack of room. */
-bool quo_room_admits(const struct quo_connection *connection, struct quo_slice target);
-void quo_room_problem(const struct quo_http *http, struct quo_problem *ret);
+bool quo_room_may_serve_request(const struct quo_connection *connection, struct quo_slice target);
+void quo_room_set_full_problem(const struct quo_http *http, struct quo_problem *ret);
 /* These are called when a connection has opened, and when it has closed. */
-void quo_room_enter(struct quo_connection *connection);
-void quo_room_leave(struct quo_connection *connection);
+void quo_room_add_connection(struct quo_connection *connection);
+void quo_room_remove_connection(struct quo_connection *connection);
 
 /* http1_h2o.c */
 
 /* Begins to serve HTTP/1; bytes may have come. The connection may be gone when it returns. */
 void quo_http1_begin(struct quo_connection *connection);
 /* Resumes reading, so that the end of a connection that was cut is noticed. */
-void quo_http1_notice_end(struct quo_http1 *self);
+void quo_http1_read_to_detect_close(struct quo_http1 *self);
 /* Gives back the share of bodies_max of a request that was dispatched, and keeps no copy. */
 void quo_http1_release_body(struct quo_http1 *self);
 /* A request that waits for room is "parked". quo_http1_unpark serves it once there is room, and
- * quo_http1_dismiss turns it away. */
+ * quo_http1_refuse_parked turns it away. */
 bool quo_http1_is_parked(const struct quo_http1 *self);
 void quo_http1_unpark(struct quo_http1 *self);
-void quo_http1_dismiss(struct quo_http1 *self);
+void quo_http1_refuse_parked(struct quo_http1 *self);
 
 /* http2_h2o.c */
 
@@ -210,8 +212,8 @@ void quo_http1_dismiss(struct quo_http1 *self);
 void quo_http2_begin(struct quo_connection *connection, struct timeval connected_at);
 /* Call this after writing to a connection, to have it checked when the turn ends. It does nothing
  * for HTTP/1. */
-void quo_http2_attend(struct quo_connection *connection);
-void quo_http2_end_turn(struct quo_http *http);
+void quo_http2_check_at_turn_end(struct quo_connection *connection);
+void quo_http2_run_turn_end_checks(struct quo_http *http);
 /* The library calls this handler for every request. */
 int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request);
 /* Takes the next step of a graceful shutdown. The connection may be gone when this returns. */
@@ -221,12 +223,13 @@ void quo_http2_drain(struct quo_connection *connection, uint64_t now_us);
 
 /* Lets the client have QUO_HTTP_STREAMS_MAX requests under way. To be called before the library
  * has read anything from the connection. */
-void quo_http2_raise_streams(struct quo_connection *connection, struct st_h2o_http2_conn_t *conn);
+void quo_http2_raise_stream_limit(struct quo_connection *connection,
+                                  struct st_h2o_http2_conn_t *conn);
 
 /* header_table_h2o.c */
 
 /* Respects a client's small HPACK table. Call this before the request is answered. */
-void quo_http2_mind_table(h2o_req_t *request);
+void quo_http2_obey_hpack_table_size(h2o_req_t *request);
 
 /* secure_h2o.c */
 
@@ -257,7 +260,7 @@ void quo_secure_free(struct quo_connection *connection);
 
 /* Makes all clients authenticate again. Requests that wait for a change are answered, so that their
  * clients ask again. */
-void quo_access_look_again(struct quo_http *http);
+void quo_access_force_reauth(struct quo_http *http);
 /* Wipes and frees the cached credential of a closed connection. */
 void quo_credential_free(struct quo_connection *connection);
 
@@ -265,24 +268,25 @@ void quo_credential_free(struct quo_connection *connection);
 
 /* Serves a request. `header_count` is its real number of fields, of which `input` holds at most
  * QUO_HTTP_HEADER_COUNT_MAX. `input` is not used after the return. */
-void quo_http_take(struct quo_http *http, h2o_req_t *request, const struct quo_http_request *input,
-                   size_t header_count);
+void quo_http_serve_request(struct quo_http *http, h2o_req_t *request,
+                            const struct quo_http_request *input, size_t header_count);
 /* Answers a request with a problem without parsing it. `input` has the method and the target, as
  * far as they are known. */
-void quo_http_reject(struct quo_http *http, h2o_req_t *request,
-                     const struct quo_http_request *input, const struct quo_problem *problem);
+void quo_http_refuse_unparsed(struct quo_http *http, h2o_req_t *request,
+                              const struct quo_http_request *input,
+                              const struct quo_problem *problem);
 /* Ends the waits for changes of a client that has stopped sending and may be gone. */
-void quo_http_exchange_hurry(struct quo_connection *connection);
+void quo_http_end_long_polls(struct quo_connection *connection);
 /* Abandons the work of a closed connection's requests. */
-void quo_http_exchange_disown(struct quo_connection *connection);
+void quo_http_abandon_pending_work(struct quo_connection *connection);
 /* The generator that marks a response as ours. */
 extern h2o_generator_t quo_http_exchange_generator;
 
 /* blame_h2o.c */
 
 /* Works like quo_waited_for, for a request that took so long, and picks the suspects itself. */
-size_t quo_blame_nodes(const struct quo_http *http, const struct quo_receipt *receipt,
-                       uint64_t took_us, char out[QUO_WAITED_MAX]);
+size_t quo_blame_format_slow_nodes(const struct quo_http *http, const struct quo_receipt *receipt,
+                                   uint64_t took_us, char out[QUO_WAITED_MAX]);
 
 /* own_errors_h2o.c */
 
@@ -292,14 +296,14 @@ void quo_own_errors_register(struct quo_http *http, h2o_pathconf_t *path);
 /* server_h2o.c */
 
 /* Writes a new request id. */
-void quo_http_make_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1]);
+void quo_http_make_request_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1]);
 /* Reserves bytes of the memory for bodies. Returns false if too little is left. */
-bool quo_http_hold(struct quo_http *http, uint64_t bytes);
-/* Returns whether quo_http_hold would succeed now. */
-bool quo_http_has_room(const struct quo_http *http, uint64_t bytes);
+bool quo_http_reserve_body_memory(struct quo_http *http, uint64_t bytes);
+/* Returns whether quo_http_reserve_body_memory would succeed now. */
+bool quo_http_has_body_memory(const struct quo_http *http, uint64_t bytes);
 /* Reserves bytes even above the limit, for bodies that have already arrived. */
-void quo_http_hold_anyway(struct quo_http *http, uint64_t bytes);
-void quo_http_release(struct quo_http *http, uint64_t bytes);
+void quo_http_overcommit_body_memory(struct quo_http *http, uint64_t bytes);
+void quo_http_release_body_memory(struct quo_http *http, uint64_t bytes);
 
 struct quo_library_handler {
     h2o_handler_t super;

@@ -46,7 +46,7 @@ static ssize_t decode_with_raised_limit(h2o_http2_conn_t *conn, const uint8_t *b
     return taken;
 }
 
-void quo_http2_raise_streams(struct quo_connection *connection, h2o_http2_conn_t *conn)
+void quo_http2_raise_stream_limit(struct quo_connection *connection, h2o_http2_conn_t *conn)
 {
     connection->library_decode = conn->_read_expect;
     conn->_read_expect = decode_with_raised_limit;

@@ -17,8 +17,8 @@ _Static_assert(QUO_NAMESPACES_MAX <= UINT8_MAX + 1, "an exchange notes a namespa
 
 /* Counting */
 
-void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_parsed *parsed,
-                           bool is_allowed)
+void quo_http_traffic_note_request(struct quo_http_exchange *exchange,
+                                   const struct quo_parsed *parsed, bool is_allowed)
 {
     struct quo_http *http = exchange->http;
     struct quo_http_exchange *batch = exchange->admission.batch;
@@ -37,8 +37,8 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
     quo_count(&http->stats.namespaces[index].counts[QUO_TRAFFIC_RECEIVED],
               parsed->request->body.len);
     if (is_allowed && http->sampler.skip-- == 0)
-        quo_traffic_sample(&http->options.shared->traffic, &http->sampler, parsed->ns->id,
-                           quo_slice(parsed->key, parsed->key_len));
+        quo_traffic_sample_key(&http->options.shared->traffic, &http->sampler, parsed->ns->id,
+                               quo_slice(parsed->key, parsed->key_len));
 }
 
 static enum quo_traffic_count classify_response(const struct quo_http_exchange *exchange)
@@ -53,7 +53,7 @@ static enum quo_traffic_count classify_response(const struct quo_http_exchange *
     return answer->problem == QUO_PROBLEM_OVERLOADED ? QUO_TRAFFIC_OVERLOADED : QUO_TRAFFIC_FAILED;
 }
 
-void quo_http_traffic_answered(struct quo_http_exchange *exchange)
+void quo_http_traffic_count_answer(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
     const enum quo_traffic_count result = classify_response(exchange);
@@ -71,7 +71,7 @@ void quo_http_traffic_answered(struct quo_http_exchange *exchange)
     exchange->namespace_count = 0;
 }
 
-void quo_http_traffic_cancelled(struct quo_http_exchange *exchange)
+void quo_http_traffic_count_cancelled(struct quo_http_exchange *exchange)
 {
     struct quo_traffic_counters *counters = exchange->http->stats.namespaces;
 
@@ -81,11 +81,12 @@ void quo_http_traffic_cancelled(struct quo_http_exchange *exchange)
 
 /* Reports */
 
-/* Works like quo_service_survey. */
-static enum quo_status survey_report_nodes(const struct quo_http *http,
-                                           const struct quo_msg_traffic *message, uint32_t boards,
-                                           uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                                           quo_ticket *ret_ticket)
+/* Works like quo_service_start_survey. */
+static enum quo_status ask_nodes_holding_reports(const struct quo_http *http,
+                                                 const struct quo_msg_traffic *message,
+                                                 uint32_t boards, uint32_t timeout_ms,
+                                                 quo_survey_fn *done, void *context,
+                                                 quo_ticket *ret_ticket)
 {
     struct quo_peers *peers = http->options.nodes;
     uint32_t nodes[BOARDS];
@@ -117,7 +118,7 @@ static void log_troubled_namespaces(const struct quo_http *http, struct quo_slic
 
     if (sum == NULL)
         return;
-    quo_traffic_add(sum, http->options.map, report);
+    quo_traffic_add_reports(sum, http->options.map, report);
     for (uint32_t i = 0; i < sum->namespace_count; i++) {
         const struct quo_namespace_traffic *one = &sum->namespaces[i];
         const unsigned overloaded = quo_traffic_overloaded_percent(one);
@@ -149,11 +150,11 @@ static bool write_traffic_report(const struct quo_http *http, uint64_t now_us, s
     struct quo_http_shared *shared = options->shared;
     struct quo_proxy_facts facts;
     const bool has_requests =
-        quo_traffic_report(&shared->traffic, options->sources, options->map, now_us, out);
+        quo_traffic_put_report(&shared->traffic, options->sources, options->map, now_us, out);
 
-    quo_monitor_facts(&shared->monitor, options->sources, &shared->sights, options->map,
-                      http->began_us, now_us, &facts);
-    quo_traffic_report_facts(&shared->traffic, &facts, out);
+    quo_monitor_get_proxy_facts(&shared->monitor, options->sources, &shared->sights, options->map,
+                                http->began_us, now_us, &facts);
+    quo_traffic_put_proxy_facts(&shared->traffic, &facts, out);
     return has_requests;
 }
 
@@ -161,12 +162,12 @@ static void add_reports_to_history(void *context, const struct quo_survey_answer
                                    uint32_t count)
 {
     const struct quo_http *http = context;
-    struct quo_traffic_sum *sum = quo_http_traffic_sum(http, answers, count);
+    struct quo_traffic_sum *sum = quo_http_traffic_sum_reports(http, answers, count);
 
     if (sum == NULL)
         return;
-    quo_history_add(&http->options.shared->history, sum, http->options.map);
-    quo_monitor_reports(&http->options.shared->monitor, sum, http->options.map);
+    quo_history_add_point(&http->options.shared->history, sum, http->options.map);
+    quo_monitor_mark_proxy_reports(&http->options.shared->monitor, sum, http->options.map);
     free(sum);
 }
 
@@ -178,18 +179,18 @@ static void update_monitor_and_history(struct quo_http *http, uint64_t now_us)
     const uint64_t every_us = QUO_HISTORY_SECONDS * UINT64_C(1000000);
     quo_ticket ticket;
 
-    quo_monitor_maps(&shared->monitor, options->sharing, &shared->gauges, now_us);
-    quo_monitor_failures(&shared->monitor, options->service, options->sources, options->map,
-                         now_us);
+    quo_monitor_track_map_progress(&shared->monitor, options->sharing, &shared->gauges, now_us);
+    quo_monitor_run_trial_if_failing(&shared->monitor, options->service, options->sources,
+                                     options->map, now_us);
     if (now_us < shared->history_us)
         return;
     shared->history_us =
         QUO_MAX(shared->history_us, now_us - QUO_MIN(now_us, every_us / 2)) + every_us;
-    (void)survey_report_nodes(http, &(struct quo_msg_traffic){0}, 1, POST_TIMEOUT_MS,
-                              add_reports_to_history, http, &ticket);
+    (void)ask_nodes_holding_reports(http, &(struct quo_msg_traffic){0}, 1, POST_TIMEOUT_MS,
+                                    add_reports_to_history, http, &ticket);
 }
 
-void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us)
+void quo_http_traffic_report_if_due(struct quo_http *http, uint64_t seed, uint64_t now_us)
 {
     const struct quo_http_options *options = &http->options;
     struct quo_traffic *traffic = &options->shared->traffic;
@@ -197,12 +198,13 @@ void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us
     quo_ticket ticket;
 
     http->sampler.skip = http->sampler.taken = 0;
-    const bool is_due = quo_traffic_advance(traffic, options->sources, options->map, seed, now_us);
+    const bool is_due =
+        quo_traffic_tick_report_schedule(traffic, options->sources, options->map, seed, now_us);
     const bool has_requests = is_due && write_traffic_report(http, now_us, &report);
     const struct quo_msg_traffic message = {traffic->id, quo_slice(report.data, report.size)};
     if (is_due && !report.failed)
-        (void)survey_report_nodes(http, &message, BOARDS, POST_TIMEOUT_MS, ignore_answers, NULL,
-                                  &ticket);
+        (void)ask_nodes_holding_reports(http, &message, BOARDS, POST_TIMEOUT_MS, ignore_answers,
+                                        NULL, &ticket);
     if (has_requests && !report.failed)
         log_troubled_namespaces(http, message.report, now_us);
     quo_text_free(&report);
@@ -210,21 +212,22 @@ void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us
         update_monitor_and_history(http, now_us);
 }
 
-void quo_http_traffic_ask(struct quo_http_exchange *exchange, uint32_t timeout_ms,
-                          quo_survey_fn *done)
+void quo_http_traffic_fetch_reports(struct quo_http_exchange *exchange, uint32_t timeout_ms,
+                                    quo_survey_fn *done)
 {
     const struct quo_msg_traffic message = {0};
     struct quo_begun begun = {0};
 
-    quo_http_exchange_begun(exchange,
-                            survey_report_nodes(exchange->http, &message, BOARDS, timeout_ms, done,
-                                                exchange, &begun.ticket),
-                            &begun);
+    quo_http_track_work_or_refuse(exchange,
+                                  ask_nodes_holding_reports(exchange->http, &message, BOARDS,
+                                                            timeout_ms, done, exchange,
+                                                            &begun.ticket),
+                                  &begun);
 }
 
-struct quo_traffic_sum *quo_http_traffic_sum(const struct quo_http *http,
-                                             const struct quo_survey_answer *answers,
-                                             uint32_t count)
+struct quo_traffic_sum *quo_http_traffic_sum_reports(const struct quo_http *http,
+                                                     const struct quo_survey_answer *answers,
+                                                     uint32_t count)
 {
     const struct quo_http_options *options = &http->options;
     struct quo_text own = {0};
@@ -233,11 +236,11 @@ struct quo_traffic_sum *quo_http_traffic_sum(const struct quo_http *http,
     write_traffic_report(http, quo_mono_us(http->env), &own);
     struct quo_traffic_sum *sum = own.failed ? NULL : calloc(1, sizeof *sum);
     if (sum != NULL)
-        quo_traffic_add(sum, options->map, quo_slice(own.data, own.size));
+        quo_traffic_add_reports(sum, options->map, quo_slice(own.data, own.size));
     quo_text_free(&own);
     for (uint32_t i = 0; i < count && sum != NULL; i++) {
         if (answers[i].is_there && quo_msg_reports_decode(answers[i].body, &others) == QUO_OK)
-            quo_traffic_add(sum, options->map, others.reports);
+            quo_traffic_add_reports(sum, options->map, others.reports);
     }
     return sum;
 }

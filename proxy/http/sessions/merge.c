@@ -15,12 +15,12 @@ static bool merge_one_token(void *context, struct quo_slice text, struct quo_pro
     struct merger *merger = context;
 
     merger->has_any = true;
-    return quo_session_add(text, merger->secret, merger->token, problem);
+    return quo_session_merge_token(text, merger->secret, merger->token, problem);
 }
 
-bool quo_session_merge(const struct quo_http_request *request,
-                       const struct quo_token_secret *secret, struct quo_token *ret,
-                       struct quo_problem *problem)
+bool quo_session_merge_request_tokens(const struct quo_http_request *request,
+                                      const struct quo_token_secret *secret, struct quo_token *ret,
+                                      struct quo_problem *problem)
 {
     struct merger merger = {.secret = secret, .token = ret};
     bool has_header;
@@ -28,7 +28,7 @@ bool quo_session_merge(const struct quo_http_request *request,
     if (!quo_session_parse(request, secret, &has_header, ret, problem))
         return false;
     if (request->body.len > 0 &&
-        (!quo_json_size_check(request, ":merge", QUO_SESSION_BODY_MAX, problem) ||
+        (!quo_json_check_type_and_size(request, ":merge", QUO_SESSION_BODY_MAX, problem) ||
          !quo_string_list_parse(request->body, "tokens", merge_one_token, &merger, problem)))
         return false;
     if (has_header || merger.has_any)
@@ -44,12 +44,13 @@ static void merge_sessions(struct quo_http_exchange *exchange)
     struct quo_problem problem;
     struct quo_token token;
 
-    if (!quo_session_merge(http->parsed.request, http->options.secret, &token, &problem)) {
+    if (!quo_session_merge_request_tokens(http->parsed.request, http->options.secret, &token,
+                                          &problem)) {
         quo_http_refuse(exchange, &problem);
         return;
     }
-    quo_answer_merged(&token, http->options.secret, quo_http_exchange_facts(exchange),
-                      &http->answer);
+    quo_answer_for_session_merge(&token, http->options.secret, quo_http_get_answer_facts(exchange),
+                                 &http->answer);
     quo_http_reply(exchange, 0);
 }
 

@@ -8,8 +8,8 @@
 
 /* Works like quo_session_parse, but also merges the body's tokens. There must be a token in the
  * headers or the body. */
-bool quo_session_merge(const struct quo_http_request *request,
-                       const struct quo_token_secret *secret, struct quo_token *ret,
-                       struct quo_problem *problem);
+bool quo_session_merge_request_tokens(const struct quo_http_request *request,
+                                      const struct quo_token_secret *secret, struct quo_token *ret,
+                                      struct quo_problem *problem);
 
 #endif

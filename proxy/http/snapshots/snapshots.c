@@ -17,8 +17,8 @@ static void put_snapshot(struct quo_json_writer *w, const struct quo_snapshot_it
 
     quo_version_format(item->id, id);
     quo_json_string(w, "id", id);
-    quo_json_moment(w, "time", quo_version_ms(item->id));
-    quo_json_moment(w, "expires", now_ms + item->left_ms);
+    quo_json_timestamp(w, "time", quo_version_ms(item->id));
+    quo_json_timestamp(w, "expires", now_ms + item->left_ms);
 }
 
 static void answer_snapshot_created(struct quo_http_exchange *exchange,
@@ -29,12 +29,12 @@ static void answer_snapshot_created(struct quo_http_exchange *exchange,
     struct quo_json_writer writer, *w = &writer;
 
     quo_version_format(item->id, path + strlen(PATH));
-    quo_answer_begin(answer, 201, quo_http_exchange_facts(exchange));
-    quo_answer_add_caching(answer);
-    quo_answer_add_copy(answer, "location", path);
-    quo_json_begin_in(w, answer->document, sizeof answer->document);
+    quo_answer_begin(answer, 201, quo_http_get_answer_facts(exchange));
+    quo_answer_add_cache_control(answer);
+    quo_answer_add_header_copy(answer, "location", path);
+    quo_json_begin_in_buffer(w, answer->document, sizeof answer->document);
     put_snapshot(w, item, quo_service_now_ms(exchange->http->options.service));
-    quo_answer_add_json(answer, quo_slice(answer->document, quo_json_finish(w, "\n")));
+    quo_answer_set_json_body(answer, quo_slice(answer->document, quo_json_finish(w, "\n")));
     quo_http_reply(exchange, 0);
 }
 
@@ -57,8 +57,8 @@ static void answer_snapshot_list(struct quo_http_exchange *exchange,
 
 static void answer_snapshot_deleted(struct quo_http_exchange *exchange)
 {
-    quo_answer_begin(&exchange->http->answer, 204, quo_http_exchange_facts(exchange));
-    quo_answer_add_caching(&exchange->http->answer);
+    quo_answer_begin(&exchange->http->answer, 204, quo_http_get_answer_facts(exchange));
+    quo_answer_add_cache_control(&exchange->http->answer);
     exchange->http->answer.has_length = false;
     quo_http_reply(exchange, 0);
 }
@@ -137,19 +137,20 @@ static bool find_namespace_quorums(const struct quo_http *http, quo_quorums *ret
     if (!quo_query_has(&query, QUO_PARAMETER_NAMESPACES)) {
         for (const struct quo_namespace *ns = map->namespaces;
              ns < map->namespaces + map->namespace_count; ns++)
-            *ret |= quo_http_shows(http, ns) ? quo_quorums_of(ns) : 0;
+            *ret |= quo_http_may_show_namespace(http, ns) ? quo_quorums_of_namespace(ns) : 0;
         return true;
     }
-    if (!quo_query_word(&query, QUO_PARAMETER_NAMESPACES, text, sizeof text, &names, problem))
+    if (!quo_query_decode_value(&query, QUO_PARAMETER_NAMESPACES, text, sizeof text, &names,
+                                problem))
         return false;
     do {
-        const struct quo_slice name = quo_slice_cut(&names, ',');
+        const struct quo_slice name = quo_slice_split_first(&names, ',');
         const struct quo_namespace *ns = quo_map_namespace(map, name);
 
-        if (ns == NULL || !quo_http_shows(http, ns))
+        if (ns == NULL || !quo_http_may_show_namespace(http, ns))
             return QUO_FAIL(problem, QUO_PROBLEM_NAMESPACE_NOT_FOUND,
                             "There is no namespace %s that you may read.", QUO_QUOTE(name));
-        *ret |= quo_quorums_of(ns);
+        *ret |= quo_quorums_of_namespace(ns);
     } while (names.data != NULL);
     return true;
 }
@@ -180,17 +181,18 @@ static void begin_snapshot_request(struct quo_http_exchange *exchange)
 
     if (parsed->method == QUO_METHOD_POST &&
         !find_namespace_quorums(exchange->http, &request.quorums, &problem)) {
-        quo_http_doubt_namespace(exchange->http, &problem);
+        quo_http_blame_unconfirmed_map(exchange->http, &problem);
         quo_http_refuse(exchange, &problem);
         return;
     }
-    if (!quo_http_exchange_has_room(exchange))
+    if (!quo_http_check_operation_limit(exchange))
         return;
-    quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange,
-                            quo_service_snapshot(exchange->http->options.service, &request,
-                                                 on_snapshot_result, exchange, &begun.job),
-                            &begun);
+    quo_http_exchange_suspend(exchange);
+    quo_http_track_work_or_refuse(exchange,
+                                  quo_service_manage_snapshots(exchange->http->options.service,
+                                                               &request, on_snapshot_result,
+                                                               exchange, &begun.job),
+                                  &begun);
 }
 
 const struct quo_handler quo_snapshot_handler = {parse_snapshot_request, begin_snapshot_request};

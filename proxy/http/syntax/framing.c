@@ -345,7 +345,7 @@ enum quo_framing quo_head_parse(uint8_t *bytes, size_t len, struct quo_http_head
     return QUO_FRAMING_BAD;
 }
 
-bool quo_head_may_end(const uint8_t *bytes, size_t len, size_t known)
+bool quo_head_may_be_complete(const uint8_t *bytes, size_t len, size_t known)
 {
     const uint8_t *end = bytes + len;
     /* The empty line may have begun in the bytes already seen. */

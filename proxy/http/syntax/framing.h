@@ -43,7 +43,7 @@ enum quo_framing quo_head_parse(uint8_t *bytes, size_t len, struct quo_http_head
 
 /* Returns whether an incomplete head may now be complete, which is cheaper than parsing it again.
  * `known` is the number of bytes at the previous attempt. */
-bool quo_head_may_end(const uint8_t *bytes, size_t len, size_t known);
+bool quo_head_may_be_complete(const uint8_t *bytes, size_t len, size_t known);
 
 /* The state of decoding a chunked body. It starts as all zero. */
 struct quo_chunks {

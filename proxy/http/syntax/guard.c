@@ -213,7 +213,7 @@ static enum quo_flood take_payload(struct quo_guard *guard, struct quo_slice *by
     guard->priority = (uint8_t)(guard->priority - take(&piece, guard->priority));
     if (guard->padding > guard->payload)
         piece.len -= QUO_MIN(piece.len, (size_t)(guard->padding - guard->payload));
-    quo_hpack_count(&guard->block, piece);
+    quo_hpack_count_fields(&guard->block, piece);
     if (guard->block.fields > QUO_GUARD_FIELDS_MAX)
         return QUO_FLOOD_HEADERS;
     if (guard->payload > 0 || (guard->head[4] & FLAG_END_HEADERS) == 0)

@@ -106,7 +106,7 @@ enum quo_flood quo_guard_feed(struct quo_guard *guard, struct quo_slice bytes, b
                               uint64_t mono_us);
 
 /* Bytes of unfinished bodies and large header blocks that the connection makes us keep. */
-static inline uint64_t quo_guard_held(const struct quo_guard *guard)
+static inline uint64_t quo_guard_buffered_size(const struct quo_guard *guard)
 {
     return guard->body_bytes + guard->unseen_bytes + guard->head_bytes;
 }

@@ -43,8 +43,8 @@ size_t quo_request_header_count(const struct quo_http_request *request, const ch
     return count;
 }
 
-size_t quo_request_join(const struct quo_http_request *request, const char *name, char *out,
-                        size_t size)
+size_t quo_request_join_header_values(const struct quo_http_request *request, const char *name,
+                                      char *out, size_t size)
 {
     struct quo_slice wanted = quo_slice_of(name);
     size_t len = 0;
@@ -150,7 +150,7 @@ bool quo_prefers_representation(const struct quo_http_request *request)
     for (size_t i = 0; i < request->header_count; i++) {
         struct quo_slice field = request->headers[i].value;
 
-        if (!quo_slice_is(request->headers[i].name, "prefer"))
+        if (!quo_slice_equals_string(request->headers[i].name, "prefer"))
             continue;
         while (field.len > 0) {
             struct quo_slice preference = cut_at_unquoted(&field, ',');
@@ -199,13 +199,13 @@ static bool parse_bearer_token(struct quo_slice text, struct quo_slice *ret)
     return text.len >= QUO_BEARER_MIN && text.len <= QUO_BEARER_MAX;
 }
 
-bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret)
+bool quo_parse_bearer_authorization(struct quo_slice value, struct quo_slice *ret)
 {
     return strip_auth_scheme(&value, "Bearer ") && parse_bearer_token(value, ret);
 }
 
-bool quo_authorization_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
-                                struct quo_slice *ret)
+bool quo_parse_basic_auth_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
+                                   struct quo_slice *ret)
 {
     size_t len;
 

@@ -47,8 +47,8 @@ size_t quo_request_header_count(const struct quo_http_request *request, const ch
 
 /* Joins the lines of a list header with commas (RFC 9110 section 5.3). Returns the whole length, of
  * which at most `size` bytes were written; 0 when there is no such header. */
-size_t quo_request_join(const struct quo_http_request *request, const char *name, char *out,
-                        size_t size);
+size_t quo_request_join_header_values(const struct quo_http_request *request, const char *name,
+                                      char *out, size_t size);
 
 /* Returns the first four fields of the traceparent header (W3C Trace Context), borrowed from the
  * request. The result is empty if the header is missing, repeated or invalid. */
@@ -73,11 +73,11 @@ bool quo_prefers_representation(const struct quo_http_request *request);
 /* Finds the token in the value of the field. Returns false for another scheme, and for what is no
  * token: QUO_BEARER_MIN to QUO_BEARER_MAX letters, digits and - . _ ~ + / =. Nothing of such a
  * value may be shown to anybody: it may be a token in the wrong place. */
-bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret);
+bool quo_parse_bearer_authorization(struct quo_slice value, struct quo_slice *ret);
 
 /* Likewise in "Basic", as the password of any user (RFC 7617). *ret borrows from `out`. */
 #define QUO_BASIC_MAX 513u /* bytes of user, colon and password */
-bool quo_authorization_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
-                                struct quo_slice *ret);
+bool quo_parse_basic_auth_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
+                                   struct quo_slice *ret);
 
 #endif

@@ -33,7 +33,7 @@ static void read_next_integer_byte(struct quo_hpack_count *count, uint8_t byte)
     count->in_number = (byte & MORE) != 0;
 }
 
-void quo_hpack_count(struct quo_hpack_count *count, struct quo_slice bytes)
+void quo_hpack_count_fields(struct quo_hpack_count *count, struct quo_slice bytes)
 {
     for (size_t at = 0; at < bytes.len;) {
         if (count->in_number) {

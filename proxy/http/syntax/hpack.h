@@ -18,6 +18,6 @@ struct quo_hpack_count {
 
 /* Takes the next bytes of the block. If the block is malformed, the count includes at least the
  * fields before the fault. */
-void quo_hpack_count(struct quo_hpack_count *count, struct quo_slice bytes);
+void quo_hpack_count_fields(struct quo_hpack_count *count, struct quo_slice bytes);
 
 #endif

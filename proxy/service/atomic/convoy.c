@@ -28,8 +28,8 @@ static void release_convoy(struct quo_job *job)
 
 /* ---- operations ---- */
 
-void quo_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
-                     quo_answer_fn *answer, void *context)
+void quo_convoy_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
+                            quo_answer_fn *answer, void *context)
 {
     quo_ticket ticket;
 
@@ -43,7 +43,7 @@ void quo_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *req
                                                .receipt.level = QUO_LEVEL_STRONG});
 }
 
-void quo_slot_end_operation(struct quo_convoy_slot *slot)
+void quo_convoy_slot_end_operation(struct quo_convoy_slot *slot)
 {
     struct quo_convoy *c = slot->convoy;
 
@@ -51,11 +51,11 @@ void quo_slot_end_operation(struct quo_convoy_slot *slot)
         return;
     c->unsettled -= !slot->has_settled;
     slot->has_settled = true;
-    quo_convoy_make_due(c);
-    quo_convoys_advance(c->job.service);
+    quo_convoy_schedule_run(c);
+    quo_convoys_run_and_gather(c->job.service);
 }
 
-void quo_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response)
+void quo_convoy_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response)
 {
     slot->state = QUO_SLOT_FAILED;
     slot->response = *response;
@@ -70,14 +70,15 @@ static void submit_key_step(struct quo_convoy_slot *slot, const struct quo_part 
                             quo_answer_fn *answer)
 {
     const struct quo_convoy *c = slot->convoy;
-    struct quo_request request = quo_convoy_request(slot->ns, slot->key->name.key, &c->id, part);
+    struct quo_request request =
+        quo_convoy_make_step_request(slot->ns, slot->key->name.key, &c->id, part);
     /* Members have their own timers, and what was begun should be finished. */
     const uint32_t least_ms =
         part->type == QUO_PART_CONVOY_HOLD ? 0 : request.consistency.timeout_ms;
 
     request.consistency = slot->want;
     request.consistency.timeout_ms = QUO_MAX(quo_job_left_ms(&c->job), least_ms);
-    quo_slot_submit(slot, &request, answer, slot);
+    quo_convoy_slot_submit(slot, &request, answer, slot);
 }
 
 static void on_convoy_timer(struct quo_sleeper *sleeper);
@@ -100,8 +101,8 @@ static void on_convoy_timer(struct quo_sleeper *sleeper)
     c->ticks = (uint8_t)QUO_MIN(c->ticks + (c->unsettled < c->slot_count), 2);
     if (c->phase == QUO_CONVOY_HOLDING)
         restart_convoy_timer(c);
-    quo_convoy_make_due(c);
-    quo_convoys_advance(c->job.service);
+    quo_convoy_schedule_run(c);
+    quo_convoys_run_and_gather(c->job.service);
 }
 
 /* ---- ending ---- */
@@ -112,7 +113,7 @@ static void on_intent_applied(void *context, const struct quo_response *response
 
     slot->convoy->has_failed_carry |= response->verdict != QUO_VERDICT_WRITTEN;
     slot->held_us = 0;
-    quo_slot_end_operation(slot);
+    quo_convoy_slot_end_operation(slot);
 }
 
 /* Keeps the slot TAKEN while the key has the same intent, and has that settled in the end. */
@@ -122,12 +123,12 @@ static void on_rival_intent_read(void *context, const struct quo_response *respo
     struct quo_service *service = slot->convoy->job.service;
     struct quo_intent intent;
 
-    if (!quo_intent_of(&response->record, &intent) ||
+    if (!quo_intent_decode(&response->record, &intent) ||
         !quo_version_equal(intent.next.version, slot->rival))
         slot->state = QUO_SLOT_CLEARED;
     else if (quo_settle_is_due(service, &intent, slot->rival_us))
-        quo_settle_want(service, slot->ns, slot->key->name.key, &response->record);
-    quo_slot_end_operation(slot);
+        quo_settle_schedule_intent(service, slot->ns, slot->key->name.key, &response->record);
+    quo_convoy_slot_end_operation(slot);
 }
 
 static bool must_poll_rival(const struct quo_convoy_slot *slot)
@@ -144,13 +145,13 @@ static void poll_rival_intents(struct quo_sleeper *sleeper)
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
         if (!must_poll_rival(slot) || slot->pending > 0)
             continue;
-        struct quo_request request = quo_slot_read(slot, slot->key->name.key);
+        struct quo_request request = quo_convoy_slot_make_read(slot, slot->key->name.key);
         request.shows_intent = true;
-        quo_slot_submit(slot, &request, on_rival_intent_read, slot);
+        quo_convoy_slot_submit(slot, &request, on_rival_intent_read, slot);
     }
     convoys->is_advancing = false;
-    quo_convoy_make_due(c);
-    quo_convoys_advance(c->job.service);
+    quo_convoy_schedule_run(c);
+    quo_convoys_run_and_gather(c->job.service);
 }
 
 /* The pause is random, so that rivals do not meet again, and grows with the intent's age. */
@@ -182,7 +183,7 @@ static void apply_or_release_key(struct quo_convoy *c, struct quo_convoy_slot *s
     } else {
         slot->state = QUO_SLOT_FREE;
         c->slot_count--;
-        quo_gather_release(c->job.service, slot->key);
+        quo_gather_release_key(c->job.service, slot->key);
     }
 }
 
@@ -196,7 +197,7 @@ static void finish_keys_and_convoy(struct quo_convoy *c)
     if (c->slot_count > 0 || c->is_due)
         return;
     if (m != NULL)
-        quo_member_answer(m, c->has_failed_carry ? QUO_ATOMIC_LATE : m->ending, m->fault);
+        quo_member_answer_batch(m, c->has_failed_carry ? QUO_ATOMIC_LATE : m->ending, m->fault);
     quo_job_end(&c->job);
 }
 
@@ -214,7 +215,7 @@ static void requeue_batch(struct quo_convoy_member *m)
     m->convoy->members[m->number] = NULL;
     m->convoy = NULL;
     m->tries += m->tries < UINT8_MAX;
-    quo_member_queue(m);
+    quo_member_queue_batch(m);
 }
 
 static void on_decision_written(void *context, const struct quo_response *response)
@@ -228,9 +229,9 @@ static void on_decision_written(void *context, const struct quo_response *respon
     /* The same write has carried this key's intent out. Only noted entries may be left to drop. */
     if (quo_convoy_is_decided(response) && quo_version_is_none(slot->noted))
         slot->held_us = 0;
-    quo_convoy_make_due(c);
-    quo_slot_end_operation(slot);
-    quo_convoys_advance(service);
+    quo_convoy_schedule_run(c);
+    quo_convoy_slot_end_operation(slot);
+    quo_convoys_run_and_gather(service);
 }
 
 static uint8_t find_deciding_line(const struct quo_convoy_member *m)
@@ -248,7 +249,7 @@ static void answer_decided_batch(struct quo_convoy_member *m)
     for (uint8_t i = 0; i < m->lines.count; i++)
         quo_receipt_count(&m->lines.list[i].response.receipt.round_trips, decision->round_trips);
     if (!m->needs_all || m->is_read || m->ending != QUO_ATOMIC_WRITTEN)
-        quo_member_answer(m, m->ending, m->fault);
+        quo_member_answer_batch(m, m->ending, m->fault);
 }
 
 /* Members are answered only now, for only the decision proves that all their keys were held at one
@@ -276,8 +277,8 @@ static void answer_batches_by_decision(struct quo_convoy *c)
             QUO_PROBE(CONVOY_FENCED);
             requeue_batch(m);
         } else if (m != NULL) {
-            quo_member_fail(m, is_unsent ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_UNKNOWN,
-                            find_deciding_line(m), response);
+            quo_member_fail_batch(m, is_unsent ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_UNKNOWN,
+                                  find_deciding_line(m), response);
         }
     }
 }
@@ -296,15 +297,15 @@ static void retry_or_fail_batch(struct quo_convoy_member *m, uint8_t line)
 
     if (response->refusal == QUO_BAD_KIND) {
         m->job.service->convoys.older_until_us = quo_mono_us(m->job.env) + OLDER_US;
-        quo_member_run_older(m);
+        quo_member_run_older_protocol(m);
     } else if (slot->users > 1 && quo_mono_us(m->job.env) < m->job.deadline_us) {
         m->is_alone = true;
         requeue_batch(m);
     } else if (response->change.code == QUO_CHANGE_TOO_LARGE) {
         /* The older steps have a smaller intent, and none at the last key. */
-        quo_member_run_older(m);
+        quo_member_run_older_protocol(m);
     } else {
-        quo_member_fail(m, QUO_ATOMIC_UNDONE, line, response);
+        quo_member_fail_batch(m, QUO_ATOMIC_UNDONE, line, response);
     }
 }
 
@@ -349,17 +350,17 @@ static void evaluate_batches_and_decide(struct quo_convoy *c)
 
         if (m == NULL || !keep_batch_if_keys_held(c, m))
             continue;
-        has_memory = has_memory && quo_convoy_judge(m);
+        has_memory = has_memory && quo_convoy_evaluate_batch(m);
         count++;
         if (has_memory && mutant_answers_early(m))
-            quo_member_answer(m, m->ending, m->fault);
+            quo_member_answer_batch(m, m->ending, m->fault);
     }
     if (count == 0 || !has_memory) {
         c->verdicts = (struct quo_verdicts){0, 0};
         enter_ending_phase(c);
         for (uint8_t i = 0; i < c->count; i++)
             if (c->members[i] != NULL)
-                quo_member_refuse(c->members[i], QUO_NO_MEMORY);
+                quo_member_refuse_batch(c->members[i], QUO_NO_MEMORY);
         return;
     }
     if (count > 1)
@@ -370,7 +371,7 @@ static void evaluate_batches_and_decide(struct quo_convoy *c)
     restart_convoy_timer(c);
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
         if (is_key_held(slot))
-            quo_slot_note(slot);
+            quo_convoy_slot_store_notes(slot);
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_DECIDE, .from = c->from, .verdicts = c->verdicts};
     submit_key_step(c->decider, &part, on_decision_written);
@@ -385,7 +386,7 @@ static bool must_skip_late_keys(const struct quo_convoy *c)
     return false;
 }
 
-void quo_convoy_advance(struct quo_convoy *c)
+void quo_convoy_run_ready_phases(struct quo_convoy *c)
 {
     if (c->phase == QUO_CONVOY_HOLDING &&
         (c->unsettled == 0 || (c->ticks > 1 && must_skip_late_keys(c)))) {
@@ -425,8 +426,8 @@ static bool lost_to_rival_ballot(const struct quo_convoy_slot *slot,
     const struct quo_service *service = slot->convoy->job.service;
 
     return response->refusal == QUO_BUSY && service->seats.transport != NULL &&
-           quo_proposer_first(service, quo_convoys_rival(service, slot->key->name.hash)) !=
-               UINT32_MAX;
+           quo_proposer_convoy_seat(
+               service, quo_convoys_rival_of_key(service, slot->key->name.hash)) != UINT32_MAX;
 }
 
 /* The batches that are waiting would meet the same rival. */
@@ -435,7 +436,7 @@ static void forward_waiting_batches(struct quo_convoys *convoys)
     for (struct quo_convoy_member *m = convoys->first, *next; m != NULL; m = next) {
         next = m->next;
         if (m->convoy == NULL)
-            (void)quo_handing_try(m);
+            (void)quo_handing_try_forward_batch(m);
     }
 }
 
@@ -446,11 +447,11 @@ static void note_rival_holds_key(struct quo_convoy_slot *slot, const struct quo_
 
     slot->state = QUO_SLOT_TAKEN;
     slot->rival_us = quo_mono_us(service->env);
-    if (quo_intent_of(&response->record, &intent))
+    if (quo_intent_decode(&response->record, &intent))
         slot->rival = intent.next.version;
     if (QUO_MUTANT(UNHELD_JUDGED) && copy_held_record(slot, response))
         slot->intent.next.version = response->record.version;
-    quo_convoys_meet(service, slot->key->name.hash, &response->record);
+    quo_convoys_mark_if_rival_intent(service, slot->key->name.hash, &response->record);
     forward_waiting_batches(&service->convoys);
 }
 
@@ -465,27 +466,27 @@ static void on_intent_write_result(void *context, const struct quo_response *res
         lost_to_rival_ballot(slot, response)) {
         note_rival_holds_key(slot, response);
     } else if (response->verdict != QUO_VERDICT_WRITTEN) {
-        quo_slot_fail(slot, response);
+        quo_convoy_slot_fail(slot, response);
     } else if (slot->state == QUO_SLOT_HOLDING) {
         slot->state = QUO_SLOT_HELD;
-        if (quo_intent_find(&response->record, &slot->convoy->id, &intent) &&
+        if (quo_intent_decode_if_opid(&response->record, &slot->convoy->id, &intent) &&
             copy_held_record(slot, response)) {
             slot->intent.next.version = intent.next.version;
-            quo_slot_recall(slot, &response->record);
+            quo_convoy_slot_recall_notes(slot, &response->record);
         } else {
-            quo_slot_fail(slot, response);
+            quo_convoy_slot_fail(slot, response);
         }
     }
-    quo_slot_end_operation(slot);
+    quo_convoy_slot_end_operation(slot);
 }
 
-void quo_convoys_on_proposal(struct quo_op *op, const struct quo_record *made,
-                             struct quo_version floor)
+void quo_convoys_on_intent_proposed(struct quo_op *op, const struct quo_record *made,
+                                    struct quo_version floor)
 {
     struct quo_convoy_slot *slot = op->context;
 
     slot->floor = quo_version_max(slot->floor, floor);
-    quo_slot_recall(slot, made);
+    quo_convoy_slot_recall_notes(slot, made);
     slot->has_proposed = true;
 }
 
@@ -595,8 +596,8 @@ void quo_convoy_begin(struct quo_service *service, struct quo_convoy_member *con
             return;
         }
         enter_ending_phase(c);
-        quo_convoy_make_due(c);
+        quo_convoy_schedule_run(c);
     }
     for (uint8_t i = 0; i < count; i++)
-        quo_member_refuse(members[i], status);
+        quo_member_refuse_batch(members[i], status);
 }

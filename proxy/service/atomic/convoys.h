@@ -33,22 +33,23 @@ struct quo_convoys {
 void quo_convoys_free(struct quo_convoys *convoys);
 
 /* Returns since when a convoy of this loop has held the key, or 0. */
-uint64_t quo_convoys_held_us(struct quo_service *service, const struct quo_name *name);
+uint64_t quo_convoys_key_held_since_us(struct quo_service *service, const struct quo_name *name);
 
 /* Called when the hold `op` has made its record, and is about to have it accepted. `floor` is the
  * highest that its promises showed. */
-void quo_convoys_on_proposal(struct quo_op *op, const struct quo_record *made,
-                             struct quo_version floor);
+void quo_convoys_on_intent_proposed(struct quo_op *op, const struct quo_record *made,
+                                    struct quo_version floor);
 
 /* Marks a key, by the hash of its name, as contended. */
-void quo_convoys_mark(struct quo_service *service, uint64_t hash, enum quo_rival rival);
+void quo_convoys_mark_contended(struct quo_service *service, uint64_t hash, enum quo_rival rival);
 /* Marks the key if its record has the intent of a convoy. */
-void quo_convoys_meet(struct quo_service *service, uint64_t hash, const struct quo_record *record);
-enum quo_rival quo_convoys_rival(const struct quo_service *service, uint64_t hash);
+void quo_convoys_mark_if_rival_intent(struct quo_service *service, uint64_t hash,
+                                      const struct quo_record *record);
+enum quo_rival quo_convoys_rival_of_key(const struct quo_service *service, uint64_t hash);
 
 /* Handles a FORWARD_BATCH or FORWARDED_BATCH frame. */
 void quo_convoys_on_frame(struct quo_service *service, uint64_t peer,
                           const struct quo_frame *frame);
-void quo_convoys_on_down(struct quo_service *service, uint64_t seat);
+void quo_convoys_on_seat_down(struct quo_service *service, uint64_t seat);
 
 #endif

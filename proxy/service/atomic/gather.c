@@ -44,13 +44,13 @@ static void release_key_ref(struct quo_convoys *convoys, struct quo_convoy_key *
     free(key);
 }
 
-void quo_gather_release(struct quo_service *service, struct quo_convoy_key *key)
+void quo_gather_release_key(struct quo_service *service, struct quo_convoy_key *key)
 {
     key->owner = NULL;
     release_key_ref(&service->convoys, key);
 }
 
-uint64_t quo_convoys_held_us(struct quo_service *service, const struct quo_name *name)
+uint64_t quo_convoys_key_held_since_us(struct quo_service *service, const struct quo_name *name)
 {
     const struct quo_convoy_key *key = *find_key_link(&service->convoys, name);
 
@@ -72,7 +72,7 @@ static bool is_key_owner_stalled(const struct quo_convoy_key *key)
            (key->owner->state == QUO_SLOT_TAKEN || key->owner->convoy->is_late);
 }
 
-bool quo_gather_join(struct quo_convoy_member *m)
+bool quo_gather_add_batch(struct quo_convoy_member *m)
 {
     struct quo_service *service = m->job.service;
     struct quo_convoys *convoys = &service->convoys;
@@ -89,7 +89,7 @@ bool quo_gather_join(struct quo_convoy_member *m)
         m->shared |= (uint16_t)((m->keys[i]->users > 1) << i);
         /* The key's single writes then stay with its convoys [X11]. */
         if (m->keys[i]->users > 1 && service->seats.loop == 0)
-            quo_convoys_mark(service, m->keys[i]->name.hash, QUO_RIVAL_LOOP);
+            quo_convoys_mark_contended(service, m->keys[i]->name.hash, QUO_RIVAL_LOOP);
     }
     QUO_QUEUE_APPEND(convoys->first, convoys->last, m);
     m->place = QUO_MEMBER_HERE;
@@ -97,7 +97,7 @@ bool quo_gather_join(struct quo_convoy_member *m)
     return true;
 }
 
-void quo_gather_leave(struct quo_convoy_member *m)
+void quo_gather_remove_batch(struct quo_convoy_member *m)
 {
     struct quo_convoys *convoys = &m->job.service->convoys;
 
@@ -221,7 +221,7 @@ static void gather_convoy(struct quo_service *service)
         quo_convoy_begin(service, members, count);
 }
 
-void quo_convoy_make_due(struct quo_convoy *convoy)
+void quo_convoy_schedule_run(struct quo_convoy *convoy)
 {
     struct quo_convoys *convoys = &convoy->job.service->convoys;
 
@@ -232,7 +232,7 @@ void quo_convoy_make_due(struct quo_convoy *convoy)
     convoys->due = convoy;
 }
 
-void quo_convoys_advance(struct quo_service *service)
+void quo_convoys_run_and_gather(struct quo_service *service)
 {
     struct quo_convoys *convoys = &service->convoys;
 
@@ -248,7 +248,7 @@ void quo_convoys_advance(struct quo_service *service)
         }
         convoys->due = convoy->next_due;
         convoy->is_due = false;
-        quo_convoy_advance(convoy);
+        quo_convoy_run_ready_phases(convoy);
     }
     convoys->is_advancing = false;
 }

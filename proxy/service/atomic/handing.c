@@ -20,24 +20,25 @@ static uint64_t rival_mark_hash(uint64_t hash, enum quo_rival rival)
     return rival == QUO_RIVAL_PROXY ? ~hash : hash;
 }
 
-void quo_convoys_mark(struct quo_service *service, uint64_t hash, enum quo_rival rival)
+void quo_convoys_mark_contended(struct quo_service *service, uint64_t hash, enum quo_rival rival)
 {
     quo_contended_mark(&service->convoys.rivals, rival_mark_hash(hash, rival),
                        quo_mono_us(service->env));
 }
 
-void quo_convoys_meet(struct quo_service *service, uint64_t hash, const struct quo_record *record)
+void quo_convoys_mark_if_rival_intent(struct quo_service *service, uint64_t hash,
+                                      const struct quo_record *record)
 {
     struct quo_intent intent;
 
-    if (!quo_intent_of(record, &intent) || !intent.is_convoy)
+    if (!quo_intent_decode(record, &intent) || !intent.is_convoy)
         return;
     service->convoys.last_rival =
         intent.proxy == service->seats.proxy ? QUO_RIVAL_LOOP : QUO_RIVAL_PROXY;
-    quo_convoys_mark(service, hash, service->convoys.last_rival);
+    quo_convoys_mark_contended(service, hash, service->convoys.last_rival);
 }
 
-enum quo_rival quo_convoys_rival(const struct quo_service *service, uint64_t hash)
+enum quo_rival quo_convoys_rival_of_key(const struct quo_service *service, uint64_t hash)
 {
     const struct quo_contended *rivals = &service->convoys.rivals;
     const uint64_t now_us = quo_mono_us(service->env);
@@ -64,10 +65,10 @@ static uint32_t choose_proposer_for_batch(const struct quo_convoy_member *m)
     if (m->must_stay || service->seats.transport == NULL)
         return UINT32_MAX;
     if (m->origin.is_set && m->origin.peer >= service->seats.loops)
-        return quo_proposer_first(service, QUO_RIVAL_LOOP);
+        return quo_proposer_convoy_seat(service, QUO_RIVAL_LOOP);
     for (uint8_t i = 0; i < m->lines.count; i++)
-        rival = QUO_MAX(rival, quo_convoys_rival(service, hash_key_of_line(m, i)));
-    return quo_proposer_first(service, rival);
+        rival = QUO_MAX(rival, quo_convoys_rival_of_key(service, hash_key_of_line(m, i)));
+    return quo_proposer_convoy_seat(service, rival);
 }
 
 /* ---- lists of messages ---- */
@@ -104,7 +105,7 @@ static size_t encode_request(const struct quo_convoy_member *m, uint8_t line, ui
     write.opid = m->opid;
     write.digest = m->digest;
     write.since = m->since;
-    quo_forward_put_write(&write, tags, &message);
+    quo_forward_encode_write(&write, tags, &message);
     const size_t size = quo_msg_forward_size(&message);
     if (out != NULL) {
         quo_put_u32(out, (uint32_t)size);
@@ -136,10 +137,10 @@ static size_t encode_response(const struct quo_response *response, uint8_t *scra
 
 static void schedule_stall_check(struct quo_convoy_member *m)
 {
-    quo_member_sleep(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
+    quo_member_set_timer(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
 }
 
-bool quo_handing_try(struct quo_convoy_member *m)
+bool quo_handing_try_forward_batch(struct quo_convoy_member *m)
 {
     struct quo_service *service = m->job.service;
     const uint32_t seat = choose_proposer_for_batch(m);
@@ -160,11 +161,11 @@ bool quo_handing_try(struct quo_convoy_member *m)
     if (status != QUO_OK)
         return false;
     if (m->place == QUO_MEMBER_HERE)
-        quo_gather_leave(m);
+        quo_gather_remove_batch(m);
     QUO_LIST_PUSH(service->convoys.away, m);
     m->place = QUO_MEMBER_AWAY;
     m->seat = seat;
-    quo_proposer_note_sent(service, seat);
+    quo_proposer_on_write_sent(service, seat);
     quo_count(&service->stats.forwards, 1);
     schedule_stall_check(m);
     return true;
@@ -175,10 +176,10 @@ static void requeue_batch_locally(struct quo_convoy_member *m, bool was_taken)
 {
     m->must_stay = true;
     m->may_be_applied |= was_taken && !m->is_read && !QUO_MUTANT(BATCH_FORGETS_FORWARD);
-    quo_member_queue(m);
+    quo_member_queue_batch(m);
 }
 
-void quo_handing_check(struct quo_convoy_member *m)
+void quo_handing_requeue_if_stalled(struct quo_convoy_member *m)
 {
     if (m->seat >= m->job.service->seats.loops && quo_proposer_is_stalled(m->job.service, m->seat))
         requeue_batch_locally(m, true);
@@ -186,7 +187,7 @@ void quo_handing_check(struct quo_convoy_member *m)
         schedule_stall_check(m);
 }
 
-void quo_convoys_on_down(struct quo_service *service, uint64_t seat)
+void quo_convoys_on_seat_down(struct quo_service *service, uint64_t seat)
 {
     struct quo_convoy_member *m = service->convoys.away;
 
@@ -198,7 +199,7 @@ void quo_convoys_on_down(struct quo_service *service, uint64_t seat)
             requeue_batch_locally(m, true);
         m = is_lost ? service->convoys.away : m->next;
     }
-    quo_convoys_advance(service);
+    quo_convoys_run_and_gather(service);
 }
 
 static bool decode_answers(struct quo_convoy_member *m, const struct quo_msg_forwarded_batch *batch)
@@ -216,7 +217,7 @@ static bool decode_answers(struct quo_convoy_member *m, const struct quo_msg_for
             !quo_forward_read_response(m->job.service, body, &response))
             return false;
         response.change.replayed &= !m->may_be_applied;
-        quo_atomic_keep(&m->job, &m->lines.list[i], &response);
+        quo_atomic_store_line_response(&m->job, &m->lines.list[i], &response);
     }
     return true;
 }
@@ -228,7 +229,7 @@ static void renew_contention_marks(struct quo_convoy_member *m, uint16_t shared)
 
     for (uint8_t i = 0; i < m->lines.count; i++)
         if ((shared >> i & 1) != 0)
-            quo_convoys_mark(service, hash_key_of_line(m, i), rival);
+            quo_convoys_mark_contended(service, hash_key_of_line(m, i), rival);
     m->shared |= shared;
     m->has_met_rival |= shared != 0;
 }
@@ -248,15 +249,15 @@ static void on_forwarded_batch_answer(struct quo_convoy_member *m, struct quo_sl
     } else {
         QUO_PROBE(BATCH_FORWARDED);
         renew_contention_marks(m, batch.shared);
-        quo_member_answer(m, (enum quo_atomic_ending)batch.ending, batch.line);
+        quo_member_answer_batch(m, (enum quo_atomic_ending)batch.ending, batch.line);
     }
 }
 
 /* ---- the batches of others ---- */
 
 /* If the responses cannot be sent, the other proposer is left to find the outcome for itself. */
-void quo_handing_answer(const struct quo_convoy_member *m, enum quo_atomic_ending ending,
-                        uint8_t line)
+void quo_handing_send_batch_answer(const struct quo_convoy_member *m, enum quo_atomic_ending ending,
+                                   uint8_t line)
 {
     const uint8_t first = ending == QUO_ATOMIC_WRITTEN ? 0 : line;
     const uint8_t end = ending == QUO_ATOMIC_WRITTEN ? m->lines.count : line + 1;
@@ -316,7 +317,7 @@ static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
     m->origin.peer = peer;
     m->origin.id = frame->id;
     quo_count(&service->stats.forwarded_in, 1);
-    quo_member_begin(m);
+    quo_member_begin_batch(m);
     return true;
 }
 
@@ -333,12 +334,12 @@ void quo_convoys_on_frame(struct quo_service *service, uint64_t peer, const stru
     /* Even an answer that comes too late shows that the proposer is at work. */
     if (peer < QUO_SEATS_MAX && frame->body.len > 0 &&
         (frame->body.data[0] == QUO_ATOMIC_WRITTEN || frame->body.data[0] == QUO_ATOMIC_REFUSED))
-        quo_proposer_note_decided(service, (uint32_t)peer);
+        quo_proposer_on_write_decided(service, (uint32_t)peer);
     while (m != NULL && (m->id != frame->id || m->seat != peer))
         m = m->next;
     if (m != NULL)
         on_forwarded_batch_answer(m, frame->body);
     else
         quo_count(&service->stats.late_replies, 1);
-    quo_convoys_advance(service);
+    quo_convoys_run_and_gather(service);
 }

@@ -9,7 +9,8 @@
  *   older.c    runs a batch while an older release is connected
  *
  * An operation may end while it is submitted, and an answer may submit the next batch. So callbacks
- * only record what has happened, and quo_convoys_advance takes all further steps, one at a time.
+ * only record what has happened, and quo_convoys_run_and_gather takes all further steps, one at a
+ * time.
  */
 #ifndef QUORATE_SERVICE_ATOMIC_INTERNAL_H
 #define QUORATE_SERVICE_ATOMIC_INTERNAL_H
@@ -126,89 +127,92 @@ struct quo_convoy {
 
 /* member.c */
 
-/* Makes a member of a request, which then needs quo_member_begin. Returns as quo_job_new. */
+/* Makes a member of a request, which then needs quo_member_begin_batch. Returns as quo_job_new. */
 enum quo_status quo_member_new(struct quo_service *service,
                                const struct quo_atomic_request *request,
                                struct quo_convoy_member **ret);
-void quo_member_begin(struct quo_convoy_member *member);
-/* Like quo_service_write_atomic, for reads too. Reads need quo_convoys_are_known. */
-enum quo_status quo_member_submit(struct quo_service *service,
-                                  const struct quo_atomic_request *request, quo_atomic_fn *answer,
-                                  void *context, struct quo_job **ret_job);
+void quo_member_begin_batch(struct quo_convoy_member *member);
+/* Like quo_service_write_atomic, for reads too. Reads need quo_convoys_are_supported. */
+enum quo_status quo_member_submit_batch(struct quo_service *service,
+                                        const struct quo_atomic_request *request,
+                                        quo_atomic_fn *answer, void *context,
+                                        struct quo_job **ret_job);
 /* Returns whether the nodes can be expected to accept the intents of convoys. */
-bool quo_convoys_are_known(const struct quo_service *service);
+bool quo_convoys_are_supported(const struct quo_service *service);
 /* Makes it wait for a convoy, here or at another proposer. It must be in none. */
-void quo_member_queue(struct quo_convoy_member *member);
+void quo_member_queue_batch(struct quo_convoy_member *member);
 /* Sets its timer to this time, or to its deadline if that is earlier. */
-void quo_member_sleep(struct quo_convoy_member *member, uint64_t until_us);
+void quo_member_set_timer(struct quo_convoy_member *member, uint64_t until_us);
 /* Runs it with the steps of older releases instead. */
-void quo_member_run_older(struct quo_convoy_member *member);
+void quo_member_run_older_protocol(struct quo_convoy_member *member);
 /* Answers with the responses of its lines, and ends it. */
-void quo_member_answer(struct quo_convoy_member *member, enum quo_atomic_ending ending,
-                       uint8_t line);
+void quo_member_answer_batch(struct quo_convoy_member *member, enum quo_atomic_ending ending,
+                             uint8_t line);
 /* Answers that this line failed. The first has the response of a step, which may be unknown. */
-void quo_member_fail(struct quo_convoy_member *member, enum quo_atomic_ending ending, uint8_t line,
-                     const struct quo_response *response);
-void quo_member_refuse(struct quo_convoy_member *member, enum quo_status why);
+void quo_member_fail_batch(struct quo_convoy_member *member, enum quo_atomic_ending ending,
+                           uint8_t line, const struct quo_response *response);
+void quo_member_refuse_batch(struct quo_convoy_member *member, enum quo_status why);
 
 /* gather.c */
 
 /* Adds it to the batches that are here. Returns false when out of memory. */
-bool quo_gather_join(struct quo_convoy_member *member);
+bool quo_gather_add_batch(struct quo_convoy_member *member);
 /* Takes it out of its convoy, and out of those batches. */
-void quo_gather_leave(struct quo_convoy_member *member);
+void quo_gather_remove_batch(struct quo_convoy_member *member);
 /* The key's owner is done with it. */
-void quo_gather_release(struct quo_service *service, struct quo_convoy_key *key);
+void quo_gather_release_key(struct quo_service *service, struct quo_convoy_key *key);
 /* Notes that the convoy may be able to take a step. */
-void quo_convoy_make_due(struct quo_convoy *convoy);
+void quo_convoy_schedule_run(struct quo_convoy *convoy);
 /* Takes all steps that can be taken, unless it is running already. */
-void quo_convoys_advance(struct quo_service *service);
+void quo_convoys_run_and_gather(struct quo_service *service);
 
 /* convoy.c */
 
 /* Begins a convoy. Requires that its keys have no owners, and know their lines and bytes. */
 void quo_convoy_begin(struct quo_service *service, struct quo_convoy_member *const *members,
                       uint8_t count);
-void quo_convoy_advance(struct quo_convoy *convoy);
+void quo_convoy_run_ready_phases(struct quo_convoy *convoy);
 /* Submits an operation of a slot. `answer` is called even if it cannot be started, and must end
- * with quo_slot_end_operation. */
-void quo_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
-                     quo_answer_fn *answer, void *context);
-void quo_slot_end_operation(struct quo_convoy_slot *slot);
+ * with quo_convoy_slot_end_operation. */
+void quo_convoy_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
+                            quo_answer_fn *answer, void *context);
+void quo_convoy_slot_end_operation(struct quo_convoy_slot *slot);
 /* Its members cannot be judged, because of this response. */
-void quo_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response);
+void quo_convoy_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response);
 
 /* judge.c */
 
 /* Sets the ending and responses of a member whose keys are all held, and its bits in the convoy's
  * verdicts [X3, X4]. Returns false when out of memory; the convoy must not be decided then. */
-bool quo_convoy_judge(struct quo_convoy_member *member);
+bool quo_convoy_evaluate_batch(struct quo_convoy_member *member);
 
 /* notes.c */
 
 /* Returns a quorum read in the slot's namespace. */
-struct quo_request quo_slot_read(const struct quo_convoy_slot *slot, struct quo_slice key);
+struct quo_request quo_convoy_slot_make_read(const struct quo_convoy_slot *slot,
+                                             struct quo_slice key);
 /* Asks for the notes of the slot's lines, unless that was done for a record with as many [X4]. */
-void quo_slot_recall(struct quo_convoy_slot *slot, const struct quo_record *record);
+void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record);
 /* Stores notes for the oldest entries of the held record, if it has too many. */
-void quo_slot_note(struct quo_convoy_slot *slot);
+void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot);
 
 /* handing.c */
 
 /* Hands a member that is in no convoy to another proposer, if its keys are contended [X9]. Returns
  * whether it did. */
-bool quo_handing_try(struct quo_convoy_member *member);
+bool quo_handing_try_forward_batch(struct quo_convoy_member *member);
 /* Called when the timer of a member that is away ends before its deadline. */
-void quo_handing_check(struct quo_convoy_member *member);
+void quo_handing_requeue_if_stalled(struct quo_convoy_member *member);
 /* Answers the proposer that handed it to this loop. */
-void quo_handing_answer(const struct quo_convoy_member *member, enum quo_atomic_ending ending,
-                        uint8_t line);
+void quo_handing_send_batch_answer(const struct quo_convoy_member *member,
+                                   enum quo_atomic_ending ending, uint8_t line);
 
 /* older.c */
 
 /* Like quo_service_write_atomic. It adds nothing to the statistics. */
-enum quo_status quo_older_write(struct quo_service *service,
-                                const struct quo_atomic_request *request, quo_atomic_fn *answer,
-                                void *context, struct quo_job **ret_job);
+enum quo_status quo_older_write_atomic(struct quo_service *service,
+                                       const struct quo_atomic_request *request,
+                                       quo_atomic_fn *answer, void *context,
+                                       struct quo_job **ret_job);
 
 #endif

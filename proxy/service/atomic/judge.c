@@ -33,7 +33,7 @@ static void set_line_response(struct quo_convoy_member *m, uint8_t line,
     response.receipt.version = result->code == QUO_CHANGE_BOUND ? result->changed : record->changed;
     if (quo_version_is_none(record->changed))
         *record = (struct quo_record){.flags = 0};
-    quo_atomic_keep(&m->job, &m->lines.list[line], &response);
+    quo_atomic_store_line_response(&m->job, &m->lines.list[line], &response);
 }
 
 static void fail_batch_at_line(struct quo_convoy_member *m, enum quo_atomic_ending ending,
@@ -182,9 +182,9 @@ static struct quo_change_result check_or_apply_line(const struct quo_convoy_memb
 
     if (QUO_MUTANT(CONVOY_SEES_BASE))
         quo_passage_begin(&slot->passage, &slot->response.record);
-    quo_intent_line_at(&slot->intent, slot->lines[place].at, &line);
-    return quo_passage_run(&slot->passage, m->job.service->changer, &slot->intent, &line, place,
-                           applies);
+    quo_intent_line_decode(&slot->intent, slot->lines[place].at, &line);
+    return quo_passage_run_line(&slot->passage, m->job.service->changer, &slot->intent, &line,
+                                place, applies);
 }
 
 /* If several lines fail, the one with the first key counts, as in older releases. */
@@ -212,7 +212,7 @@ static bool check_then_apply_lines(struct quo_convoy_member *m)
     return true;
 }
 
-bool quo_convoy_judge(struct quo_convoy_member *m)
+bool quo_convoy_evaluate_batch(struct quo_convoy_member *m)
 {
     m->fault = 0;
     if (!m->is_read)

@@ -91,8 +91,8 @@ static bool grow_response_buffer(struct quo_job *job, struct quo_atomic_line *li
     return true;
 }
 
-void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
-                     const struct quo_response *response)
+void quo_atomic_store_line_response(struct quo_job *job, struct quo_atomic_line *line,
+                                    const struct quo_response *response)
 {
     const struct quo_record *record = &response->record;
     struct quo_record *ours = &line->response.record;
@@ -112,8 +112,8 @@ void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
     ours->value = quo_slice_put(&at, record->value);
 }
 
-void quo_atomic_keep_failure(const struct quo_job *job, struct quo_atomic_line *line,
-                             enum quo_verdict verdict, enum quo_status refusal)
+void quo_atomic_store_line_failure(const struct quo_job *job, struct quo_atomic_line *line,
+                                   enum quo_verdict verdict, enum quo_status refusal)
 {
     const struct quo_consistency *want = &line->request.consistency;
 

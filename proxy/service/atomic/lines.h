@@ -30,10 +30,10 @@ size_t quo_atomic_lines_size(const struct quo_atomic_request *request);
 void quo_atomic_lines_free(struct quo_atomic_lines *lines);
 
 /* Copies a response, and keeps it until the line's next one. The memory is charged to `job`. */
-void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
-                     const struct quo_response *response);
+void quo_atomic_store_line_response(struct quo_job *job, struct quo_atomic_line *line,
+                                    const struct quo_response *response);
 /* Stores a response for a line that could not be started, or that timed out. */
-void quo_atomic_keep_failure(const struct quo_job *job, struct quo_atomic_line *line,
-                             enum quo_verdict verdict, enum quo_status refusal);
+void quo_atomic_store_line_failure(const struct quo_job *job, struct quo_atomic_line *line,
+                                   enum quo_verdict verdict, enum quo_status refusal);
 
 #endif

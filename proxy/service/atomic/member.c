@@ -16,7 +16,7 @@ static void free_batch_lines(struct quo_job *job)
 static void unlink_from_queues(struct quo_convoy_member *m)
 {
     if (m->place == QUO_MEMBER_HERE)
-        quo_gather_leave(m);
+        quo_gather_remove_batch(m);
     else if (m->place == QUO_MEMBER_AWAY)
         QUO_LIST_REMOVE(m->job.service->convoys.away, m);
     m->place = QUO_MEMBER_NOWHERE;
@@ -58,7 +58,8 @@ static void count_batch_outcome(const struct quo_convoy_member *m, enum quo_atom
         quo_count(ending == QUO_ATOMIC_REFUSED ? &stats->atomic_refused : &stats->atomic_failed, 1);
 }
 
-void quo_member_answer(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line)
+void quo_member_answer_batch(struct quo_convoy_member *m, enum quo_atomic_ending ending,
+                             uint8_t line)
 {
     struct quo_response *blamed = &m->lines.list[line].response;
 
@@ -74,7 +75,7 @@ void quo_member_answer(struct quo_convoy_member *m, enum quo_atomic_ending endin
         set_line_operation_id(m, ending, &m->lines.list[i]);
     const struct quo_atomic_answer answer = {ending, line, m->lines.count, m->lines.responses};
     if (m->origin.is_set) {
-        quo_handing_answer(m, ending, line);
+        quo_handing_send_batch_answer(m, ending, line);
     } else {
         count_batch_outcome(m, ending);
         if (quo_job_answers(&m->job))
@@ -83,21 +84,21 @@ void quo_member_answer(struct quo_convoy_member *m, enum quo_atomic_ending endin
     quo_job_end(&m->job);
 }
 
-void quo_member_fail(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line,
-                     const struct quo_response *response)
+void quo_member_fail_batch(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line,
+                           const struct quo_response *response)
 {
     struct quo_response *blamed = &m->lines.list[line].response;
 
     *blamed = *response;
     blamed->record = (struct quo_record){.flags = 0};
     blamed->outcome = QUO_NOT_APPLIED;
-    quo_member_answer(m, m->is_read ? QUO_ATOMIC_UNDONE : ending, line);
+    quo_member_answer_batch(m, m->is_read ? QUO_ATOMIC_UNDONE : ending, line);
 }
 
-void quo_member_refuse(struct quo_convoy_member *m, enum quo_status why)
+void quo_member_refuse_batch(struct quo_convoy_member *m, enum quo_status why)
 {
-    quo_atomic_keep_failure(&m->job, &m->lines.list[0], QUO_VERDICT_REFUSED, why);
-    quo_member_answer(m, QUO_ATOMIC_UNDONE, 0);
+    quo_atomic_store_line_failure(&m->job, &m->lines.list[0], QUO_VERDICT_REFUSED, why);
+    quo_member_answer_batch(m, QUO_ATOMIC_UNDONE, 0);
 }
 
 /* ---- the deadline ---- */
@@ -120,13 +121,13 @@ static void time_out_batch(struct quo_convoy_member *m)
     enum quo_atomic_ending ending = QUO_ATOMIC_UNDONE;
 
     if (m->convoy != NULL && m->convoy->phase == QUO_CONVOY_ENDING) {
-        quo_member_answer(m, QUO_ATOMIC_LATE, line);
+        quo_member_answer_batch(m, QUO_ATOMIC_LATE, line);
         return;
     }
     if (!m->is_read && (m->ending != 0 || m->place == QUO_MEMBER_AWAY))
         ending = QUO_ATOMIC_UNKNOWN;
-    quo_atomic_keep_failure(&m->job, &m->lines.list[line], QUO_VERDICT_TIMEOUT, QUO_OK);
-    quo_member_answer(m, ending, line);
+    quo_atomic_store_line_failure(&m->job, &m->lines.list[line], QUO_VERDICT_TIMEOUT, QUO_OK);
+    quo_member_answer_batch(m, ending, line);
 }
 
 static void on_batch_timer(struct quo_sleeper *sleeper)
@@ -135,13 +136,13 @@ static void on_batch_timer(struct quo_sleeper *sleeper)
     struct quo_service *service = m->job.service;
 
     if (m->place == QUO_MEMBER_AWAY && quo_mono_us(m->job.env) < m->job.deadline_us)
-        quo_handing_check(m);
+        quo_handing_requeue_if_stalled(m);
     else
         time_out_batch(m);
-    quo_convoys_advance(service);
+    quo_convoys_run_and_gather(service);
 }
 
-void quo_member_sleep(struct quo_convoy_member *m, uint64_t until_us)
+void quo_member_set_timer(struct quo_convoy_member *m, uint64_t until_us)
 {
     quo_job_cancel_sleep(&m->job);
     quo_job_sleep(&m->job, QUO_MIN(until_us, m->job.deadline_us + STEP_LEAD_US), on_batch_timer);
@@ -149,7 +150,7 @@ void quo_member_sleep(struct quo_convoy_member *m, uint64_t until_us)
 
 /* ---- older releases ---- */
 
-bool quo_convoys_are_known(const struct quo_service *service)
+bool quo_convoys_are_supported(const struct quo_service *service)
 {
     return quo_mono_us(service->env) >= service->convoys.older_until_us &&
            (service->oldest_node == NULL ||
@@ -161,13 +162,13 @@ static void on_older_protocol_answer(void *context, const struct quo_atomic_answ
     struct quo_convoy_member *m = context;
 
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        quo_atomic_keep(&m->job, &m->lines.list[i], answer->responses[i]);
+        quo_atomic_store_line_response(&m->job, &m->lines.list[i], answer->responses[i]);
         m->lines.list[i].response.change.replayed &= !m->may_be_applied;
     }
-    quo_member_answer(m, answer->ending, answer->line);
+    quo_member_answer_batch(m, answer->ending, answer->line);
 }
 
-void quo_member_run_older(struct quo_convoy_member *m)
+void quo_member_run_older_protocol(struct quo_convoy_member *m)
 {
     struct quo_request lines[QUO_ATOMIC_MAX];
     const struct quo_atomic_request request = {lines, m->lines.count, quo_job_left_ms(&m->job),
@@ -179,29 +180,30 @@ void quo_member_run_older(struct quo_convoy_member *m)
     for (uint8_t i = 0; i < m->lines.count; i++)
         lines[i] = m->lines.list[i].request;
     const enum quo_status status =
-        m->is_read ? QUO_BAD_KIND
-                   : quo_older_write(m->job.service, &request, on_older_protocol_answer, m, &job);
+        m->is_read
+            ? QUO_BAD_KIND
+            : quo_older_write_atomic(m->job.service, &request, on_older_protocol_answer, m, &job);
     if (status != QUO_OK)
-        quo_member_refuse(m, status);
+        quo_member_refuse_batch(m, status);
 }
 
 /* ---- beginning ---- */
 
-void quo_member_queue(struct quo_convoy_member *m)
+void quo_member_queue_batch(struct quo_convoy_member *m)
 {
     m->ending = 0;
     if (m->place == QUO_MEMBER_AWAY)
         unlink_from_queues(m);
     if (quo_mono_us(m->job.env) >= m->job.deadline_us) {
         time_out_batch(m);
-    } else if (!quo_convoys_are_known(m->job.service)) {
-        quo_member_run_older(m);
-    } else if (!quo_handing_try(m)) {
-        quo_member_sleep(m, UINT64_MAX);
+    } else if (!quo_convoys_are_supported(m->job.service)) {
+        quo_member_run_older_protocol(m);
+    } else if (!quo_handing_try_forward_batch(m)) {
+        quo_member_set_timer(m, UINT64_MAX);
         if (m->place == QUO_MEMBER_HERE)
             m->job.service->convoys.may_gather = true;
-        else if (!quo_gather_join(m))
-            quo_member_refuse(m, QUO_NO_MEMORY);
+        else if (!quo_gather_add_batch(m))
+            quo_member_refuse_batch(m, QUO_NO_MEMORY);
     }
 }
 
@@ -237,17 +239,18 @@ enum quo_status quo_member_new(struct quo_service *service,
     return QUO_OK;
 }
 
-void quo_member_begin(struct quo_convoy_member *m)
+void quo_member_begin_batch(struct quo_convoy_member *m)
 {
     struct quo_service *service = m->job.service;
 
-    quo_member_queue(m);
-    quo_convoys_advance(service);
+    quo_member_queue_batch(m);
+    quo_convoys_run_and_gather(service);
 }
 
-enum quo_status quo_member_submit(struct quo_service *service,
-                                  const struct quo_atomic_request *request, quo_atomic_fn *answer,
-                                  void *context, struct quo_job **ret_job)
+enum quo_status quo_member_submit_batch(struct quo_service *service,
+                                        const struct quo_atomic_request *request,
+                                        quo_atomic_fn *answer, void *context,
+                                        struct quo_job **ret_job)
 {
     struct quo_convoy_member *m = NULL;
     const enum quo_status status = quo_member_new(service, request, &m);
@@ -257,7 +260,7 @@ enum quo_status quo_member_submit(struct quo_service *service,
     m->answer = answer;
     m->context = context;
     quo_job_begin(&m->job, ret_job);
-    quo_member_begin(m);
+    quo_member_begin_batch(m);
     return quo_job_begun(ret_job, QUO_OK);
 }
 
@@ -267,5 +270,5 @@ enum quo_status quo_service_write_atomic(struct quo_service *service,
                                          struct quo_job **ret_job)
 {
     QUO_REQUIRE(quo_opid_is_atomic(&request->opid) && (request->digest & QUO_PART_LINES) == 0);
-    return quo_member_submit(service, request, answer, context, ret_job);
+    return quo_member_submit_batch(service, request, answer, context, ret_job);
 }

@@ -3,7 +3,8 @@
 #include "proxy/service/intents/decided.h"
 #include "quorate/note.h"
 
-struct quo_request quo_slot_read(const struct quo_convoy_slot *slot, struct quo_slice key)
+struct quo_request quo_convoy_slot_make_read(const struct quo_convoy_slot *slot,
+                                             struct quo_slice key)
 {
     const uint32_t left_ms = quo_job_left_ms(&slot->convoy->job);
     struct quo_request request = {
@@ -36,14 +37,14 @@ static void on_note_read(void *context, const struct quo_response *response)
             failure.verdict = QUO_VERDICT_REFUSED;
             failure.refusal = QUO_CORRUPT;
         }
-        quo_slot_fail(slot, &failure);
+        quo_convoy_slot_fail(slot, &failure);
     }
-    quo_slot_end_operation(slot);
+    quo_convoy_slot_end_operation(slot);
 }
 
 /* The notes of all entries that have left a record were on a write quorum before it was made. So a
  * recall counts for any record that has lost no more entries than the one that it followed. */
-void quo_slot_recall(struct quo_convoy_slot *slot, const struct quo_record *record)
+void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE];
     struct quo_version from;
@@ -54,11 +55,11 @@ void quo_slot_recall(struct quo_convoy_slot *slot, const struct quo_record *reco
         (QUO_MUTANT(RECALL_TOO_EARLY) && slot->has_proposed))
         return;
     slot->asked_from = record->keyed_from;
-    struct quo_request request = quo_slot_read(slot, quo_slice(key, sizeof key));
+    struct quo_request request = quo_convoy_slot_make_read(slot, quo_slice(key, sizeof key));
     request.collection = QUO_COLLECTION_NOTES;
     for (uint8_t i = 0; i < slot->intent.count && !QUO_MUTANT(NOTES_UNASKED); i++) {
-        quo_note_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid, key);
-        quo_slot_submit(slot, &request, on_note_read, &slot->lines[i]);
+        quo_note_encode_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid, key);
+        quo_convoy_slot_submit(slot, &request, on_note_read, &slot->lines[i]);
     }
 }
 
@@ -68,16 +69,16 @@ static void on_note_stored(void *context, const struct quo_response *response)
 
     if (response->verdict != QUO_VERDICT_WRITTEN && !QUO_MUTANT(NOTED_UNSTORED))
         slot->noted = QUO_VERSION_NONE;
-    quo_slot_end_operation(slot);
+    quo_convoy_slot_end_operation(slot);
 }
 
 static void store_note(struct quo_convoy_slot *slot, const struct quo_ring_entry *entry)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE], bytes[QUO_NOTE_RECORD_SIZE];
-    struct quo_request request = quo_slot_read(slot, quo_slice(key, sizeof key));
+    struct quo_request request = quo_convoy_slot_make_read(slot, quo_slice(key, sizeof key));
     struct quo_record note;
 
-    quo_note_key(slot->ns->id, slot->key->name.key, &entry->opid, key);
+    quo_note_encode_key(slot->ns->id, slot->key->name.key, &entry->opid, key);
     quo_note_encode(entry, bytes);
     QUO_INVARIANT(quo_record_decode(quo_slice(bytes, sizeof bytes), &note) == QUO_OK);
     request.type = QUO_REQUEST_PUT;
@@ -87,12 +88,12 @@ static void store_note(struct quo_convoy_slot *slot, const struct quo_ring_entry
     request.write.value = note.value;
     request.write.ttl_ms = note.ttl_ms;
     request.is_for_delete = !slot->brings_data;
-    quo_slot_submit(slot, &request, on_note_stored, slot);
+    quo_convoy_slot_submit(slot, &request, on_note_stored, slot);
 }
 
 /* The held record is chosen, so its entries are final. Those above the intent must stay, because
  * the intent's lines will enter the ring below them. */
-void quo_slot_note(struct quo_convoy_slot *slot)
+void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot)
 {
     const struct quo_record *record = &slot->response.record;
     const struct quo_version upto =

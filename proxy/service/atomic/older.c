@@ -181,12 +181,12 @@ static void on_step_response(void *context, const struct quo_response *response)
 
     switch (step->type) {
     case QUO_ATOMIC_HOLD:
-        event = quo_atomic_held(response);
+        event = quo_atomic_event_of_hold(response);
         event.line = (uint8_t)(s->lines.order[step->key] + 1);
         break;
     case QUO_ATOMIC_DECIDE:
     case QUO_ATOMIC_REFUSE:
-        event = quo_atomic_decided(response);
+        event = quo_atomic_event_of_decision(response);
         break;
     default:
         event = (struct quo_atomic_event){
@@ -195,12 +195,12 @@ static void on_step_response(void *context, const struct quo_response *response)
     }
     event.key = step->key;
     if (!s->is_answered && s->machine.phase != QUO_ATOMIC_REMEMBERING)
-        quo_atomic_keep(&s->job, line_of_key(s, step->key), response);
+        quo_atomic_store_line_response(&s->job, line_of_key(s, step->key), response);
     else if (!s->is_answered && step->type == QUO_ATOMIC_REFUSE)
         use_earlier_refusal_sum(s, response);
     /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
-        quo_turns_free_last_key(quo_service_turns(s->job.service), &s->turn);
+        quo_turns_release_last_key(quo_service_get_atomic_turns(s->job.service), &s->turn);
     quo_atomic_step(&s->machine, &event, &effects);
     perform_effects(s, &effects);
 }
@@ -291,7 +291,7 @@ static void perform_effects(struct older_write *s, const struct quo_atomic_effec
     s->depth--;
     if (s->depth > 0 || !quo_atomic_is_over(&s->machine))
         return;
-    quo_turns_leave(quo_service_turns(s->job.service), &s->turn);
+    quo_turns_remove_batch(quo_service_get_atomic_turns(s->job.service), &s->turn);
     if (s->is_answered)
         quo_job_end(&s->job);
     else
@@ -306,9 +306,9 @@ static void time_out_batch(struct quo_sleeper *sleeper)
     const struct quo_atomic_effect effect = {.step = QUO_ATOMIC_ANSWER,
                                              .ending = QUO_ATOMIC_UNDONE};
 
-    quo_atomic_keep_failure(&s->job, line_of_key(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
+    quo_atomic_store_line_failure(&s->job, line_of_key(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
     deliver_answer(s, &effect);
-    quo_turns_leave(quo_service_turns(s->job.service), &s->turn);
+    quo_turns_remove_batch(quo_service_get_atomic_turns(s->job.service), &s->turn);
     quo_job_end(&s->job);
 }
 
@@ -318,16 +318,17 @@ static void start_batch_attempt(struct quo_atomic_turn *turn)
     struct quo_atomic_effects effects;
 
     quo_job_cancel_sleep(&s->job);
-    if (quo_atomic_is_too_late(quo_job_elapsed_us(&s->job),
-                               quo_job_left_ms(&s->job) * UINT64_C(1000),
-                               quo_job_phase_us(&s->job))) {
+    if (quo_atomic_is_too_late_to_start(quo_job_elapsed_us(&s->job),
+                                        quo_job_left_ms(&s->job) * UINT64_C(1000),
+                                        quo_job_phase_us(&s->job))) {
         time_out_batch(&s->job.sleeper);
         return;
     }
     const uint64_t now = quo_job_tick(&s->job).hlc;
     s->attempt = quo_opid_make(now, quo_random(s->job.env));
     s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
-    quo_atomic_start(&s->machine, s->lines.count, s->ttls, QUO_MAX(now, s->above), &effects);
+    quo_atomic_start_attempt(&s->machine, s->lines.count, s->ttls, QUO_MAX(now, s->above),
+                             &effects);
     perform_effects(s, &effects);
 }
 
@@ -340,7 +341,7 @@ static void queue_for_keys(struct older_write *s)
         s->turn.keys[i] = quo_job_hash(&s->job, request->ns->id, request->key);
     }
     quo_job_sleep(&s->job, s->job.deadline_us, time_out_batch);
-    quo_turns_join(quo_service_turns(s->job.service), &s->turn);
+    quo_turns_queue_batch(quo_service_get_atomic_turns(s->job.service), &s->turn);
 }
 
 static void retry_batch(struct older_write *s)
@@ -352,9 +353,10 @@ static void retry_batch(struct older_write *s)
         time_out_batch(&s->job.sleeper);
 }
 
-enum quo_status quo_older_write(struct quo_service *service,
-                                const struct quo_atomic_request *request, quo_atomic_fn *answer,
-                                void *context, struct quo_job **ret_job)
+enum quo_status quo_older_write_atomic(struct quo_service *service,
+                                       const struct quo_atomic_request *request,
+                                       quo_atomic_fn *answer, void *context,
+                                       struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof(struct older_write),

@@ -83,12 +83,12 @@ static void start_runnable_batches(struct quo_atomic_turns *turns)
     turns->is_passing = false;
 }
 
-struct quo_atomic_turns *quo_service_turns(struct quo_service *service)
+struct quo_atomic_turns *quo_service_get_atomic_turns(struct quo_service *service)
 {
     return &service->turns;
 }
 
-void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
+void quo_turns_queue_batch(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
 {
     QUO_REQUIRE(!turn->is_in);
     turn->is_in = true;
@@ -98,14 +98,14 @@ void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn
     start_runnable_batches(turns);
 }
 
-void quo_turns_free_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
+void quo_turns_release_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
 {
     QUO_REQUIRE(turn->has);
     turn->is_decided = true;
     start_runnable_batches(turns);
 }
 
-void quo_turns_leave(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
+void quo_turns_remove_batch(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
 {
     if (!turn->is_in)
         return;

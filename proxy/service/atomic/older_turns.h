@@ -31,13 +31,13 @@ struct quo_atomic_turns {
 };
 
 struct quo_service;
-struct quo_atomic_turns *quo_service_turns(struct quo_service *service);
+struct quo_atomic_turns *quo_service_get_atomic_turns(struct quo_service *service);
 
 /* Queues the batch. `come` is called when its turn comes, perhaps before this returns. */
-void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
+void quo_turns_queue_batch(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
 /* Releases the batch's last key to other batches. Requires that its turn has come. */
-void quo_turns_free_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
+void quo_turns_release_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
 /* Removes a batch that has ended or stopped waiting. No-op if it is not queued. */
-void quo_turns_leave(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
+void quo_turns_remove_batch(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
 
 #endif

@@ -59,7 +59,7 @@ static void on_convoy_read_done(void *context, const struct quo_atomic_answer *a
         return;
     }
     for (uint8_t i = 0; i < r->lines.count; i++) {
-        quo_atomic_keep(&r->job, &r->lines.list[i], answer->responses[i]);
+        quo_atomic_store_line_response(&r->job, &r->lines.list[i], answer->responses[i]);
         r->failed = r->lines.responses[i]->verdict == QUO_VERDICT_REFUSED ? i : r->failed;
     }
     finish_reading(r, r->failed < 0 ? QUO_ATOMIC_WRITTEN : QUO_ATOMIC_UNDONE,
@@ -77,7 +77,7 @@ static void read_through_convoy(struct atomic_read *r)
 
     for (uint8_t i = 0; i < r->lines.count; i++)
         lines[i] = r->lines.list[i].request;
-    if (quo_member_submit(r->job.service, &request, on_convoy_read_done, r, &job) != QUO_OK)
+    if (quo_member_submit_batch(r->job.service, &request, on_convoy_read_done, r, &job) != QUO_OK)
         start_read_round(r);
 }
 
@@ -92,7 +92,7 @@ static void finish_or_repeat_round(struct atomic_read *r)
         finish_reading(r, QUO_ATOMIC_WRITTEN, 0);
     else if (now_us >= r->job.deadline_us)
         finish_reading(r, QUO_ATOMIC_LATE, 0);
-    else if (r->looks == 2 && quo_convoys_are_known(r->job.service))
+    else if (r->looks == 2 && quo_convoys_are_supported(r->job.service))
         read_through_convoy(r);
     else if (r->is_held)
         quo_job_sleep(&r->job, QUO_MIN(now_us + PAUSE_US, r->job.deadline_us),
@@ -109,7 +109,7 @@ static void note_intent_on_key(struct atomic_read *r, struct quo_atomic_line *li
     const uint64_t now_us = quo_mono_us(r->job.env);
     struct quo_intent intent;
 
-    if (!quo_intent_of(&response->record, &intent) || QUO_MUTANT(INTENT_UNSEEN))
+    if (!quo_intent_decode(&response->record, &intent) || QUO_MUTANT(INTENT_UNSEEN))
         return;
     r->is_held = true;
     if (!quo_version_equal(line->held, intent.next.version)) {
@@ -117,7 +117,7 @@ static void note_intent_on_key(struct atomic_read *r, struct quo_atomic_line *li
         line->held_us = now_us;
     }
     if (quo_settle_is_due(service, &intent, line->held_us))
-        quo_settle_want(service, line->request.ns, line->request.key, &response->record);
+        quo_settle_schedule_intent(service, line->request.ns, line->request.key, &response->record);
 }
 
 static void store_and_compare_read(struct atomic_read *r, uint8_t number,
@@ -128,7 +128,7 @@ static void store_and_compare_read(struct atomic_read *r, uint8_t number,
 
     /* An expired value keeps its version, so the verdicts are compared too. */
     r->has_changed |= response->verdict != line->response.verdict && r->looks > 1;
-    quo_atomic_keep(&r->job, line, response);
+    quo_atomic_store_line_response(&r->job, line, response);
     if (line->response.verdict != QUO_VERDICT_FOUND &&
         line->response.verdict != QUO_VERDICT_ABSENT) {
         r->failed = r->failed < 0 ? number : r->failed;
@@ -166,7 +166,7 @@ static void start_read_round(struct atomic_read *r)
             quo_service_submit(r->job.service, &line->request, on_key_read, &r->reads[i], &ticket);
         if (status == QUO_OK)
             continue;
-        quo_atomic_keep_failure(&r->job, line, QUO_VERDICT_REFUSED, status);
+        quo_atomic_store_line_failure(&r->job, line, QUO_VERDICT_REFUSED, status);
         r->failed = r->failed < 0 ? i : r->failed;
         r->waiting--;
     }

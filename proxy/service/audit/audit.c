@@ -19,7 +19,7 @@ void quo_audit_init(struct quo_service *service, const struct quo_audit_options 
     audit->tell_us = UINT64_MAX;
 }
 
-void quo_audit_follow_map(struct quo_service *service)
+void quo_audit_on_map_change(struct quo_service *service)
 {
     const struct quo_map_plan *plan = &service->map->plan;
     struct quo_audit *audit = &service->audit;
@@ -211,8 +211,8 @@ static bool was_forwarded(const struct quo_op *op)
            op->coordinator.rmw.phase == QUO_RMW_FORWARD;
 }
 
-void quo_audit_answer(struct quo_service *service, const struct quo_op *op,
-                      const struct quo_outcome *outcome, const struct quo_response *response)
+void quo_audit_check_answer(struct quo_service *service, const struct quo_op *op,
+                            const struct quo_outcome *outcome, const struct quo_response *response)
 {
     const enum quo_level level = outcome->receipt.level;
     const bool is_read =
@@ -230,7 +230,7 @@ void quo_audit_answer(struct quo_service *service, const struct quo_op *op,
 
 /* How far behind reads are */
 
-bool quo_audit_looks_at_all(const struct quo_service *service, uint64_t seed)
+bool quo_audit_should_read_all(const struct quo_service *service, uint64_t seed)
 {
     return !service->audit.is_off && (uint32_t)seed % QUO_AUDIT_LOOK_CHANCE == 0;
 }
@@ -241,7 +241,7 @@ static uint64_t start_wall_ms(const struct quo_service *service, const struct qu
     return quo_wall_ms(service->env) - (quo_mono_us(service->env) - op->started_us) / 1000;
 }
 
-void quo_audit_end(struct quo_service *service, const struct quo_op *op)
+void quo_audit_record_read_staleness(struct quo_service *service, const struct quo_op *op)
 {
     const struct quo_get *get = &op->coordinator.get;
 
@@ -310,7 +310,7 @@ uint64_t quo_audit_deadline(const struct quo_service *service)
     return service->audit.tell_us;
 }
 
-void quo_audit_expire(struct quo_service *service, uint64_t mono_us)
+void quo_audit_send_versions_if_due(struct quo_service *service, uint64_t mono_us)
 {
     const struct quo_seats *seats = &service->seats;
     uint8_t items[QUO_AUDIT_TOLD_MAX * ITEM_SIZE];

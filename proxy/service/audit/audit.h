@@ -44,24 +44,24 @@ struct quo_audit {
 
 void quo_audit_init(struct quo_service *service, const struct quo_audit_options *options);
 /* Call when the map has changed. A plan that accepts a loss makes the audit forget all [H5]. */
-void quo_audit_follow_map(struct quo_service *service);
+void quo_audit_on_map_change(struct quo_service *service);
 
 /* Returns whether a read below strong should check all replicas after it has answered. */
-bool quo_audit_looks_at_all(const struct quo_service *service, uint64_t seed);
+bool quo_audit_should_read_all(const struct quo_service *service, uint64_t seed);
 
 /*
  * Checks an operation's answer; `response` is what the client gets. Requires that the operation
  * still has its key.
  */
-void quo_audit_answer(struct quo_service *service, const struct quo_op *op,
-                      const struct quo_outcome *outcome, const struct quo_response *response);
+void quo_audit_check_answer(struct quo_service *service, const struct quo_op *op,
+                            const struct quo_outcome *outcome, const struct quo_response *response);
 /* Call when the operation is completely over. */
-void quo_audit_end(struct quo_service *service, const struct quo_op *op);
+void quo_audit_record_read_staleness(struct quo_service *service, const struct quo_op *op);
 
 /* Handles a SHOWN frame, whose body is borrowed for the call. A malformed one is ignored. */
 void quo_audit_on_frame(struct quo_service *service, const struct quo_frame *frame);
 /* Returns when new versions are to be sent, or UINT64_MAX if there are none. */
 uint64_t quo_audit_deadline(const struct quo_service *service);
-void quo_audit_expire(struct quo_service *service, uint64_t mono_us);
+void quo_audit_send_versions_if_due(struct quo_service *service, uint64_t mono_us);
 
 #endif

@@ -53,7 +53,7 @@ static enum quo_status send_part(struct quo_service *service, const struct quo_o
     if (bytes == NULL)
         return QUO_NO_MEMORY;
     quo_msg_forward_encode(message, bytes);
-    struct quo_msg_forward_part part = quo_forward_part_message(op->write.part);
+    struct quo_msg_forward_part part = quo_forward_encode_part(op->write.part);
     part.forward = quo_slice(bytes, size);
     const enum quo_status status =
         quo_send_forward_part(service->seats.transport, seat, quo_op_id(op, round), &part);
@@ -67,7 +67,7 @@ static enum quo_status send(struct quo_service *service, struct quo_op *op, uint
     struct quo_msg_forward message = message_of(op, effect, timeout_ms);
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
 
-    quo_forward_put_write(&op->write, tags, &message);
+    quo_forward_encode_write(&op->write, tags, &message);
     if (op->is_part)
         return send_part(service, op, seat, effect->round, &message);
     return quo_send_forward(service->seats.transport, seat, quo_op_id(op, effect->round), &message);
@@ -94,7 +94,8 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
     bool to_owner = op->forward.route == QUO_PROPOSER_OWNER;
     uint64_t now_us = quo_mono_us(service->env);
     uint64_t deadline_us = op->started_us + op->want.timeout_ms * UINT64_C(1000);
-    uint32_t seat = to_owner ? quo_proposer_owner(service, op) : quo_proposer_affine(service, op);
+    uint32_t seat =
+        to_owner ? quo_proposer_owner_seat(service, op) : quo_proposer_preferred_seat(service, op);
 
     if (seat == UINT32_MAX || deadline_us < now_us + 1000)
         return QUO_UNAVAILABLE;
@@ -106,7 +107,7 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
     op->forward.under_way = true;
     op->forward.seat = seat;
     op->forward.round = effect->round;
-    quo_proposer_note_sent(service, seat);
+    quo_proposer_on_write_sent(service, seat);
     return QUO_OK;
 }
 
@@ -312,7 +313,7 @@ static void on_answer(struct quo_service *service, struct quo_op *op,
 
     quo_hlc_observe(&service->clock, m->version.hlc, quo_wall_ms(service->env));
     if (m->verdict == QUO_VERDICT_WRITTEN || m->verdict == QUO_VERDICT_DECLINED)
-        quo_proposer_note_decided(service, op->forward.seat);
+        quo_proposer_on_write_decided(service, op->forward.seat);
     take_result(op, m);
     note_clock(service, m);
     op->forward.under_way = false;

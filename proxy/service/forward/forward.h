@@ -46,17 +46,17 @@ uint32_t quo_affinity(const struct quo_map *map, const bool *is_up, uint32_t ns,
 
 /* Puts a write into a message whose other members are already set. `tags` must live as long as the
  * message; the other slices borrow from the write. */
-void quo_forward_put_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
-                           struct quo_msg_forward *ret);
+void quo_forward_encode_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
+                              struct quo_msg_forward *ret);
 
 /* Reads the write from a message that has been validated. Its slices borrow from the message, and
  * the caller must set `type`. */
-struct quo_write quo_forward_read_write(const struct quo_msg_forward *message);
+struct quo_write quo_forward_decode_write(const struct quo_msg_forward *message);
 
 /* These convert the extra fields of a write that is part of an atomic batch. The sender must set
  * `forward`. */
-struct quo_msg_forward_part quo_forward_part_message(const struct quo_part *part);
-struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message);
+struct quo_msg_forward_part quo_forward_encode_part(const struct quo_part *part);
+struct quo_part quo_forward_decode_part(const struct quo_msg_forward_part *message);
 
 /* Running operations for other proposers: FORWARD comes in, and FORWARDED goes back. */
 
@@ -84,26 +84,26 @@ void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
  * partition. For a key that proxies contend for, it is the proxy with the highest score. */
 
 /* Returns the seat of the loop that owns the key's partition. Requires that there are seats. */
-uint32_t quo_proposer_owner(const struct quo_service *service, const struct quo_op *op);
+uint32_t quo_proposer_owner_seat(const struct quo_service *service, const struct quo_op *op);
 /* Returns the seat of the key's preferred proxy among those that are reachable and not stalled, or
  * UINT32_MAX if that is this proxy or there is none. Requires that there are seats. */
-uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op);
+uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const struct quo_op *op);
 /* These note that a write was forwarded to this seat, or decided there. A proxy that decides none
  * within QUO_STALLED_MS of getting one counts as stalled, for QUO_STALLED_AVOIDED_MS or until it
  * does. */
-void quo_proposer_note_sent(struct quo_service *service, uint32_t seat);
-void quo_proposer_note_decided(struct quo_service *service, uint32_t seat);
+void quo_proposer_on_write_sent(struct quo_service *service, uint32_t seat);
+void quo_proposer_on_write_decided(struct quo_service *service, uint32_t seat);
 
 bool quo_proposer_is_stalled(const struct quo_service *service, uint32_t seat);
 /* Returns the seat that gathers the batches of a key with such a rival, or UINT32_MAX for this loop
  * [X9]. Requires that there are seats. */
-uint32_t quo_proposer_first(const struct quo_service *service, enum quo_rival rival);
+uint32_t quo_proposer_convoy_seat(const struct quo_service *service, enum quo_rival rival);
 /* Returns whether a write should go to that seat. */
 bool quo_proposer_follows_convoys(const struct quo_service *service, const struct quo_op *op);
 
 /* Returns where a consensus write should start, considering only reachable seats. */
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op);
 /* Whether the write might be forwarded to another proxy after it was preempted. */
-bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op);
+bool quo_proposer_may_forward(const struct quo_service *service, const struct quo_op *op);
 
 #endif

@@ -1,7 +1,7 @@
 #include "proxy/service/forward/forward.h"
 
-void quo_forward_put_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
-                           struct quo_msg_forward *ret)
+void quo_forward_encode_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
+                              struct quo_msg_forward *ret)
 {
     for (uint8_t i = 0; i < write->tag_count; i++)
         quo_version_encode(write->tags[i], tags + i * QUO_VERSION_SIZE);
@@ -22,7 +22,7 @@ void quo_forward_put_write(const struct quo_write *write, uint8_t tags[QUO_FORWA
     ret->value = write->value;
 }
 
-struct quo_write quo_forward_read_write(const struct quo_msg_forward *message)
+struct quo_write quo_forward_decode_write(const struct quo_msg_forward *message)
 {
     const bool ends = (message->flags & QUO_FORWARD_ENDS) != 0;
     /* The members are not named, so that a new member of struct quo_write fails to compile until
@@ -56,7 +56,7 @@ struct quo_write quo_forward_read_write(const struct quo_msg_forward *message)
     return ret;
 }
 
-struct quo_msg_forward_part quo_forward_part_message(const struct quo_part *part)
+struct quo_msg_forward_part quo_forward_encode_part(const struct quo_part *part)
 {
     return (struct quo_msg_forward_part){
         .type = (uint8_t)part->type,
@@ -73,9 +73,9 @@ struct quo_msg_forward_part quo_forward_part_message(const struct quo_part *part
     };
 }
 
-struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message)
+struct quo_part quo_forward_decode_part(const struct quo_msg_forward_part *message)
 {
-    /* The members are not named, for the same reason as in quo_forward_read_write. */
+    /* The members are not named, for the same reason as in quo_forward_decode_write. */
     struct quo_part ret = {
         (enum quo_part_type)message->type,
         {{0}},

@@ -14,12 +14,12 @@ static bool is_forwarding_on(const struct quo_service *service)
 static enum quo_rival convoy_rival_of(const struct quo_service *service, const struct quo_op *op)
 {
     const enum quo_rival rival =
-        op->is_part ? QUO_RIVAL_NONE : quo_convoys_rival(service, op->name.hash);
+        op->is_part ? QUO_RIVAL_NONE : quo_convoys_rival_of_key(service, op->name.hash);
 
     return op->origin.hops > 0 ? QUO_MIN(rival, QUO_RIVAL_LOOP) : rival;
 }
 
-uint32_t quo_proposer_owner(const struct quo_service *service, const struct quo_op *op)
+uint32_t quo_proposer_owner_seat(const struct quo_service *service, const struct quo_op *op)
 {
     if (convoy_rival_of(service, op) != QUO_RIVAL_NONE)
         return 0;
@@ -36,7 +36,7 @@ static bool is_owned_by_other_loop(const struct quo_service *service, const stru
     if (!is_forwarding_on(service) || came_from_sibling_loop(service, op) ||
         op->origin.hops >= QUO_FORWARD_HOPS_MAX)
         return false;
-    uint32_t owner = quo_proposer_owner(service, op);
+    uint32_t owner = quo_proposer_owner_seat(service, op);
     return owner != service->seats.loop && service->seat_up[owner];
 }
 
@@ -49,7 +49,7 @@ static bool must_run_locally(const struct quo_op *op)
            op->write.only_replays || quo_op_has_period(op) || quo_op_is_of_convoy(op);
 }
 
-bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)
+bool quo_proposer_may_forward(const struct quo_service *service, const struct quo_op *op)
 {
     return is_forwarding_on(service) && (!op->is_part || op->decides) && !must_run_locally(op) &&
            service->map->proxy_count > 0 && op->origin.hops < QUO_FORWARD_HOPS_MAX;
@@ -66,7 +66,7 @@ bool quo_proposer_is_stalled(const struct quo_service *service, uint32_t seat)
     return waited_us >= STALLED_US && waited_us < STALLED_US + AVOIDED_US;
 }
 
-void quo_proposer_note_sent(struct quo_service *service, uint32_t seat)
+void quo_proposer_on_write_sent(struct quo_service *service, uint32_t seat)
 {
     const uint64_t now_us = quo_mono_us(service->env);
     uint64_t *since_us = &service->seat_owes_us[seat];
@@ -75,7 +75,7 @@ void quo_proposer_note_sent(struct quo_service *service, uint32_t seat)
         *since_us = now_us;
 }
 
-void quo_proposer_note_decided(struct quo_service *service, uint32_t seat)
+void quo_proposer_on_write_decided(struct quo_service *service, uint32_t seat)
 {
     service->seat_owes_us[seat] = 0;
 }
@@ -91,7 +91,7 @@ static bool can_forward_to_proxy(const struct quo_service *service, uint32_t pro
             service->node_knows(service->seats.proxies, proxy, version));
 }
 
-uint32_t quo_proposer_first(const struct quo_service *service, enum quo_rival rival)
+uint32_t quo_proposer_convoy_seat(const struct quo_service *service, enum quo_rival rival)
 {
     const struct quo_seats *seats = &service->seats;
     const uint32_t before = QUO_MIN(seats->proxy, service->map->proxy_count);
@@ -106,16 +106,16 @@ bool quo_proposer_follows_convoys(const struct quo_service *service, const struc
 {
     return is_forwarding_on(service) && !must_run_locally(op) &&
            op->origin.hops < QUO_FORWARD_HOPS_MAX &&
-           quo_proposer_first(service, convoy_rival_of(service, op)) != UINT32_MAX;
+           quo_proposer_convoy_seat(service, convoy_rival_of(service, op)) != UINT32_MAX;
 }
 
-uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op)
+uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const struct quo_op *op)
 {
     const struct quo_seats *seats = &service->seats;
     bool is_up[QUO_PROXIES_MAX];
 
     if (convoy_rival_of(service, op) != QUO_RIVAL_NONE)
-        return quo_proposer_first(service, convoy_rival_of(service, op));
+        return quo_proposer_convoy_seat(service, convoy_rival_of(service, op));
     for (uint32_t i = 0; i < service->map->proxy_count; i++)
         is_up[i] = i == seats->proxy ||
                    can_forward_to_proxy(service, i, op->is_part ? QUO_PROTOCOL_DECISIONS : 0);
@@ -128,12 +128,13 @@ enum quo_proposer quo_proposer_choose(const struct quo_service *service, const s
     if (must_run_locally(op))
         return QUO_PROPOSER_HERE;
     if (quo_proposer_follows_convoys(service, op))
-        return quo_proposer_affine(service, op) == 0 ? QUO_PROPOSER_OWNER : QUO_PROPOSER_AFFINE;
+        return quo_proposer_preferred_seat(service, op) == 0 ? QUO_PROPOSER_OWNER
+                                                             : QUO_PROPOSER_AFFINE;
     if (is_owned_by_other_loop(service, op))
         return QUO_PROPOSER_OWNER;
-    if (quo_proposer_may_change(service, op) &&
+    if (quo_proposer_may_forward(service, op) &&
         quo_contended_has(&service->contended, op->name.hash, quo_mono_us(service->env)) &&
-        quo_proposer_affine(service, op) != UINT32_MAX)
+        quo_proposer_preferred_seat(service, op) != UINT32_MAX)
         return QUO_PROPOSER_AFFINE;
     return QUO_PROPOSER_HERE;
 }

@@ -15,7 +15,7 @@ static bool is_refusal_final(enum quo_change_code code)
     return code < QUO_CHANGE_STORED_COUNT || code == QUO_CHANGE_KEY_REUSED;
 }
 
-struct quo_atomic_event quo_atomic_decided(const struct quo_response *response)
+struct quo_atomic_event quo_atomic_event_of_decision(const struct quo_response *response)
 {
     const struct quo_change_result *change = &response->change;
 
@@ -29,13 +29,13 @@ struct quo_atomic_event quo_atomic_decided(const struct quo_response *response)
     return event_of_undecided(response);
 }
 
-struct quo_atomic_event quo_atomic_held(const struct quo_response *response)
+struct quo_atomic_event quo_atomic_event_of_hold(const struct quo_response *response)
 {
     const struct quo_change_result *change = &response->change;
     struct quo_intent intent;
 
     if (response->verdict == QUO_VERDICT_WRITTEN) {
-        if (quo_intent_find(&response->record, &response->opid, &intent))
+        if (quo_intent_decode_if_opid(&response->record, &response->opid, &intent))
             return (struct quo_atomic_event){.result = QUO_ATOMIC_HELD, .at = intent.next.version};
         return (struct quo_atomic_event){.result = QUO_ATOMIC_DONE};
     }
@@ -53,8 +53,9 @@ bool quo_convoy_is_decided(const struct quo_response *response)
                                                         response->change.code == QUO_CHANGE_FENCED);
 }
 
-struct quo_request quo_convoy_request(const struct quo_namespace *ns, struct quo_slice key,
-                                      const struct quo_opid *id, const struct quo_part *part)
+struct quo_request quo_convoy_make_step_request(const struct quo_namespace *ns,
+                                                struct quo_slice key, const struct quo_opid *id,
+                                                const struct quo_part *part)
 {
     return (struct quo_request){
         .type = QUO_REQUEST_RESOLVE,

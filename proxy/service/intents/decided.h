@@ -6,14 +6,15 @@
 #include "proxy/service/service.h"
 
 /* Translates the response to a QUO_PART_DECIDE or QUO_PART_REFUSE. */
-struct quo_atomic_event quo_atomic_decided(const struct quo_response *response);
+struct quo_atomic_event quo_atomic_event_of_decision(const struct quo_response *response);
 /* Translates the response to a QUO_PART_HOLD. */
-struct quo_atomic_event quo_atomic_held(const struct quo_response *response);
+struct quo_atomic_event quo_atomic_event_of_hold(const struct quo_response *response);
 
 /* Returns whether the response to a QUO_PART_CONVOY_DECIDE has the decision that stands. */
 bool quo_convoy_is_decided(const struct quo_response *response);
 /* Returns the request for a step of convoy `id`, with the default timeout. It borrows its parts. */
-struct quo_request quo_convoy_request(const struct quo_namespace *ns, struct quo_slice key,
-                                      const struct quo_opid *id, const struct quo_part *part);
+struct quo_request quo_convoy_make_step_request(const struct quo_namespace *ns,
+                                                struct quo_slice key, const struct quo_opid *id,
+                                                const struct quo_part *part);
 
 #endif

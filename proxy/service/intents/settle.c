@@ -58,7 +58,7 @@ static bool submit_settling_step(struct quo_settle *settle, uint32_t ns_id, stru
         .above = part->code == QUO_CHANGE_CUT_OFF ? part->from : 0,
     };
     if (settle->intent.is_convoy)
-        request = quo_convoy_request(ns, key, &settle->intent.opid, part);
+        request = quo_convoy_make_step_request(ns, key, &settle->intent.opid, part);
     return quo_service_submit(settle->service, &request, answer, settle, &ticket) == QUO_OK;
 }
 
@@ -76,7 +76,7 @@ static void on_intent_settled(void *context, const struct quo_response *response
 static void apply_or_drop_intent(void *context, const struct quo_response *response)
 {
     struct quo_settle *settle = context;
-    const struct quo_atomic_event decided = quo_atomic_decided(response);
+    const struct quo_atomic_event decided = quo_atomic_event_of_decision(response);
     struct quo_part part = {.type = QUO_PART_CARRY, .decided = decided.at};
 
     if (decided.result == QUO_ATOMIC_FAILED)
@@ -155,7 +155,7 @@ static void abort_convoy_if_undecided(struct quo_settle *settle)
         free_settlement(settle);
 }
 
-void quo_settle_begin(struct quo_service *service)
+void quo_settle_start_scheduled(struct quo_service *service)
 {
     struct quo_settle *settle;
 
@@ -191,7 +191,7 @@ static struct quo_settle *create_settlement(struct quo_service *service, uint32_
     settle->ns = ns;
     settle->key = quo_slice(settle->bytes, key.len);
     copy.intent = quo_slice(settle->bytes + key.len, record->intent.len);
-    if (quo_intent_of(&copy, &settle->intent))
+    if (quo_intent_decode(&copy, &settle->intent))
         return settle;
     free(settle);
     return NULL;
@@ -202,7 +202,7 @@ static void settle_after_delay(struct quo_sleeper *sleeper)
     struct quo_settle *settle = QUO_CONTAINER_OF(sleeper, struct quo_settle, sleeper);
 
     queue_settlement(settle);
-    quo_settle_begin(settle->service);
+    quo_settle_start_scheduled(settle->service);
 }
 
 static void schedule_settlement(struct quo_service *service, uint32_t ns, struct quo_slice key,
@@ -229,14 +229,14 @@ static void schedule_settlement(struct quo_service *service, uint32_t ns, struct
         queue_settlement(settle);
 }
 
-void quo_settle_want(struct quo_service *service, const struct quo_namespace *ns,
-                     struct quo_slice key, const struct quo_record *record)
+void quo_settle_schedule_intent(struct quo_service *service, const struct quo_namespace *ns,
+                                struct quo_slice key, const struct quo_record *record)
 {
     schedule_settlement(service, ns->id, key, record, 0);
 }
 
-void quo_settle_want_later(struct quo_service *service, const struct quo_namespace *ns,
-                           struct quo_slice key, const struct quo_record *record)
+void quo_settle_schedule_intent_later(struct quo_service *service, const struct quo_namespace *ns,
+                                      struct quo_slice key, const struct quo_record *record)
 {
     const uint64_t longest_us = QUO_MIN(2 * quo_settle_patience_us(service), PUT_OFF_MAX_US);
 
@@ -268,12 +268,13 @@ bool quo_settle_is_due(const struct quo_service *service, const struct quo_inten
             intent->begun_ms + abandoned_intent_age_us(service) / 1000 <= quo_now_ms(service));
 }
 
-void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct quo_record *record)
+void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
+                                const struct quo_record *record)
 {
     const uint64_t now_us = quo_mono_us(service->env);
     struct quo_intent intent;
 
-    if (!quo_intent_of(record, &intent))
+    if (!quo_intent_decode(record, &intent))
         return;
     if (!quo_version_equal(op->held, intent.next.version)) {
         op->held = intent.next.version;

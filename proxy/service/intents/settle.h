@@ -31,17 +31,17 @@ struct quo_settles {
  * Called when an operation finds an intent on its key and will retry. Schedules settling once the
  * operation has waited too long for the same intent.
  */
-void quo_settle_met(struct quo_service *service, struct quo_op *op,
-                    const struct quo_record *record);
-/* Schedules the record's intent to be settled by the next call of quo_settle_begin. No-op if the
- * record has no intent, or if a limit is reached. */
-void quo_settle_want(struct quo_service *service, const struct quo_namespace *ns,
-                     struct quo_slice key, const struct quo_record *record);
+void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
+                                const struct quo_record *record);
+/* Schedules the record's intent to be settled by the next call of quo_settle_start_scheduled. No-op
+ * if the record has no intent, or if a limit is reached. */
+void quo_settle_schedule_intent(struct quo_service *service, const struct quo_namespace *ns,
+                                struct quo_slice key, const struct quo_record *record);
 /* The same after a random pause. The key's replicas all ask at once, perhaps through different
  * proxies, which would otherwise preempt each other. */
-void quo_settle_want_later(struct quo_service *service, const struct quo_namespace *ns,
-                           struct quo_slice key, const struct quo_record *record);
-void quo_settle_begin(struct quo_service *service);
+void quo_settle_schedule_intent_later(struct quo_service *service, const struct quo_namespace *ns,
+                                      struct quo_slice key, const struct quo_record *record);
+void quo_settle_start_scheduled(struct quo_service *service);
 /* Returns how long an intent may stay before it counts as abandoned, in microseconds. */
 uint64_t quo_settle_patience_us(const struct quo_service *service);
 /* Returns whether an intent that was first met at this monotonic time counts as abandoned [X8]. */

@@ -16,7 +16,7 @@ static void update_behind_flag(struct quo_peer *peer, const struct quo_survey_an
         return;
     if (answer->is_strange)
         peer->behind = false;
-    else if (quo_gauges_read(answer, gauges))
+    else if (quo_gauges_decode_reply(answer, gauges))
         peer->behind =
             gauges[QUO_GAUGE_TAKES_WRITES] == 0 ||
             (gauges[QUO_GAUGE_BEHIND] != 0 && gauges[QUO_GAUGE_BEHIND] != QUO_GAUGE_UNKNOWN);
@@ -51,18 +51,18 @@ static void poll_lagging_nodes(struct quo_service *service)
         return;
     /* The answers may come before the return, if no node can be reached. */
     service->behind.is_asking = true;
-    if (quo_gauges_ask(service, nodes, count, TIMEOUT_MS, on_gauge_replies, service, NULL) !=
+    if (quo_gauges_ask_nodes(service, nodes, count, TIMEOUT_MS, on_gauge_replies, service, NULL) !=
         QUO_OK)
         service->behind.is_asking = false;
 }
 
-void quo_behind_on_up(struct quo_service *service)
+void quo_behind_on_node_up(struct quo_service *service)
 {
     service->behind.is_waiting = true;
     service->behind.ask_us = 0;
 }
 
-void quo_behind_on_refusal(struct quo_service *service, uint64_t peer)
+void quo_behind_on_write_refused(struct quo_service *service, uint64_t peer)
 {
     service->liveness.peers[peer].behind |= service->behind.is_on;
     service->behind.is_waiting = true;
@@ -75,7 +75,7 @@ uint64_t quo_behind_deadline(const struct quo_service *service)
     return behind->is_on && !behind->is_asking && behind->is_waiting ? behind->ask_us : UINT64_MAX;
 }
 
-void quo_behind_expire(struct quo_service *service, uint64_t mono_us)
+void quo_behind_poll_nodes_if_due(struct quo_service *service, uint64_t mono_us)
 {
     if (quo_behind_deadline(service) > mono_us)
         return;

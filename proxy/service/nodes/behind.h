@@ -16,14 +16,15 @@ struct quo_behind {
 };
 
 /* Call when a node has become reachable. */
-void quo_behind_on_up(struct quo_service *service);
+void quo_behind_on_node_up(struct quo_service *service);
 
 /* Call when a node takes no writes. It counts as behind until it takes them again. Otherwise a
  * deletion could find the same records on it for ever. */
-void quo_behind_on_refusal(struct quo_service *service, uint64_t peer);
+void quo_behind_on_write_refused(struct quo_service *service, uint64_t peer);
 
-/* Returns when quo_behind_expire must next be called (monotonic us), or UINT64_MAX for never. */
+/* Returns when quo_behind_poll_nodes_if_due must next be called (monotonic us), or UINT64_MAX for
+ * never. */
 uint64_t quo_behind_deadline(const struct quo_service *service);
-void quo_behind_expire(struct quo_service *service, uint64_t mono_us);
+void quo_behind_poll_nodes_if_due(struct quo_service *service, uint64_t mono_us);
 
 #endif

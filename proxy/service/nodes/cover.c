@@ -21,8 +21,8 @@ static quo_members replicas_among_nodes(const struct quo_service *service,
     return ret;
 }
 
-uint8_t quo_cover_count_least(const struct quo_service *service, const struct quo_namespace *ns,
-                              uint8_t r, const bool *nodes)
+uint8_t quo_cover_min_replicas(const struct quo_service *service, const struct quo_namespace *ns,
+                               uint8_t r, const bool *nodes)
 {
     uint8_t least = UINT8_MAX;
     struct quo_plan plan;
@@ -38,8 +38,8 @@ uint8_t quo_cover_count_least(const struct quo_service *service, const struct qu
     return least;
 }
 
-bool quo_cover_has_quorum(const struct quo_service *service, const struct quo_namespace *ns,
-                          uint16_t partition, const bool *nodes)
+bool quo_cover_has_read_quorum(const struct quo_service *service, const struct quo_namespace *ns,
+                               uint16_t partition, const bool *nodes)
 {
     struct quo_plan plan;
 
@@ -48,13 +48,13 @@ bool quo_cover_has_quorum(const struct quo_service *service, const struct quo_na
            QUO_VOTE_WON;
 }
 
-uint32_t quo_cover_count_lacking(const struct quo_service *service, const struct quo_namespace *ns,
-                                 const bool *nodes)
+uint32_t quo_cover_count_without_quorum(const struct quo_service *service,
+                                        const struct quo_namespace *ns, const bool *nodes)
 {
     uint32_t count = 0;
 
     for (uint32_t p = 0; p < service->map->partition_count; p++)
-        count += !quo_cover_has_quorum(service, ns, (uint16_t)p, nodes);
+        count += !quo_cover_has_read_quorum(service, ns, (uint16_t)p, nodes);
     return count;
 }
 
@@ -73,8 +73,9 @@ bool quo_cover_has_write_quorum(const struct quo_service *service, const struct 
     return false;
 }
 
-void quo_cover_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
-                             const bool *nodes, bool have_answered, struct quo_receipt *receipt)
+void quo_cover_describe_shortage(struct quo_service *service, const struct quo_namespace *ns,
+                                 uint8_t r, const bool *nodes, bool have_answered,
+                                 struct quo_receipt *receipt)
 {
     struct quo_plan plan;
     quo_members members;
@@ -122,7 +123,7 @@ static void drop_unneeded_nodes(const struct quo_service *service, const struct 
         if (worst == QUO_NODES_MAX)
             return;
         nodes[worst] = false;
-        is_needed[worst] = quo_cover_count_least(service, ns, r, nodes) == 0;
+        is_needed[worst] = quo_cover_min_replicas(service, ns, r, nodes) == 0;
         nodes[worst] = is_needed[worst];
     }
 }
@@ -140,7 +141,7 @@ static uint32_t prefer_own_zone(const struct quo_service *service, const struct 
         near[i] = nodes[i] && liveness->near[i] && !liveness->peers[i].behind;
         count += near[i];
     }
-    if (count == 0 || quo_cover_count_least(service, ns, r, near) == 0)
+    if (count == 0 || quo_cover_min_replicas(service, ns, r, near) == 0)
         return service->map->node_count;
     memcpy(nodes, near, sizeof near);
     return count;
@@ -151,15 +152,15 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
 {
     for (uint32_t i = 0; i < service->map->node_count; i++)
         nodes[i] = service->liveness.peers[i].up;
-    if (quo_cover_count_least(service, ns, r, nodes) == 0)
+    if (quo_cover_min_replicas(service, ns, r, nodes) == 0)
         return false;
     if (!is_wide && prefer_own_zone(service, ns, r, nodes) <= CHOOSE_NODES_MAX)
         drop_unneeded_nodes(service, ns, r, nodes);
     return true;
 }
 
-uint32_t quo_cover_share(const struct quo_service *service, const struct quo_namespace *ns,
-                         uint32_t count)
+uint32_t quo_cover_max_keys_per_node(const struct quo_service *service,
+                                     const struct quo_namespace *ns, uint32_t count)
 {
     const struct quo_map *map = service->map;
     uint32_t held[QUO_NODES_MAX], most = 0, deviation = 0;
@@ -191,10 +192,11 @@ void quo_cover_digest_entries(const struct quo_service *service, const struct qu
     memset(ret, 0, service->map->node_count * sizeof *ret);
     for (uint32_t p = 0; p < service->map->partition_count; p++) {
         const struct quo_entry *entry = quo_routes_entry(&service->routes, (uint16_t)p);
-        for (uint8_t i = quo_entry_members(entry, members); i-- > 0;) {
+        for (uint8_t i = quo_entry_list_members(entry, members); i-- > 0;) {
             const int node = quo_liveness_find(&service->liveness, members[i]);
-            if (node >= 0 && quo_entry_holds(entry, members[i], quo_entry_count_holders(entry, ns)))
-                ret[node] = quo_entry_digest(ret[node], (uint16_t)p, entry);
+            if (node >= 0 &&
+                quo_entry_has_in_first_n(entry, members[i], quo_entry_count_holders(entry, ns)))
+                ret[node] = quo_entry_add_to_digest(ret[node], (uint16_t)p, entry);
         }
     }
 }
@@ -216,15 +218,16 @@ static void push_newer_epoch_to_node(struct quo_service *service, const struct q
         .partition = partition,
         .ns = ns->id,
         .kind = (uint8_t)ns->kind,
-        .entry = quo_entry_bytes(ours, entry),
+        .entry = quo_entry_encode_to_slice(ours, entry),
         .key = quo_slice_of("-"),
     };
     if (quo_entry_equal(&theirs, ours))
-        (void)quo_send_query(service->transport, node, quo_asker_id(QUO_ASKER_COVER, 0), &query);
+        (void)quo_send_query(service->transport, node, quo_asker_make_id(QUO_ASKER_COVER, 0),
+                             &query);
 }
 
-void quo_cover_align_entries(struct quo_service *service, const struct quo_namespace *ns,
-                             uint32_t node, struct quo_slice entries)
+void quo_cover_reconcile_entries(struct quo_service *service, const struct quo_namespace *ns,
+                                 uint32_t node, struct quo_slice entries)
 {
     for (size_t at = 0; at < entries.len;) {
         const size_t size = entries.data[at++];

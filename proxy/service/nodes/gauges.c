@@ -3,9 +3,9 @@
 #include "proxy/service/state.h"
 #include "quorate/rpc.h"
 
-enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *nodes, uint32_t count,
-                               uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                               quo_ticket *ret_ticket)
+enum quo_status quo_gauges_ask_nodes(struct quo_service *service, const uint32_t *nodes,
+                                     uint32_t count, uint32_t timeout_ms, quo_survey_fn *done,
+                                     void *context, quo_ticket *ret_ticket)
 {
     const struct quo_msg_gauge message = {.count_max = QUO_GAUGE_COUNT};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_GAUGES,
@@ -17,7 +17,7 @@ enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *node
 }
 
 /* Older releases reply with another message, and newer ones may send more gauges. */
-bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT])
+bool quo_gauges_decode_reply(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT])
 {
     struct quo_msg_gauges says = {.status = QUO_BUSY};
     const bool is_known = answer->is_there &&
@@ -30,8 +30,8 @@ bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GA
     return is_known;
 }
 
-bool quo_usage_ask(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done,
-                   void *context)
+bool quo_usage_ask_nodes(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done,
+                         void *context)
 {
     const struct quo_msg_usage message = {.count_max = QUO_NAMESPACES_MAX};
     uint32_t nodes[QUO_NODES_MAX];

@@ -5,17 +5,17 @@
 #include "proxy/service/nodes/survey.h"
 #include "quorate/gauge.h"
 
-/* Asks these nodes, as quo_service_survey does. `nodes` is borrowed for the call. */
-enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *nodes, uint32_t count,
-                               uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                               quo_ticket *ret_ticket);
+/* Asks these nodes, as quo_service_start_survey does. `nodes` is borrowed for the call. */
+enum quo_status quo_gauges_ask_nodes(struct quo_service *service, const uint32_t *nodes,
+                                     uint32_t count, uint32_t timeout_ms, quo_survey_fn *done,
+                                     void *context, quo_ticket *ret_ticket);
 /* Decodes a node's reply, with QUO_GAUGE_UNKNOWN for each gauge that it lacks. Returns false, with
  * all gauges unknown, if there was no valid reply. */
-bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT]);
+bool quo_gauges_decode_reply(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT]);
 
 /* Sends USAGE to the reachable nodes that know it. Returns whether `done` is called, now or later.
  */
-bool quo_usage_ask(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done,
-                   void *context);
+bool quo_usage_ask_nodes(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done,
+                         void *context);
 
 #endif

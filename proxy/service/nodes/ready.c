@@ -29,7 +29,7 @@ static void lower_reachable_counts(const struct quo_liveness *liveness,
     uint8_t up = 0;
 
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
-        up += n <= count && quo_entry_votes(entry, replicas[n - 1]) &&
+        up += n <= count && quo_entry_is_voter(entry, replicas[n - 1]) &&
               quo_liveness_is_up(liveness, replicas[n - 1]);
         reachable[n] = QUO_MIN(reachable[n], up);
     }
@@ -48,8 +48,8 @@ static void make_counts_cumulative(struct quo_shortage *shortage)
     }
 }
 
-void quo_ready_measure(const struct quo_routes *routes, const struct quo_liveness *liveness,
-                       struct quo_shortage *ret)
+void quo_ready_count_quorum_shortage(const struct quo_routes *routes,
+                                     const struct quo_liveness *liveness, struct quo_shortage *ret)
 {
     const struct needs needs = largest_quorums_of(routes->map);
 

@@ -5,7 +5,7 @@
 #include "proxy/service/nodes/shortage.h"
 #include "proxy/service/routes.h"
 
-void quo_ready_measure(const struct quo_routes *routes, const struct quo_liveness *liveness,
-                       struct quo_shortage *ret);
+void quo_ready_count_quorum_shortage(const struct quo_routes *routes,
+                                     const struct quo_liveness *liveness, struct quo_shortage *ret);
 
 #endif

@@ -96,9 +96,9 @@ static bool send_question_to_node(struct quo_service *service, const struct quo_
     return true;
 }
 
-enum quo_status quo_service_survey(struct quo_service *service,
-                                   const struct quo_survey_question *question, quo_survey_fn *done,
-                                   void *context, quo_ticket *ret_ticket)
+enum quo_status quo_service_start_survey(struct quo_service *service,
+                                         const struct quo_survey_question *question,
+                                         quo_survey_fn *done, void *context, quo_ticket *ret_ticket)
 {
     struct quo_surveys *surveys = &service->surveys;
     struct quo_survey_question to_all = *question;
@@ -119,7 +119,7 @@ enum quo_status quo_service_survey(struct quo_service *service,
         calloc(1, sizeof *survey + question->node_count * sizeof survey->answers[0]);
     if (survey == NULL)
         return QUO_NO_MEMORY;
-    survey->id = quo_asker_id(QUO_ASKER_SURVEY, ++surveys->last_id);
+    survey->id = quo_asker_make_id(QUO_ASKER_SURVEY, ++surveys->last_id);
     survey->answer_type = question->answer_type;
     survey->is_enough = question->is_enough;
     survey->can_spare = question->can_spare;
@@ -144,17 +144,18 @@ enum quo_status quo_service_survey(struct quo_service *service,
     return QUO_OK;
 }
 
-const struct quo_entry *quo_service_replicas(const struct quo_service *service, uint16_t partition)
+const struct quo_entry *quo_service_get_partition_entry(const struct quo_service *service,
+                                                        uint16_t partition)
 {
     return quo_routes_entry(&service->routes, partition);
 }
 
-uint32_t quo_service_latency_us(const struct quo_service *service, uint32_t node)
+uint32_t quo_service_node_latency_us(const struct quo_service *service, uint32_t node)
 {
     return service->liveness.peers[node].latency_us;
 }
 
-void quo_service_survey_abandon(struct quo_service *service, quo_ticket ticket)
+void quo_service_abandon_survey(struct quo_service *service, quo_ticket ticket)
 {
     struct quo_survey *survey = find_survey(service, ticket);
 
@@ -209,10 +210,10 @@ static void stop_awaiting_node(struct quo_service *service, struct quo_survey *s
         survey->late_us = late_nodes_deadline_us(service, survey, survey->answers[place].took_us);
 }
 
-bool quo_surveys_own(const struct quo_frame *frame)
+bool quo_surveys_is_reply_frame(const struct quo_frame *frame)
 {
     return frame->type == QUO_MESSAGE_DEBTS || frame->type == QUO_MESSAGE_DIGESTED ||
-           frame->type == QUO_MESSAGE_LISTED || quo_asker_of(frame->id) == QUO_ASKER_SURVEY;
+           frame->type == QUO_MESSAGE_LISTED || quo_asker_of_id(frame->id) == QUO_ASKER_SURVEY;
 }
 
 /* When the loop's surveys hold too much, a large page counts as a refusal by a busy node. The
@@ -266,7 +267,7 @@ static struct quo_survey *find_survey_awaiting_node(const struct quo_service *se
     return survey;
 }
 
-void quo_surveys_on_down(struct quo_service *service, uint64_t peer)
+void quo_surveys_on_node_down(struct quo_service *service, uint64_t peer)
 {
     struct quo_survey *survey;
     uint32_t place;

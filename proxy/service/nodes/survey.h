@@ -43,9 +43,10 @@ typedef void quo_survey_fn(void *context, const struct quo_survey_answer *answer
 /* Starts a survey. Unreachable nodes are not awaited. Returns QUO_OK if `done` will be called once
  * (unless abandoned), or already has been, in which case *ret_ticket is 0. Returns QUO_BUSY if
  * QUO_SURVEYS_MAX are running, or QUO_NO_MEMORY. `ret_ticket` may be NULL. */
-enum quo_status quo_service_survey(struct quo_service *service,
-                                   const struct quo_survey_question *question, quo_survey_fn *done,
-                                   void *context, quo_ticket *ret_ticket);
+enum quo_status quo_service_start_survey(struct quo_service *service,
+                                         const struct quo_survey_question *question,
+                                         quo_survey_fn *done, void *context,
+                                         quo_ticket *ret_ticket);
 
 /*
  * quo_survey_NAME() starts a survey with that message, and fills in the question's type and body.
@@ -63,7 +64,7 @@ enum quo_status quo_service_survey(struct quo_service *service,
         question.type = QUO_MESSAGE_##NAME;                                                        \
         question.body = quo_slice(body, quo_msg_##name##_size(m));                                 \
         const enum quo_status status =                                                             \
-            quo_service_survey(service, &question, done, context, ret_ticket);                     \
+            quo_service_start_survey(service, &question, done, context, ret_ticket);               \
         free(body);                                                                                \
         return status;                                                                             \
     }
@@ -71,12 +72,13 @@ enum quo_status quo_service_survey(struct quo_service *service,
 
 /* Returns the newest known entry of a partition, borrowed until the next call. Requires a partition
  * of the map. */
-const struct quo_entry *quo_service_replicas(const struct quo_service *service, uint16_t partition);
+const struct quo_entry *quo_service_get_partition_entry(const struct quo_service *service,
+                                                        uint16_t partition);
 
 /* Returns a node's latency for this loop, smoothed over its last replies, or 0 if unknown. */
-uint32_t quo_service_latency_us(const struct quo_service *service, uint32_t node);
+uint32_t quo_service_node_latency_us(const struct quo_service *service, uint32_t node);
 
 /* Cancels a survey, so that `done` is not called. No-op if the survey is already over. */
-void quo_service_survey_abandon(struct quo_service *service, quo_ticket ticket);
+void quo_service_abandon_survey(struct quo_service *service, quo_ticket ticket);
 
 #endif

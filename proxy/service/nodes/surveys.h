@@ -17,11 +17,11 @@ struct quo_surveys {
 void quo_surveys_free(struct quo_service *service);
 
 /* Whether a frame answers a survey, or refuses to. */
-bool quo_surveys_own(const struct quo_frame *frame);
+bool quo_surveys_is_reply_frame(const struct quo_frame *frame);
 /* It came; its body is borrowed until the return. */
 void quo_surveys_on_frame(struct quo_service *service, uint64_t peer,
                           const struct quo_frame *frame);
-void quo_surveys_on_down(struct quo_service *service, uint64_t peer);
+void quo_surveys_on_node_down(struct quo_service *service, uint64_t peer);
 /* The next deadline, monotonic us; UINT64_MAX: none. */
 uint64_t quo_surveys_deadline(const struct quo_service *service);
 void quo_surveys_expire(struct quo_service *service, uint64_t mono_us);

@@ -19,13 +19,13 @@
 /* Reports of two nodes this close together mean that a quorum is slow, and not just one node. */
 #define TOGETHER_US 200000u
 
-struct quo_windows *quo_service_windows(struct quo_service *service)
+struct quo_windows *quo_service_get_windows(struct quo_service *service)
 {
     return &service->windows;
 }
 
-void quo_windows_note(struct quo_windows *windows, const struct quo_fair_item *item,
-                      uint64_t now_us)
+void quo_windows_mark_active(struct quo_windows *windows, const struct quo_fair_item *item,
+                             uint64_t now_us)
 {
     if (windows->last_flow != item->flow + 1 && windows->last_flow != 0)
         windows->shared_until_us = now_us + ACTIVE_US;
@@ -66,7 +66,7 @@ bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_f
     return wanted <= (size - QUO_MIN(windows->used, size)) * item->weight;
 }
 
-bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us)
+bool quo_windows_is_probe_due(const struct quo_windows *windows, uint64_t now_us)
 {
     return windows->used > FLOOR / 2 && now_us < windows->shared_until_us &&
            now_us - windows->adjusted_us >= PROBE_EVERY_US + windows->distance_us;
@@ -74,8 +74,8 @@ bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us)
 
 /* The shared size shrinks while the nodes are delayed, and otherwise grows. It never grows far
  * beyond what is in use, since nothing has shown that the nodes could take more. */
-void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t distance_us,
-                        uint64_t now_us)
+void quo_windows_resize_after_probe(struct quo_windows *windows, bool is_delayed,
+                                    uint32_t distance_us, uint64_t now_us)
 {
     const uint64_t size = QUO_MIN(shared_window_size(windows, now_us), 4 * windows->used);
 
@@ -85,13 +85,13 @@ void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t d
     windows->has_news = true;
 }
 
-void quo_windows_take(struct quo_windows *windows, const struct quo_fair_item *item)
+void quo_windows_reserve_room(struct quo_windows *windows, const struct quo_fair_item *item)
 {
     windows->of[item->flow].used[item->is_large] += item->cost;
     windows->used += item->cost;
 }
 
-void quo_windows_release(struct quo_windows *windows, const struct quo_fair_item *item)
+void quo_windows_release_room(struct quo_windows *windows, const struct quo_fair_item *item)
 {
     struct quo_window *window = &windows->of[item->flow];
 
@@ -139,7 +139,7 @@ static struct quo_fair_item fair_item_of_paced_write(const struct quo_op *op)
                                   .is_large = op->paced.cost > QUO_COST_SMALL_MAX};
 }
 
-void quo_windows_pace(struct quo_service *service, struct quo_op *op)
+void quo_windows_pace_blind_write(struct quo_service *service, struct quo_op *op)
 {
     const struct quo_put *put = &op->coordinator.put;
 
@@ -151,7 +151,7 @@ void quo_windows_pace(struct quo_service *service, struct quo_op *op)
         op->paced.flow = (uint16_t)(ns - service->map->namespaces);
         op->paced.cost = QUO_COST_REQUEST + (uint32_t)op->part[QUO_OP_RECORD].len;
         const struct quo_fair_item item = fair_item_of_paced_write(op);
-        quo_windows_take(&service->windows, &item);
+        quo_windows_reserve_room(&service->windows, &item);
     }
 }
 
@@ -160,6 +160,6 @@ void quo_windows_end_pacing(struct quo_service *service, struct quo_op *op)
     if (op->paced.cost == 0)
         return;
     const struct quo_fair_item item = fair_item_of_paced_write(op);
-    quo_windows_release(&service->windows, &item);
+    quo_windows_release_room(&service->windows, &item);
     op->paced.cost = 0;
 }

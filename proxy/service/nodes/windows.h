@@ -25,7 +25,7 @@ struct quo_windows {
     uint64_t shared_until_us;   /* Until this time several namespaces count as active. */
     uint64_t size;              /* During that time all windows share this much. */
     uint32_t distance_us;       /* The round trip to the nodes at best. */
-    uint64_t adjusted_us;       /* When quo_windows_adjust() was last called. */
+    uint64_t adjusted_us;       /* When quo_windows_resize_after_probe() was last called. */
     uint64_t heaviest_until_us; /* Until this time `heaviest` is valid. */
     uint16_t heaviest;          /* The highest weight among the active namespaces. */
     uint16_t last_flow;         /* The namespace of the last request, plus 1. */
@@ -33,31 +33,31 @@ struct quo_windows {
     struct quo_window of[QUO_NAMESPACES_MAX];
 };
 
-struct quo_windows *quo_service_windows(struct quo_service *service);
+struct quo_windows *quo_service_get_windows(struct quo_service *service);
 
 /* Notes that this request has arrived, so that its namespace counts as active. */
-void quo_windows_note(struct quo_windows *windows, const struct quo_fair_item *item,
-                      uint64_t now_us);
+void quo_windows_mark_active(struct quo_windows *windows, const struct quo_fair_item *item,
+                             uint64_t now_us);
 bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_fair_item *item,
                            uint64_t now_us);
 /* These are called when the item's work begins, and when it ends. */
-void quo_windows_take(struct quo_windows *windows, const struct quo_fair_item *item);
-void quo_windows_release(struct quo_windows *windows, const struct quo_fair_item *item);
+void quo_windows_reserve_room(struct quo_windows *windows, const struct quo_fair_item *item);
+void quo_windows_release_room(struct quo_windows *windows, const struct quo_fair_item *item);
 
 /* [B7] While several namespaces are active and one is busy, the round trips to the nodes are
  * probed. The first returns whether a probe is due. The second takes its result: whether they take
  * QUO_WINDOWS_DELAY_US longer than at best, and how long they take at best. */
 #define QUO_WINDOWS_DELAY_US 3000u
-bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us);
-void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t distance_us,
-                        uint64_t now_us);
+bool quo_windows_is_probe_due(const struct quo_windows *windows, uint64_t now_us);
+void quo_windows_resize_after_probe(struct quo_windows *windows, bool is_delayed,
+                                    uint32_t distance_us, uint64_t now_us);
 
 /* [B4] Handles CONGESTED from the node `peer`. */
 void quo_windows_on_frame(struct quo_service *service, uint64_t peer,
                           const struct quo_frame *frame);
 /* [B5] Keeps an answered blind write in its window until a write quorum has it. Call the first
  * after each event of such a write, and the second when the operation ends. */
-void quo_windows_pace(struct quo_service *service, struct quo_op *op);
+void quo_windows_pace_blind_write(struct quo_service *service, struct quo_op *op);
 void quo_windows_end_pacing(struct quo_service *service, struct quo_op *op);
 
 #endif

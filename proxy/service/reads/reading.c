@@ -55,7 +55,7 @@ static bool is_successful_read(const struct quo_response *response)
 /* The intent of a check is ignored, because it changes nothing that a reader sees. */
 static bool find_intent(const struct quo_response *response, struct quo_intent *ret)
 {
-    return is_successful_read(response) && quo_intent_of(&response->record, ret) &&
+    return is_successful_read(response) && quo_intent_decode(&response->record, ret) &&
            !quo_intent_is_check(ret);
 }
 
@@ -156,7 +156,7 @@ static void submit_step(struct reading *r, struct quo_request *request, quo_answ
     } else if (is_snapshot_read(r)) {
         r->fetch = (struct quo_snapshot_fetch){
             .service = r->job.service, .request = *request, .answer = answer, .context = r};
-        quo_snapshot_fetch(&r->fetch);
+        quo_snapshot_fetch_record(&r->fetch);
     } else {
         const enum quo_status status =
             quo_submit(r->job.service, request, NULL, answer, r, &ticket);
@@ -262,7 +262,7 @@ static void answer_as_if_applied(struct reading *r)
 {
     QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
     quo_passage_begin(&r->passage, r->intent.is_convoy ? &r->met.record : &r->intent.next);
-    if (!quo_passage_run_all(&r->passage, r->job.service->changer, &r->intent, r->verdicts)) {
+    if (!quo_passage_apply_lines(&r->passage, r->job.service->changer, &r->intent, r->verdicts)) {
         fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
         return;
     }
@@ -274,9 +274,9 @@ static void answer_as_if_applied(struct reading *r)
 static bool intent_changes_key(struct reading *r, const struct quo_ring_entry *decision)
 {
     if (!r->intent.is_convoy)
-        return quo_intent_counts(&r->intent, decision);
-    r->verdicts = quo_verdicts_of(decision);
-    return quo_convoy_has_line(&r->intent, r->verdicts.judged);
+        return quo_intent_is_committed(&r->intent, decision);
+    r->verdicts = quo_verdicts_from_ring_entry(decision);
+    return quo_convoy_has_line_of_members(&r->intent, r->verdicts.judged);
 }
 
 /* `decision` is NULL if there is none yet. */
@@ -320,7 +320,7 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
                                   .consistency = quo_strong_consistency(ns, 0),
                                   .settles_batch = true};
     if (collection == QUO_COLLECTION_NOTES) {
-        quo_note_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
+        quo_note_encode_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
         request.key = quo_slice(r->note_key, sizeof r->note_key);
         request.consistency.level = QUO_LEVEL_QUORUM;
         request.consistency.strong = false;
@@ -364,15 +364,16 @@ static void begin_following_intent(struct reading *r, const struct quo_response 
         if (parts[i]->len > 0)
             parts[i]->data = memcpy(at, parts[i]->data, parts[i]->len);
     }
-    QUO_INVARIANT(quo_intent_of(record, &r->intent));
+    QUO_INVARIANT(quo_intent_decode(record, &r->intent));
     quo_count(&r->job.service->stats.intents_read, 1);
     read_decision(r, QUO_COLLECTION_NONE, on_deciding_key_read);
 }
 
 /* ---- beginning ---- */
 
-static enum quo_status make_reading(struct quo_service *service, const struct quo_request *request,
-                                    quo_answer_fn *answer, void *context, struct reading **ret)
+static enum quo_status create_read_job(struct quo_service *service,
+                                       const struct quo_request *request, quo_answer_fn *answer,
+                                       void *context, struct reading **ret)
 {
     struct quo_job *job = NULL;
     const enum quo_status status = quo_job_new(service, sizeof **ret + request->key.len, 0,
@@ -407,8 +408,8 @@ static bool must_follow_intent(const struct quo_op *op, const struct quo_respons
            (intent->ns != op->ns || !quo_slice_equal(intent->key, op->part[QUO_OP_KEY]));
 }
 
-bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
-                           quo_answer_fn *answer, const struct quo_response *response)
+bool quo_reading_try_follow_intent(struct quo_service *service, const struct quo_op *op,
+                                   quo_answer_fn *answer, const struct quo_response *response)
 {
     struct quo_intent intent;
     struct reading *r = NULL;
@@ -422,7 +423,7 @@ bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
         .key = op->part[QUO_OP_KEY],
         .consistency = op->want,
     };
-    const enum quo_status status = make_reading(service, &request, answer, op->context, &r);
+    const enum quo_status status = create_read_job(service, &request, answer, op->context, &r);
     if (status != QUO_OK) {
         answer(op->context, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
                                                    .outcome = QUO_NOT_APPLIED,
@@ -451,17 +452,19 @@ static void on_snapshot_fetched(void *context, const struct quo_response *respon
         finish_reading(r, response);
 }
 
-enum quo_status quo_reading_submit(struct quo_service *service, const struct quo_request *request,
-                                   quo_answer_fn *answer, void *context, quo_ticket *ret_ticket)
+enum quo_status quo_reading_submit_snapshot_get(struct quo_service *service,
+                                                const struct quo_request *request,
+                                                quo_answer_fn *answer, void *context,
+                                                quo_ticket *ret_ticket)
 {
     struct reading *r = NULL;
     struct quo_job *job = NULL;
-    const enum quo_status status = make_reading(service, request, answer, context, &r);
+    const enum quo_status status = create_read_job(service, request, answer, context, &r);
 
     QUO_REQUIRE(request->type == QUO_REQUEST_GET && request->consistency.fallback == 0);
     if (status != QUO_OK)
         return status;
-    const quo_ticket ticket = r->ticket = quo_asker_id(QUO_ASKER_READING, ++service->readings);
+    const quo_ticket ticket = r->ticket = quo_asker_make_id(QUO_ASKER_READING, ++service->readings);
     struct quo_request first = r->request;
     quo_job_begin(&r->job, &job);
     submit_step(r, &first, on_snapshot_fetched);

@@ -7,12 +7,14 @@
 
 /* If a GET's response has an intent that matters, takes over the answer and the ticket, and returns
  * true. */
-bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
-                           quo_answer_fn *answer, const struct quo_response *response);
+bool quo_reading_try_follow_intent(struct quo_service *service, const struct quo_op *op,
+                                   quo_answer_fn *answer, const struct quo_response *response);
 
 /* Like quo_service_submit, for a GET that names a snapshot. */
-enum quo_status quo_reading_submit(struct quo_service *service, const struct quo_request *request,
-                                   quo_answer_fn *answer, void *context, quo_ticket *ret_ticket);
+enum quo_status quo_reading_submit_snapshot_get(struct quo_service *service,
+                                                const struct quo_request *request,
+                                                quo_answer_fn *answer, void *context,
+                                                quo_ticket *ret_ticket);
 
 /* Like quo_service_abandon. Ignores tickets that are not this file's. */
 void quo_reading_abandon(struct quo_service *service, quo_ticket ticket);

@@ -28,7 +28,7 @@ static void find_fallbacks(const struct quo_service *service, uint16_t partition
 
     for (uint32_t i = 0; i < map->node_count; i++)
         candidates[i] =
-            service->liveness.peers[i].up && !quo_entry_has(entry, map->nodes[i].replica);
+            service->liveness.peers[i].up && !quo_entry_has_replica(entry, map->nodes[i].replica);
     ret->count = quo_map_prefer(map, partition, candidates, QUO_REPLICAS_MAX, ret->peers);
     ret->generation = service->hints.generation;
     ret->epoch = entry->epoch;
@@ -61,7 +61,7 @@ static bool send_to(struct quo_service *service, const struct quo_op *op, uint16
         .partition = op->partition,
         .ns = op->ns,
         .kind = (uint8_t)plan->kind,
-        .entry = quo_entry_bytes(&plan->entry, entry),
+        .entry = quo_entry_encode_to_slice(&plan->entry, entry),
         .key = op->part[QUO_OP_KEY],
         .record = record,
     };

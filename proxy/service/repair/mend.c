@@ -63,7 +63,7 @@ static bool has_abandoned_intent(const struct quo_service *service, const struct
 {
     struct quo_intent intent;
 
-    return quo_intent_of(record, &intent) &&
+    return quo_intent_decode(record, &intent) &&
            quo_version_ms(intent.next.version) + QUO_INTENT_ASK_MS / 2 < quo_now_ms(service);
 }
 
@@ -102,7 +102,8 @@ static void settle_old_intent(const struct quo_mend_request *mend, const struct 
     const struct quo_namespace *ns = find_consensus_ns(mend->service, mend->ns);
 
     if (ns != NULL && has_abandoned_intent(mend->service, record))
-        quo_settle_want_later(mend->service, ns, quo_slice(mend->key, mend->key_len), record);
+        quo_settle_schedule_intent_later(mend->service, ns, quo_slice(mend->key, mend->key_len),
+                                         record);
 }
 
 static void on_intent_read(void *context, const struct quo_response *response)
@@ -182,7 +183,7 @@ static bool admit_mend(struct quo_service *service, uint32_t ns, struct quo_slic
     return true;
 }
 
-void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
+void quo_mend_on_request(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
     struct quo_mends *mends = &service->mends;
     struct quo_msg_mend message;

@@ -28,7 +28,7 @@ struct quo_mends {
 
 /* A MEND frame came from this node; its body is borrowed until the return. What is malformed is
  * ignored. */
-void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
+void quo_mend_on_request(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
 void quo_mends_free(struct quo_mends *mends);
 
 #endif

@@ -19,8 +19,9 @@ _Static_assert(QUO_SCAN_ROUNDS_MAX + EPOCHS_MAX + 1 < 1u << ROUND_BITS,
 
 static uint64_t name_of(const struct quo_scanning *scanning)
 {
-    return quo_asker_id(QUO_ASKER_SCAN, (uint64_t)scanning->generation << (SLOT_BITS + ROUND_BITS) |
-                                            (uint64_t)scanning->slot << ROUND_BITS);
+    return quo_asker_make_id(QUO_ASKER_SCAN,
+                             (uint64_t)scanning->generation << (SLOT_BITS + ROUND_BITS) |
+                                 (uint64_t)scanning->slot << ROUND_BITS);
 }
 
 static uint64_t id_of(const struct quo_scanning *scanning)
@@ -76,7 +77,7 @@ static void deliver(struct quo_service *service, struct quo_scanning *scanning,
     leave(&service->scans, scanning);
     quo_scan_count_answer(service, answer);
     scanning->answer(scanning->context, answer);
-    quo_scan_repair(service, scanning);
+    quo_scan_repair_differing_keys(service, scanning);
     quo_scan_free(service, scanning);
 }
 
@@ -137,7 +138,7 @@ static struct quo_msg_scan make_question(const struct quo_scanning *scanning,
         .partition = scanning->partition,
         .ns = quo_collection_ns(scanning->ns->id, scanning->collection),
         .kind = (uint8_t)plan->kind,
-        .entry = quo_entry_bytes(&plan->entry, entry),
+        .entry = quo_entry_encode_to_slice(&plan->entry, entry),
         .value_max = scanning->value_max,
         .count_max = count_wanted(scanning),
         .prefix = quo_slice(scanning->prefix, scanning->prefix_len),
@@ -466,12 +467,12 @@ static void begin_in_snapshot(struct quo_scanning *scanning, enum quo_status sta
     struct quo_service *service = scanning->service;
 
     if (status == QUO_OK)
-        status = quo_snapshot_plan(
+        status = quo_snapshot_make_read_plan(
             service, scanning->partition,
-            &quo_snapshot_find(service, scanning->want.snapshot)[scanning->partition], scanning->ns,
-            &scanning->scan.plan);
+            &quo_snapshot_find_read_set(service, scanning->want.snapshot)[scanning->partition],
+            scanning->ns, &scanning->scan.plan);
     if (status != QUO_OK) {
-        fail(service, scanning, quo_snapshot_verdict(status),
+        fail(service, scanning, quo_snapshot_verdict_of_status(status),
              status == QUO_UNAVAILABLE ? QUO_OK : status);
         return;
     }
@@ -483,8 +484,8 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
 {
     struct quo_scanning *scanning = context;
 
-    begin_in_snapshot(
-        scanning, quo_snapshot_learn(scanning->service, scanning->want.snapshot, answers, count));
+    begin_in_snapshot(scanning, quo_snapshot_learn_read_set(
+                                    scanning->service, scanning->want.snapshot, answers, count));
 }
 
 static void begin_scan(struct quo_service *service, struct quo_scanning *scanning)
@@ -494,12 +495,12 @@ static void begin_scan(struct quo_service *service, struct quo_scanning *scannin
     if (quo_version_is_none(want->snapshot)) {
         start_round(service, scanning);
         go_on(service, scanning);
-    } else if (quo_snapshot_find(service, want->snapshot) != NULL) {
+    } else if (quo_snapshot_find_read_set(service, want->snapshot) != NULL) {
         begin_in_snapshot(scanning, QUO_OK);
     } else {
         scanning->scan.patience_at = UINT64_MAX;
-        const enum quo_status status = quo_snapshot_open(service, want->snapshot, want->timeout_ms,
-                                                         on_opened, scanning, &scanning->opening);
+        const enum quo_status status = quo_snapshot_request_read_set(
+            service, want->snapshot, want->timeout_ms, on_opened, scanning, &scanning->opening);
         if (status != QUO_OK)
             begin_in_snapshot(scanning, status);
     }

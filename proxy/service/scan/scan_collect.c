@@ -83,7 +83,7 @@ void quo_scan_forget(struct quo_service *service, struct quo_scanning *scanning)
 void quo_scan_free(struct quo_service *service, struct quo_scanning *scanning)
 {
     if (scanning->opening != 0)
-        quo_service_survey_abandon(service, scanning->opening);
+        quo_service_abandon_survey(service, scanning->opening);
     quo_scan_forget(service, scanning);
     while (scanning->chunks != NULL) {
         struct quo_scan_chunk *chunk = scanning->chunks;

@@ -60,7 +60,8 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
         service->scans.repairs--;
 }
 
-void quo_scan_repair(struct quo_service *service, const struct quo_scanning *scanning)
+void quo_scan_repair_differing_keys(struct quo_service *service,
+                                    const struct quo_scanning *scanning)
 {
     for (uint8_t i = 0; i < scanning->differing_count; i++)
         quo_scan_repair_key(service, scanning->ns, scanning->collection, scanning->partition,

@@ -16,7 +16,7 @@ static void fail_fetch(const struct quo_snapshot_fetch *fetch, enum quo_status s
 {
     struct quo_response response = make_initial_response(fetch);
 
-    response.verdict = quo_snapshot_verdict(status);
+    response.verdict = quo_snapshot_verdict_of_status(status);
     response.refusal = status == QUO_UNAVAILABLE ? QUO_OK : status;
     fetch->answer(fetch->context, &response);
 }
@@ -87,8 +87,8 @@ static enum quo_status query_read_set_replicas(struct quo_snapshot_fetch *fetch,
     const uint64_t now_us = QUO_MIN(quo_mono_us(service->env), fetch->deadline_us);
     uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 32];
     uint32_t nodes[QUO_MEMBERS_MAX];
-    const enum quo_status status =
-        quo_snapshot_plan(service, partition, &rows[partition], request->ns, &fetch->plan);
+    const enum quo_status status = quo_snapshot_make_read_plan(service, partition, &rows[partition],
+                                                               request->ns, &fetch->plan);
 
     if (status != QUO_OK)
         return status;
@@ -97,7 +97,7 @@ static enum quo_status query_read_set_replicas(struct quo_snapshot_fetch *fetch,
         .ns = ns,
         /* In a snapshot, older nodes do not look at the kind. */
         .kind = quo_request_settles_removed(request) ? QUO_KIND_SETTLES_REMOVED : 0,
-        .entry = quo_entry_bytes(&fetch->plan.entry, entry),
+        .entry = quo_entry_encode_to_slice(&fetch->plan.entry, entry),
         .key = request->key,
     };
     quo_msg_query_encode(&query, body);
@@ -111,8 +111,8 @@ static enum quo_status query_read_set_replicas(struct quo_snapshot_fetch *fetch,
         .nodes = nodes,
         .timeout_ms = (uint32_t)((fetch->deadline_us - now_us) / 1000 + 1),
     };
-    return quo_snapshot_survey(service, request->consistency.snapshot, &question,
-                               answer_with_newest_record, fetch, NULL);
+    return quo_snapshot_start_survey_as_of(service, request->consistency.snapshot, &question,
+                                           answer_with_newest_record, fetch, NULL);
 }
 
 static void on_snapshot_opened(void *context, const struct quo_survey_answer *answers,
@@ -120,24 +120,26 @@ static void on_snapshot_opened(void *context, const struct quo_survey_answer *an
 {
     struct quo_snapshot_fetch *fetch = context;
     const struct quo_version id = fetch->request.consistency.snapshot;
-    enum quo_status status = quo_snapshot_learn(fetch->service, id, answers, count);
+    enum quo_status status = quo_snapshot_learn_read_set(fetch->service, id, answers, count);
 
     if (status == QUO_OK)
-        status = query_read_set_replicas(fetch, quo_snapshot_find(fetch->service, id));
+        status = query_read_set_replicas(fetch, quo_snapshot_find_read_set(fetch->service, id));
     if (status != QUO_OK)
         fail_fetch(fetch, status);
 }
 
-void quo_snapshot_fetch(struct quo_snapshot_fetch *fetch)
+void quo_snapshot_fetch_record(struct quo_snapshot_fetch *fetch)
 {
     const struct quo_consistency *want = &fetch->request.consistency;
-    const struct quo_read_set_row *rows = quo_snapshot_find(fetch->service, want->snapshot);
+    const struct quo_read_set_row *rows =
+        quo_snapshot_find_read_set(fetch->service, want->snapshot);
 
     fetch->deadline_us = quo_mono_us(fetch->service->env) + want->timeout_ms * UINT64_C(1000);
     const enum quo_status status =
-        rows != NULL ? query_read_set_replicas(fetch, rows)
-                     : quo_snapshot_open(fetch->service, want->snapshot, want->timeout_ms,
-                                         on_snapshot_opened, fetch, NULL);
+        rows != NULL
+            ? query_read_set_replicas(fetch, rows)
+            : quo_snapshot_request_read_set(fetch->service, want->snapshot, want->timeout_ms,
+                                            on_snapshot_opened, fetch, NULL);
     if (status != QUO_OK)
         fail_fetch(fetch, status);
 }

@@ -17,6 +17,6 @@ struct quo_snapshot_fetch {
 };
 
 /* `answer` is called exactly once, perhaps before the return. */
-void quo_snapshot_fetch(struct quo_snapshot_fetch *fetch);
+void quo_snapshot_fetch_record(struct quo_snapshot_fetch *fetch);
 
 #endif

@@ -17,9 +17,11 @@ static bool reply_has_read_set(struct quo_slice body)
     return quo_msg_snapshots_decode(body, &message) == QUO_OK && message.status == QUO_OK;
 }
 
-enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_msg_snapshot *step,
-                                 const bool *nodes, uint32_t timeout_ms, quo_survey_fn *done,
-                                 void *context, quo_ticket *ret_ticket)
+enum quo_status quo_snapshot_send_step_and_await(struct quo_service *service,
+                                                 const struct quo_msg_snapshot *step,
+                                                 const bool *nodes, uint32_t timeout_ms,
+                                                 quo_survey_fn *done, void *context,
+                                                 quo_ticket *ret_ticket)
 {
     uint32_t asked[QUO_NODES_MAX];
     struct quo_survey_question question = {
@@ -36,19 +38,20 @@ enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_m
     return quo_survey_snapshot(service, question, step, done, context, ret_ticket);
 }
 
-void quo_snapshot_tell(struct quo_service *service, enum quo_snapshot_step step,
-                       struct quo_version id, const bool *spared)
+void quo_snapshot_broadcast_step(struct quo_service *service, enum quo_snapshot_step step,
+                                 struct quo_version id, const bool *spared)
 {
     const struct quo_msg_snapshot message = {.step = (uint8_t)step, .snapshot = id};
 
     for (uint32_t i = 0; i < service->map->node_count; i++) {
         if (spared == NULL || !spared[i])
-            quo_send_snapshot(service->transport, i, quo_asker_id(QUO_ASKER_SURVEY, 0), &message);
+            quo_send_snapshot(service->transport, i, quo_asker_make_id(QUO_ASKER_SURVEY, 0),
+                              &message);
     }
 }
 
-enum quo_status quo_snapshot_answer(const struct quo_survey_answer *answer,
-                                    struct quo_slice *ret_bytes)
+enum quo_status quo_snapshot_decode_reply(const struct quo_survey_answer *answer,
+                                          struct quo_slice *ret_bytes)
 {
     struct quo_msg_snapshots message;
 
@@ -60,9 +63,10 @@ enum quo_status quo_snapshot_answer(const struct quo_survey_answer *answer,
     return (enum quo_status)message.status;
 }
 
-enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_version id,
-                                    const struct quo_survey_question *question, quo_survey_fn *done,
-                                    void *context, quo_ticket *ret_ticket)
+enum quo_status quo_snapshot_start_survey_as_of(struct quo_service *service, struct quo_version id,
+                                                const struct quo_survey_question *question,
+                                                quo_survey_fn *done, void *context,
+                                                quo_ticket *ret_ticket)
 {
     const struct quo_msg_as_of message = {id, question->type, question->body};
 
@@ -71,13 +75,14 @@ enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_vers
 
 /* ---- read sets ---- */
 
-void quo_snapshots_forget(struct quo_service *service)
+void quo_snapshots_free_read_sets(struct quo_service *service)
 {
     for (uint32_t i = 0; i < QUO_COUNT(service->snapshots); i++)
         free(service->snapshots[i].rows);
 }
 
-const struct quo_read_set_row *quo_snapshot_find(struct quo_service *service, struct quo_version id)
+const struct quo_read_set_row *quo_snapshot_find_read_set(struct quo_service *service,
+                                                          struct quo_version id)
 {
     for (uint32_t i = 0; i < QUO_COUNT(service->snapshots); i++) {
         struct quo_known_snapshot *known = &service->snapshots[i];
@@ -87,20 +92,21 @@ const struct quo_read_set_row *quo_snapshot_find(struct quo_service *service, st
         known->used_us = quo_mono_us(service->env);
         if (known->used_us - known->renewed_us >= RENEW_EVERY_US) {
             known->renewed_us = known->used_us;
-            quo_snapshot_tell(service, QUO_SNAPSHOT_RENEW, id, NULL);
+            quo_snapshot_broadcast_step(service, QUO_SNAPSHOT_RENEW, id, NULL);
         }
         return known->rows;
     }
     return NULL;
 }
 
-enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_version id,
-                                  uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                                  quo_ticket *ret_ticket)
+enum quo_status quo_snapshot_request_read_set(struct quo_service *service, struct quo_version id,
+                                              uint32_t timeout_ms, quo_survey_fn *done,
+                                              void *context, quo_ticket *ret_ticket)
 {
     const struct quo_msg_snapshot step = {.step = QUO_SNAPSHOT_OPEN, .snapshot = id};
 
-    return quo_snapshot_ask(service, &step, NULL, timeout_ms, done, context, ret_ticket);
+    return quo_snapshot_send_step_and_await(service, &step, NULL, timeout_ms, done, context,
+                                            ret_ticket);
 }
 
 /* Caches the read set, replacing the least recently used one. */
@@ -115,7 +121,7 @@ static enum quo_status cache_read_set(struct quo_service *service, struct quo_ve
     if (rows == NULL)
         return QUO_NO_MEMORY;
     for (uint32_t i = 0; i < service->map->partition_count; i++)
-        quo_read_set_row_next(read_set, &at, &rows[i]); /* On failure, no replica counts. */
+        quo_read_set_row_decode_next(read_set, &at, &rows[i]); /* On failure, no replica counts. */
     for (uint32_t i = 1; i < QUO_COUNT(service->snapshots); i++) {
         if (service->snapshots[i].used_us < place->used_us)
             place = &service->snapshots[i];
@@ -126,16 +132,16 @@ static enum quo_status cache_read_set(struct quo_service *service, struct quo_ve
 }
 
 /* If most nodes lack the snapshot, it is useless even if an unreachable node still has it. */
-enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_version id,
-                                   const struct quo_survey_answer *answers, uint32_t count)
+enum quo_status quo_snapshot_learn_read_set(struct quo_service *service, struct quo_version id,
+                                            const struct quo_survey_answer *answers, uint32_t count)
 {
     uint32_t members = 0, lacking = 0;
     struct quo_slice read_set;
 
-    if (quo_snapshot_find(service, id) != NULL)
+    if (quo_snapshot_find_read_set(service, id) != NULL)
         return QUO_OK;
     for (uint32_t i = 0; i < count; i++) {
-        const enum quo_status status = quo_snapshot_answer(&answers[i], &read_set);
+        const enum quo_status status = quo_snapshot_decode_reply(&answers[i], &read_set);
 
         if (status == QUO_OK)
             return cache_read_set(service, id, read_set);
@@ -151,7 +157,7 @@ mutant_vary_read_set(struct quo_service *service, struct quo_read_set_row row, q
     struct quo_read_set_row fewer = row;
 
     fewer.counted &= (uint16_t) ~(1u << service->rotation++ % QUO_MAX(row.entry.n, 1));
-    return quo_read_set_has(&fewer, quorums) ? fewer : row;
+    return quo_read_set_has_quorums(&fewer, quorums) ? fewer : row;
 }
 
 /* Returns whether a growth has ended between two entries. The map no longer has the quorums by
@@ -163,17 +169,18 @@ static bool has_namespace_grown_since(const struct quo_growth *then, const struc
             (then->from != 0 || then->ns != now->ns || then->to != now->to));
 }
 
-enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partition,
-                                  const struct quo_read_set_row *row,
-                                  const struct quo_namespace *ns, struct quo_plan *ret)
+enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_t partition,
+                                            const struct quo_read_set_row *row,
+                                            const struct quo_namespace *ns, struct quo_plan *ret)
 {
     const struct quo_read_set_row read =
-        QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM) ? mutant_vary_read_set(service, *row, quo_quorums_of(ns))
-                                           : *row;
+        QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)
+            ? mutant_vary_read_set(service, *row, quo_quorums_of_namespace(ns))
+            : *row;
     struct quo_plan plan = {
         .entry = row->entry, .kind = ns->kind, .n = ns->n, .rs = ns->rs, .ws = ns->ws};
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_members(&row->entry, members);
+    const uint8_t count = quo_entry_list_members(&row->entry, members);
 
     if (row->entry.growth.needs_map > service->map->epoch)
         return QUO_UNAVAILABLE;
@@ -182,10 +189,10 @@ enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partitio
         return QUO_GONE;
     const struct quo_namespace held =
         quo_namespace_resized(ns, quo_entry_count_holders(&row->entry, ns));
-    if (!quo_read_set_has(row, quo_quorums_of(&held)))
+    if (!quo_read_set_has_quorums(row, quo_quorums_of_namespace(&held)))
         return QUO_NOT_FOUND;
     for (uint8_t i = 0; i < count; i++) {
-        if (!quo_read_set_counts(&read, members[i], held.n))
+        if (!quo_read_set_has_replica(&read, members[i], held.n))
             continue;
         const int node = quo_liveness_find(&service->liveness, members[i]);
         if (node < 0 || service->map->nodes[node].port == 0)

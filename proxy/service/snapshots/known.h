@@ -14,22 +14,24 @@ struct quo_known_snapshot {
     struct quo_read_set_row *rows; /* By partition; NULL if the slot is free. */
 };
 
-void quo_snapshots_forget(struct quo_service *service);
+void quo_snapshots_free_read_sets(struct quo_service *service);
 
 /* Returns the read set's rows, borrowed until the next event, or NULL if it must be opened first.
  */
-const struct quo_read_set_row *quo_snapshot_find(struct quo_service *service,
-                                                 struct quo_version id);
-/* Asks the nodes for the read set, as quo_service_survey does; `done` passes the answers on to
- * quo_snapshot_learn. */
-enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_version id,
-                                  uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                                  quo_ticket *ret_ticket);
-/* Returns QUO_OK once quo_snapshot_find has it, or QUO_GONE, QUO_UNAVAILABLE or QUO_NO_MEMORY. */
-enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_version id,
-                                   const struct quo_survey_answer *answers, uint32_t count);
+const struct quo_read_set_row *quo_snapshot_find_read_set(struct quo_service *service,
+                                                          struct quo_version id);
+/* Asks the nodes for the read set, as quo_service_start_survey does; `done` passes the answers on
+ * to quo_snapshot_learn_read_set. */
+enum quo_status quo_snapshot_request_read_set(struct quo_service *service, struct quo_version id,
+                                              uint32_t timeout_ms, quo_survey_fn *done,
+                                              void *context, quo_ticket *ret_ticket);
+/* Returns QUO_OK once quo_snapshot_find_read_set has it, or QUO_GONE, QUO_UNAVAILABLE or
+ * QUO_NO_MEMORY. */
+enum quo_status quo_snapshot_learn_read_set(struct quo_service *service, struct quo_version id,
+                                            const struct quo_survey_answer *answers,
+                                            uint32_t count);
 /* The verdict of a read that has failed with a status of these functions. */
-static inline enum quo_verdict quo_snapshot_verdict(enum quo_status status)
+static inline enum quo_verdict quo_snapshot_verdict_of_status(enum quo_status status)
 {
     return status == QUO_UNAVAILABLE ? QUO_VERDICT_UNAVAILABLE : QUO_VERDICT_REFUSED;
 }
@@ -37,25 +39,28 @@ static inline enum quo_verdict quo_snapshot_verdict(enum quo_status status)
 /* Makes a plan of the counted replicas, all of which must answer [I4]. Returns QUO_OK, QUO_GONE if
  * one has left the cluster or a growth has ended since, QUO_UNAVAILABLE if this proxy's map is too
  * old, or QUO_NOT_FOUND if they are not a read quorum of this namespace. */
-enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partition,
-                                  const struct quo_read_set_row *row,
-                                  const struct quo_namespace *ns, struct quo_plan *ret);
+enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_t partition,
+                                            const struct quo_read_set_row *row,
+                                            const struct quo_namespace *ns, struct quo_plan *ret);
 
-/* Sends a step to these nodes of the map, or with NULL to all, as quo_service_survey does. */
-enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_msg_snapshot *step,
-                                 const bool *nodes, uint32_t timeout_ms, quo_survey_fn *done,
-                                 void *context, quo_ticket *ret_ticket);
+/* Sends a step to these nodes of the map, or with NULL to all, as quo_service_start_survey does. */
+enum quo_status quo_snapshot_send_step_and_await(struct quo_service *service,
+                                                 const struct quo_msg_snapshot *step,
+                                                 const bool *nodes, uint32_t timeout_ms,
+                                                 quo_survey_fn *done, void *context,
+                                                 quo_ticket *ret_ticket);
 /* Sends a step to all nodes but those in `spared`, which may be NULL, and awaits no answer. */
-void quo_snapshot_tell(struct quo_service *service, enum quo_snapshot_step step,
-                       struct quo_version id, const bool *spared);
+void quo_snapshot_broadcast_step(struct quo_service *service, enum quo_snapshot_step step,
+                                 struct quo_version id, const bool *spared);
 /* Returns a reply's status, and sets *ret_bytes for QUO_OK. Returns QUO_UNAVAILABLE if there was no
  * reply, and QUO_UNSUPPORTED if the node's release has no snapshots. */
-enum quo_status quo_snapshot_answer(const struct quo_survey_answer *answer,
-                                    struct quo_slice *ret_bytes);
+enum quo_status quo_snapshot_decode_reply(const struct quo_survey_answer *answer,
+                                          struct quo_slice *ret_bytes);
 
-/* Like quo_service_survey, but the nodes answer from a snapshot. */
-enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_version id,
-                                    const struct quo_survey_question *question, quo_survey_fn *done,
-                                    void *context, quo_ticket *ret_ticket);
+/* Like quo_service_start_survey, but the nodes answer from a snapshot. */
+enum quo_status quo_snapshot_start_survey_as_of(struct quo_service *service, struct quo_version id,
+                                                const struct quo_survey_question *question,
+                                                quo_survey_fn *done, void *context,
+                                                quo_ticket *ret_ticket);
 
 #endif

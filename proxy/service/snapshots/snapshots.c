@@ -31,7 +31,7 @@ static void finish_job(struct snapshot_job *s, enum quo_status status)
                                    : &service->stats.snapshots_failed,
                   1);
         if (status != QUO_OK || !is_wanted)
-            quo_snapshot_tell(service, QUO_SNAPSHOT_END, s->request.id, NULL);
+            quo_snapshot_broadcast_step(service, QUO_SNAPSHOT_END, s->request.id, NULL);
     }
     s->found.status = status;
     if (is_wanted)
@@ -47,9 +47,9 @@ static void send_step_to_nodes(struct snapshot_job *s, enum quo_snapshot_step st
     const bool *nodes = step == QUO_SNAPSHOT_RESUME || step == QUO_SNAPSHOT_KEEP ? s->nodes : NULL;
 
     if (nodes != NULL)
-        quo_snapshot_tell(s->job.service, QUO_SNAPSHOT_END, s->request.id, nodes);
-    const enum quo_status status =
-        quo_snapshot_ask(s->job.service, &message, nodes, timeout_ms, done, s, NULL);
+        quo_snapshot_broadcast_step(s->job.service, QUO_SNAPSHOT_END, s->request.id, nodes);
+    const enum quo_status status = quo_snapshot_send_step_and_await(s->job.service, &message, nodes,
+                                                                    timeout_ms, done, s, NULL);
     if (status != QUO_OK)
         finish_job(s, status);
 }
@@ -68,7 +68,7 @@ static void retry_snapshot(struct snapshot_job *s)
         finish_job(s, s->blame);
         return;
     }
-    quo_snapshot_tell(service, QUO_SNAPSHOT_END, s->request.id, NULL);
+    quo_snapshot_broadcast_step(service, QUO_SNAPSHOT_END, s->request.id, NULL);
     s->patience_ms = QUO_MIN(2 * s->patience_ms, PATIENCE_MAX_MS);
     quo_job_sleep(&s->job, at_us, begin_attempt);
 }
@@ -82,7 +82,7 @@ static uint32_t keep_successful_nodes(struct snapshot_job *s,
 
     memset(s->nodes, 0, sizeof s->nodes);
     for (uint32_t i = 0; i < count; i++) {
-        const enum quo_status status = quo_snapshot_answer(&answers[i], &bytes);
+        const enum quo_status status = quo_snapshot_decode_reply(&answers[i], &bytes);
 
         s->nodes[answers[i].node] = status == QUO_OK;
         kept += status == QUO_OK;
@@ -113,10 +113,11 @@ static void add_node_to_read_set(const struct quo_map *map, const struct quo_sur
     struct quo_slice bytes;
     size_t at = 0;
 
-    if (quo_snapshot_answer(answer, &bytes) != QUO_OK)
+    if (quo_snapshot_decode_reply(answer, &bytes) != QUO_OK)
         return;
-    for (uint32_t i = 0; i < map->partition_count && quo_read_set_row_next(bytes, &at, &own); i++)
-        quo_read_set_add(&rows[i], &own, quorums);
+    for (uint32_t i = 0; i < map->partition_count && quo_read_set_row_decode_next(bytes, &at, &own);
+         i++)
+        quo_read_set_merge_row(&rows[i], &own, quorums);
 }
 
 /* Every counted replica must answer every read, so as few as possible are counted. The fastest are
@@ -127,7 +128,7 @@ static void choose_read_set(const struct quo_map *map, const struct quo_survey_a
     quo_quorums all = 0;
 
     for (uint32_t i = 0; i < map->namespace_count; i++)
-        all |= quo_quorums_of(&map->namespaces[i]);
+        all |= quo_quorums_of_namespace(&map->namespaces[i]);
     for (uint32_t rank = 1; rank <= 2 * count; rank++) {
         for (uint32_t i = 0; i < count; i++) {
             if (answers[i].turn + (map->nodes[answers[i].node].leaving ? count : 0) == rank)
@@ -149,10 +150,10 @@ static size_t encode_read_set(struct snapshot_job *s, const struct quo_read_set_
 
     memset(s->nodes, 0, sizeof s->nodes);
     for (uint32_t i = 0; i < service->map->partition_count; i++) {
-        if (!quo_read_set_has(&rows[i], s->request.quorums))
+        if (!quo_read_set_has_quorums(&rows[i], s->request.quorums))
             return 0;
         len += quo_read_set_row_encode(&rows[i], out + len);
-        for (uint8_t k = quo_entry_members(&rows[i].entry, members); k-- > 0;) {
+        for (uint8_t k = quo_entry_list_members(&rows[i].entry, members); k-- > 0;) {
             const int node = quo_liveness_find(&service->liveness, members[k]);
             if (node >= 0 && (rows[i].counted >> k & 1) != 0)
                 s->nodes[node] = true;
@@ -240,7 +241,7 @@ static void on_list_or_end_replies(void *context, const struct quo_survey_answer
     for (uint32_t i = 0; i < count; i++) {
         struct quo_slice items = quo_slice(NULL, 0);
 
-        is_heard |= quo_snapshot_answer(&answers[i], &items) != QUO_UNAVAILABLE;
+        is_heard |= quo_snapshot_decode_reply(&answers[i], &items) != QUO_UNAVAILABLE;
         for (size_t at = 0; at + QUO_SNAPSHOT_ITEM_SIZE <= items.len; at += QUO_SNAPSHOT_ITEM_SIZE)
             merge_listed_snapshot(&s->found, (struct quo_snapshot_item){
                                                  quo_version_decode(items.data + at),
@@ -249,10 +250,10 @@ static void on_list_or_end_replies(void *context, const struct quo_survey_answer
     finish_job(s, is_heard ? QUO_OK : QUO_UNAVAILABLE);
 }
 
-enum quo_status quo_service_snapshot(struct quo_service *service,
-                                     const struct quo_snapshot_request *request,
-                                     quo_snapshot_fn *answer, void *context,
-                                     struct quo_job **ret_job)
+enum quo_status quo_service_manage_snapshots(struct quo_service *service,
+                                             const struct quo_snapshot_request *request,
+                                             quo_snapshot_fn *answer, void *context,
+                                             struct quo_job **ret_job)
 {
     const uint64_t usual_ms = 4 * quo_hedge_typical_us(&service->phases) / 1000;
     struct quo_job *job = NULL;

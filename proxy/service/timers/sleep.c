@@ -12,7 +12,7 @@ void quo_sleeper_add(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper,
     sleepers->count++;
 }
 
-void quo_sleep_end(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper)
+void quo_sleeper_cancel(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper)
 {
     if (!sleeper->sleeps)
         return;
@@ -40,13 +40,13 @@ static struct quo_sleeper *find_due_sleeper(struct quo_sleepers *sleepers, uint6
     return NULL;
 }
 
-void quo_sleep_expire(struct quo_sleepers *sleepers, uint64_t mono_us)
+void quo_sleep_wake_due(struct quo_sleepers *sleepers, uint64_t mono_us)
 {
     struct quo_sleeper *due;
 
     while (quo_sleep_deadline(sleepers) <= mono_us &&
            (due = find_due_sleeper(sleepers, mono_us)) != NULL) {
-        quo_sleep_end(sleepers, due);
+        quo_sleeper_cancel(sleepers, due);
         due->wake(due);
     }
 }

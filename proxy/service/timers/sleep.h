@@ -22,10 +22,10 @@ struct quo_sleepers {
 void quo_sleeper_add(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper, uint64_t until_us,
                      void (*wake)(struct quo_sleeper *sleeper));
 /* Cancels the timer. No-op if the sleeper is not waiting. */
-void quo_sleep_end(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper);
+void quo_sleeper_cancel(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper);
 
-/* Returns when quo_sleep_expire must next be called, or UINT64_MAX if no sleeper waits. */
+/* Returns when quo_sleep_wake_due must next be called, or UINT64_MAX if no sleeper waits. */
 uint64_t quo_sleep_deadline(const struct quo_sleepers *sleepers);
-void quo_sleep_expire(struct quo_sleepers *sleepers, uint64_t mono_us);
+void quo_sleep_wake_due(struct quo_sleepers *sleepers, uint64_t mono_us);
 
 #endif

@@ -18,8 +18,9 @@ static void answer_or_keep_waiting(void *context, const struct quo_response *res
     const bool has_seen =
         response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
 
-    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, response),
-                       response->left_ms))
+    if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
+                                    has_seen && w->is_news(w->wait.context, response),
+                                    response->left_ms))
         return;
     w->answer(w->wait.context, response);
     free(w);
@@ -36,9 +37,10 @@ static enum quo_status read_watched_key(struct quo_wait *wait, struct quo_begun 
     return quo_submit(wait->service, &request, NULL, answer_or_keep_waiting, wait, &ret->ticket);
 }
 
-enum quo_status quo_service_wait(struct quo_service *service, const struct quo_request *request,
-                                 uint32_t wait_ms, quo_news_fn *news, quo_answer_fn *answer,
-                                 void *context, quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_key(struct quo_service *service,
+                                         const struct quo_request *request, uint32_t wait_ms,
+                                         quo_news_fn *news, quo_answer_fn *answer, void *context,
+                                         quo_ticket *ret_ticket)
 {
     QUO_REQUIRE(request->type == QUO_REQUEST_GET);
     struct key_wait *w = malloc(sizeof *w + request->key.len);

@@ -22,21 +22,21 @@ static uint32_t bucket_of(const struct quo_service *service, uint32_t ns, struct
 
 static struct quo_wait **find_bucket_link(const struct quo_waits *waits, quo_ticket id)
 {
-    struct quo_wait **link = &waits->buckets[quo_asker_number(id) % BUCKETS];
+    struct quo_wait **link = &waits->buckets[quo_asker_number_of_id(id) % BUCKETS];
 
     while (*link != NULL && (*link)->id != id)
         link = &(*link)->in_bucket;
     return link;
 }
 
-bool quo_waits_own(quo_ticket ticket)
+bool quo_waits_is_wait_ticket(quo_ticket ticket)
 {
-    return quo_asker_of(ticket) == QUO_ASKER_WAIT;
+    return quo_asker_of_id(ticket) == QUO_ASKER_WAIT;
 }
 
 static struct quo_wait *find_wait(const struct quo_service *service, quo_ticket ticket)
 {
-    const bool may_be = quo_waits_own(ticket) && service->waits.buckets != NULL;
+    const bool may_be = quo_waits_is_wait_ticket(ticket) && service->waits.buckets != NULL;
 
     return may_be ? *find_bucket_link(&service->waits, ticket) : NULL;
 }
@@ -102,7 +102,8 @@ static void send_watch_to_node(const struct quo_wait *wait, uint64_t node)
         .key = wait->name,
     };
 
-    (void)quo_send_watch(wait->service->transport, node, quo_asker_id(QUO_ASKER_WAIT, 0), &message);
+    (void)quo_send_watch(wait->service->transport, node, quo_asker_make_id(QUO_ASKER_WAIT, 0),
+                         &message);
 }
 
 /* Asks all replicas of the key or collection, or all nodes, to report the next change. */
@@ -192,7 +193,7 @@ static enum quo_status register_wait(struct quo_wait *wait, uint32_t wait_ms)
     if (waits->buckets == NULL)
         return QUO_NO_MEMORY;
     const uint32_t bucket = bucket_of(service, wait->storage_ns, wait->name);
-    wait->id = quo_asker_id(QUO_ASKER_WAIT, ++waits->last_id << BUCKET_BITS | bucket);
+    wait->id = quo_asker_make_id(QUO_ASKER_WAIT, ++waits->last_id << BUCKET_BITS | bucket);
     wait->is_first = true;
     wait->until_us = quo_mono_us(service->env) + wait_ms * MS;
     wait->in_bucket = waits->buckets[bucket];
@@ -213,7 +214,8 @@ static void unregister_wait(struct quo_wait *wait)
     waits->prefix_count -= wait->is_prefix;
 }
 
-bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms)
+bool quo_wait_end_or_reschedule(struct quo_wait *wait, bool has_seen, bool is_news,
+                                uint64_t left_ms)
 {
     /* A failed read is retried, unless it was the first or the last. */
     const bool is_answer = wait->is_last || (has_seen ? is_news : wait->is_first);
@@ -226,13 +228,13 @@ bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t 
     return is_answer;
 }
 
-void quo_wait_retry(struct quo_wait *wait)
+void quo_wait_retry_read(struct quo_wait *wait)
 {
     schedule_next_read(wait, false, 0);
 }
 
 /* A value that has already expired counts as about to expire, so it is gone at the next read. */
-uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms)
+uint64_t quo_wait_ms_until_expiry(const struct quo_wait *wait, uint64_t expires_ms)
 {
     const uint64_t now_ms = quo_service_now_ms(wait->service);
 
@@ -299,7 +301,7 @@ static void expire_wait_now(struct quo_wait *wait)
     move_to_queue_front(wait);
 }
 
-void quo_service_hurry(struct quo_service *service, quo_ticket ticket)
+void quo_service_end_wait(struct quo_service *service, quo_ticket ticket)
 {
     struct quo_wait *wait = find_wait(service, ticket);
 
@@ -337,7 +339,7 @@ uint64_t quo_waits_deadline(const struct quo_service *service)
     return service->waits.first != NULL ? service->waits.first->look_us : UINT64_MAX;
 }
 
-void quo_waits_expire(struct quo_service *service, uint64_t mono_us)
+void quo_waits_start_due_reads(struct quo_service *service, uint64_t mono_us)
 {
     struct quo_wait *wait;
 

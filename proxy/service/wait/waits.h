@@ -16,8 +16,8 @@
 /* Must be the first member of its malloc'ed owner, which is freed if the wait ends unanswered. */
 struct quo_wait {
     /* Set by the owner */
-    /* Starts a read, and identifies it by a job or a ticket. Its result goes to quo_wait_ends,
-     * perhaps before this returns. */
+    /* Starts a read, and identifies it by a job or a ticket. Its result goes to
+     * quo_wait_end_or_reschedule, perhaps before this returns. */
     enum quo_status (*read)(struct quo_wait *wait, struct quo_begun *ret);
     /* Cancels a read that has neither job nor ticket. May be NULL. */
     void (*give_up)(struct quo_wait *wait);
@@ -63,11 +63,12 @@ enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_tick
 /* Call when a read has ended. Returns whether its result is the answer; if so, the wait is over,
  * and the owner answers and frees itself. `has_seen` means that the read succeeded. Then `is_news`
  * says whether the result is new to the client, and `left_ms` when it expires (0 for never). */
-bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms);
+bool quo_wait_end_or_reschedule(struct quo_wait *wait, bool has_seen, bool is_news,
+                                uint64_t left_ms);
 /* Call when there was no room for the read. The next one begins soon. */
-void quo_wait_retry(struct quo_wait *wait);
+void quo_wait_retry_read(struct quo_wait *wait);
 /* Returns `left_ms` for a result whose earliest expiry is `expires_ms` (UINT64_MAX for never). */
-uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms);
+uint64_t quo_wait_ms_until_expiry(const struct quo_wait *wait, uint64_t expires_ms);
 
 /* For the service */
 
@@ -75,10 +76,10 @@ void quo_waits_free(struct quo_service *service);
 /* Handles a node's notification of a change. */
 void quo_waits_on_frame(struct quo_service *service, const struct quo_frame *frame);
 /* Returns whether the ticket belongs to a waiting read. */
-bool quo_waits_own(quo_ticket ticket);
+bool quo_waits_is_wait_ticket(quo_ticket ticket);
 void quo_waits_abandon(struct quo_service *service, quo_ticket ticket);
 /* The next deadline, monotonic us; UINT64_MAX: none. */
 uint64_t quo_waits_deadline(const struct quo_service *service);
-void quo_waits_expire(struct quo_service *service, uint64_t mono_us);
+void quo_waits_start_due_reads(struct quo_service *service, uint64_t mono_us);
 
 #endif

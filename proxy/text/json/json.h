@@ -46,8 +46,8 @@ struct quo_json_object {
 /* Reads one whole document, nested at most QUO_JSON_DEPTH_MAX deep and with at most
  * QUO_JSON_MEMBERS_MAX members outside of arrays; *ret borrows from `bytes` and the arena. Returns
  * QUO_OK; QUO_MALFORMED with a sentence that says where in `why` (cut to fit; of size 0 it may be
- * NULL); QUO_NO_MEMORY. What quo_json_text_check refuses is malformed; a byte order mark is no part
- * of the document. */
+ * NULL); QUO_NO_MEMORY. What quo_json_check_strings refuses is malformed; a byte order mark is no
+ * part of the document. */
 enum quo_status quo_json_read(struct quo_slice bytes, struct quo_json_arena *arena,
                               struct quo_json *ret, char *why, size_t why_size);
 

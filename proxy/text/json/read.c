@@ -321,12 +321,12 @@ static enum quo_status parse(struct parser *p, char *why, size_t why_size)
 enum quo_status quo_json_read(struct quo_slice bytes, struct quo_json_arena *arena,
                               struct quo_json *ret, char *why, size_t why_size)
 {
-    struct parser parser = {.text = quo_json_text(bytes), .arena = arena};
+    struct parser parser = {.text = quo_json_strip_bom(bytes), .arena = arena};
     struct reserve reserve = {.size = reserve_size(bytes.len)};
     yajl_alloc_funcs alloc = {reserve_malloc, reserve_realloc, reserve_free, &reserve};
     struct quo_json_fault fault;
 
-    if (!quo_json_text_check(bytes, &fault)) {
+    if (!quo_json_check_strings(bytes, &fault)) {
         snprintf(why, why_size, "at byte %zu: %s", fault.at, fault.what);
         return QUO_MALFORMED;
     }

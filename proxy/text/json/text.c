@@ -17,7 +17,7 @@ struct scanner {
     size_t fault_at;
 };
 
-struct quo_slice quo_json_text(struct quo_slice bytes)
+struct quo_slice quo_json_strip_bom(struct quo_slice bytes)
 {
     const size_t len = sizeof MARK - 1;
 
@@ -100,7 +100,8 @@ static bool scan_string(struct scanner *s)
         } else if (c < 0x80) {
             s->at++;
         } else {
-            const size_t len = quo_utf8_first(quo_slice(s->text.data + s->at, s->text.len - s->at));
+            const size_t len =
+                quo_utf8_first_char_length(quo_slice(s->text.data + s->at, s->text.len - s->at));
 
             if (len == 0)
                 record_first_fault(s, no_utf8);
@@ -140,9 +141,9 @@ static void check_all_strings(struct scanner *s)
     }
 }
 
-bool quo_json_text_check(struct quo_slice bytes, struct quo_json_fault *ret)
+bool quo_json_check_strings(struct quo_slice bytes, struct quo_json_fault *ret)
 {
-    const struct quo_slice text = quo_json_text(bytes);
+    const struct quo_slice text = quo_json_strip_bom(bytes);
     struct scanner s = {.text = text};
 
     if (quo_json_is_utf16(text))

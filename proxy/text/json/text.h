@@ -19,13 +19,13 @@ struct quo_json_fault {
 
 /* Strips the byte order mark that Windows programs put in front, which a parser may ignore (RFC
  * 8259 section 8.1). */
-struct quo_slice quo_json_text(struct quo_slice bytes);
+struct quo_slice quo_json_strip_bom(struct quo_slice bytes);
 
 /* Whether a text is UTF-16 (or UTF-32), as some programs of Windows write it. */
 bool quo_json_is_utf16(struct quo_slice text);
 
 /* Returns whether all strings in the text can be decoded without loss; if not, sets *ret. The
  * grammar is left to the library. */
-bool quo_json_text_check(struct quo_slice text, struct quo_json_fault *ret);
+bool quo_json_check_strings(struct quo_slice text, struct quo_json_fault *ret);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "storage-node/background/internal.h"
 
-uint64_t *quo_absence_new(const struct quo_server *server)
+uint64_t *quo_behind_times_new(const struct quo_server *server)
 {
     const uint64_t now_us = QUO_MAX(quo_mono_us(server->env), 1);
     uint64_t *behind_us = calloc(server->partition_count, sizeof *behind_us);
@@ -24,15 +24,15 @@ static bool is_in_minority(const struct quo_server *server, const struct quo_ent
     return 2 * reached < entry->n;
 }
 
-void quo_absence_on_down(struct quo_server *server, uint64_t replica)
+void quo_behind_on_replica_down(struct quo_server *server, uint64_t replica)
 {
     const uint64_t now_us = QUO_MAX(quo_mono_us(server->env), 1);
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        if (quo_entry_has(entry, replica) && quo_entry_has(entry, server->replica) &&
-            is_in_minority(server, entry)) {
+        if (quo_entry_has_replica(entry, replica) &&
+            quo_entry_has_replica(entry, server->replica) && is_in_minority(server, entry)) {
             server->background->exchanges->behind_us[i] = now_us;
-            quo_missed_want(server, i);
+            quo_missed_schedule_fetch(server, i);
         }
     }
 }
@@ -45,7 +45,7 @@ static bool has_partition_caught_up(const struct quo_server *server, uint32_t pa
     uint64_t up_us;
     for (uint8_t i = 0; i < entry->n; i++) {
         const uint64_t replica = entry->replicas[i];
-        if (replica != server->replica && quo_entry_votes(entry, replica) &&
+        if (replica != server->replica && quo_entry_is_voter(entry, replica) &&
             quo_exchanges_is_up(server, replica, &up_us) &&
             quo_exchanges_equal_us(server, partition, replica) < since_us)
             return false;
@@ -53,13 +53,13 @@ static bool has_partition_caught_up(const struct quo_server *server, uint32_t pa
     return !is_in_minority(server, entry);
 }
 
-uint32_t quo_server_behind(const struct quo_server *server)
+uint32_t quo_server_count_partitions_behind(const struct quo_server *server)
 {
     const struct quo_exchanges *x = server->background->exchanges;
     uint32_t count = 0;
     for (uint32_t i = 0; x != NULL && i < server->partition_count; i++) {
         if (x->behind_us[i] != 0 &&
-            (!quo_entry_has(&server->partitions[i].entry, server->replica) ||
+            (!quo_entry_has_replica(&server->partitions[i].entry, server->replica) ||
              has_partition_caught_up(server, i, x->behind_us[i])))
             x->behind_us[i] = 0;
         count += x->behind_us[i] != 0;

@@ -41,7 +41,7 @@ static bool is_settled(const struct quo_server *server, uint32_t partition,
     return server->serving && server->background->trees != NULL && at->adopting == NULL &&
            quo_entry_same_replicas(&at->entry, entry) && at->entry.state == QUO_ENTRY_NORMAL &&
            entry->state == QUO_ENTRY_NORMAL && quo_pairs_place(entry, server->replica) >= 0 &&
-           quo_trees_ready(server, partition);
+           quo_trees_are_ready(server, partition);
 }
 
 static void end(struct quo_digesting *digesting)
@@ -58,7 +58,7 @@ static void finish(struct quo_digesting *digesting)
     const XXH128_hash_t hash = XXH3_128bits_digest(&digesting->hash);
     const struct quo_msg_digested answer = {
         .status = QUO_OK,
-        .steady = quo_trees_root(server, digesting->partition, 1) == digesting->root,
+        .steady = quo_trees_root_hash(server, digesting->partition, 1) == digesting->root,
         .sealed = digesting->sealed,
         .records = digesting->records,
         .bytes = digesting->bytes,
@@ -129,7 +129,7 @@ static void read_on(struct quo_digesting *digesting, size_t lo_len)
     digesting->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = on_page, .context = digesting},
         .lo = quo_slice(digesting->lo, lo_len),
-        .hi = quo_slice(digesting->hi, quo_partition_end(digesting->partition, digesting->hi)),
+        .hi = quo_slice(digesting->hi, quo_partition_end_key(digesting->partition, digesting->hi)),
         .count_max = PAGE_ENTRIES,
         .bytes_max = PAGE_BYTES,
         .value_max = QUO_RECORD_MAX,
@@ -141,8 +141,8 @@ static void begin(struct quo_digesting *digesting, const struct quo_msg_digest *
 {
     digesting->partition = asked->partition;
     digesting->replicas = asked->replicas;
-    digesting->sealed = quo_server_sealed(digesting->server, asked->partition);
-    digesting->root = quo_trees_root(digesting->server, asked->partition, 1);
+    digesting->sealed = quo_server_sealed_floor(digesting->server, asked->partition);
+    digesting->root = quo_trees_root_hash(digesting->server, asked->partition, 1);
     XXH3_128bits_reset(&digesting->hash);
     quo_put_u16(digesting->lo, asked->partition);
     digesting->server->background->digesting = digesting;

@@ -14,7 +14,7 @@ static void end_mend_as_failed(struct quo_copying *copying)
     current_comparison(copying)->failed++;
     current_comparison(copying)->missing += copying->key->what != QUO_MEND_PUSH;
     quo_count(&copying->copy->server->stats.mends_failed, 1);
-    quo_copy_end_key(copying);
+    quo_copy_finish_key(copying);
 }
 
 static void end_mend_as_succeeded(struct quo_copying *copying)
@@ -24,7 +24,7 @@ static void end_mend_as_succeeded(struct quo_copying *copying)
     current_comparison(copying)->mended++;
     current_comparison(copying)->settled += copying->key->is_settled;
     quo_count(pushed ? &stats->mends_pushed : &stats->mends_pulled, 1);
-    quo_copy_end_key(copying);
+    quo_copy_finish_key(copying);
 }
 
 /* Asking a proxy */
@@ -43,20 +43,20 @@ static bool send_mend(struct quo_server *server, uint64_t id, uint32_t ns, struc
     return true;
 }
 
-void quo_mend_ask_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key)
+void quo_mend_send_to_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key)
 {
     (void)send_mend(server, 0, ns, key);
 }
 
-bool quo_mend_await_proxy(struct quo_server *server, struct quo_question *question,
-                          quo_answered_fn *answered, uint32_t ns, struct quo_slice key)
+bool quo_mend_send_to_proxy_and_await(struct quo_server *server, struct quo_question *question,
+                                      quo_answered_fn *answered, uint32_t ns, struct quo_slice key)
 {
     const bool is_answered = quo_server_oldest_peer(server) >= QUO_PROTOCOL_MENDED;
-    const uint64_t id = quo_ask_begin(server, question, QUO_MESH_MENDS, answered,
-                                      QUO_EXCHANGE_TIMEOUT_MS * UINT64_C(1000));
+    const uint64_t id = quo_ask_begin_question(server, question, QUO_MESH_MENDS, answered,
+                                               QUO_EXCHANGE_TIMEOUT_MS * UINT64_C(1000));
     if (send_mend(server, is_answered ? id : 0, ns, key) && is_answered)
         return true;
-    quo_ask_end(server, question);
+    quo_ask_end_question(server, question);
     return false;
 }
 
@@ -90,8 +90,9 @@ static void on_proxy_settled_key(struct quo_server *server, struct quo_question 
 static void ask_proxy_to_settle(struct quo_copying *copying)
 {
     if (copying->key->is_settled ||
-        !quo_mend_await_proxy(copying->copy->server, &copying->question, on_proxy_settled_key,
-                              quo_copy_ns(copying), quo_copy_user_key(copying)))
+        !quo_mend_send_to_proxy_and_await(copying->copy->server, &copying->question,
+                                          on_proxy_settled_key, quo_copying_ns(copying),
+                                          quo_copying_user_key(copying)))
         end_mend_as_failed(copying);
 }
 
@@ -108,7 +109,7 @@ static void note_record_in_flight(struct quo_copying *copying, struct quo_versio
                                   struct quo_slice record)
 {
     struct quo_copy *copy = copying->copy;
-    quo_copy_fit_window(copy, record.len);
+    quo_copy_adjust_window(copy, record.len);
     copying->version = version;
     copying->dropped =
         quo_floors_cover(copy->server->partitions[copy->partition].floors.sealed, record);
@@ -121,7 +122,7 @@ static bool abort_if_wrong_epoch(const struct quo_copying *copying,
     struct quo_copy *copy = copying->copy;
     if (answer->body.len == 0 || answer->reply == NULL || answer->reply->status != QUO_WRONG_EPOCH)
         return false;
-    quo_ask_learn(copy->server, copy->partition, answer->reply->entry);
+    quo_ask_adopt_entry_if_newer(copy->server, copy->partition, answer->reply->entry);
     copy->rules->give_up(copy);
     return true;
 }
@@ -155,11 +156,11 @@ static bool send_store(struct quo_copying *copying, const struct quo_namespace *
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_store message = {
         .partition = (uint16_t)copy->partition,
-        .ns = quo_copy_ns(copying),
+        .ns = quo_copying_ns(copying),
         .kind = (uint8_t)ns->kind,
-        .entry = quo_entry_bytes(&copy->entry, entry),
+        .entry = quo_entry_encode_to_slice(&copy->entry, entry),
         .flags = QUO_STORE_SYNC | QUO_STORE_WRITEBACK,
-        .key = quo_copy_user_key(copying),
+        .key = quo_copying_user_key(copying),
         .record = record,
     };
     return QUO_EXCHANGES_SEND(copy->server, copying->key->peer, copying->question.id, store,
@@ -173,11 +174,11 @@ static bool send_acc(struct quo_copying *copying, const struct quo_namespace *ns
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_acc message = {
         .partition = (uint16_t)copy->partition,
-        .ns = quo_copy_ns(copying),
+        .ns = quo_copying_ns(copying),
         .kind = (uint8_t)ns->kind,
-        .entry = quo_entry_bytes(&copy->entry, entry),
+        .entry = quo_entry_encode_to_slice(&copy->entry, entry),
         .next = QUO_VERSION_NONE,
-        .key = quo_copy_user_key(copying),
+        .key = quo_copying_user_key(copying),
         .record = record,
     };
     return QUO_EXCHANGES_SEND(copy->server, copying->key->peer, copying->question.id, acc,
@@ -197,7 +198,7 @@ static bool may_peer_not_know_format(const struct quo_server *server, struct quo
 static void send_record_to_peer(struct quo_copying *copying, const struct quo_found *found)
 {
     const struct quo_namespace *ns =
-        quo_request_namespace(copying->copy->server, quo_copy_ns(copying));
+        quo_request_namespace(copying->copy->server, quo_copying_ns(copying));
     const struct quo_slice record = found->record.bytes;
     if (may_peer_not_know_format(copying->copy->server, record)) {
         ask_proxy_to_settle(copying);
@@ -214,10 +215,10 @@ static void drop_stale_record(struct quo_copying *copying, const struct quo_foun
 {
     const struct quo_copy *copy = copying->copy;
     struct quo_data_request request = quo_write_own(copy->server, copying->question.id, QUO_OP_DROP,
-                                                    &copy->entry, quo_copy_key(copying));
+                                                    &copy->entry, quo_copying_storage_key(copying));
     request.version = found->view.version;
-    if (quo_returning_was_dropped(copy->server, copy->partition, copy->sides[0].replica,
-                                  request.version))
+    if (quo_returning_has_peer_collected(copy->server, copy->partition, copy->sides[0].replica,
+                                         request.version))
         quo_write_start(copy->server, &request, 0);
     else
         end_mend_as_failed(copying);
@@ -238,7 +239,7 @@ static void on_local_record_read(struct quo_reading *reading, enum quo_status st
                                  struct quo_found *found)
 {
     struct quo_server *server = reading->server;
-    struct quo_question *question = quo_ask_find(server, reading->request.id);
+    struct quo_question *question = quo_ask_find_question(server, reading->request.id);
     quo_reading_recycle(reading);
     if (question != NULL)
         push_or_drop(QUO_CONTAINER_OF(question, struct quo_copying, question), status, found);
@@ -252,10 +253,11 @@ static void read_record_to_push_or_drop(struct quo_copying *copying)
     struct quo_server *server = copying->copy->server;
     struct quo_reading *reading = NULL;
     struct quo_found found;
-    const uint64_t id = quo_copy_ask(copying, on_write_reply);
-    const enum quo_status status = quo_read_now(server, quo_copy_key(copying), false, &found);
+    const uint64_t id = quo_copy_begin_question(copying, on_write_reply);
+    const enum quo_status status =
+        quo_read_now(server, quo_copying_storage_key(copying), false, &found);
     if (status == QUO_WOULD_BLOCK)
-        reading = quo_reading_new(server, quo_copy_key(copying), false);
+        reading = quo_reading_new(server, quo_copying_storage_key(copying), false);
     if (reading != NULL) {
         reading->request.id = id;
         reading->done = on_local_record_read;
@@ -284,8 +286,8 @@ static void on_peer_record_fetched(struct quo_server *server, struct quo_questio
         return;
     }
     note_record_in_flight(copying, record.version, reply->record);
-    if (!quo_write_copy(server, quo_copy_ask(copying, on_write_reply), &copying->copy->entry,
-                        quo_copy_key(copying), reply->record))
+    if (!quo_write_copy(server, quo_copy_begin_question(copying, on_write_reply),
+                        &copying->copy->entry, quo_copying_storage_key(copying), reply->record))
         end_mend_as_failed(copying);
 }
 
@@ -293,6 +295,6 @@ void quo_mend_start(struct quo_copying *copying)
 {
     if (copying->key->what != QUO_MEND_PULL)
         read_record_to_push_or_drop(copying);
-    else if (!quo_copy_fetch(copying, on_peer_record_fetched))
+    else if (!quo_copy_fetch_record(copying, on_peer_record_fetched))
         end_mend_as_failed(copying);
 }

@@ -27,7 +27,7 @@ static void add_peers(struct quo_server *server, const struct quo_map *map)
     for (uint32_t i = 0; x != NULL && i < map->node_count; i++) {
         if (x->peers[i].replica == map->nodes[i].replica)
             continue;
-        quo_ask_end(server, &x->peers[i].sums);
+        quo_ask_end_question(server, &x->peers[i].sums);
         x->peers[i] = (struct quo_exchange_peer){.replica = map->nodes[i].replica,
                                                  .down_us = quo_mono_us(server->env),
                                                  .due = server->partition_count};
@@ -55,7 +55,7 @@ static enum quo_status open_exchanges(struct quo_server *server,
     x->keys.server = server;
     x->peers = calloc(QUO_NODES_MAX, sizeof *x->peers);
     x->pairs_known = calloc(server->partition_count, sizeof *x->pairs_known);
-    x->behind_us = quo_absence_new(server);
+    x->behind_us = quo_behind_times_new(server);
     if (x->peers == NULL || x->pairs_known == NULL || x->behind_us == NULL)
         return QUO_NO_MEMORY;
     x->every_us = us_of(options->exchange_every_ms, QUO_EXCHANGE_EVERY_MS);
@@ -76,7 +76,7 @@ static void free_exchanges(struct quo_server *server)
     struct quo_exchanges *x = server->background->exchanges;
     if (x == NULL)
         return;
-    quo_keys_stop(server);
+    quo_keys_stop_comparing(server);
     server->store->ops->range_release(server->store, &x->keys.range);
     free(x->peers);
     free(x->pairs_known);
@@ -89,7 +89,7 @@ static void free_exchanges(struct quo_server *server)
 
 void quo_exchanges_spend(struct quo_server *server, size_t bytes)
 {
-    quo_pace_spend(&server->background->exchanges->pace, bytes);
+    quo_pace_spend_bytes(&server->background->exchanges->pace, bytes);
     quo_count(&server->stats.exchange_bytes, bytes);
 }
 
@@ -99,8 +99,9 @@ bool quo_exchanges_may_work(struct quo_server *server)
     uint64_t now_us = quo_mono_us(server->env);
     if (now_us < x->rest_us)
         return false;
-    x->rest_us = now_us + (quo_tasks_yield(server) ? QUO_EXCHANGE_REST_US
-                                                   : quo_pace_wait_us(&x->pace, now_us));
+    x->rest_us =
+        now_us + (quo_tasks_should_delay_writes(server) ? QUO_EXCHANGE_REST_US
+                                                        : quo_pace_wait_us(&x->pace, now_us));
     return x->rest_us == now_us;
 }
 
@@ -119,7 +120,8 @@ static void observe_clients(const struct quo_group *group)
     if (i == group->waiter_count)
         return;
     const uint64_t now_us = quo_mono_us(server->env);
-    quo_pace_observe(&server->background->exchanges->pace, now_us - group->opened_us, now_us);
+    quo_pace_record_latency(&server->background->exchanges->pace, now_us - group->opened_us,
+                            now_us);
 }
 
 bool quo_exchanges_count(struct quo_server *server, size_t len)
@@ -154,7 +156,8 @@ static bool may_tell(const struct quo_server *server, uint32_t partition, uint32
 static bool is_ours(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     return quo_pairs_is(server, partition, replica) ||
-           ((server->partitions[partition].has_forgotten || quo_arrivals_is(server, partition)) &&
+           ((server->partitions[partition].has_forgotten ||
+             quo_arrivals_is_new_replica(server, partition)) &&
             quo_pairs_share(server, partition, replica));
 }
 
@@ -166,8 +169,9 @@ static bool is_possible(const struct quo_server *server, uint32_t partition, uin
     return with->up &&
            (hurries ? quo_pairs_share(server, partition, with->replica)
                     : is_ours(server, partition, with->replica)) &&
-           server->partitions[partition].adopting == NULL && quo_trees_ready(server, partition) &&
-           !quo_missed_is_due(server, partition);
+           server->partitions[partition].adopting == NULL &&
+           quo_trees_are_ready(server, partition) &&
+           !quo_missed_is_fetch_pending(server, partition);
 }
 
 /* Schedule */
@@ -225,7 +229,7 @@ static uint32_t count_pairs(const struct quo_server *server)
     uint32_t count = 0;
     for (uint32_t i = 0; i < server->partition_count; i++) {
         uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-        const uint8_t member_count = quo_entry_members(&server->partitions[i].entry, members);
+        const uint8_t member_count = quo_entry_list_members(&server->partitions[i].entry, members);
         for (uint8_t member = 0; member < member_count; member++)
             count += quo_pairs_share(server, i, members[member]);
     }
@@ -255,7 +259,7 @@ static void follow_entries(struct quo_server *server)
     const uint64_t now_us = quo_mono_us(server->env);
     x->pairs = 0;
     x->wake_us = QUO_MIN(x->wake_us, now_us + idle_us(x));
-    quo_sums_follow_entries(server, now_us);
+    quo_sums_on_entries_changed(server, now_us);
 }
 
 static void take_group(struct quo_group *group)
@@ -277,10 +281,10 @@ static bool take_turn(struct quo_server *server, uint64_t now_us, struct quo_rec
         const struct quo_entry *entry = &server->partitions[x->partition].entry;
         uint64_t members[QUO_ENTRY_MEMBERS_MAX];
         const uint8_t count =
-            quo_entry_votes(entry, server->replica) ? quo_entry_members(entry, members) : 0;
+            quo_entry_is_voter(entry, server->replica) ? quo_entry_list_members(entry, members) : 0;
         while (x->member < count) {
             int peer = peer_of(x, members[x->member++]);
-            if (peer >= 0 && !quo_sums_spare(server, x->partition, (uint32_t)peer) &&
+            if (peer >= 0 && !quo_sums_may_skip_comparison(server, x->partition, (uint32_t)peer) &&
                 (is_possible(server, x->partition, (uint32_t)peer, false) ||
                  may_tell(server, x->partition, (uint32_t)peer))) {
                 *ret = (struct quo_recheck){.partition = x->partition, .peer = (uint32_t)peer};
@@ -322,14 +326,14 @@ static void ask_hashes(struct quo_server *server, struct quo_comparison *c,
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_tree message = {
         .partition = (uint16_t)c->partition,
-        .entry = quo_entry_bytes(&c->entry, entry),
+        .entry = quo_entry_encode_to_slice(&c->entry, entry),
         .replicas = c->replicas,
         .level = level_of(effect),
         .branch = (uint8_t)c->machine.branch,
     };
     c->asked = effect;
     const uint64_t id =
-        quo_ask_begin(server, &c->question, QUO_MESH_EXCHANGES, on_answer, ANSWER_US);
+        quo_ask_begin_question(server, &c->question, QUO_MESH_EXCHANGES, on_answer, ANSWER_US);
     if (!QUO_EXCHANGES_SEND(server, c->peer, id, tree, &message))
         quo_exchanges_give_up(server, c);
 }
@@ -340,23 +344,23 @@ static void tell_equal(struct quo_server *server, const struct quo_comparison *c
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_equal message = {
         .partition = (uint16_t)c->partition,
-        .entry = quo_entry_bytes(&c->entry, entry),
+        .entry = quo_entry_encode_to_slice(&c->entry, entry),
         .replica = server->replica,
         .since_us = c->theirs_us,
     };
-    (void)QUO_EXCHANGES_SEND(server, c->peer, quo_ask_nobody(server, QUO_MESH_EXCHANGES), equal,
-                             &message);
+    (void)QUO_EXCHANGES_SEND(server, c->peer, quo_ask_new_frame_id(server, QUO_MESH_EXCHANGES),
+                             equal, &message);
 }
 
 static void finish(struct quo_server *server, struct quo_comparison *c)
 {
     struct quo_exchanges *x = server->background->exchanges;
     if (x->keys_of == c)
-        quo_keys_stop(server);
+        quo_keys_stop_comparing(server);
     c->active = c->wants_keys = false;
     while (x->active_end > 0 && !x->comparisons[x->active_end - 1].active)
         x->active_end--;
-    quo_ask_end(server, &c->question);
+    quo_ask_end_question(server, &c->question);
 }
 
 /* What was mended, by us or meanwhile by others, is looked at again soon, unless some of it has to
@@ -367,10 +371,11 @@ static void finish_mended(struct quo_server *server, struct quo_comparison *c)
     quo_count(&server->stats.exchanges_mended, 1);
     quo_pairs_differ(server, c->partition, &c->entry, x->peers[c->peer].replica);
     if (c->missing == 0)
-        quo_returning_caught_up(server, c->partition, &c->entry, x->peers[c->peer].replica,
-                                c->began_us);
+        quo_returning_on_caught_up_with(server, c->partition, &c->entry, x->peers[c->peer].replica,
+                                        c->began_us);
     if (c->missing == 0 && c->met_full_disk)
-        quo_arrivals_cover(server, c->partition, &c->entry, x->peers[c->peer].replica);
+        quo_arrivals_mark_all_copied_from(server, c->partition, &c->entry,
+                                          x->peers[c->peer].replica);
     bool soon = c->settled > 0 || (c->failed == 0 && (c->mended > 0 || !c->again));
     if (soon && x->recheck_count < QUO_RECHECKS_MAX)
         x->rechecks[x->recheck_count++] = (struct quo_recheck){
@@ -397,8 +402,9 @@ static void act(struct quo_server *server, struct quo_comparison *c,
         quo_pairs_equal(server, c->partition, &c->entry,
                         server->background->exchanges->peers[c->peer].replica, c->began_us);
         tell_equal(server, c);
-        quo_returning_caught_up(server, c->partition, &c->entry,
-                                server->background->exchanges->peers[c->peer].replica, c->began_us);
+        quo_returning_on_caught_up_with(server, c->partition, &c->entry,
+                                        server->background->exchanges->peers[c->peer].replica,
+                                        c->began_us);
         finish(server, c);
         break;
     case QUO_EXCHANGE_MENDED:
@@ -454,7 +460,7 @@ static void on_hashes(struct quo_server *server, struct quo_comparison *c,
     uint64_t theirs[64] = {0}, ours[64] = {0};
     size_t count = c->asked == QUO_EXCHANGE_ASK_ROOT ? 1 : 64;
     if (message->status == QUO_WRONG_EPOCH)
-        quo_ask_learn(server, c->partition, message->entry);
+        quo_ask_adopt_entry_if_newer(server, c->partition, message->entry);
     if (c->tells) {
         finish(server, c);
         return;
@@ -469,11 +475,11 @@ static void on_hashes(struct quo_server *server, struct quo_comparison *c,
     for (size_t i = 0; i < count; i++)
         theirs[i] = quo_get_u64(message->hashes.data + 8 * i);
     if (c->asked == QUO_EXCHANGE_ASK_ROOT)
-        ours[0] = quo_trees_root(server, c->partition, c->replicas);
+        ours[0] = quo_trees_root_hash(server, c->partition, c->replicas);
     else if (c->asked == QUO_EXCHANGE_ASK_BRANCHES)
-        quo_trees_branches(server, c->partition, c->replicas, ours);
+        quo_trees_get_branch_hashes(server, c->partition, c->replicas, ours);
     else
-        quo_trees_leaves(server, c->partition, c->replicas, c->machine.branch, ours);
+        quo_trees_get_leaf_hashes(server, c->partition, c->replicas, c->machine.branch, ours);
     struct quo_exchange_event event = {
         .type = QUO_EXCHANGE_HASHES,
         .now_us = quo_mono_us(server->env),
@@ -500,7 +506,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
 static void note_peer_up(struct quo_server *server, uint32_t peer)
 {
     struct quo_exchange_peer *up = &server->background->exchanges->peers[peer];
-    quo_ask_end(server, &up->sums);
+    quo_ask_end_question(server, &up->sums);
     *up = (struct quo_exchange_peer){
         .replica = up->replica,
         .up = true,
@@ -513,7 +519,7 @@ static void note_peer_down(struct quo_server *server, uint32_t peer)
     struct quo_exchanges *x = server->background->exchanges;
     x->peers[peer].up = false;
     x->peers[peer].down_us = quo_mono_us(server->env);
-    quo_absence_on_down(server, x->peers[peer].replica);
+    quo_behind_on_replica_down(server, x->peers[peer].replica);
     for (size_t i = 0; i < x->active_end; i++)
         if (x->comparisons[i].active && x->comparisons[i].peer == peer)
             quo_exchanges_give_up(server, &x->comparisons[i]);
@@ -526,7 +532,7 @@ static void go_on(struct quo_server *server, struct quo_comparison *c, uint64_t 
     if (now_us >= quo_exchange_deadline(&c->machine))
         step_plainly(server, c, QUO_EXCHANGE_TIMER);
     else if (server->background->exchanges->keys_of == c)
-        quo_copy_go_on(&server->background->exchanges->keys);
+        quo_copy_continue_page(&server->background->exchanges->keys);
 }
 
 static bool is_under_way(const struct quo_exchanges *x, const struct quo_recheck *pair)
@@ -565,8 +571,8 @@ static void grant_keys(struct quo_server *server)
         if (!c->wants_keys || x->keys_of != NULL || x->keys.ranging)
             continue;
         c->wants_keys = false;
-        quo_keys_start(server, c);
-        quo_copy_go_on(&server->background->exchanges->keys);
+        quo_keys_start_comparing(server, c);
+        quo_copy_continue_page(&server->background->exchanges->keys);
     }
 }
 
@@ -576,7 +582,7 @@ static void end_turn(struct quo_server *server)
     if (x == NULL)
         return;
     uint64_t now_us = quo_mono_us(server->env);
-    const bool resting = quo_tasks_rest(server);
+    const bool resting = quo_tasks_must_stop(server);
     for (size_t i = 0; i < x->active_end; i++) {
         struct quo_comparison *c = &x->comparisons[i];
         if (c->active && resting)
@@ -611,7 +617,7 @@ static uint64_t start_deadline(const struct quo_server *server)
 static uint64_t next_deadline(const struct quo_server *server)
 {
     const struct quo_exchanges *x = server->background->exchanges;
-    if (x == NULL || quo_tasks_rest(server))
+    if (x == NULL || quo_tasks_must_stop(server))
         return UINT64_MAX;
     uint64_t deadline = QUO_MIN(quo_copy_deadline(&x->keys), quo_sums_deadline(server));
     bool free_slot = x->active_end < QUO_EXCHANGES_MAX;

@@ -130,18 +130,19 @@ void quo_exchanges_hurry(struct quo_server *server, uint32_t partition, uint64_t
 
 void quo_sums_end_turn(struct quo_server *server, uint64_t now_us);
 /* Called when the partitions' entries have changed. */
-void quo_sums_follow_entries(struct quo_server *server, uint64_t now_us);
+void quo_sums_on_entries_changed(struct quo_server *server, uint64_t now_us);
 uint64_t quo_sums_deadline(const struct quo_server *server);
 /* Whether the pair was found equal so recently that its turn can be skipped. */
-bool quo_sums_spare(const struct quo_server *server, uint32_t partition, uint32_t peer);
+bool quo_sums_may_skip_comparison(const struct quo_server *server, uint32_t partition,
+                                  uint32_t peer);
 /* One handler per message; the body is borrowed until the return. */
 quo_message_fn quo_handle_sums, quo_handle_alike;
 
 /* exchange_keys.c */
 
 /* Requires that no other comparison is going through keys, and no range read is in progress. */
-void quo_keys_start(struct quo_server *server, struct quo_comparison *comparison);
-void quo_keys_stop(struct quo_server *server);
+void quo_keys_start_comparing(struct quo_server *server, struct quo_comparison *comparison);
+void quo_keys_stop_comparing(struct quo_server *server);
 
 /* exchange_mend.c */
 
@@ -149,11 +150,11 @@ void quo_keys_stop(struct quo_server *server);
 void quo_mend_start(struct quo_copying *copying);
 /* Asks a proxy, if one is connected, to settle a key by a read-modify-write that changes nothing.
  * `key` is the user's key, not the storage key. */
-void quo_mend_ask_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key);
-/* Like quo_mend_ask_proxy, but `question` waits for the answer, so that a node with many such keys
- * goes at the proxies' pace. Returns false, and ends the question, if no answer will come. */
-bool quo_mend_await_proxy(struct quo_server *server, struct quo_question *question,
-                          quo_answered_fn *answered, uint32_t ns, struct quo_slice key);
+void quo_mend_send_to_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key);
+/* Like quo_mend_send_to_proxy, but `question` waits for the answer, so that a node with many such
+ * keys goes at the proxies' pace. Returns false, and ends the question, if no answer will come. */
+bool quo_mend_send_to_proxy_and_await(struct quo_server *server, struct quo_question *question,
+                                      quo_answered_fn *answered, uint32_t ns, struct quo_slice key);
 quo_message_fn quo_handle_mended;
 
 /* tree_answers.c: one handler per message; the body is borrowed until the return. */

@@ -26,7 +26,7 @@ bool quo_pairs_may(const struct quo_server *server, uint32_t partition)
         !ours->has_forgotten || (ours->entry.state == QUO_ENTRY_JOINT &&
                                  server->background->voting->loss == QUO_LOSS_EMPTIED);
     return !quo_partition_has_leftovers(server, partition) &&
-           !quo_arrivals_fill(server, partition) &&
+           !quo_arrivals_is_filling(server, partition) &&
            (ours->entry.state == QUO_ENTRY_NORMAL || is_harmless);
 }
 
@@ -34,7 +34,7 @@ bool quo_pairs_share(const struct quo_server *server, uint32_t partition, uint64
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     return replica != server->replica && quo_pairs_may(server, partition) &&
-           quo_entry_votes(entry, server->replica) && quo_entry_votes(entry, replica);
+           quo_entry_is_voter(entry, server->replica) && quo_entry_is_voter(entry, replica);
 }
 
 bool quo_pairs_is(const struct quo_server *server, uint32_t partition, uint64_t replica)
@@ -101,7 +101,7 @@ struct quo_pairs_sum quo_pairs_sum(const struct quo_server *server)
     uint64_t oldest_us = UINT64_MAX;
     for (uint32_t i = 0; x != NULL && i < server->partition_count; i++) {
         uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-        const uint8_t count = quo_entry_members(&server->partitions[i].entry, members);
+        const uint8_t count = quo_entry_list_members(&server->partitions[i].entry, members);
         for (uint8_t member = 0; member < count; member++) {
             if (!quo_pairs_is(server, i, members[member]))
                 continue;

@@ -26,13 +26,13 @@ static bool is_partition_comparable(const struct quo_server *server, uint32_t pa
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&
            !ours->has_forgotten && quo_pairs_may(server, partition) &&
-           quo_trees_ready(server, partition);
+           quo_trees_are_ready(server, partition);
 }
 
 static bool both_vote_in(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    return quo_entry_votes(entry, server->replica) && quo_entry_votes(entry, replica);
+    return quo_entry_is_voter(entry, server->replica) && quo_entry_is_voter(entry, replica);
 }
 
 static struct sums sum_shared_trees(const struct quo_server *server, uint64_t replica)
@@ -44,13 +44,14 @@ static struct sums sum_shared_trees(const struct quo_server *server, uint64_t re
         if (!both_vote_in(server, i, replica))
             continue;
         sums.shared++;
-        sums.entries = quo_entry_digest(sums.entries, (uint16_t)i, entry);
+        sums.entries = quo_entry_add_to_digest(sums.entries, (uint16_t)i, entry);
         if (!is_partition_comparable(server, i)) {
             sums.known &= ~(UINT64_C(1) << i % 64);
             continue;
         }
         const uint8_t replicas = quo_pairs_replicas(entry, server->replica, replica);
-        *sum = quo_entry_digest(*sum ^ quo_trees_root(server, i, replicas), (uint16_t)i, entry);
+        *sum = quo_entry_add_to_digest(*sum ^ quo_trees_root_hash(server, i, replicas), (uint16_t)i,
+                                       entry);
     }
     return sums;
 }
@@ -81,10 +82,10 @@ static void ask_peer_for_sums(struct quo_server *server, uint32_t number, uint64
     const struct quo_msg_sums message = {.replica = server->replica};
     peer->sums_due_us = now_us + server->background->exchanges->every_us / SUMS_IN_A_ROUND;
     peer->sums_us = now_us;
-    const uint64_t id =
-        quo_ask_begin(server, &peer->sums, QUO_MESH_EXCHANGES, compare_peer_sums, UINT64_MAX);
+    const uint64_t id = quo_ask_begin_question(server, &peer->sums, QUO_MESH_EXCHANGES,
+                                               compare_peer_sums, UINT64_MAX);
     if (!QUO_EXCHANGES_SEND(server, number, id, sums, &message))
-        quo_ask_end(server, &peer->sums);
+        quo_ask_end_question(server, &peer->sums);
 }
 
 void quo_sums_end_turn(struct quo_server *server, uint64_t now_us)
@@ -95,7 +96,7 @@ void quo_sums_end_turn(struct quo_server *server, uint64_t now_us)
             ask_peer_for_sums(server, i, now_us);
 }
 
-void quo_sums_follow_entries(struct quo_server *server, uint64_t now_us)
+void quo_sums_on_entries_changed(struct quo_server *server, uint64_t now_us)
 {
     const struct quo_exchanges *x = server->background->exchanges;
     for (uint32_t i = 0; i < x->peer_count; i++)
@@ -137,10 +138,11 @@ static void compare_peer_sums(struct quo_server *server, struct quo_question *qu
                                           .equal = equal,
                                           .since_us = theirs.now_us};
     (void)QUO_EXCHANGES_SEND(server, (uint64_t)(peer - server->background->exchanges->peers),
-                             quo_ask_nobody(server, QUO_MESH_EXCHANGES), alike, &message);
+                             quo_ask_new_frame_id(server, QUO_MESH_EXCHANGES), alike, &message);
 }
 
-bool quo_sums_spare(const struct quo_server *server, uint32_t partition, uint32_t number)
+bool quo_sums_may_skip_comparison(const struct quo_server *server, uint32_t partition,
+                                  uint32_t number)
 {
     const struct quo_exchanges *x = server->background->exchanges;
     const struct quo_exchange_peer *peer = &x->peers[number];

@@ -95,7 +95,7 @@ static struct quo_slice entry_with(const struct quo_server *server, enum quo_sta
         return quo_slice(NULL, 0);
     const struct quo_entry *mine = &server->partitions[partition].entry;
     quo_entry_encode(mine, out);
-    return quo_slice(out, quo_entry_size(mine));
+    return quo_slice(out, quo_entry_encoded_size(mine));
 }
 
 /* TREE */
@@ -106,11 +106,11 @@ static struct quo_slice hashes_of(const struct quo_server *server, const struct 
     uint64_t hashes[64] = {0};
     size_t count = asked->level == QUO_TREE_ROOT ? 1 : 64;
     if (asked->level == QUO_TREE_ROOT)
-        hashes[0] = quo_trees_root(server, asked->partition, asked->replicas);
+        hashes[0] = quo_trees_root_hash(server, asked->partition, asked->replicas);
     else if (asked->level == QUO_TREE_BRANCH_HASHES)
-        quo_trees_branches(server, asked->partition, asked->replicas, hashes);
+        quo_trees_get_branch_hashes(server, asked->partition, asked->replicas, hashes);
     else
-        quo_trees_leaves(server, asked->partition, asked->replicas, asked->branch, hashes);
+        quo_trees_get_leaf_hashes(server, asked->partition, asked->replicas, asked->branch, hashes);
     for (size_t i = 0; i < count; i++)
         quo_put_u64(out + 8 * i, hashes[i]);
     return quo_slice(out, 8 * count);
@@ -129,8 +129,8 @@ void quo_handle_tree(struct quo_server *server, uint64_t peer, uint64_t id, stru
         asked.branch < QUO_TREE_BRANCHES &&
         quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried)) {
         enum quo_status status = quo_tree_answers_admit(server, asked.partition, &carried);
-        if (status == QUO_OK && (!quo_trees_ready(server, asked.partition) ||
-                                 quo_missed_is_due(server, asked.partition)))
+        if (status == QUO_OK && (!quo_trees_are_ready(server, asked.partition) ||
+                                 quo_missed_is_fetch_pending(server, asked.partition)))
             status = QUO_BUSY;
         answer.status = (uint8_t)status;
         answer.entry = entry_with(server, status, asked.partition, entry);
@@ -158,7 +158,7 @@ static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum q
 static struct quo_slice fill(struct quo_listing *listing, struct quo_slice *ret_upto)
 {
     const struct quo_range *range = &listing->range;
-    const struct quo_lost *lost = quo_holes_between(listing->server, range->lo, range->hi);
+    const struct quo_lost *lost = quo_holes_first_in_range(listing->server, range->lo, range->hi);
     struct quo_range_entry entry;
     struct quo_listed listed;
     struct quo_slice upto = quo_slice(NULL, 0);
@@ -202,7 +202,7 @@ static void listed(struct quo_load *load)
         answer.keys = fill(listing, &answer.upto);
         /* Without an end it would speak of everything. */
         if (answer.upto.len == 0 &&
-            quo_holes_between(server, listing->range.lo, listing->range.hi) != NULL)
+            quo_holes_first_in_range(server, listing->range.lo, listing->range.hi) != NULL)
             answer = (struct quo_msg_leaf_keys){.status = QUO_BUSY};
         quo_send_leaf_keys(server->transport, listing->peer, listing->id, &answer);
     } else {
@@ -220,8 +220,9 @@ static void start(struct quo_listing *listing, const struct quo_msg_leaf *asked)
         listing->leaves[i] = quo_get_u64(asked->leaves.data + 8 * i);
     listing->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = listed, .context = listing},
-        .lo = quo_slice(listing->lo, quo_key_after(asked->partition, asked->after, listing->lo)),
-        .hi = quo_slice(listing->hi, quo_partition_end(asked->partition, listing->hi)),
+        .lo = quo_slice(listing->lo,
+                        quo_key_after_cursor(asked->partition, asked->after, listing->lo)),
+        .hi = quo_slice(listing->hi, quo_partition_end_key(asked->partition, listing->hi)),
         .count_max = QUO_LEAF_SCAN_MAX,
         .bytes_max = LEAF_BYTES_MAX,
         .value_max = QUO_LISTED_HEAD,
@@ -235,9 +236,9 @@ static void start(struct quo_listing *listing, const struct quo_msg_leaf *asked)
 /* Whether the trees tell that nothing is to be listed, so that nothing need be read. */
 static bool is_empty(const struct quo_server *server, const struct quo_msg_leaf *asked)
 {
-    return quo_trees_ready(server, asked->partition) &&
-           quo_trees_root(server, asked->partition, asked->replicas) == 0 &&
-           !quo_holes_in_partition(server, asked->partition);
+    return quo_trees_are_ready(server, asked->partition) &&
+           quo_trees_root_hash(server, asked->partition, asked->replicas) == 0 &&
+           !quo_holes_has_any_in_partition(server, asked->partition);
 }
 
 static bool is_proper(const struct quo_msg_leaf *asked)

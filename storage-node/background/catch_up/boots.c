@@ -40,12 +40,12 @@ static void learn_own_boot_from_peer(struct quo_server *server, struct quo_acqua
     if (quo_boots_has(&v->boots, boot))
         return;
     quo_boots_add(&v->boots, boot);
-    v->boot = quo_boots_renew(&v->boots, v->boot);
+    v->boot = quo_boots_increment_number(&v->boots, v->boot);
     v->unstored = true;
     v->is_stored = false;
     v->store_us = 0;
     if (!v->accepts_loss)
-        quo_voting_stop(server, QUO_LOSS_REMEMBERED);
+        quo_voting_stop_until_caught_up(server, QUO_LOSS_REMEMBERED);
 }
 
 static void on_boot_reply(struct quo_server *server, struct quo_question *question,
@@ -72,16 +72,16 @@ static void on_boot_reply(struct quo_server *server, struct quo_question *questi
     }
     /* [Y8] The peer may find out later that it has lost data too, so it is asked again and again.
      */
-    if (quo_voting_has_lost(server))
+    if (quo_voting_has_lost_data(server))
         peer->ask_us = QUO_MIN(peer->ask_us, now_us + AGAIN_US);
     if (peer->is_asked_lost && !peer->has_lost && (reply->flags & QUO_REPLY_LOST) != 0 &&
         !QUO_MUTANT(LOSS_UNSHARED)) {
         peer->has_lost = true;
-        quo_voting_count_losses(server);
+        quo_voting_record_replica_losses(server);
     }
     /* The peer runs an older release, which does not number its boots. */
     if (reply->status == QUO_MALFORMED && quo_boot_is_none(peer->boot))
-        quo_voting_remember(server, peer, QUO_BOOT_UNNUMBERED);
+        quo_voting_save_peer_boot(server, peer, QUO_BOOT_UNNUMBERED);
     update_voting_doubts(server);
 }
 
@@ -97,24 +97,24 @@ static void announce_boot_to_peer(struct quo_server *server, uint32_t index, uin
         .known_random = peer->knows.random,
     };
     const uint64_t id =
-        quo_ask_begin(server, &peer->question, QUO_MESH_BOOTS, on_boot_reply, UINT64_MAX);
+        quo_ask_begin_question(server, &peer->question, QUO_MESH_BOOTS, on_boot_reply, UINT64_MAX);
     const bool is_sent = quo_send_boot(server->mesh, index, id, &message) == QUO_OK;
-    peer->is_asked_lost = quo_voting_has_lost(server);
+    peer->is_asked_lost = quo_voting_has_lost_data(server);
     peer->ask_us = now_us + (is_sent ? ANSWER_US : AGAIN_US);
 }
 
-void quo_boots_on_up(struct quo_server *server, uint32_t index)
+void quo_boots_on_peer_up(struct quo_server *server, uint32_t index)
 {
     if (server->background->voting == NULL)
         return;
     server->background->voting->peers[index].up = true;
-    quo_ask_end(server, &server->background->voting->peers[index].question);
+    quo_ask_end_question(server, &server->background->voting->peers[index].question);
     server->background->voting->peers[index].ask_us = 0;
     update_voting_doubts(server);
 }
 
 /* The peer's earlier answer stays valid, so `heard` is kept. */
-void quo_boots_on_down(struct quo_server *server, uint32_t index)
+void quo_boots_on_peer_down(struct quo_server *server, uint32_t index)
 {
     if (server->background->voting == NULL)
         return;
@@ -153,7 +153,7 @@ static struct quo_acquaintance *find_peer(struct quo_voting *v, uint64_t replica
     return NULL;
 }
 
-void quo_boots_on_closed(struct quo_server *server, uint64_t conn)
+void quo_boots_on_connection_closed(struct quo_server *server, uint64_t conn)
 {
     struct quo_voting *v = server->background->voting;
     for (uint32_t i = 0; v != NULL && i < v->peer_count; i++)
@@ -168,7 +168,7 @@ static void send_boot_reply(struct quo_server *server, uint64_t conn, uint64_t i
         .peer = conn,
         .id = id,
         .status = status,
-        .flags = quo_voting_has_lost(server) ? QUO_REPLY_LOST : 0,
+        .flags = quo_voting_has_lost_data(server) ? QUO_REPLY_LOST : 0,
         .view = {.version = {boot.number, boot.random}},
     };
     if (until == NULL)
@@ -209,7 +209,7 @@ void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, stru
         return;
     }
     const bool is_new = !quo_boot_equal(from->boot, boot);
-    const bool is_other = is_new && !quo_boot_goes_on(from->boot, boot);
+    const bool is_other = is_new && !quo_boot_is_continued_by(from->boot, boot);
     if (from->conn != 0 && from->conn != conn && is_other) {
         refuse_duplicate_identity(server, from, conn, id);
         return;
@@ -219,7 +219,8 @@ void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, stru
         send_boot_reply(server, conn, id, QUO_NACK, from->boot, NULL);
         return;
     }
-    if ((is_new || from->unsure) && (group = quo_voting_remember(server, from, boot)) == NULL) {
+    if ((is_new || from->unsure) &&
+        (group = quo_voting_save_peer_boot(server, from, boot)) == NULL) {
         quo_reply_status(server, conn, id, QUO_DISK_FULL);
         return;
     }

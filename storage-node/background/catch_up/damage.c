@@ -5,8 +5,8 @@
 #include "quorate/collection.h"
 #include "storage-node/background/internal.h"
 
-bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
-                       const struct quo_namespace *ns)
+bool quo_holes_overlaps_namespace(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
+                                  const struct quo_namespace *ns)
 {
     uint8_t first[QUO_STORAGE_KEY_PREFIX], past[QUO_STORAGE_KEY_PREFIX];
     for (uint32_t collection = 0; collection < QUO_COLLECTIONS; collection++) {
@@ -30,22 +30,22 @@ static bool can_peers_heal_hole(const struct quo_server *server, const struct qu
     bool any = false;
     for (uint32_t i = 0; i < server->namespace_count; i++) {
         const struct quo_namespace *ns = server->namespaces[i];
-        if (!quo_holes_concern(partition, quo_lost_lo(lost), quo_lost_hi(lost), ns))
+        if (!quo_holes_overlaps_namespace(partition, quo_lost_lo(lost), quo_lost_hi(lost), ns))
             continue;
-        if (quo_heal_quorum(ns) == UINT8_MAX)
+        if (quo_heal_quorum_size(ns) == UINT8_MAX)
             return false;
         any = true;
     }
     return any;
 }
 
-bool quo_holes_hold_up_moves(const struct quo_server *server)
+bool quo_holes_has_healable(const struct quo_server *server)
 {
     for (const struct quo_lost *at = server->holes; at != NULL; at = at->next) {
         const uint32_t last = at->hi_len >= 2 ? quo_get_u16(at->hi) : UINT16_MAX;
         uint32_t i = at->lo_len >= 2 ? quo_get_u16(at->lo) : 0;
         for (; i <= last && i < server->partition_count; i++)
-            if (quo_entry_has(&server->partitions[i].entry, server->replica) &&
+            if (quo_entry_has_replica(&server->partitions[i].entry, server->replica) &&
                 can_peers_heal_hole(server, at, i))
                 return true;
     }
@@ -60,7 +60,7 @@ static void invalidate_trees_in_hole(struct quo_server *server, const struct quo
     uint32_t first = lost->lo_len >= 2 ? quo_get_u16(lost->lo) : 0;
     for (uint32_t i = first;
          server->background->trees != NULL && i <= last && i < server->partition_count; i++)
-        quo_trees_lose(server, i);
+        quo_trees_invalidate_on_failure(server, i);
 }
 
 /* Bounds that are longer than any storage key are shortened in a way that widens the hole. */
@@ -99,7 +99,7 @@ static void register_new_hole(struct quo_hole_watcher *watcher, uint64_t id,
     quo_count(&server->stats.holes, 1);
 }
 
-void quo_holes_watch(struct quo_server *server)
+void quo_holes_watch_store(struct quo_server *server)
 {
     struct quo_store *store = server->store;
     server->background->healing.watcher.on_hole = register_new_hole;
@@ -107,7 +107,7 @@ void quo_holes_watch(struct quo_server *server)
         store->ops->watch_holes(store, &server->background->healing.watcher);
 }
 
-void quo_holes_close(struct quo_server *server, struct quo_lost *lost)
+void quo_holes_close_healed(struct quo_server *server, struct quo_lost *lost)
 {
     QUO_CHAIN_REMOVE(server->holes, lost);
     bool is_whole = true;
@@ -118,7 +118,7 @@ void quo_holes_close(struct quo_server *server, struct quo_lost *lost)
         quo_count(&server->stats.holes_healed, 1);
     }
     if (server->background->trees != NULL)
-        quo_trees_want(server);
+        quo_trees_schedule_rebuild(server);
     free(lost);
 }
 
@@ -135,25 +135,25 @@ static void split_hole(struct quo_server *server, struct quo_lost *lost, struct 
     server->holes = rest;
 }
 
-void quo_holes_forget(struct quo_server *server, uint32_t partition)
+void quo_holes_forget_partition(struct quo_server *server, uint32_t partition)
 {
     uint8_t first[2], past[QUO_STORAGE_KEY_MAX + 1];
     quo_put_u16(first, (uint16_t)partition);
     const struct quo_slice lo = quo_slice(first, sizeof first);
-    const struct quo_slice hi = quo_slice(past, quo_partition_end(partition, past));
+    const struct quo_slice hi = quo_slice(past, quo_partition_end_key(partition, past));
     for (struct quo_lost *at = server->holes, *next; at != NULL; at = next) {
         next = at->next;
         if (quo_storage_key_compare(quo_lost_lo(at), hi) >= 0 ||
             quo_storage_key_compare(lo, quo_lost_hi(at)) >= 0)
             continue;
-        quo_heal_put_off(server, at);
+        quo_heal_postpone_hole(server, at);
         if (quo_storage_key_compare(hi, quo_lost_hi(at)) < 0)
             split_hole(server, at, hi);
         if (quo_storage_key_compare(quo_lost_lo(at), lo) < 0) {
             memcpy(at->hi, lo.data, lo.len);
             at->hi_len = lo.len;
         } else {
-            quo_holes_close(server, at);
+            quo_holes_close_healed(server, at);
         }
     }
 }

@@ -21,7 +21,7 @@ static void postpone_healing(struct quo_copy *copy)
     h->of = NULL;
 }
 
-void quo_heal_put_off(struct quo_server *server, const struct quo_lost *lost)
+void quo_heal_postpone_hole(struct quo_server *server, const struct quo_lost *lost)
 {
     if (server->background->healing.of == lost)
         postpone_healing(&server->background->healing.copy);
@@ -44,7 +44,7 @@ static bool have_enough_listed_keys(const struct quo_copy *copy, const struct qu
     uint8_t heard = 0;
     for (uint32_t i = 0; i < copy->side_count; i++)
         heard += copy->sides[i].keys != NULL && holds_namespace(copy, copy->sides[i].replica, ns);
-    return heard >= quo_heal_quorum(&held);
+    return heard >= quo_heal_quorum_size(&held);
 }
 
 /* The entry must be unchanged and not moving, or replicas that were not asked may hold the keys. */
@@ -55,7 +55,8 @@ static bool may_compare_key_lists(struct quo_copy *copy)
     for (uint32_t i = 0; i < server->namespace_count; i++) {
         const struct quo_namespace *ns = server->namespaces[i];
         if (holds_namespace(copy, server->replica, ns) &&
-            quo_holes_concern(copy->partition, quo_copy_lo(copy), quo_copy_hi(copy), ns) &&
+            quo_holes_overlaps_namespace(copy->partition, quo_copy_page_lo(copy),
+                                         quo_copy_page_hi(copy), ns) &&
             !have_enough_listed_keys(copy, ns))
             return false;
     }
@@ -71,8 +72,8 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
         key.len >= QUO_STORAGE_KEY_PREFIX
             ? quo_request_namespace(copy->server, quo_get_u32(key.data + 2))
             : NULL;
-    struct quo_heal_votes votes = {.sealed =
-                                       quo_server_sealed(copy->server, (uint16_t)copy->partition)};
+    struct quo_heal_votes votes = {
+        .sealed = quo_server_sealed_floor(copy->server, (uint16_t)copy->partition)};
     struct quo_listed listed;
     uint32_t peer = 0;
     uint8_t flags;
@@ -82,7 +83,8 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
         return;
     for (uint32_t i = 0; i < copy->side_count; i++) {
         const struct quo_copy_side *side = &copy->sides[i];
-        if (!holds_namespace(copy, side->replica, ns) || !quo_copy_holds(side, key, &listed) ||
+        if (!holds_namespace(copy, side->replica, ns) ||
+            !quo_copy_peer_has_key(side, key, &listed) ||
             quo_version_compare(listed.version, votes.newest) < 0)
             continue;
         const bool is_newer = !quo_version_equal(listed.version, votes.newest);
@@ -92,8 +94,9 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
     }
     const struct quo_namespace held =
         quo_namespace_resized(ns, quo_entry_count_holders(&copy->entry, ns));
-    const enum quo_heal what = quo_heal_judge(&held, &votes);
-    if (!quo_copy_note(copy, key, what, peer, what == QUO_HEAL_DROP ? votes.held : votes.newest))
+    const enum quo_heal what = quo_heal_choose_action(&held, &votes);
+    if (!quo_copy_queue_key(copy, key, what, peer,
+                            what == QUO_HEAL_DROP ? votes.held : votes.newest))
         h->incomplete = true;
 }
 
@@ -102,7 +105,7 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
 static void finish_healing_key(struct quo_copying *copying, bool is_done)
 {
     healing_state_of(copying->copy)->incomplete |= !is_done;
-    quo_copy_end_key(copying);
+    quo_copy_finish_key(copying);
 }
 
 static void on_healed_key_written(struct quo_server *server, struct quo_question *question,
@@ -123,8 +126,8 @@ static void write_healed_key(struct quo_copying *copying, struct quo_slice recor
 {
     struct quo_copy *copy = copying->copy;
     struct quo_data_request request =
-        quo_write_own(copy->server, quo_copy_ask(copying, on_healed_key_written), QUO_OP_HEAL,
-                      &copy->entry, quo_copy_key(copying));
+        quo_write_own(copy->server, quo_copy_begin_question(copying, on_healed_key_written),
+                      QUO_OP_HEAL, &copy->entry, quo_copying_storage_key(copying));
     request.version = version;
     request.record = record;
     if (quo_replica_kind_promises((enum quo_kind)request.kind))
@@ -157,11 +160,12 @@ static void start_healing_key(struct quo_copying *copying)
         write_healed_key(copying, quo_slice(NULL, 0), copying->key->version);
         break;
     case QUO_HEAL_TAKE:
-        if (!quo_copy_fetch(copying, on_peer_record_fetched))
+        if (!quo_copy_fetch_record(copying, on_peer_record_fetched))
             finish_healing_key(copying, false);
         break;
     case QUO_HEAL_SETTLE:
-        quo_mend_ask_proxy(copying->copy->server, quo_copy_ns(copying), quo_copy_user_key(copying));
+        quo_mend_send_to_proxy(copying->copy->server, quo_copying_ns(copying),
+                               quo_copying_user_key(copying));
         finish_healing_key(copying, false);
         break;
     }
@@ -183,7 +187,7 @@ static void shrink_hole_after_page(struct quo_copy *copy)
     quo_copy_stop(copy);
     h->of = NULL;
     if (quo_storage_key_compare(quo_lost_lo(lost), quo_lost_hi(lost)) >= 0)
-        quo_holes_close(h->server, lost);
+        quo_holes_close_healed(h->server, lost);
 }
 
 static const struct quo_copy_rules rules = {
@@ -202,11 +206,11 @@ static void start_healing_hole(struct quo_server *server, struct quo_lost *lost)
     const uint32_t partition = lost->lo_len >= 2 ? quo_get_u16(lost->lo) : 0;
     const struct quo_entry *entry =
         partition < server->partition_count ? &server->partitions[partition].entry : NULL;
-    const bool is_held = entry != NULL && quo_entry_has(entry, server->replica);
+    const bool is_held = entry != NULL && quo_entry_has_replica(entry, server->replica);
     h->of = lost;
     h->incomplete = false;
     h->copy.partition = partition;
-    quo_copy_begin(&h->copy, quo_lost_lo(lost), quo_lost_hi(lost));
+    quo_copy_begin_page(&h->copy, quo_lost_lo(lost), quo_lost_hi(lost));
     if (!is_held) {
         shrink_hole_after_page(&h->copy);
         return;
@@ -214,7 +218,7 @@ static void start_healing_hole(struct quo_server *server, struct quo_lost *lost)
     h->copy.entry = *entry;
     for (uint8_t i = 0; i < entry->n; i++)
         if (entry->replicas[i] != server->replica)
-            quo_copy_add_side(&h->copy, entry->replicas[i]);
+            quo_copy_add_peer(&h->copy, entry->replicas[i]);
 }
 
 /* Healing waits until the stale saved trees are deleted, because until then only the hole tells a
@@ -222,7 +226,7 @@ static void start_healing_hole(struct quo_server *server, struct quo_lost *lost)
 static bool may_heal_now(const struct quo_server *server)
 {
     return server->holes != NULL && server->background->exchanges != NULL &&
-           server->background->trees->saved.stale_for == 0 && !quo_tasks_rest(server);
+           server->background->trees->saved.stale_for == 0 && !quo_tasks_must_stop(server);
 }
 
 static uint64_t next_healing_us(const struct quo_server *server)
@@ -249,7 +253,7 @@ static void advance_healing(struct quo_server *server)
             start_healing_hole(server, at);
             break;
         }
-    quo_copy_go_on(&h->copy);
+    quo_copy_continue_page(&h->copy);
 }
 
 static bool has_no_read_running(const struct quo_server *server)
@@ -271,7 +275,7 @@ static enum quo_status init_healing(struct quo_server *server,
     h->copy.replicas = 1;
     h->after_us =
         (options->heal_after_ms != 0 ? options->heal_after_ms : QUO_HEAL_AFTER_MS) * UINT64_C(1000);
-    quo_holes_watch(server);
+    quo_holes_watch_store(server);
     return QUO_OK;
 }
 

@@ -33,21 +33,21 @@ struct quo_healing {
 /* damage.c */
 
 /* Whether the range [lo, hi) can contain a key of this namespace and partition. */
-bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
-                       const struct quo_namespace *ns);
+bool quo_holes_overlaps_namespace(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
+                                  const struct quo_namespace *ns);
 /* Whether this node has a hole that can be healed. Healing requires that the partition does not
  * move. */
-bool quo_holes_hold_up_moves(const struct quo_server *server);
+bool quo_holes_has_healable(const struct quo_server *server);
 /* Removes an emptied partition from all holes, because its lost keys no longer matter. */
-void quo_holes_forget(struct quo_server *server, uint32_t partition);
+void quo_holes_forget_partition(struct quo_server *server, uint32_t partition);
 /* Frees the hole, and has the store forget it when none of its parts is left. */
-void quo_holes_close(struct quo_server *server, struct quo_lost *lost);
-void quo_holes_watch(struct quo_server *server);
+void quo_holes_close_healed(struct quo_server *server, struct quo_lost *lost);
+void quo_holes_watch_store(struct quo_server *server);
 
 /* heal.c */
 
 extern const struct quo_node_task quo_heal_task;
 /* If this hole is being healed, stops and tries it again later. Otherwise does nothing. */
-void quo_heal_put_off(struct quo_server *server, const struct quo_lost *lost);
+void quo_heal_postpone_hole(struct quo_server *server, const struct quo_lost *lost);
 
 #endif

@@ -21,23 +21,24 @@ static bool is_held_not_moving(const struct quo_server *server, uint32_t partiti
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&
-           quo_entry_has(&ours->entry, server->replica) && quo_pairs_may(server, partition);
+           quo_entry_has_replica(&ours->entry, server->replica) && quo_pairs_may(server, partition);
 }
 
 /* During a move only the new replica fetches, and only once its leftovers are deleted [J1]. */
 static bool may_fetch_into_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    const bool fills = quo_arrivals_fill(server, partition) && ours->adopting == NULL &&
+    const bool fills = quo_arrivals_is_filling(server, partition) && ours->adopting == NULL &&
                        !quo_partition_has_leftovers(server, partition);
-    return (fills || is_held_not_moving(server, partition)) && quo_trees_ready(server, partition);
+    return (fills || is_held_not_moving(server, partition)) &&
+           quo_trees_are_ready(server, partition);
 }
 
 static bool is_reachable_voter(const struct quo_server *server, const struct quo_entry *entry,
                                uint64_t replica)
 {
     uint64_t up_us;
-    return quo_entry_votes(entry, replica) && quo_exchanges_is_up(server, replica, &up_us);
+    return quo_entry_is_voter(entry, replica) && quo_exchanges_is_up(server, replica, &up_us);
 }
 
 static bool can_fetch_partition(const struct quo_server *server, uint32_t partition)
@@ -59,7 +60,7 @@ static bool is_fetching_partition(const struct quo_missed *missed, uint32_t part
     return false;
 }
 
-bool quo_missed_is_due(const struct quo_server *server, uint32_t partition)
+bool quo_missed_is_fetch_pending(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_missed *missed = &server->background->missed;
     return is_fetching_partition(missed, partition) ||
@@ -67,13 +68,13 @@ bool quo_missed_is_due(const struct quo_server *server, uint32_t partition)
             can_fetch_partition(server, partition));
 }
 
-void quo_missed_want(struct quo_server *server, uint32_t partition)
+void quo_missed_schedule_fetch(struct quo_server *server, uint32_t partition)
 {
     server->background->missed.wanted[partition] = true;
-    quo_missed_wake(server);
+    quo_missed_recheck_partitions(server);
 }
 
-void quo_missed_wake(struct quo_server *server)
+void quo_missed_recheck_partitions(struct quo_server *server)
 {
     server->background->missed.next = 0;
 }
@@ -87,7 +88,7 @@ static bool is_new_replica(const struct quo_missed_lane *lane)
 
 static void end_record_fetch(struct quo_server *server, struct quo_missed_slot *slot)
 {
-    quo_ask_end(server, &slot->question);
+    quo_ask_end_question(server, &slot->question);
     slot->lane->slot_count--;
     slot->lane->slot_bytes -= slot->item.size;
     slot->lane = NULL;
@@ -136,8 +137,8 @@ static void on_fetched_record_written(struct quo_server *server, struct quo_ques
         quo_count(&server->stats.mends_pulled, 1);
     } else if (reply->status == QUO_NACK && blocked_by_horizon(server, slot, reply)) {
         quo_count(&server->stats.differences, 1);
-        if (quo_mend_await_proxy(server, question, on_proxy_settled_key, quo_get_u32(key.data + 2),
-                                 quo_user_key(key)))
+        if (quo_mend_send_to_proxy_and_await(server, question, on_proxy_settled_key,
+                                             quo_get_u32(key.data + 2), quo_user_key(key)))
             return;
     }
     end_record_fetch(server, slot);
@@ -146,8 +147,8 @@ static void on_fetched_record_written(struct quo_server *server, struct quo_ques
 static void write_fetched_record(struct quo_server *server, struct quo_missed_slot *slot,
                                  struct quo_slice record)
 {
-    const uint64_t id = quo_ask_begin(server, &slot->question, QUO_MESH_MISSED,
-                                      on_fetched_record_written, ANSWER_US);
+    const uint64_t id = quo_ask_begin_question(server, &slot->question, QUO_MESH_MISSED,
+                                               on_fetched_record_written, ANSWER_US);
     uint8_t flags;
     if (quo_record_peek(record, &slot->version, &flags) != QUO_OK ||
         !quo_write_copy(server, id, &slot->lane->entry, slot->item.key, record))
@@ -179,10 +180,11 @@ static void store_or_fetch_record(struct quo_server *server, struct quo_missed_l
     quo_exchanges_spend(server, item->key.len + item->size);
     if (item->record.len > 0)
         write_fetched_record(server, slot, item->record);
-    else if (!quo_copy_query(server, lane->peer,
-                             quo_ask_begin(server, &slot->question, QUO_MESH_MISSED,
-                                           on_peer_record_fetched, ANSWER_US),
-                             &lane->entry, item->key))
+    else if (!quo_copy_send_record_query(server, lane->peer,
+                                         quo_ask_begin_question(server, &slot->question,
+                                                                QUO_MESH_MISSED,
+                                                                on_peer_record_fetched, ANSWER_US),
+                                         &lane->entry, item->key))
         end_record_fetch(server, slot);
 }
 
@@ -193,7 +195,7 @@ static void discard_fetched_page(struct quo_server *server, struct quo_missed_la
     for (size_t i = 0; i < QUO_MISSED_WINDOW; i++)
         if (lane->slots[i].lane != NULL)
             end_record_fetch(server, &lane->slots[i]);
-    quo_ask_end(server, &lane->question);
+    quo_ask_end_question(server, &lane->question);
     free(lane->page);
     lane->page = NULL;
     lane->len = lane->at = 0;
@@ -203,7 +205,7 @@ static bool is_valid_page(const struct quo_missed_lane *lane, const struct quo_m
 {
     struct quo_missed_item item;
     size_t at = 0;
-    while (quo_missed_next(page->items, &at, &item))
+    while (quo_missed_decode_next_item(page->items, &at, &item))
         if (quo_get_u16(item.key.data) != lane->partition)
             return false;
     return page->status == QUO_OK && at == page->items.len &&
@@ -239,7 +241,7 @@ static struct quo_slice encode_leaf_hashes(const struct quo_server *server, uint
     uint8_t *at = out;
     for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
         uint64_t leaves[QUO_TREE_LEAVES] = {0};
-        quo_trees_leaves(server, partition, replicas, branch, leaves);
+        quo_trees_get_leaf_hashes(server, partition, replicas, branch, leaves);
         for (uint32_t i = 0; i < QUO_TREE_LEAVES; i++, at += 4)
             quo_put_u32(at, (uint32_t)leaves[i]);
     }
@@ -255,10 +257,10 @@ static void request_next_page(struct quo_server *server, struct quo_missed_lane 
     struct quo_msg_missed message = {
         .replica = server->replica,
         .partition = (uint16_t)lane->partition,
-        .entry = quo_entry_bytes(&lane->entry, entry),
+        .entry = quo_entry_encode_to_slice(&lane->entry, entry),
         .replicas = replicas,
         .has_forgotten = server->partitions[lane->partition].has_forgotten,
-        .root = quo_trees_root(server, lane->partition, replicas),
+        .root = quo_trees_root_hash(server, lane->partition, replicas),
         .after = quo_slice(lane->after, lane->after_len),
     };
     if (lane->differs)
@@ -270,10 +272,10 @@ static void request_next_page(struct quo_server *server, struct quo_missed_lane 
         message.after = quo_slice(start, sizeof start);
     }
     lane->more = false;
-    const uint64_t id =
-        quo_ask_begin(server, &lane->question, QUO_MESH_MISSED, on_page_received, ANSWER_US);
+    const uint64_t id = quo_ask_begin_question(server, &lane->question, QUO_MESH_MISSED,
+                                               on_page_received, ANSWER_US);
     if (!QUO_EXCHANGES_SEND(server, lane->peer, id, missed, &message))
-        quo_ask_end(server, &lane->question);
+        quo_ask_end_question(server, &lane->question);
 }
 
 /* Lanes */
@@ -284,7 +286,7 @@ static void end_partition_fetch(struct quo_server *server, struct quo_missed_lan
     lane->active = false;
     /* The partition was requested again while this lane ran, and was skipped then. */
     if (server->background->missed.wanted[lane->partition])
-        quo_missed_wake(server);
+        quo_missed_recheck_partitions(server);
     for (uint8_t i = 0; i < lane->entry.n; i++)
         if (lane->entry.replicas[i] != server->replica)
             quo_exchanges_hurry(server, lane->partition, lane->entry.replicas[i]);
@@ -315,7 +317,7 @@ static void switch_to_next_replica(struct quo_server *server, struct quo_missed_
     }
     /* A new replica that has been cut off starts again when it reaches an old one. */
     if (is_new_replica(lane) && can_fetch_partition(server, lane->partition))
-        quo_arrivals_filled(server, lane->partition);
+        quo_arrivals_mark_filled(server, lane->partition);
     end_partition_fetch(server, lane);
 }
 
@@ -344,13 +346,13 @@ static bool is_page_done(const struct quo_missed_lane *lane)
 static void advance_partition_fetch(struct quo_server *server, struct quo_missed_lane *lane)
 {
     struct quo_missed_item item;
-    if (quo_tasks_rest(server) || !may_fetch_into_partition(server, lane->partition) ||
+    if (quo_tasks_must_stop(server) || !may_fetch_into_partition(server, lane->partition) ||
         !quo_entry_equal(&server->partitions[lane->partition].entry, &lane->entry)) {
         end_partition_fetch(server, lane);
         return;
     }
     while (may_fetch_next_record(lane) && quo_exchanges_may_work(server) &&
-           quo_missed_next(quo_slice(lane->page, lane->len), &lane->at, &item))
+           quo_missed_decode_next_item(quo_slice(lane->page, lane->len), &lane->at, &item))
         store_or_fetch_record(server, lane, &item);
     if (!server->background->exchanges->peers[lane->peer].up || (is_page_done(lane) && !lane->more))
         switch_to_next_replica(server, lane);
@@ -364,7 +366,8 @@ static void advance_partition_fetch(struct quo_server *server, struct quo_missed
 /* Each lane queues comparisons when it ends, so the queue must have room for them. */
 static bool may_start_another_fetch(const struct quo_server *server)
 {
-    return server->background->missed.next < server->partition_count && !quo_tasks_rest(server) &&
+    return server->background->missed.next < server->partition_count &&
+           !quo_tasks_must_stop(server) &&
            server->background->exchanges->recheck_count + QUO_MISSED_LANES * QUO_REPLICAS_MAX <=
                QUO_RECHECKS_MAX;
 }
@@ -385,7 +388,7 @@ static void fetch_next_wanted_partition(struct quo_server *server, struct quo_mi
 }
 
 /* Partitions that have to catch up go first, because they are not compared until then. */
-void quo_missed_fill(struct quo_server *server, uint32_t partition)
+void quo_missed_try_start_filling(struct quo_server *server, uint32_t partition)
 {
     struct quo_missed *missed = &server->background->missed;
     size_t i = 0;
@@ -439,7 +442,7 @@ static enum quo_status init_missed_task(struct quo_server *server,
     if (options->mesh == NULL)
         return QUO_OK;
     missed->wanted = malloc(server->partition_count * sizeof *missed->wanted);
-    if (missed->wanted == NULL || !quo_recent_open(server))
+    if (missed->wanted == NULL || !quo_recent_keys_init(server))
         return QUO_NO_MEMORY;
     for (uint32_t i = 0; i < server->partition_count; i++)
         missed->wanted[i] = true;
@@ -471,14 +474,14 @@ static const struct quo_message_handler messages[] = {
 static void on_peer_connected(struct quo_server *server, uint32_t peer)
 {
     (void)peer;
-    quo_missed_wake(server);
+    quo_missed_recheck_partitions(server);
 }
 
 const struct quo_node_task quo_missed_task = {
     .messages = messages,
     .open = init_missed_task,
     .free = free_missed_task,
-    .on_disk = quo_recent_note,
+    .on_disk = quo_recent_keys_add_group,
     .turn = advance_all_fetches,
     .deadline = next_fetch_us,
     .idle = has_no_pending_answers,

@@ -64,7 +64,8 @@ struct quo_missed {
     bool *wanted;  /* by partition; NULL: there is no mesh */
     uint32_t next; /* Earlier partitions need no fetching, or cannot be fetched now. */
     struct quo_missed_lane lanes[QUO_MISSED_LANES];
-    uint64_t fill_us; /* When the partition that was last given to quo_missed_fill may begin. */
+    uint64_t fill_us; /* When the partition that was last given to quo_missed_try_start_filling may
+                         begin. */
 
     struct quo_missed_answer *answers; /* the answers that are being prepared */
     uint32_t answer_count;
@@ -78,16 +79,16 @@ struct quo_missed {
 
 extern const struct quo_node_task quo_missed_task;
 /* This node may have missed writes of the partition. */
-void quo_missed_want(struct quo_server *server, uint32_t partition);
+void quo_missed_schedule_fetch(struct quo_server *server, uint32_t partition);
 /* Starts fetching a partition in which this node is a new replica, if that is possible now. The
- * caller keeps trying until quo_arrivals_filled is called. */
-void quo_missed_fill(struct quo_server *server, uint32_t partition);
+ * caller keeps trying until quo_arrivals_mark_filled is called. */
+void quo_missed_try_start_filling(struct quo_server *server, uint32_t partition);
 /* Called when a replica has come up or hash trees are ready, which partitions may have waited
  * for. */
-void quo_missed_wake(struct quo_server *server);
+void quo_missed_recheck_partitions(struct quo_server *server);
 /* Whether the partition is being fetched, or soon will be. It is not compared meanwhile: each other
  * replica would send all that is missing, key by key. */
-bool quo_missed_is_due(const struct quo_server *server, uint32_t partition);
+bool quo_missed_is_fetch_pending(const struct quo_server *server, uint32_t partition);
 
 /* missed_answers.c */
 
@@ -98,14 +99,14 @@ void quo_missed_answers_free(struct quo_server *server);
 /* recent.c */
 
 /* Reads the item at *at and advances. Returns false at the end, or if the bytes are malformed. */
-bool quo_missed_next(struct quo_slice items, size_t *at, struct quo_missed_item *ret);
+bool quo_missed_decode_next_item(struct quo_slice items, size_t *at, struct quo_missed_item *ret);
 /* Returns how many bytes it has written. */
-size_t quo_missed_put(const struct quo_missed_item *item, uint8_t *out);
+size_t quo_missed_encode_item(const struct quo_missed_item *item, uint8_t *out);
 /* Returns false when out of memory. */
-bool quo_recent_open(struct quo_server *server);
+bool quo_recent_keys_init(struct quo_server *server);
 /* Remembers the keys that a group has written. Called once the group is on disk. */
-void quo_recent_note(struct quo_group *group);
+void quo_recent_keys_add_group(struct quo_group *group);
 /* Returns items without records, in which a key may repeat. They are valid until the next group. */
-struct quo_slice quo_recent_keys(const struct quo_server *server, uint32_t partition);
+struct quo_slice quo_recent_keys_of_partition(const struct quo_server *server, uint32_t partition);
 
 #endif

@@ -33,7 +33,7 @@ static enum quo_status check_partition_may_answer(struct quo_server *server, uin
                                                   const struct quo_entry *carried)
 {
     const enum quo_status status = quo_tree_answers_admit(server, partition, carried);
-    const bool is_sound = quo_trees_ready(server, partition) && !server->draining &&
+    const bool is_sound = quo_trees_are_ready(server, partition) && !server->draining &&
                           !server->partitions[partition].has_forgotten;
     return status == QUO_OK && !is_sound ? QUO_BUSY : status;
 }
@@ -47,7 +47,7 @@ static void diff_tree_leaves(const struct quo_server *server, const struct quo_m
     const uint8_t *theirs = asked->leaves.data;
     for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
         uint64_t ours[QUO_TREE_LEAVES] = {0};
-        quo_trees_leaves(server, asked->partition, asked->replicas, branch, ours);
+        quo_trees_get_leaf_hashes(server, asked->partition, asked->replicas, branch, ours);
         out[branch] = 0;
         for (uint32_t i = 0; i < QUO_TREE_LEAVES; i++, theirs += 4)
             out[branch] |= (uint64_t)(ours[i] != 0 && (uint32_t)ours[i] != quo_get_u32(theirs))
@@ -58,7 +58,7 @@ static void diff_tree_leaves(const struct quo_server *server, const struct quo_m
 static bool items_contain_key(struct quo_slice items, struct quo_slice key)
 {
     struct quo_missed_item item;
-    for (size_t at = 0; quo_missed_next(items, &at, &item);)
+    for (size_t at = 0; quo_missed_decode_next_item(items, &at, &item);)
         if (quo_slice_equal(item.key, key))
             return true;
     return false;
@@ -69,11 +69,11 @@ static bool list_recent_keys(const struct quo_server *server, const struct quo_m
                              const uint64_t leaves[QUO_TREE_BRANCHES],
                              uint8_t out[QUO_RECENT_PARTITION_BYTES], size_t *ret_len)
 {
-    const struct quo_slice recent = quo_recent_keys(server, asked->partition);
+    const struct quo_slice recent = quo_recent_keys_of_partition(server, asked->partition);
     uint64_t met[QUO_TREE_BRANCHES] = {0};
     struct quo_missed_item item;
     size_t len = 0;
-    for (size_t at = 0; quo_missed_next(recent, &at, &item);) {
+    for (size_t at = 0; quo_missed_decode_next_item(recent, &at, &item);) {
         const uint32_t leaf = quo_tree_leaf(item.key), branch = leaf / QUO_TREE_LEAVES;
         const uint64_t bit = UINT64_C(1) << leaf % QUO_TREE_LEAVES;
         if ((leaves[branch] & bit) == 0 ||
@@ -81,7 +81,7 @@ static bool list_recent_keys(const struct quo_server *server, const struct quo_m
             ((met[branch] & bit) != 0 && items_contain_key(quo_slice(out, len), item.key)))
             continue;
         met[branch] |= bit;
-        len += quo_missed_put(&item, out + len);
+        len += quo_missed_encode_item(&item, out + len);
     }
     *ret_len = len;
     return memcmp(met, leaves, sizeof met) == 0;
@@ -115,7 +115,7 @@ static void encode_missed_records(const struct quo_missed_answer *answer, uint8_
         struct quo_missed_item item = {.key = entry.key, .size = entry.value_len};
         if (entry.value.len == entry.value_len)
             item.record = entry.value;
-        len += quo_missed_put(&item, items + len);
+        len += quo_missed_encode_item(&item, items + len);
     }
     page->more = answer->range.more;
     page->items = quo_slice(items, len);
@@ -143,8 +143,8 @@ static void send_page_after_read(struct quo_load *load)
         (items = malloc(answer->range.len + 1)) != NULL) {
         page.status = QUO_OK;
         encode_missed_records(answer, items, &page);
-        quo_pace_spend(&server->background->exchanges->pace,
-                       page.items.len + answer->range.len / READ_SHARE);
+        quo_pace_spend_bytes(&server->background->exchanges->pace,
+                             page.items.len + answer->range.len / READ_SHARE);
     }
     quo_send_missing(server->transport, answer->peer, answer->id, &page);
     free(items);
@@ -157,8 +157,8 @@ static void start_page_read(struct quo_missed_answer *answer, struct quo_slice a
     struct quo_missed *missed = &server->background->missed;
     answer->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = send_page_after_read, .context = answer},
-        .lo = quo_slice(answer->lo, quo_key_after(answer->partition, after, answer->lo)),
-        .hi = quo_slice(answer->hi, quo_partition_end(answer->partition, answer->hi)),
+        .lo = quo_slice(answer->lo, quo_key_after_cursor(answer->partition, after, answer->lo)),
+        .hi = quo_slice(answer->hi, quo_partition_end_key(answer->partition, answer->hi)),
         .count_max = QUO_LEAF_SCAN_MAX,
         .bytes_max = READ_BYTES,
         .value_max = RECORD_BYTES,
@@ -229,7 +229,7 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
         quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried))
         answer.status = (uint8_t)check_partition_may_answer(server, asked.partition, &carried);
     if (answer.status == QUO_OK)
-        answer.more = asked.root != quo_trees_root(server, asked.partition, asked.replicas);
+        answer.more = asked.root != quo_trees_root_hash(server, asked.partition, asked.replicas);
     if (answer.more != 0 && asked.leaves.len > 0)
         answer_differing_leaves(server, peer, id, &asked);
     else

@@ -4,7 +4,7 @@
 
 #include "storage-node/background/internal.h"
 
-bool quo_missed_next(struct quo_slice items, size_t *at, struct quo_missed_item *ret)
+bool quo_missed_decode_next_item(struct quo_slice items, size_t *at, struct quo_missed_item *ret)
 {
     const size_t left = items.len - *at;
     if (left < QUO_MISSED_ITEM_OVERHEAD)
@@ -22,7 +22,7 @@ bool quo_missed_next(struct quo_slice items, size_t *at, struct quo_missed_item 
     return true;
 }
 
-size_t quo_missed_put(const struct quo_missed_item *item, uint8_t *out)
+size_t quo_missed_encode_item(const struct quo_missed_item *item, uint8_t *out)
 {
     const size_t head = QUO_MISSED_ITEM_OVERHEAD + item->key.len;
     quo_put_u16(out, (uint16_t)item->key.len);
@@ -32,7 +32,7 @@ size_t quo_missed_put(const struct quo_missed_item *item, uint8_t *out)
     return head + quo_slice_copy(out + head, item->record).len;
 }
 
-bool quo_recent_open(struct quo_server *server)
+bool quo_recent_keys_init(struct quo_server *server)
 {
     struct quo_missed *missed = &server->background->missed;
     missed->recent_room =
@@ -42,7 +42,7 @@ bool quo_recent_open(struct quo_server *server)
     return missed->recent != NULL && missed->recent_lens != NULL;
 }
 
-struct quo_slice quo_recent_keys(const struct quo_server *server, uint32_t partition)
+struct quo_slice quo_recent_keys_of_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_missed *missed = &server->background->missed;
     return quo_slice(missed->recent + (size_t)partition * missed->recent_room,
@@ -63,15 +63,16 @@ static void remember_written_key(struct quo_missed *missed, const struct quo_mis
         memcmp(keys + len - size + 2, item->key.data, item->key.len) == 0)
         return;
     if (len + size > room) {
-        while (len - at > room / 2 && quo_missed_next(quo_slice(keys, len), &at, &oldest))
+        while (len - at > room / 2 &&
+               quo_missed_decode_next_item(quo_slice(keys, len), &at, &oldest))
             continue;
         len -= at;
         memmove(keys, keys + at, len);
     }
-    missed->recent_lens[partition] = (uint32_t)(len + quo_missed_put(item, keys + len));
+    missed->recent_lens[partition] = (uint32_t)(len + quo_missed_encode_item(item, keys + len));
 }
 
-void quo_recent_note(struct quo_group *group)
+void quo_recent_keys_add_group(struct quo_group *group)
 {
     struct quo_missed *missed = &group->server->background->missed;
     if (missed->recent == NULL)

@@ -6,16 +6,16 @@
 #define LOOK_US (100u * MS)
 #define IDLE_US (1000u * MS) /* the pause after a check that could do nothing */
 
-bool quo_returning_is_due(const struct quo_server *server, uint32_t partition)
+bool quo_returning_is_ready_to_vote(const struct quo_server *server, uint32_t partition)
 {
     return server->partitions[partition].has_forgotten &&
            server->background->voting->returning[partition].is_due;
 }
 
-bool quo_returning_was_dropped(struct quo_server *server, uint32_t partition, uint64_t replica,
-                               struct quo_version version)
+bool quo_returning_has_peer_collected(struct quo_server *server, uint32_t partition,
+                                      uint64_t replica, struct quo_version version)
 {
-    const struct quo_told_floors told = quo_told_floors(server, partition, replica);
+    const struct quo_told_floors told = quo_told_floors_get(server, partition, replica);
     return server->partitions[partition].has_forgotten && told.has_sealed &&
            quo_version_compare(version, told.sealed) <= 0;
 }
@@ -33,7 +33,8 @@ static bool adopt_peer_floors(struct quo_server *server, uint32_t partition)
     for (uint8_t i = 0; i < entry->n; i++) {
         if (entry->replicas[i] == server->replica)
             continue;
-        const struct quo_told_floors told = quo_told_floors(server, partition, entry->replicas[i]);
+        const struct quo_told_floors told =
+            quo_told_floors_get(server, partition, entry->replicas[i]);
         theirs.gate = quo_version_max(theirs.gate, told.gate);
         theirs.sealed = quo_version_max(theirs.sealed, told.sealed);
         if (quo_version_compare(told.sealed, theirs.cleared) < 0)
@@ -44,7 +45,7 @@ static bool adopt_peer_floors(struct quo_server *server, uint32_t partition)
     return entry->n == 1 || quo_floors_catch_up(server, partition, &theirs);
 }
 
-void quo_returning_forget(struct quo_server *server, uint32_t partition)
+void quo_returning_resume_voting(struct quo_server *server, uint32_t partition)
 {
     struct quo_voting *v = server->background->voting;
     if (!server->partitions[partition].has_forgotten)
@@ -57,35 +58,36 @@ void quo_returning_forget(struct quo_server *server, uint32_t partition)
     if (v->count > 0)
         return;
     v->store_us = 0;
-    quo_changes_note_vote(server);
+    quo_changes_on_voting_changed(server);
 }
 
 /* Lets the partition vote again if it has caught up with all other replicas. */
 static void resume_voting_if_caught_up(struct quo_server *server, uint32_t partition)
 {
-    if (!quo_return_is_over(&server->background->voting->returning[partition].caught,
-                            &server->partitions[partition].entry, server->replica) ||
+    if (!quo_return_has_caught_up_with_all(&server->background->voting->returning[partition].caught,
+                                           &server->partitions[partition].entry, server->replica) ||
         !adopt_peer_floors(server, partition))
         return;
-    quo_returning_forget(server, partition);
+    quo_returning_resume_voting(server, partition);
 }
 
-void quo_returning_caught_up(struct quo_server *server, uint32_t partition,
-                             const struct quo_entry *entry, uint64_t replica, uint64_t began_us)
+void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partition,
+                                     const struct quo_entry *entry, uint64_t replica,
+                                     uint64_t began_us)
 {
     if (!server->partitions[partition].has_forgotten ||
         began_us < server->background->voting->since_us)
         return;
     struct quo_returning *r = &server->background->voting->returning[partition];
-    const struct quo_told_floors told = quo_told_floors(server, partition, replica);
+    const struct quo_told_floors told = quo_told_floors_get(server, partition, replica);
     if (entry->epoch != server->partitions[partition].entry.epoch || !told.has_sealed ||
         !told.has_gate)
         return;
-    quo_return_note(&r->caught, entry, replica);
+    quo_return_mark_caught_up_with(&r->caught, entry, replica);
     bool lacks = false;
     for (uint8_t i = 0; i < entry->n; i++)
         lacks |= entry->replicas[i] != server->replica &&
-                 quo_return_needs(&r->caught, entry, entry->replicas[i]);
+                 quo_return_must_catch_up_with(&r->caught, entry, entry->replicas[i]);
     r->is_due |= !lacks && entry->state != QUO_ENTRY_NORMAL;
     resume_voting_if_caught_up(server, partition);
 }
@@ -102,11 +104,11 @@ static bool request_needed_comparisons(struct quo_server *server, uint32_t parti
     for (uint8_t i = 0; i < entry->n; i++) {
         uint64_t replica = entry->replicas[i], up_us;
         if (!quo_pairs_share(server, partition, replica) ||
-            !quo_return_needs(caught, entry, replica) ||
+            !quo_return_must_catch_up_with(caught, entry, replica) ||
             !quo_exchanges_is_up(server, replica, &up_us))
             continue;
         any = true;
-        const struct quo_told_floors told = quo_told_floors(server, partition, replica);
+        const struct quo_told_floors told = quo_told_floors_get(server, partition, replica);
         if (told.has_sealed && told.has_gate)
             quo_exchanges_hurry(server, partition, replica);
         else
@@ -143,16 +145,17 @@ void quo_returning_end_turn(struct quo_server *server)
 uint64_t quo_returning_deadline(const struct quo_server *server)
 {
     const struct quo_voting *v = server->background->voting;
-    return v->count == 0 || quo_tasks_rest(server) ? UINT64_MAX : QUO_MAX(v->since_us, v->look_us);
+    return v->count == 0 || quo_tasks_must_stop(server) ? UINT64_MAX
+                                                        : QUO_MAX(v->since_us, v->look_us);
 }
 
-void quo_returning_show(const struct quo_server *server, struct quo_server_voting *ret)
+void quo_returning_get_status(const struct quo_server *server, struct quo_server_voting *ret)
 {
     const struct quo_voting *v = server->background->voting;
     uint64_t now_us = quo_mono_us(server->env), up_us;
     for (uint32_t i = 0; v->count > 0 && i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        if (!server->partitions[i].has_forgotten || !quo_entry_has(entry, server->replica))
+        if (!server->partitions[i].has_forgotten || !quo_entry_has_replica(entry, server->replica))
             continue;
         ret->partitions++;
         ret->loss = v->loss;

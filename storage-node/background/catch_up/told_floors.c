@@ -4,8 +4,8 @@
 
 #define ANSWER_US 5000000u
 
-struct quo_told_floors quo_told_floors(const struct quo_server *server, uint32_t partition,
-                                       uint64_t replica)
+struct quo_told_floors quo_told_floors_get(const struct quo_server *server, uint32_t partition,
+                                           uint64_t replica)
 {
     const struct quo_pair *pair = quo_pairs_find(server, partition, replica);
     const bool counts =
@@ -58,7 +58,7 @@ static void record_peer_floor(struct quo_server *server, struct quo_question *qu
     struct quo_msg_scanned scanned;
     if (ours->entry.epoch != asked->epoch)
         return;
-    struct quo_told_floors told = quo_told_floors(server, asked->partition, asked->replica);
+    struct quo_told_floors told = quo_told_floors_get(server, asked->partition, asked->replica);
     if (answer->type == QUO_MESSAGE_SCANNED &&
         quo_msg_scanned_decode(answer->body, &scanned) == QUO_OK) {
         told.has_sealed = true;
@@ -91,17 +91,17 @@ void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t
         .partition = (uint16_t)partition,
         .ns = server->namespaces[0]->id,
         .kind = (uint8_t)server->namespaces[0]->kind,
-        .entry = quo_entry_bytes(entry, carried),
+        .entry = quo_entry_encode_to_slice(entry, carried),
         .count_max = 1,
     };
     const struct quo_msg_query query = {
         .partition = scan.partition, .ns = scan.ns, .kind = scan.kind, .entry = scan.entry};
-    const uint64_t id =
-        quo_ask_begin(server, &asked->question, QUO_MESH_FLOORS, record_peer_floor, ANSWER_US);
+    const uint64_t id = quo_ask_begin_question(server, &asked->question, QUO_MESH_FLOORS,
+                                               record_peer_floor, ANSWER_US);
     asked->partition = partition;
     asked->epoch = entry->epoch;
     asked->replica = replica;
     if ((is_of_gate ? quo_send_query(server->mesh, peer, id, &query)
                     : quo_send_scan(server->mesh, peer, id, &scan)) != QUO_OK)
-        quo_ask_end(server, &asked->question);
+        quo_ask_end_question(server, &asked->question);
 }

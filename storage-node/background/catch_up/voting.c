@@ -18,8 +18,9 @@
 static bool has_peers_to_catch_up_from(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    return quo_entry_has(entry, server->replica) &&
-           !quo_return_is_over(&(struct quo_return){.epoch = 0}, entry, server->replica);
+    return quo_entry_has_replica(entry, server->replica) &&
+           !quo_return_has_caught_up_with_all(&(struct quo_return){.epoch = 0}, entry,
+                                              server->replica);
 }
 
 /* Reading */
@@ -114,8 +115,8 @@ static void on_commit_failed(struct quo_group *group)
         v->peers[i].unsure = true;
 }
 
-struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acquaintance *peer,
-                                      struct quo_boot boot)
+struct quo_group *quo_voting_save_peer_boot(struct quo_server *server,
+                                            struct quo_acquaintance *peer, struct quo_boot boot)
 {
     uint8_t key[PEER_KEY_LEN], value[QUO_BOOT_SIZE];
     struct quo_group *group = NULL;
@@ -141,7 +142,7 @@ static bool is_data_loss(enum quo_loss loss)
     return loss != QUO_LOSS_MAP && loss != QUO_LOSS_CLOCK;
 }
 
-bool quo_voting_has_lost(const struct quo_server *server)
+bool quo_voting_has_lost_data(const struct quo_server *server)
 {
     const struct quo_voting *v = server->background->voting;
     return v != NULL && v->count > 0 && is_data_loss(v->loss);
@@ -156,26 +157,26 @@ static bool has_replica_lost_data(const struct quo_server *server, uint64_t repl
     return replica == server->replica;
 }
 
-void quo_voting_count_losses(struct quo_server *server)
+void quo_voting_record_replica_losses(struct quo_server *server)
 {
     for (uint32_t p = 0; p < server->partition_count; p++) {
         const struct quo_entry *entry = &server->partitions[p].entry;
         uint8_t lost[QUO_REPLICAS_MAX + 1] = {0};
-        if (!quo_entry_has(entry, server->replica))
+        if (!quo_entry_has_replica(entry, server->replica))
             continue;
         for (uint8_t i = 0; i < entry->n; i++)
             lost[i + 1] = (uint8_t)(lost[i] + has_replica_lost_data(server, entry->replicas[i]));
-        quo_changes_note_losses(server, lost);
+        quo_changes_record_losses(server, lost);
     }
 }
 
-void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
+void quo_voting_stop_until_caught_up(struct quo_server *server, enum quo_loss loss)
 {
     struct quo_voting *v = server->background->voting;
-    const bool had_lost = quo_voting_has_lost(server);
+    const bool had_lost = quo_voting_has_lost_data(server);
     uint32_t stopped = 0;
-    quo_changes_note_vote(server);
-    quo_changes_interrupt(server, QUO_LINE_FORGOT);
+    quo_changes_on_voting_changed(server);
+    quo_changes_queue_gap_or_break(server, QUO_LINE_FORGOT);
     for (uint32_t i = 0; i < server->partition_count; i++) {
         if (server->partitions[i].has_forgotten || !has_peers_to_catch_up_from(server, i))
             continue;
@@ -185,12 +186,12 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
     v->count += stopped;
     if (!had_lost && (is_data_loss(loss) || stopped > 0))
         v->loss = loss;
-    if (!had_lost && quo_voting_has_lost(server)) {
+    if (!had_lost && quo_voting_has_lost_data(server)) {
         for (uint32_t i = 0; i < v->peer_count; i++) {
             v->peers[i].has_lost = false;
             v->peers[i].ask_us = 0;
         }
-        quo_voting_count_losses(server);
+        quo_voting_record_replica_losses(server);
     }
     if (stopped == 0)
         return;
@@ -221,7 +222,7 @@ static void start_boot_and_check_loss(struct quo_server *server,
 {
     struct quo_voting *v = server->background->voting;
     const bool has_epochs = !server->fresh, has_served = has_epochs || v->boots.count > 0;
-    enum quo_loss loss = quo_boots_judge(options->mark, &v->boots, has_epochs);
+    enum quo_loss loss = quo_boots_detect_loss(options->mark, &v->boots, has_epochs);
     uint64_t now_us = quo_mono_us(server->env);
     if (has_epochs && v->boots.count == 0)
         quo_boots_add(&v->boots, QUO_BOOT_UNNUMBERED);
@@ -233,7 +234,7 @@ static void start_boot_and_check_loss(struct quo_server *server,
     v->wait_us = (options->forgotten_ms != 0 ? options->forgotten_ms : QUO_FORGOTTEN_MS) * MS;
     v->since_us = now_us + v->wait_us;
     v->accepts_loss = options->accepts_loss;
-    const bool is_far = quo_horizon_is_far(server);
+    const bool is_far = quo_horizon_is_too_far_ahead(server);
     if (is_far)
         v->clock_us = v->since_us;
     if (v->accepts_loss) {
@@ -244,13 +245,13 @@ static void start_boot_and_check_loss(struct quo_server *server,
                 server->partitions[i].horizon = 0;
         }
     } else if (loss != QUO_LOSS_NONE) {
-        quo_voting_stop(server, loss);
+        quo_voting_stop_until_caught_up(server, loss);
     } else if (has_served) {
         v->sure_us = now_us + QUO_BOOT_ASK_MS * MS;
         server->doubts.asks = true;
     }
     if (server->took_replicas && !v->accepts_loss)
-        quo_voting_stop(server, QUO_LOSS_MAP);
+        quo_voting_stop_until_caught_up(server, QUO_LOSS_MAP);
 }
 
 /* Adds the map's new nodes. */
@@ -260,7 +261,7 @@ static void add_peers_from_map(struct quo_server *server, const struct quo_map *
     for (uint32_t i = 0; v != NULL && i < map->node_count; i++) {
         if (v->peers[i].replica == map->nodes[i].replica)
             continue;
-        quo_ask_end(server, &v->peers[i].question);
+        quo_ask_end_question(server, &v->peers[i].question);
         v->peers[i] = (struct quo_acquaintance){.replica = map->nodes[i].replica};
         v->peer_count = map->node_count;
     }
@@ -286,11 +287,11 @@ static enum quo_status load_voting_state(struct quo_server *server,
         return QUO_NO_MEMORY;
     add_peers_from_map(server, options->map);
     struct voting_load opening = {.server = server, .status = QUO_OK};
-    enum quo_status status = quo_tasks_read(server, BOOTS, load_own_boots, &opening);
+    enum quo_status status = quo_tasks_scan_meta_prefix(server, BOOTS, load_own_boots, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
-        status = quo_tasks_read(server, RETURNS, load_nonvoting_partitions, &opening);
+        status = quo_tasks_scan_meta_prefix(server, RETURNS, load_nonvoting_partitions, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
-        status = quo_tasks_read(server, PEER, load_peer_boot, &opening);
+        status = quo_tasks_scan_meta_prefix(server, PEER, load_peer_boot, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status == QUO_OK)
@@ -325,7 +326,7 @@ static void renew_boot_number(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
     v->renew_us = now_us + QUO_BOOT_RENEW_MS * MS;
-    v->boot = quo_boots_renew(&v->boots, v->boot);
+    v->boot = quo_boots_increment_number(&v->boots, v->boot);
     v->unstored = true;
     v->is_stored = false;
     for (uint32_t i = 0; i < v->peer_count; i++)
@@ -341,7 +342,7 @@ static void collapse_earlier_boots(struct quo_server *server)
     if (v->began == 0 || !v->all_heard || v->count > 0)
         return;
     if (v->began > 1) {
-        quo_boots_settle(&v->boots, v->began - 1);
+        quo_boots_mark_seen_up_to(&v->boots, v->began - 1);
         v->unstored = true;
     }
     v->began = 0;
@@ -357,13 +358,13 @@ static void stop_voting_if_horizon_far(struct quo_server *server, uint64_t now_u
     if (v->clock_us == 0 || now_us < v->clock_us || server->draining)
         return;
     v->clock_us = 0;
-    if (quo_horizon_is_far(server))
-        quo_voting_stop(server, QUO_LOSS_CLOCK);
+    if (quo_horizon_is_too_far_ahead(server))
+        quo_voting_stop_until_caught_up(server, QUO_LOSS_CLOCK);
 }
 
 static uint64_t next_boot_renewal_us(const struct quo_server *server)
 {
-    return quo_tasks_rest(server) ? UINT64_MAX : server->background->voting->renew_us;
+    return quo_tasks_must_stop(server) ? UINT64_MAX : server->background->voting->renew_us;
 }
 
 static uint64_t next_state_save_us(const struct quo_server *server)
@@ -425,20 +426,20 @@ const struct quo_node_task quo_voting_task = {
     .lost = on_commit_failed,
     .turn = run_due_voting_work,
     .deadline = next_voting_work_us,
-    .closed = quo_boots_on_closed,
-    .on_up = quo_boots_on_up,
-    .on_down = quo_boots_on_down,
+    .closed = quo_boots_on_connection_closed,
+    .on_up = quo_boots_on_peer_up,
+    .on_down = quo_boots_on_peer_down,
 };
 
 /* Reporting */
 
-bool quo_server_votes(const struct quo_server *server, uint16_t partition)
+bool quo_server_is_voting_in(const struct quo_server *server, uint16_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return !ours->has_forgotten && !quo_partition_has_leftovers(server, partition);
 }
 
-void quo_server_voting(const struct quo_server *server, struct quo_server_voting *ret)
+void quo_server_get_voting_status(const struct quo_server *server, struct quo_server_voting *ret)
 {
     const struct quo_voting *v = server->background->voting;
     *ret = (struct quo_server_voting){.loss = QUO_LOSS_NONE};
@@ -452,5 +453,5 @@ void quo_server_voting(const struct quo_server *server, struct quo_server_voting
         if (v->peers[i].met_twin &&
             quo_mono_us(server->env) - v->peers[i].met_twin_us >= QUO_TWIN_PROVEN_US)
             ret->met_twin = v->peers[i].replica;
-    quo_returning_show(server, ret);
+    quo_returning_get_status(server, ret);
 }

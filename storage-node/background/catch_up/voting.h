@@ -88,47 +88,48 @@ struct quo_voting {
 
 extern const struct quo_node_task quo_voting_task;
 /* Called when the store may have forgotten data. No partition votes until it has caught up. */
-void quo_voting_stop(struct quo_server *server, enum quo_loss loss);
+void quo_voting_stop_until_caught_up(struct quo_server *server, enum quo_loss loss);
 /* Returns whether some partition is catching up because the store went back in time. */
-bool quo_voting_has_lost(const struct quo_server *server);
+bool quo_voting_has_lost_data(const struct quo_server *server);
 /* Tells the list of changes how many replicas have lost data together with this one [Y8]. */
-void quo_voting_count_losses(struct quo_server *server);
+void quo_voting_record_replica_losses(struct quo_server *server);
 /* Stores the boot that a peer has announced. Returns the group that writes it to disk, or NULL if
  * it cannot be written now. */
-struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acquaintance *peer,
-                                      struct quo_boot boot);
+struct quo_group *quo_voting_save_peer_boot(struct quo_server *server,
+                                            struct quo_acquaintance *peer, struct quo_boot boot);
 
 /* boots.c. The event handlers do nothing if the node does not number its boots. */
 
 quo_message_fn quo_handle_boot;
-void quo_boots_on_up(struct quo_server *server, uint32_t peer);
-void quo_boots_on_down(struct quo_server *server, uint32_t peer);
+void quo_boots_on_peer_up(struct quo_server *server, uint32_t peer);
+void quo_boots_on_peer_down(struct quo_server *server, uint32_t peer);
 /* Called when an incoming connection has closed. */
-void quo_boots_on_closed(struct quo_server *server, uint64_t conn);
+void quo_boots_on_connection_closed(struct quo_server *server, uint64_t conn);
 void quo_boots_end_turn(struct quo_server *server);
 uint64_t quo_boots_deadline(const struct quo_server *server);
 
 /* returning.c */
 
 /* Whether a partition has caught up, and would vote if it were not moving. */
-bool quo_returning_is_due(const struct quo_server *server, uint32_t partition);
+bool quo_returning_is_ready_to_vote(const struct quo_server *server, uint32_t partition);
 /* Notes that a comparison has fetched everything that the replica had at `began_us`. */
-void quo_returning_caught_up(struct quo_server *server, uint32_t partition,
-                             const struct quo_entry *entry, uint64_t replica, uint64_t began_us);
+void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partition,
+                                     const struct quo_entry *entry, uint64_t replica,
+                                     uint64_t began_us);
 /* Whether the replica lacks a record of this version because it has collected the key's delete. */
-bool quo_returning_was_dropped(struct quo_server *server, uint32_t partition, uint64_t replica,
-                               struct quo_version version);
+bool quo_returning_has_peer_collected(struct quo_server *server, uint32_t partition,
+                                      uint64_t replica, struct quo_version version);
 /* Lets a partition vote again, because it has caught up or was emptied. */
-void quo_returning_forget(struct quo_server *server, uint32_t partition);
+void quo_returning_resume_voting(struct quo_server *server, uint32_t partition);
 void quo_returning_end_turn(struct quo_server *server);
 uint64_t quo_returning_deadline(const struct quo_server *server);
-void quo_returning_show(const struct quo_server *server, struct quo_server_voting *ret);
+void quo_returning_get_status(const struct quo_server *server, struct quo_server_voting *ret);
 
 /* told_floors.c */
 
 /* Returns the floors that the replica has reported under the current entry, or all zeros. */
-struct quo_told_floors quo_told_floors(const struct quo_server *server, uint32_t partition,
-                                       uint64_t replica);
+struct quo_told_floors quo_told_floors_get(const struct quo_server *server, uint32_t partition,
+                                           uint64_t replica);
 /* Asks the replica for its gate, or for what it has sealed, unless it is being asked. */
 void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t replica,
                          bool is_of_gate);

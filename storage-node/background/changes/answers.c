@@ -27,7 +27,7 @@ struct quo_changes_read {
 
 static size_t encode_line(uint8_t *out, struct quo_line_cursor cursor, const struct quo_line *line)
 {
-    quo_line_cursor_put(out, cursor);
+    quo_line_cursor_encode(out, cursor);
     return QUO_CURSOR_SIZE + quo_line_encode(line, out + QUO_CURSOR_SIZE);
 }
 
@@ -150,16 +150,17 @@ static void on_oldest_entry_read(struct quo_load *load)
     free_list_read(read);
 }
 
-void quo_changes_look_back(struct quo_server *server)
+void quo_changes_read_oldest_entry(struct quo_server *server)
 {
-    struct quo_changes_read *read = quo_tasks_rest(server) ? NULL : allocate_list_read(server, 0);
+    struct quo_changes_read *read =
+        quo_tasks_must_stop(server) ? NULL : allocate_list_read(server, 0);
     if (read == NULL)
         return;
     server->background->changes.look_us = quo_mono_us(server->env) + LOOK_EVERY_US;
     start_list_read(read, 1, on_oldest_entry_read);
 }
 
-uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
+uint64_t quo_server_oldest_change_age_ms(const struct quo_server *server)
 {
     const uint64_t oldest_ms = server->background->changes.oldest_ms;
     return oldest_ms != 0 ? QUO_MAX(quo_wall_ms(server->env), oldest_ms) - oldest_ms : 0;
@@ -171,7 +172,7 @@ uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
 static bool has_quorum_lost_data(const struct quo_server *server, uint32_t ns_id, uint64_t losses)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
-    return losses != 0 && ns != NULL && quo_line_count_lost(losses, ns->n) >= ns->ws;
+    return losses != 0 && ns != NULL && quo_line_count_lost_replicas(losses, ns->n) >= ns->ws;
 }
 
 /* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
@@ -182,7 +183,7 @@ static enum quo_status collect_entry_lines(struct quo_changes_read *read, struct
     struct quo_line line;
     if (cursor.number > read->at.number && !QUO_MUTANT(TRIM_UNNOTICED))
         return QUO_TOO_OLD;
-    for (size_t at = QUO_CHANGES_ENTRY_HEAD; quo_line_next(entry, &at, &line);) {
+    for (size_t at = QUO_CHANGES_ENTRY_HEAD; quo_line_decode_next(entry, &at, &line);) {
         if (++cursor.number <= read->at.number)
             continue;
         if (cursor.number > read->end || asked->count_max == 0 ||
@@ -193,7 +194,7 @@ static enum quo_status collect_entry_lines(struct quo_changes_read *read, struct
              has_quorum_lost_data(read->server, asked->ns, line.version.hlc)))
             return QUO_TOO_OLD;
         read->at = cursor;
-        if (!quo_changes_cover(asked->ns, asked->prefix, line.ns, line.key) ||
+        if (!quo_changes_is_record_followed(asked->ns, asked->prefix, line.ns, line.key) ||
             (QUO_MUTANT(POSITION_IS_TIME) &&
              quo_version_ms(line.version) + 100 < asked->complete_ms))
             continue;
@@ -229,7 +230,7 @@ static void reply_with_read_lines(struct quo_changes_read *read)
     const bool more = read->at.number < read->end;
     if (status == QUO_TOO_OLD || (status == QUO_MORE && more && !read->range.more)) {
         QUO_PROBE(POSITION_TOO_OLD);
-        quo_list_refuse(read->server, read->peer, read->id, QUO_TOO_OLD);
+        quo_list_refuse_request(read->server, read->peer, read->id, QUO_TOO_OLD);
         return;
     }
     read->len += encode_line(read->out + read->len, read->at, &(struct quo_line){0});
@@ -245,7 +246,7 @@ static void on_list_entries_read(struct quo_load *load)
     if (load->status == QUO_OK)
         read->out = malloc(ANSWER_MAX);
     if (read->out == NULL) {
-        quo_list_refuse(read->server, read->peer, read->id, QUO_BUSY);
+        quo_list_refuse_request(read->server, read->peer, read->id, QUO_BUSY);
     } else if (classify_cursor(read) == CURSOR_VALID && read->at.number <= read->end) {
         reply_with_read_lines(read);
     } else {
@@ -285,7 +286,7 @@ static void answer_from_cursor(struct quo_server *server, uint64_t peer, uint64_
     }
     struct quo_changes_read *read = allocate_list_read(server, asked->prefix.len);
     if (read == NULL) {
-        quo_list_refuse(server, peer, id, QUO_BUSY);
+        quo_list_refuse_request(server, peer, id, QUO_BUSY);
         return;
     }
     read->peer = peer;
@@ -309,10 +310,10 @@ static bool check_replicas_equal_since(struct quo_server *server, uint32_t parti
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
     const uint8_t count =
-        quo_entry_votes(entry, server->replica) ? quo_entry_members(entry, members) : 0;
+        quo_entry_is_voter(entry, server->replica) ? quo_entry_list_members(entry, members) : 0;
     bool is_equal = true;
     for (uint8_t i = 0; i < count; i++) {
-        if (members[i] == server->replica || !quo_entry_votes(entry, members[i]))
+        if (members[i] == server->replica || !quo_entry_is_voter(entry, members[i]))
             continue;
         if (server->background->exchanges == NULL)
             return false;
@@ -342,7 +343,7 @@ static bool check_replicated_up_to(struct quo_server *server, uint64_t line)
         open += !check_replicas_equal_since(server, i, changes->check_us);
         changes->check_partition += open == 0;
     }
-    if (open == 0 && !quo_intents_any_before(server, changes->check_us))
+    if (open == 0 && !quo_intents_has_any_before(server, changes->check_us))
         changes->settled = changes->checked;
     return line <= changes->settled;
 }
@@ -358,16 +359,16 @@ static const uint8_t *find_own_cursor(const struct quo_server *server, struct qu
     return NULL;
 }
 
-static void answer_by_mode(struct quo_server *server, uint64_t peer, uint64_t id,
-                           const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
-                           uint64_t end)
+static void answer_changes_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                   const struct quo_msg_changes *asked,
+                                   struct quo_line_cursor cursor, uint64_t end)
 {
     const struct quo_changes *changes = &server->background->changes;
     const struct quo_line_cursor at = asked->mode == QUO_CHANGES_SETTLE ? cursor : changes->stored;
     if (changes->entry == NULL)
-        quo_list_refuse(server, peer, id, QUO_CHANGES_OFF);
+        quo_list_refuse_request(server, peer, id, QUO_CHANGES_OFF);
     else if ((changes->due | changes->committing) != 0)
-        quo_list_refuse(server, peer, id, QUO_BUSY);
+        quo_list_refuse_request(server, peer, id, QUO_BUSY);
     else if (asked->mode == QUO_CHANGES_FOLLOW)
         answer_from_cursor(server, peer, id, asked, cursor, end);
     else
@@ -382,7 +383,7 @@ static bool cursor_predates_loss(const struct quo_server *server,
                                  const struct quo_msg_changes *asked, struct quo_line_cursor cursor)
 {
     const struct quo_changes *changes = &server->background->changes;
-    return cursor.number != 0 && cursor.boot != changes->boot && quo_voting_has_lost(server) &&
+    return cursor.number != 0 && cursor.boot != changes->boot && quo_voting_has_lost_data(server) &&
            has_quorum_lost_data(server, asked->ns, changes->losses);
 }
 
@@ -396,16 +397,16 @@ void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
     quo_count(&server->stats.changes, 1);
     if (own == NULL || asked.count_max == 0 || asked.mode < QUO_CHANGES_FOLLOW ||
         asked.mode > QUO_CHANGES_SETTLE) {
-        quo_list_refuse(server, peer, id, QUO_MALFORMED);
+        quo_list_refuse_request(server, peer, id, QUO_MALFORMED);
         return;
     }
     struct quo_snapshot *snapshot = quo_snapshot_acquire(server, asked.snapshot);
     if (snapshot == NULL && !quo_version_is_none(asked.snapshot))
-        quo_list_refuse(server, peer, id, QUO_GONE);
-    else if (cursor_predates_loss(server, &asked, quo_line_cursor_get(own + 8)))
-        quo_list_refuse(server, peer, id, QUO_TOO_OLD);
-    else if (quo_list_admit(server, peer, id, &asked, quo_get_u64(own), snapshot))
-        answer_by_mode(server, peer, id, &asked, quo_line_cursor_get(own + 8),
-                       snapshot != NULL ? snapshot->last_line : server->last_line);
+        quo_list_refuse_request(server, peer, id, QUO_GONE);
+    else if (cursor_predates_loss(server, &asked, quo_line_cursor_decode(own + 8)))
+        quo_list_refuse_request(server, peer, id, QUO_TOO_OLD);
+    else if (quo_list_admit_changes_request(server, peer, id, &asked, quo_get_u64(own), snapshot))
+        answer_changes_request(server, peer, id, &asked, quo_line_cursor_decode(own + 8),
+                               snapshot != NULL ? snapshot->last_line : server->last_line);
     quo_snapshot_release(server, snapshot);
 }

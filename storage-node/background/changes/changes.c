@@ -22,33 +22,33 @@ static void publish_last_line_number(struct quo_server *server)
     server->last_line = changes->stored.number + (changes->due != 0);
 }
 
-void quo_changes_interrupt(struct quo_server *server, enum quo_line_flag flag)
+void quo_changes_queue_gap_or_break(struct quo_server *server, enum quo_line_flag flag)
 {
     server->background->changes.due |= (uint8_t)flag;
     server->background->changes.must_note = true;
     publish_last_line_number(server);
 }
 
-void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1])
+void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1])
 {
     _Static_assert(QUO_REPLICAS_MAX < 8, "each number of replicas has a byte");
     struct quo_changes *changes = &server->background->changes;
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
-        const uint8_t known = quo_line_count_lost(changes->losses, n);
+        const uint8_t known = quo_line_count_lost_replicas(changes->losses, n);
         if (lost[n] <= known)
             continue;
         changes->losses += (uint64_t)(lost[n] - known) << 8 * n;
-        quo_changes_interrupt(server, QUO_LINE_FORGOT);
+        quo_changes_queue_gap_or_break(server, QUO_LINE_FORGOT);
     }
 }
 
-void quo_changes_note_vote(struct quo_server *server)
+void quo_changes_on_voting_changed(struct quo_server *server)
 {
     struct quo_changes *changes = &server->background->changes;
     changes->forgot_ms = quo_wall_ms(server->env);
     changes->must_note = true;
     /* An earlier loss is in the list, and must not end the positions that came after it. */
-    if ((changes->due | changes->committing) == 0 && !quo_voting_has_lost(server))
+    if ((changes->due | changes->committing) == 0 && !quo_voting_has_lost_data(server))
         changes->losses = 0;
 }
 
@@ -174,7 +174,7 @@ static void on_group_stored(struct quo_group *group)
     changes->committing = 0;
     publish_last_line_number(group->server);
     if (group->started_us >= changes->look_us)
-        quo_changes_look_back(group->server);
+        quo_changes_read_oldest_entry(group->server);
 }
 
 static void revert_failed_commit(struct quo_group *group)
@@ -192,7 +192,7 @@ static void start_commit_for_gap(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
     if (changes->due == 0 || changes->entry == NULL || server->groups != NULL ||
-        quo_tasks_rest(server) || quo_request_may_write(server, 0) != QUO_OK)
+        quo_tasks_must_stop(server) || quo_request_may_write(server, 0) != QUO_OK)
         return;
     struct quo_group *group = quo_group_gather(server, 0);
     if (group != NULL)
@@ -206,17 +206,17 @@ static void add_gap_if_joining(struct quo_group *group, uint32_t partition,
 {
     (void)partition;
     const uint64_t self = group->server->replica;
-    if (quo_replica_arrives(previous, next, self) ||
-        (quo_entry_gains(next, self) && !quo_entry_gains(previous, self)))
-        quo_changes_interrupt(group->server, QUO_LINE_JOINED);
+    if (quo_replica_must_start_empty(previous, next, self) ||
+        (quo_entry_is_growth_replica(next, self) && !quo_entry_is_growth_replica(previous, self)))
+        quo_changes_queue_gap_or_break(group->server, QUO_LINE_JOINED);
 }
 
 static void add_gap_if_joining_at_start(struct quo_group *group, uint32_t partition)
 {
     const struct quo_partition *ours = &group->server->partitions[partition];
     if (group->server->fresh || ours->has_leftovers ||
-        quo_entry_gains(&ours->entry, group->server->replica))
-        quo_changes_interrupt(group->server, QUO_LINE_JOINED);
+        quo_entry_is_growth_replica(&ours->entry, group->server->replica))
+        quo_changes_queue_gap_or_break(group->server, QUO_LINE_JOINED);
 }
 
 static void add_break_if_plan_lossy(struct quo_server *server, const struct quo_map_plan *plan)
@@ -224,7 +224,7 @@ static void add_break_if_plan_lossy(struct quo_server *server, const struct quo_
     if (!plan->accept_loss || plan->id == server->background->changes.lossy_plan)
         return;
     server->background->changes.lossy_plan = plan->id;
-    quo_changes_interrupt(server, QUO_LINE_BREAK);
+    quo_changes_queue_gap_or_break(server, QUO_LINE_BREAK);
 }
 
 static void on_new_map(struct quo_server *server, const struct quo_map_change *change)
@@ -304,11 +304,11 @@ static enum quo_status open_change_list(struct quo_server *server,
     changes->boot = (uint32_t)quo_random(server->env);
     changes->must_note = true;
     /* If META cannot be read, the list gets a break. */
-    (void)quo_tasks_read(server, NOTE, load_list_checkpoint, &note);
-    (void)quo_tasks_read(server, FORGOT, load_loss_time, changes);
+    (void)quo_tasks_scan_meta_prefix(server, NOTE, load_list_checkpoint, &note);
+    (void)quo_tasks_scan_meta_prefix(server, FORGOT, load_loss_time, changes);
     if (!find_last_stored_line(server, note.line) || !was_list_kept_last_boot(server, &note) ||
         options->accepts_loss)
-        quo_changes_interrupt(server, QUO_LINE_BREAK);
+        quo_changes_queue_gap_or_break(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;
     add_break_if_plan_lossy(server, &options->map->plan);
     publish_last_line_number(server);

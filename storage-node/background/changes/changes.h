@@ -25,8 +25,8 @@ struct quo_changes {
     uint64_t noted;                /* The line that META names. */
     bool must_note;                /* META has to be written with the next group. */
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
-    uint64_t losses;               /* The next FORGOT says this, for quo_line_count_lost. */
-    uint64_t forgot_ms;            /* When the node last lost its vote or got it back [Y9]. */
+    uint64_t losses;    /* The next FORGOT says this, for quo_line_count_lost_replicas. */
+    uint64_t forgot_ms; /* When the node last lost its vote or got it back [Y9]. */
 
     struct quo_changes_read *reads;
     uint32_t read_count;
@@ -43,18 +43,18 @@ struct quo_changes {
 
 extern const struct quo_node_task quo_changes_task;
 /* Has the next group write a gap or a break [Y6]. It may be called before the task is opened. */
-void quo_changes_interrupt(struct quo_server *server, enum quo_line_flag flag);
+void quo_changes_queue_gap_or_break(struct quo_server *server, enum quo_line_flag flag);
 /* Notes that `lost[n]` of a partition's first n replicas have lost data at the same time, and
  * writes a gap if that is more than was known [Y8]. */
-void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1]);
+void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1]);
 /* Notes that the node stops voting, or votes everywhere again. */
-void quo_changes_note_vote(struct quo_server *server);
+void quo_changes_on_voting_changed(struct quo_server *server);
 
 /* answers.c */
 
 quo_message_fn quo_handle_changes;
 /* Starts a read of the oldest entry, if the last one was long enough ago. */
-void quo_changes_look_back(struct quo_server *server);
+void quo_changes_read_oldest_entry(struct quo_server *server);
 /* Requires that no read will call back. */
 void quo_changes_free_reads(struct quo_server *server);
 

@@ -81,7 +81,7 @@ static void end(struct quo_server *server, struct quo_collecting *c, bool done)
     quo_count(done ? &stats->collections_done : &stats->collections_given_up, 1);
     c->active = false;
     for (uint8_t i = 0; i < c->entry.n; i++)
-        quo_ask_end(server, &c->asked[i].question);
+        quo_ask_end_question(server, &c->asked[i].question);
     server->background->collector->collect_us[c->partition] =
         quo_mono_us(server->env) + pause_of(server, done);
     quo_collector_wake(server);
@@ -129,7 +129,7 @@ static void ask(struct quo_server *server, struct quo_collecting *c)
     const struct quo_entry entry = c->entry;
     const struct quo_msg_floor message = {
         .partition = (uint16_t)c->partition,
-        .entry = quo_entry_bytes(&entry, bytes),
+        .entry = quo_entry_encode_to_slice(&entry, bytes),
         .namespaces = server->background->namespaces_digest,
         .stage = (uint8_t)c->machine.stage,
         .floor = c->machine.floor,
@@ -138,7 +138,8 @@ static void ask(struct quo_server *server, struct quo_collecting *c)
         if ((asks >> i & 1) == 0)
             continue;
         c->asked[i].of = c;
-        quo_ask_begin(server, &c->asked[i].question, QUO_MESH_COLLECTOR, on_answer, ANSWER_US);
+        quo_ask_begin_question(server, &c->asked[i].question, QUO_MESH_COLLECTOR, on_answer,
+                               ANSWER_US);
         if (entry.replicas[i] != server->replica)
             send(server, c, i, &message);
     }
@@ -225,7 +226,7 @@ static bool is_wanted(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->entry.replicas[0] == server->replica &&
-           ours->adopting == NULL && quo_trees_ready(server, partition) &&
+           ours->adopting == NULL && quo_trees_are_ready(server, partition) &&
            all_up(server, &ours->entry) && is_worth_it(server, partition);
 }
 
@@ -290,7 +291,7 @@ static void end_turn(struct quo_server *server)
     if (collector == NULL)
         return;
     uint64_t now_us = quo_mono_us(server->env);
-    const bool resting = quo_tasks_rest(server);
+    const bool resting = quo_tasks_must_stop(server);
     for (size_t i = 0; i < QUO_COLLECTS_MAX; i++) {
         struct quo_collecting *c = &collector->collecting[i];
         if (c->active && resting)
@@ -310,7 +311,7 @@ static void end_turn(struct quo_server *server)
 static uint64_t next_deadline(const struct quo_server *server)
 {
     const struct quo_collector *collector = server->background->collector;
-    if (collector == NULL || quo_tasks_rest(server))
+    if (collector == NULL || quo_tasks_must_stop(server))
         return UINT64_MAX;
     uint64_t deadline = QUO_MIN(collector->wake_us, quo_sweep_deadline(server));
     for (size_t i = 0; i < QUO_COLLECTS_MAX; i++) {

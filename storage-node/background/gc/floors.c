@@ -87,7 +87,7 @@ enum quo_status quo_floors_open(struct quo_server *server, char *why, size_t why
 {
     struct opening opening = {.server = server, .status = QUO_OK};
     server->background->namespaces_digest = digest_of_namespaces(server);
-    enum quo_status status = quo_tasks_read(server, PREFIX, visit, &opening);
+    enum quo_status status = quo_tasks_scan_meta_prefix(server, PREFIX, visit, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status != QUO_OK)
@@ -186,7 +186,7 @@ static bool is_equal(struct quo_server *server, uint32_t partition, uint64_t rep
 /* [Q8] Notes below a seal are dropped, and deferred additions need them. */
 static uint64_t unheld_us(const struct quo_server *server, uint32_t partition)
 {
-    return QUO_MUTANT(DEFERRED_NOTE_DROPPED) ? 0 : quo_deferred_over_us(server, partition);
+    return QUO_MUTANT(DEFERRED_NOTE_DROPPED) ? 0 : quo_deferred_all_done_at_us(server, partition);
 }
 
 /* What a replica missed while it was away can only be brought to it in full while there is no gate
@@ -195,7 +195,7 @@ static uint64_t unheld_us(const struct quo_server *server, uint32_t partition)
 static enum quo_status ready(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    bool fit = quo_trees_ready(server, partition);
+    bool fit = quo_trees_are_ready(server, partition);
     for (uint8_t i = 0; i < entry->n; i++) {
         uint64_t replica = entry->replicas[i], up_us;
         if (replica > server->replica)
@@ -230,7 +230,7 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
                    enum quo_status status)
 {
     struct quo_waiter waiter = {.status = status};
-    quo_partition_show_floors(server, request->partition, &waiter.view);
+    quo_partition_add_floors_to_view(server, request->partition, &waiter.view);
     quo_reply_after(server, request, &waiter, NULL, false);
 }
 
@@ -251,7 +251,7 @@ static void raise_floors(struct quo_server *server, const struct quo_data_reques
     quo_group_account(group, need);
     quo_collector_wake(server);
     struct quo_waiter waiter = {.status = QUO_OK};
-    quo_partition_show_floors(server, request->partition, &waiter.view);
+    quo_partition_add_floors_to_view(server, request->partition, &waiter.view);
     quo_reply_after(server, request, &waiter, group, true);
 }
 

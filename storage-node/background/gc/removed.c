@@ -38,7 +38,7 @@ static void drop_records_of_page(struct quo_server *server, struct quo_dropping 
 {
     struct quo_range_entry entry;
     uint8_t flags;
-    quo_ask_begin(server, &d->drops, QUO_MESH_REMOVED, ignore_answer, PAUSE_MAX_US);
+    quo_ask_begin_question(server, &d->drops, QUO_MESH_REMOVED, ignore_answer, PAUSE_MAX_US);
     for (size_t at = 0; quo_range_next(&d->range, &at, &entry);) {
         const struct quo_entry *in_force = &server->partitions[quo_get_u16(entry.key.data)].entry;
         struct quo_data_request request =
@@ -52,7 +52,7 @@ static void drop_records_of_page(struct quo_server *server, struct quo_dropping 
         d->drops.waits++;
         quo_write_start(server, &request, 0);
     }
-    quo_ask_count_down(server, &d->drops);
+    quo_ask_expect_one_answer_fewer(server, &d->drops);
 }
 
 static void on_page_read(struct quo_load *load)
@@ -94,8 +94,9 @@ static void start_page_read(struct quo_server *server, struct quo_dropping *d, u
 static uint64_t next_drop_us(const struct quo_server *server)
 {
     const struct quo_dropping *d = server->background->dropping;
-    return d == NULL || d->is_ranging || d->drops.waits > 0 || quo_tasks_rest(server) ? UINT64_MAX
-                                                                                      : d->wake_us;
+    return d == NULL || d->is_ranging || d->drops.waits > 0 || quo_tasks_must_stop(server)
+               ? UINT64_MAX
+               : d->wake_us;
 }
 
 static void advance_namespace_drop(struct quo_server *server)
@@ -105,7 +106,7 @@ static void advance_namespace_drop(struct quo_server *server)
         return;
     const uint64_t now_us = quo_mono_us(server->env);
     d->wake_us = now_us + QUO_EXCHANGE_REST_US;
-    if (quo_tasks_yield(server))
+    if (quo_tasks_should_delay_writes(server))
         return;
     for (; d->next < server->namespace_count * QUO_COLLECTIONS; d->next++, d->lo_len = 0) {
         const struct quo_namespace *ns = &server->namespaces_known[d->next / QUO_COLLECTIONS];

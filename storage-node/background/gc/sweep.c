@@ -29,7 +29,7 @@ static bool is_ours(const struct quo_server *server, uint32_t partition,
 bool quo_sweep_wanted(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    return quo_trees_ready(server, partition) && ours->entry.state == QUO_ENTRY_NORMAL &&
+    return quo_trees_are_ready(server, partition) && ours->entry.state == QUO_ENTRY_NORMAL &&
            (server->background->trees->partitions[partition].gone_ms <=
                 quo_version_ms(ours->floors.cleared) ||
             (QUO_MUTANT(DROP_UNSEALED) &&
@@ -111,11 +111,11 @@ static void part_read(struct quo_load *load)
     if (load->status == QUO_IO_ERROR)
         quo_count(&server->stats.io_errors, 1);
     sweep->page_ms = UINT64_MAX;
-    quo_ask_begin(server, &sweep->dropping, QUO_MESH_SWEEP, on_dropped, UINT64_MAX);
+    quo_ask_begin_question(server, &sweep->dropping, QUO_MESH_SWEEP, on_dropped, UINT64_MAX);
     while (read && !sweep->abandoned && quo_range_next(&sweep->range, &at, &entry))
         if (entry.key.len >= QUO_STORAGE_KEY_PREFIX && entry.key.len <= QUO_STORAGE_KEY_MAX)
             take_entry(server, &entry);
-    quo_ask_count_down(server, &sweep->dropping);
+    quo_ask_expect_one_answer_fewer(server, &sweep->dropping);
     sweep->lo_len = 0;
     if (read && sweep->range.more) {
         memcpy(sweep->lo, entry.key.data, entry.key.len);
@@ -157,7 +157,7 @@ void quo_sweep_start(struct quo_server *server, uint32_t partition)
     forest->gone_ms = UINT64_MAX;
     quo_put_u16(sweep->lo, (uint16_t)partition);
     sweep->lo_len = 2;
-    sweep->hi_len = quo_partition_end(partition, sweep->hi);
+    sweep->hi_len = quo_partition_end_key(partition, sweep->hi);
     sweep->wake_us = 0;
 }
 
@@ -181,11 +181,11 @@ void quo_sweep_go_on(struct quo_server *server)
     uint64_t now_us = quo_mono_us(server->env);
     if (!may_read(server) || now_us < sweep->wake_us)
         return;
-    if (sweep->abandoned || !quo_trees_ready(server, sweep->partition))
+    if (sweep->abandoned || !quo_trees_are_ready(server, sweep->partition))
         end(server, false);
     else if (sweep->lo_len == 0)
         end(server, true);
-    else if (quo_tasks_yield(server))
+    else if (quo_tasks_should_delay_writes(server))
         sweep->wake_us = now_us + QUO_EXCHANGE_REST_US;
     else
         read_part(server);

@@ -23,7 +23,7 @@ static void stop(struct quo_server *server, struct quo_hint_lane *lane)
 {
     lane->stopped = true;
     for (size_t i = 0; i < QUO_HINT_WINDOW; i++)
-        quo_ask_end(server, &lane->sent[i].question);
+        quo_ask_end_question(server, &lane->sent[i].question);
     lane->sent_count = 0;
     lane->lost = lane->reading;
     if (!lane->reading)
@@ -60,7 +60,7 @@ static uint64_t note_sent(struct quo_server *server, struct quo_hint_lane *lane,
     lane->expires_us = quo_mono_us(server->env) + QUO_HINT_TIMEOUT_MS * MS;
     if (QUO_MUTANT(HINT_DROPPED_EARLY))
         remove_hint(server, lane, entry->key, sent->bytes);
-    return quo_ask_begin(server, &sent->question, QUO_MESH_HINTS, on_answer, UINT64_MAX);
+    return quo_ask_begin_question(server, &sent->question, QUO_MESH_HINTS, on_answer, UINT64_MAX);
 }
 
 /* Returns false when it cannot be sent now. */
@@ -74,7 +74,7 @@ static bool send_store(struct quo_server *server, struct quo_hint_lane *lane, ui
         .partition = partition,
         .ns = quo_get_u32(hint->key.data + 2),
         .kind = (uint8_t)ns->kind,
-        .entry = quo_entry_bytes(&server->partitions[partition].entry, carried),
+        .entry = quo_entry_encode_to_slice(&server->partitions[partition].entry, carried),
         /* The writer's own message, late. It may be on no replica yet, so it is no copy: a gate
          * above it refuses it. */
         .flags = QUO_STORE_SYNC,
@@ -89,7 +89,7 @@ static bool send_store(struct quo_server *server, struct quo_hint_lane *lane, ui
         quo_record_set_version(body + len - entry->value.len,
                                (struct quo_version){quo_wall_ms(server->env) << 16, 1});
     server->mesh->ops->seal(server->mesh, peer, QUO_MESSAGE_STORE, note_sent(server, lane, entry));
-    quo_pace_spend(&server->background->exchanges->pace, QUO_FRAME_HEADER + len);
+    quo_pace_spend_bytes(&server->background->exchanges->pace, QUO_FRAME_HEADER + len);
     return true;
 }
 
@@ -103,8 +103,8 @@ static void drop(struct quo_server *server, struct quo_hint_lane *lane,
 static bool is_holder(const struct quo_entry *entry, uint64_t replica,
                       const struct quo_namespace *ns)
 {
-    return quo_entry_votes(entry, replica) &&
-           quo_entry_holds(entry, replica, quo_entry_count_holders(entry, ns));
+    return quo_entry_is_voter(entry, replica) &&
+           quo_entry_has_in_first_n(entry, replica, quo_entry_count_holders(entry, ns));
 }
 
 /* What was kept for one that has left goes to a replica of now, ourselves if need be: what only the
@@ -115,7 +115,7 @@ static uint64_t find_heir(const struct quo_server *server, const struct quo_hint
 {
     const struct quo_entry *entry = &server->partitions[quo_get_u16(hint->key.data)].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX], up_us;
-    const uint8_t count = quo_entry_members(entry, members);
+    const uint8_t count = quo_entry_list_members(entry, members);
     for (uint8_t i = 0; i < count; i++) {
         const uint64_t replica = members[(hint->version.hlc + i) % count];
         if (is_holder(entry, replica, ns) &&
@@ -160,7 +160,8 @@ static bool go_through(struct quo_server *server, struct quo_hint_lane *lane,
     if (quo_handoff_is_expired(&server->background->hints->handoff, hint.version,
                                quo_wall_ms(server->env))) {
         drop(server, lane, entry, &lane->target->expired);
-    } else if (partition == NULL || ns == NULL || quo_keyed_has_left(&partition->entry, hint.key)) {
+    } else if (partition == NULL || ns == NULL ||
+               quo_keyed_has_slot_owner_left(&partition->entry, hint.key)) {
         /* Hints of deferred additions, whose keys name no replica, end here too [Q8]. */
         drop(server, lane, entry, &lane->target->useless);
     } else if (partition->adopting != NULL) {
@@ -302,7 +303,8 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     const struct quo_msg_reply *reply = answer->reply;
     const bool is_of_peer = answer->body.len > 0;
     if (is_of_peer && reply != NULL && reply->status == QUO_WRONG_EPOCH)
-        quo_ask_learn(server, quo_get_u16(sent->key.data + QUO_HINT_KEY_PREFIX), reply->entry);
+        quo_ask_adopt_entry_if_newer(server, quo_get_u16(sent->key.data + QUO_HINT_KEY_PREFIX),
+                                     reply->entry);
     take_answer(server, lane, sent,
                 reply != NULL ? (enum quo_status)reply->status : QUO_UNAVAILABLE);
     if (is_of_peer)
@@ -328,7 +330,7 @@ void quo_hints_on_down(struct quo_server *server, uint32_t peer)
 
 static bool is_resting(const struct quo_server *server)
 {
-    return quo_tasks_rest(server) || !server->background->hints->counted;
+    return quo_tasks_must_stop(server) || !server->background->hints->counted;
 }
 
 static void start_what_is_due(struct quo_server *server)

@@ -70,7 +70,7 @@ static enum quo_status admit(struct quo_server *server, struct quo_data_request 
     enum quo_status status = QUO_OK;
     if (fence.adopt)
         status = quo_epochs_adopt(server, request->partition, &request->entry);
-    if (status == QUO_OK && !quo_entry_votes(&partition->entry, target))
+    if (status == QUO_OK && !quo_entry_is_voter(&partition->entry, target))
         status = QUO_NOT_REPLICA;
     if (status == QUO_OK) {
         request->ns = quo_request_namespace(server, request->ns_id);
@@ -283,7 +283,7 @@ static void start_counting(struct quo_server *server)
 static bool holds_any(const struct quo_server *server, uint64_t replica)
 {
     for (uint32_t i = 0; i < server->partition_count; i++)
-        if (quo_entry_votes(&server->partitions[i].entry, replica))
+        if (quo_entry_is_voter(&server->partitions[i].entry, replica))
             return true;
     return false;
 }
@@ -313,7 +313,7 @@ static void end_turn(struct quo_server *server)
 static uint64_t next_deadline(const struct quo_server *server)
 {
     const struct quo_hints *hints = server->background->hints;
-    if (hints == NULL || quo_tasks_rest(server) || hints->counting)
+    if (hints == NULL || quo_tasks_must_stop(server) || hints->counting)
         return UINT64_MAX;
     return hints->counted ? quo_hints_delivery_deadline(server) : hints->count_at_us;
 }

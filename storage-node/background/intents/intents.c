@@ -118,10 +118,10 @@ static bool votes_on_key(const struct quo_server *server, const struct quo_inten
     const uint16_t partition = quo_get_u16(note->bytes);
 
     return partition < server->partition_count &&
-           quo_entry_votes(&server->partitions[partition].entry, server->replica);
+           quo_entry_is_voter(&server->partitions[partition].entry, server->replica);
 }
 
-bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
+bool quo_intents_has_any_before(const struct quo_server *server, uint64_t mono_us)
 {
     const struct quo_intents *intents = &server->background->intents;
     for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->next) {
@@ -167,7 +167,8 @@ static enum quo_status load_held_keys(struct quo_server *server,
     (void)options;
     if (quo_overlay_init(&server->background->intents.table) != QUO_OK)
         return QUO_NO_MEMORY;
-    enum quo_status status = quo_tasks_read(server, PREFIX, load_intent_marker, &opening);
+    enum quo_status status =
+        quo_tasks_scan_meta_prefix(server, PREFIX, load_intent_marker, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status != QUO_OK)
@@ -218,7 +219,7 @@ static void ask_proxy_to_settle(struct quo_server *server, const struct quo_inte
     const struct quo_slice key = note->entry.key;
     if (QUO_MUTANT(INTENT_LEFT))
         return;
-    quo_mend_ask_proxy(server, quo_get_u32(key.data + 2), quo_user_key(key));
+    quo_mend_send_to_proxy(server, quo_get_u32(key.data + 2), quo_user_key(key));
 }
 
 static void ask_to_settle_overdue_keys(struct quo_server *server)

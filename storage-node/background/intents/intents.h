@@ -21,7 +21,7 @@ extern const struct quo_node_task quo_intents_task;
 
 /* Returns whether a record that was on disk at this monotonic time may still have its intent.
  * Records of partitions that this node has left do not count: nobody settles them here. */
-bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us);
+bool quo_intents_has_any_before(const struct quo_server *server, uint64_t mono_us);
 
 /* Returns how many of its keys no proxy has been able to settle. */
 uint64_t quo_intents_count_stuck(const struct quo_server *server);

@@ -6,25 +6,25 @@
 #define MS UINT64_C(1000)
 #define LOOK_US (100u * MS)
 
-bool quo_arrivals_is(const struct quo_server *server, uint32_t partition)
+bool quo_arrivals_is_new_replica(const struct quo_server *server, uint32_t partition)
 {
     return server->background->moves.arrivals != NULL &&
-           quo_replica_fills(&server->partitions[partition].entry, server->replica);
+           quo_replica_must_fill(&server->partitions[partition].entry, server->replica);
 }
 
-bool quo_arrivals_fill(const struct quo_server *server, uint32_t partition)
+bool quo_arrivals_is_filling(const struct quo_server *server, uint32_t partition)
 {
-    return quo_arrivals_is(server, partition) &&
+    return quo_arrivals_is_new_replica(server, partition) &&
            !server->background->moves.arrivals[partition].filled;
 }
 
-void quo_arrivals_filled(struct quo_server *server, uint32_t partition)
+void quo_arrivals_mark_filled(struct quo_server *server, uint32_t partition)
 {
     server->background->moves.arrivals[partition].filled = true;
     server->background->moves.arrive_us = 0;
 }
 
-void quo_arrivals_emptied(struct quo_server *server, uint32_t partition)
+void quo_arrivals_on_emptied(struct quo_server *server, uint32_t partition)
 {
     if (server->background->moves.arrivals != NULL)
         server->background->moves.arrivals[partition] = (struct quo_arrival){.filled = false};
@@ -51,7 +51,8 @@ static void adopt_highest_gate(struct quo_server *server, uint32_t partition,
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_version gate = QUO_VERSION_NONE;
     for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++)
-        gate = quo_version_max(gate, quo_told_floors(server, partition, entry->replicas[i]).gate);
+        gate =
+            quo_version_max(gate, quo_told_floors_get(server, partition, entry->replicas[i]).gate);
     if (arrival->sequence == 0 && !quo_version_is_none(gate) && !QUO_MUTANT(GATE_LEFT_BEHIND))
         arrival->sequence = quo_floors_take_gate(server, partition, gate);
     else
@@ -60,10 +61,10 @@ static void adopt_highest_gate(struct quo_server *server, uint32_t partition,
 
 /* Equality */
 
-void quo_arrivals_cover(struct quo_server *server, uint32_t partition,
-                        const struct quo_entry *entry, uint64_t replica)
+void quo_arrivals_mark_all_copied_from(struct quo_server *server, uint32_t partition,
+                                       const struct quo_entry *entry, uint64_t replica)
 {
-    if (!quo_arrivals_is(server, partition) ||
+    if (!quo_arrivals_is_new_replica(server, partition) ||
         entry->epoch != server->partitions[partition].entry.epoch)
         return;
     for (uint8_t i = 0; i < entry->n; i++)
@@ -89,13 +90,13 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
     uint64_t up_us;
     for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++) {
         const uint64_t replica = entry->replicas[i];
-        if (!quo_entry_votes(entry, replica))
+        if (!quo_entry_is_voter(entry, replica))
             continue;
         const bool up = quo_exchanges_is_up(server, replica, &up_us);
         const bool is_same = was_found_equal(server, partition, replica) ||
                              (current_arrival_state(server, partition)->covered >> i & 1) != 0;
-        const bool gate =
-            quo_told_floors(server, partition, replica).has_gate || server->namespace_count == 0;
+        const bool gate = quo_told_floors_get(server, partition, replica).has_gate ||
+                          server->namespace_count == 0;
         count++;
         equal += is_same;
         known += gate;
@@ -113,7 +114,7 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
 static bool has_voting_old_replica(const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++)
-        if (quo_entry_votes(entry, entry->replicas[i]))
+        if (quo_entry_is_voter(entry, entry->replicas[i]))
             return true;
     return false;
 }
@@ -122,7 +123,7 @@ static bool has_voting_old_replica(const struct quo_entry *entry)
 static bool advance_partition_filling(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    if (!quo_arrivals_is(server, partition) || ours->adopting != NULL ||
+    if (!quo_arrivals_is_new_replica(server, partition) || ours->adopting != NULL ||
         quo_partition_has_leftovers(server, partition))
         return false;
     struct quo_arrival *arrival = current_arrival_state(server, partition);
@@ -130,7 +131,7 @@ static bool advance_partition_filling(struct quo_server *server, uint32_t partit
         return false;
     arrival->filled = arrival->filled || !has_voting_old_replica(&ours->entry);
     if (!arrival->filled)
-        quo_missed_fill(server, partition);
+        quo_missed_try_start_filling(server, partition);
     else if (check_equal_with_old_replicas(server, partition))
         adopt_highest_gate(server, partition, arrival);
     return !arrival->ready;

@@ -10,7 +10,7 @@ static const enum quo_family families[] = {QUO_FAMILY_DATA, QUO_FAMILY_PROMISE};
 static bool keeps_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    return !ours->has_leftovers && quo_entry_has(&ours->entry, server->replica);
+    return !ours->has_leftovers && quo_entry_has_replica(&ours->entry, server->replica);
 }
 
 /* The map's n decides, not the entry's: the strays' namespace may be growing again. */
@@ -20,7 +20,7 @@ static bool should_keep_key(const struct quo_server *server, const uint8_t *key)
     const uint16_t partition = quo_get_u16(key);
     return keeps_partition(server, partition) &&
            (ns == NULL ||
-            quo_entry_holds(&server->partitions[partition].entry, server->replica, ns->n));
+            quo_entry_has_in_first_n(&server->partitions[partition].entry, server->replica, ns->n));
 }
 
 static void rewind_to_partition_start(struct quo_emptying *emptying)
@@ -37,10 +37,10 @@ static void begin_emptying(struct quo_server *server, uint32_t partition)
     emptying->partition = partition;
     emptying->family = 0;
     emptying->wake_us = 0;
-    emptying->hi_len = quo_partition_end(partition, emptying->hi);
+    emptying->hi_len = quo_partition_end_key(partition, emptying->hi);
     rewind_to_partition_start(emptying);
     if (server->background->trees != NULL)
-        quo_trees_forget(server, partition);
+        quo_trees_invalidate(server, partition);
 }
 
 void quo_emptying_start(struct quo_server *server, uint32_t partition)
@@ -91,7 +91,7 @@ static void delete_keys_of_page(struct quo_server *server)
         }
         if (families[emptying->family] == QUO_FAMILY_DATA) {
             quo_store_outdate(server->store, entry.key, entry.value_len);
-            quo_usage_add(server, &entry, -1);
+            quo_usage_adjust_for_record(server, &entry, -1);
         }
         emptying->found = true;
         emptying->lo_len = QUO_MIN(entry.key.len, sizeof emptying->lo - 1);
@@ -143,17 +143,17 @@ static void reset_emptied_partition(struct quo_server *server, uint32_t partitio
     const bool had_only_strays = keeps_partition(server, partition);
     server->partitions[partition].has_leftovers = server->partitions[partition].has_strays = false;
     server->background->moves.leave_us[partition] = server->background->moves.look_us = 0;
-    quo_arrivals_emptied(server, partition);
+    quo_arrivals_on_emptied(server, partition);
     if (had_only_strays) {
         if (server->background->trees != NULL)
-            quo_trees_forget(server, partition);
+            quo_trees_invalidate(server, partition);
         return;
     }
-    quo_horizon_forget(server, partition);
-    quo_returning_forget(server, partition);
-    quo_holes_forget(server, partition);
+    quo_horizon_forget_partition(server, partition);
+    quo_returning_resume_voting(server, partition);
+    quo_holes_forget_partition(server, partition);
     if (server->background->trees != NULL)
-        quo_trees_empty(server, partition);
+        quo_trees_reset_to_empty(server, partition);
 }
 
 /* Deletes the floors and the "arrive" mark, no earlier than the last of the data. A new replica
@@ -171,7 +171,7 @@ static void queue_final_deletes(struct quo_server *server)
     }
     if (!keeps_partition(server, emptying->partition))
         quo_floors_forget(group, emptying->partition);
-    quo_moves_unmark(group, emptying->partition);
+    quo_moves_delete_leftovers_mark(group, emptying->partition);
     moves->emptied[moves->emptied_count++] =
         (struct quo_emptied){.partition = emptying->partition, .sequence = group->sequence};
     emptying->active = false;
@@ -195,7 +195,7 @@ static void finish_committed_emptyings(struct quo_server *server)
     }
 }
 
-bool quo_emptying_is_over(const struct quo_server *server, uint32_t partition)
+bool quo_emptying_is_awaiting_commit(const struct quo_server *server, uint32_t partition)
 {
     for (uint32_t i = 0; i < server->background->moves.emptied_count; i++)
         if (server->background->moves.emptied[i].partition == partition)
@@ -203,7 +203,7 @@ bool quo_emptying_is_over(const struct quo_server *server, uint32_t partition)
     return false;
 }
 
-void quo_emptying_again(struct quo_server *server, uint32_t partition)
+void quo_emptying_on_entry_changed(struct quo_server *server, uint32_t partition)
 {
     struct quo_moves *moves = &server->background->moves;
     if (moves->emptying.active && moves->emptying.partition == partition)
@@ -213,7 +213,7 @@ void quo_emptying_again(struct quo_server *server, uint32_t partition)
             unlist_emptied_partition(moves, i);
 }
 
-void quo_emptying_revert(struct quo_server *server)
+void quo_emptying_on_commit_failed(struct quo_server *server)
 {
     server->background->moves.emptying.again = server->background->moves.emptying.active;
     server->background->moves.emptied_count = 0;
@@ -252,7 +252,7 @@ static void read_next_page_or_finish(struct quo_server *server)
     }
 }
 
-void quo_emptying_go_on(struct quo_server *server)
+void quo_emptying_continue(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     finish_committed_emptyings(server);
@@ -262,7 +262,7 @@ void quo_emptying_go_on(struct quo_server *server)
         cancel_emptying(server);
     else if (emptying->again)
         begin_emptying(server, emptying->partition);
-    else if (quo_tasks_yield(server))
+    else if (quo_tasks_should_delay_writes(server))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else
         read_next_page_or_finish(server);

@@ -29,7 +29,7 @@ struct quo_slot_search {
 
 /* Former replicas */
 
-void quo_keyed_put(struct quo_group *group, uint32_t partition)
+void quo_keyed_save_former_replicas(struct quo_group *group, uint32_t partition)
 {
     const struct quo_former *former = &group->server->background->moves.formers[partition];
     uint8_t key[KEY_LEN], value[8 + 8 * QUO_REPLICAS_MAX];
@@ -66,9 +66,9 @@ static bool load_former_replicas(void *context, struct quo_slice key, struct quo
     return true;
 }
 
-enum quo_status quo_keyed_open(struct quo_server *server)
+enum quo_status quo_keyed_load_former_replicas(struct quo_server *server)
 {
-    return quo_tasks_read(server, PREFIX, load_former_replicas, server);
+    return quo_tasks_scan_meta_prefix(server, PREFIX, load_former_replicas, server);
 }
 
 /* Compares only the common start of the lists, because the number of replicas changes only while no
@@ -90,8 +90,8 @@ static bool has_gained_adders(const struct quo_server *server, const struct quo_
     return has_missed || (ends && (ns == NULL || ns->kind == QUO_KIND_CRDT));
 }
 
-void quo_keyed_follow(struct quo_server *server, uint32_t partition,
-                      const struct quo_entry *previous, const struct quo_entry *next)
+void quo_keyed_on_entry_changed(struct quo_server *server, uint32_t partition,
+                                const struct quo_entry *previous, const struct quo_entry *next)
 {
     const bool grows = has_gained_adders(server, &previous->growth, &next->growth);
     if (previous->epoch == 0 || (have_same_adders(previous, next) && !grows))
@@ -106,7 +106,7 @@ void quo_keyed_follow(struct quo_server *server, uint32_t partition,
     memcpy(former->replicas, previous->replicas, former->n * sizeof *former->replicas);
 }
 
-bool quo_keyed_has_left(const struct quo_entry *entry, struct quo_slice key)
+bool quo_keyed_has_slot_owner_left(const struct quo_entry *entry, struct quo_slice key)
 {
     const bool is_slot = quo_collection_of(quo_get_u32(key.data + 2)) == QUO_COLLECTION_COUNTER &&
                          key.len >= QUO_STORAGE_KEY_PREFIX + QUO_SLOT_KEY_SUFFIX;
@@ -117,7 +117,8 @@ bool quo_keyed_has_left(const struct quo_entry *entry, struct quo_slice key)
 
 /* Equality with former owners */
 
-static bool check_equal_or_hurry(struct quo_server *server, uint32_t partition, uint64_t replica)
+static bool check_equal_or_compare_soon(struct quo_server *server, uint32_t partition,
+                                        uint64_t replica)
 {
     if (replica == server->replica || quo_exchanges_equal_us(server, partition, replica) != 0)
         return true;
@@ -140,12 +141,13 @@ static bool has_old_owners_data(struct quo_server *server, const struct quo_data
         const uint64_t owner =
             quo_slot_choose(quo_get_u64(request->addition.opid.bytes), former->replicas, n);
         if (quo_replica_may_add(entry, adders, owner))
-            return check_equal_or_hurry(server, request->partition, owner);
+            return check_equal_or_compare_soon(server, request->partition, owner);
     }
     for (int i = 0; i < QUO_MIN(entry->n, adders); i++)
-        if (quo_entry_votes(entry, entry->replicas[i]))
+        if (quo_entry_is_voter(entry, entry->replicas[i]))
             complete =
-                check_equal_or_hurry(server, request->partition, entry->replicas[i]) && complete;
+                check_equal_or_compare_soon(server, request->partition, entry->replicas[i]) &&
+                complete;
     return complete;
 }
 
@@ -250,8 +252,8 @@ static void begin_slot_search(struct quo_server *server, const struct quo_data_r
     server->store->ops->range(server->store, &search->range);
 }
 
-bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
-                         const struct quo_namespace *ns)
+bool quo_keyed_may_have_former_owner(const struct quo_server *server, uint32_t partition,
+                                     const struct quo_namespace *ns)
 {
     const uint64_t since_ms = server->background->moves.formers[partition].since_ms;
     /* A deferred addition is a repetition that can come after the retention. */
@@ -260,14 +262,14 @@ bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
                since_ms + quo_ring_keyed_ms(ns->retention_s);
 }
 
-bool quo_keyed_take(struct quo_server *server, struct quo_data_request *request)
+bool quo_keyed_search_slots_if_moved(struct quo_server *server, struct quo_data_request *request)
 {
     if (server->background->moves.formers[request->partition].since_ms == 0 ||
         QUO_MUTANT(KEY_IN_OWN_SLOT_ONLY))
         return false;
     if (!quo_request_admit(server, request))
         return true;
-    if (!quo_keyed_has_moved(server, request->partition, request->ns))
+    if (!quo_keyed_may_have_former_owner(server, request->partition, request->ns))
         return false;
     begin_slot_search(server, request);
     return true;

@@ -29,7 +29,7 @@ static void save_leftovers_mark(struct quo_group *group, uint32_t partition)
                       quo_slice_of(ours->has_leftovers ? "" : STRAYS));
 }
 
-void quo_moves_unmark(struct quo_group *group, uint32_t partition)
+void quo_moves_delete_leftovers_mark(struct quo_group *group, uint32_t partition)
 {
     uint8_t key[KEY_LEN];
     quo_group_delete(group, QUO_FAMILY_META, leftovers_mark_key(partition, key));
@@ -55,7 +55,7 @@ static void schedule_emptying_after_leave(struct quo_server *server)
 {
     const uint64_t leave_us = quo_mono_us(server->env) + server->background->moves.keep_us;
     for (uint32_t i = 0; i < server->partition_count && server->followed.digest != 0; i++)
-        if (!quo_entry_has(&server->partitions[i].entry, server->replica) &&
+        if (!quo_entry_has_replica(&server->partitions[i].entry, server->replica) &&
             server->background->moves.leave_us[i] == 0)
             server->background->moves.leave_us[i] = leave_us;
     server->background->moves.look_us = 0;
@@ -66,7 +66,8 @@ static void apply_startup_entry_changes(struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->partition_count; i++)
         if (server->partitions[i].unstored)
-            quo_keyed_follow(server, i, &server->replaced[i], &server->partitions[i].entry);
+            quo_keyed_on_entry_changed(server, i, &server->replaced[i],
+                                       &server->partitions[i].entry);
 }
 
 static enum quo_status load_moves_state(struct quo_server *server,
@@ -84,9 +85,9 @@ static enum quo_status load_moves_state(struct quo_server *server,
         return QUO_NO_MEMORY;
     schedule_emptying_after_leave(server);
     apply_startup_entry_changes(server);
-    enum quo_status status = quo_keyed_open(server);
+    enum quo_status status = quo_keyed_load_former_replicas(server);
     if (status == QUO_OK)
-        status = quo_tasks_read(server, PREFIX, load_leftovers_mark, server);
+        status = quo_tasks_scan_meta_prefix(server, PREFIX, load_leftovers_mark, server);
     if (status != QUO_OK)
         snprintf(why, why_size, "which partitions have come cannot be read: %s",
                  quo_status_text(status));
@@ -105,7 +106,7 @@ static void free_moves(struct quo_server *server)
 
 static void save_move_state_at_start(struct quo_group *group, uint32_t partition)
 {
-    quo_keyed_put(group, partition);
+    quo_keyed_save_former_replicas(group, partition);
     save_leftovers_mark(group, partition);
 }
 
@@ -114,20 +115,21 @@ static void on_entry_changed(struct quo_group *group, uint32_t partition,
 {
     struct quo_server *server = group->server;
     struct quo_moves *moves = &server->background->moves;
-    quo_keyed_follow(server, partition, previous, next);
-    quo_keyed_put(group, partition);
-    const bool leaves = server->followed.digest != 0 && !quo_entry_has(next, server->replica);
+    quo_keyed_on_entry_changed(server, partition, previous, next);
+    quo_keyed_save_former_replicas(group, partition);
+    const bool leaves =
+        server->followed.digest != 0 && !quo_entry_has_replica(next, server->replica);
     struct quo_partition *ours = &server->partitions[partition];
-    ours->has_leftovers |= quo_replica_arrives(previous, next, server->replica);
-    ours->has_strays |= quo_replica_leaves_strays(previous, next, server->replica);
+    ours->has_leftovers |= quo_replica_must_start_empty(previous, next, server->replica);
+    ours->has_strays |= quo_replica_is_growth_undone(previous, next, server->replica);
     save_leftovers_mark(group, partition);
     if (next->growth.from != 0)
-        quo_arrivals_emptied(server, partition);
+        quo_arrivals_on_emptied(server, partition);
     if (!leaves)
         moves->leave_us[partition] = 0;
     else if (moves->leave_us[partition] == 0)
         moves->leave_us[partition] = quo_mono_us(server->env) + moves->keep_us;
-    quo_emptying_again(server, partition);
+    quo_emptying_on_entry_changed(server, partition);
 }
 
 /* A newly stored entry may have added or removed a partition, so check them again. */
@@ -140,7 +142,7 @@ static void recheck_if_entries_stored(struct quo_group *group)
 static void revert_failed_commit(struct quo_group *group)
 {
     struct quo_server *server = group->server;
-    quo_emptying_revert(server);
+    quo_emptying_on_commit_failed(server);
     /* The group that was to store a gate may be among the lost ones. */
     for (uint32_t i = 0; server->background->moves.arrivals != NULL && i < server->partition_count;
          i++)
@@ -162,7 +164,7 @@ static bool may_empty_partition(const struct quo_server *server, uint32_t partit
     if (ours->adopting != NULL || ours->entry.growth.needs_map > server->followed.epoch)
         return false;
     if (ours->has_leftovers || ours->has_strays || (leave_us != 0 && now_us >= leave_us))
-        return !quo_emptying_is_over(server, partition);
+        return !quo_emptying_is_awaiting_commit(server, partition);
     if (leave_us != 0)
         *ret_us = QUO_MIN(*ret_us, leave_us);
     return false;
@@ -189,17 +191,17 @@ static void start_next_emptying(struct quo_server *server, uint64_t now_us)
 static void advance_emptying_and_filling(struct quo_server *server)
 {
     uint64_t now_us = quo_mono_us(server->env);
-    if (quo_tasks_rest(server))
+    if (quo_tasks_must_stop(server))
         return;
     if (!server->background->moves.emptying.active && now_us >= server->background->moves.look_us)
         start_next_emptying(server, now_us);
-    quo_emptying_go_on(server);
+    quo_emptying_continue(server);
     quo_arrivals_end_turn(server);
 }
 
 static uint64_t next_move_work_us(const struct quo_server *server)
 {
-    if (quo_tasks_rest(server))
+    if (quo_tasks_must_stop(server))
         return UINT64_MAX;
     uint64_t deadline = server->background->moves.emptying.active
                             ? quo_emptying_deadline(server)
@@ -230,5 +232,5 @@ const struct quo_node_task quo_moves_task = {
     .turn = advance_emptying_and_filling,
     .deadline = next_move_work_us,
     .idle = has_no_read_running,
-    .take_addition = quo_keyed_take,
+    .take_addition = quo_keyed_search_slots_if_moved,
 };

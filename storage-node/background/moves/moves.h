@@ -55,7 +55,8 @@ struct quo_arrival {
     uint64_t records;  /* the number of records copied */
     uint32_t epoch;    /* the epoch for which the members below are valid */
     uint64_t sequence; /* the group that stores the others' gate; 0 if none yet */
-    uint16_t covered;  /* a bit for each old replica that quo_arrivals_cover was called for */
+    uint16_t covered;  /* a bit for each old replica that quo_arrivals_mark_all_copied_from was
+                          called for */
     bool ready;
 };
 
@@ -87,7 +88,7 @@ struct quo_moves {
 
 extern const struct quo_node_task quo_moves_task;
 /* Adds the deletion of the partition's "arrive" mark to the group. */
-void quo_moves_unmark(struct quo_group *group, uint32_t partition);
+void quo_moves_delete_leftovers_mark(struct quo_group *group, uint32_t partition);
 
 /* report.c */
 
@@ -97,29 +98,29 @@ quo_message_fn quo_handle_moves;
 
 /* Requires that no partition is being emptied. */
 void quo_emptying_start(struct quo_server *server, uint32_t partition);
-void quo_emptying_go_on(struct quo_server *server);
+void quo_emptying_continue(struct quo_server *server);
 /* Returns whether the partition has been emptied, and only waits for the commit. */
-bool quo_emptying_is_over(const struct quo_server *server, uint32_t partition);
+bool quo_emptying_is_awaiting_commit(const struct quo_server *server, uint32_t partition);
 /* Called when the partition's entry changes. Restarts its emptying, if that is still needed. */
-void quo_emptying_again(struct quo_server *server, uint32_t partition);
+void quo_emptying_on_entry_changed(struct quo_server *server, uint32_t partition);
 /* Called when groups are lost. Their deletions never reach the disk, so emptying starts again. */
-void quo_emptying_revert(struct quo_server *server);
+void quo_emptying_on_commit_failed(struct quo_server *server);
 uint64_t quo_emptying_deadline(const struct quo_server *server);
 
 /* arrival.c */
 
 /* Returns whether this new replica is still copying pages, and so is of no use to others yet. */
-bool quo_arrivals_fill(const struct quo_server *server, uint32_t partition);
+bool quo_arrivals_is_filling(const struct quo_server *server, uint32_t partition);
 /* Returns whether this node is a new replica, which must compare itself with all old ones. */
-bool quo_arrivals_is(const struct quo_server *server, uint32_t partition);
+bool quo_arrivals_is_new_replica(const struct quo_server *server, uint32_t partition);
 /* Called when a comparison under `entry` has shown that this node has everything that `replica`
  * has, and that the two cannot become equal because the other's disk is full. */
-void quo_arrivals_cover(struct quo_server *server, uint32_t partition,
-                        const struct quo_entry *entry, uint64_t replica);
+void quo_arrivals_mark_all_copied_from(struct quo_server *server, uint32_t partition,
+                                       const struct quo_entry *entry, uint64_t replica);
 /* Called when fetching has ended, whether or not it has brought everything. */
-void quo_arrivals_filled(struct quo_server *server, uint32_t partition);
+void quo_arrivals_mark_filled(struct quo_server *server, uint32_t partition);
 /* Called when the partition's leftovers have been deleted. */
-void quo_arrivals_emptied(struct quo_server *server, uint32_t partition);
+void quo_arrivals_on_emptied(struct quo_server *server, uint32_t partition);
 void quo_arrivals_end_turn(struct quo_server *server);
 uint64_t quo_arrivals_deadline(const struct quo_server *server);
 
@@ -127,20 +128,20 @@ uint64_t quo_arrivals_deadline(const struct quo_server *server);
 
 /* Reads the partitions' former replicas. Returns QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or
  * QUO_CORRUPT. */
-enum quo_status quo_keyed_open(struct quo_server *server);
+enum quo_status quo_keyed_load_former_replicas(struct quo_server *server);
 /* Returns whether a retained Idempotency-Key may have belonged to another replica. */
-bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
-                         const struct quo_namespace *ns);
+bool quo_keyed_may_have_former_owner(const struct quo_server *server, uint32_t partition,
+                                     const struct quo_namespace *ns);
 /* Requires that no range is being read, or that its callback will never run. */
 void quo_keyed_free(struct quo_server *server);
 /* `follow` records the former replicas when the entry changes; `put` stores them with the group. */
-void quo_keyed_follow(struct quo_server *server, uint32_t partition,
-                      const struct quo_entry *previous, const struct quo_entry *next);
-void quo_keyed_put(struct quo_group *group, uint32_t partition);
+void quo_keyed_on_entry_changed(struct quo_server *server, uint32_t partition,
+                                const struct quo_entry *previous, const struct quo_entry *next);
+void quo_keyed_save_former_replicas(struct quo_group *group, uint32_t partition);
 /* Takes over a SLOT request if its Idempotency-Key may be in another slot, and searches all slots
  * before answering. Returns whether it took the request. */
-bool quo_keyed_take(struct quo_server *server, struct quo_data_request *request);
+bool quo_keyed_search_slots_if_moved(struct quo_server *server, struct quo_data_request *request);
 /* Whether the key is that of a slot whose replica has left. */
-bool quo_keyed_has_left(const struct quo_entry *entry, struct quo_slice key);
+bool quo_keyed_has_slot_owner_left(const struct quo_entry *entry, struct quo_slice key);
 
 #endif

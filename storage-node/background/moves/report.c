@@ -8,10 +8,10 @@ static uint16_t unequal_replicas_mask(const struct quo_server *server, uint32_t 
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    uint8_t count = quo_entry_members(entry, members);
+    uint8_t count = quo_entry_list_members(entry, members);
     uint16_t waits = 0;
     for (uint8_t i = 0; i < count; i++)
-        if (members[i] != server->replica && quo_entry_votes(entry, members[i]) &&
+        if (members[i] != server->replica && quo_entry_is_voter(entry, members[i]) &&
             (server->background->exchanges == NULL ||
              quo_exchanges_equal_us(server, partition, members[i]) == 0))
             waits |= (uint16_t)(1u << i);
@@ -21,7 +21,7 @@ static uint16_t unequal_replicas_mask(const struct quo_server *server, uint32_t 
 static uint8_t partition_move_stage(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    if (!quo_replica_fills(&ours->entry, server->replica))
+    if (!quo_replica_must_fill(&ours->entry, server->replica))
         return QUO_MOVING_ADOPTED;
     if (quo_partition_has_leftovers(server, partition))
         return QUO_MOVING_EMPTYING;
@@ -45,9 +45,9 @@ static bool should_report_partition(const struct quo_server *server, uint32_t pa
 static bool must_catch_up_before_moves(const struct quo_server *server)
 {
     struct quo_server_voting voting;
-    if (quo_holes_hold_up_moves(server))
+    if (quo_holes_has_healable(server))
         return true;
-    quo_server_voting(server, &voting);
+    quo_server_get_voting_status(server, &voting);
     if (voting.partitions == 0)
         return false;
     if (voting.loss != QUO_LOSS_EMPTIED || voting.missing != 0)
@@ -55,13 +55,13 @@ static bool must_catch_up_before_moves(const struct quo_server *server)
     for (uint32_t i = 0; i < server->partition_count; i++)
         if ((server->partitions[i].has_forgotten &&
              server->partitions[i].entry.state == QUO_ENTRY_GONE) ||
-            quo_returning_is_due(server, i))
+            quo_returning_is_ready_to_vote(server, i))
             return true;
     return false;
 }
 
-void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *items,
-                       struct quo_msg_moving *ret)
+void quo_server_build_moves_report(const struct quo_server *server, uint32_t from, uint8_t *items,
+                                   struct quo_msg_moving *ret)
 {
     size_t len = 0;
     *ret = (struct quo_msg_moving){.status = QUO_BUSY};
@@ -99,6 +99,6 @@ void quo_handle_moves(struct quo_server *server, uint64_t peer, uint64_t id, str
     struct quo_msg_moves asked;
     uint8_t items[QUO_MOVING_BYTES_MAX];
     if (quo_msg_moves_decode(body, &asked) == QUO_OK)
-        quo_server_moving(server, asked.from, items, &answer);
+        quo_server_build_moves_report(server, asked.from, items, &answer);
     quo_send_moving(server->transport, peer, id, &answer);
 }

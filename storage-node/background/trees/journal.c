@@ -54,7 +54,7 @@ static size_t encode_tree_change(const struct quo_tree_step *step, uint8_t *out)
     return STEP_LEN_MAX;
 }
 
-size_t quo_journal_add(struct quo_group *group)
+size_t quo_journal_add_entry(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     struct quo_trees *trees = server->background->trees;
@@ -64,7 +64,7 @@ size_t quo_journal_add(struct quo_group *group)
     size_t len = 0;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
         if (!at->brings_record || !trees->partitions[quo_get_u16(at->entry.key.data)].is_saved ||
-            !quo_trees_find_step(server, at->entry.key, at->before, at->after, &step))
+            !quo_trees_compute_change(server, at->entry.key, at->before, at->after, &step))
             continue;
         QUO_INVARIANT(len + STEP_LEN_MAX <= QUO_TREES_SCRATCH);
         len += encode_tree_change(&step, saved->scratch + len);
@@ -139,7 +139,7 @@ static bool replay_entry(void *context, struct quo_slice key, struct quo_slice e
         if (!forest->is_saved || number < forest->since)
             continue;
         mark_partition_dirty(replay->server, step.partition, number);
-        quo_trees_take_step(replay->server, &step);
+        quo_trees_apply_change(replay->server, &step);
     }
     replay->has_entries = true;
     replay->is_broken |= number != span->next || at != entry.len;
@@ -152,13 +152,14 @@ enum quo_status quo_journal_replay(struct quo_server *server)
     struct quo_trees *trees = server->background->trees;
     struct quo_journal_span *span = &trees->saved.stored;
     struct replay replay = {.server = server};
-    const enum quo_status status = quo_tasks_read(server, PREFIX, replay_entry, &replay);
+    const enum quo_status status =
+        quo_tasks_scan_meta_prefix(server, PREFIX, replay_entry, &replay);
     for (uint32_t i = 0; i < server->partition_count; i++) {
         /* If the journal is empty, numbering continues where the saved trees expect it. */
         if (!replay.has_entries && trees->partitions[i].is_saved)
             span->first = span->next = QUO_MAX(span->next, trees->partitions[i].since);
         if (replay.is_broken)
-            quo_trees_forget(server, i);
+            quo_trees_invalidate(server, i);
     }
     trees->saved.coming = *span;
     return status;

@@ -69,7 +69,7 @@ void quo_rebuild_touch(struct quo_server *server, struct quo_slice key, uint64_t
 {
     struct quo_rebuild *rebuild = &server->background->trees->rebuild;
     if (!is_past(rebuild, key)) {
-        quo_trees_change(server, key, before, after);
+        quo_trees_update_key(server, key, before, after);
         return;
     }
     if (!rebuild->reading)
@@ -79,7 +79,7 @@ void quo_rebuild_touch(struct quo_server *server, struct quo_slice key, uint64_t
     if (touched != NULL && touched->sequence == sequence)
         return;
     if (touched == NULL && (touched = touch(rebuild, key)) == NULL) {
-        quo_trees_lose(server, rebuild->partition);
+        quo_trees_invalidate_on_failure(server, rebuild->partition);
         return;
     }
     touched->sequence = sequence;
@@ -122,14 +122,14 @@ static bool take_entries(struct quo_server *server)
     while (quo_range_next(&rebuild->range, &at, &entry)) {
         struct quo_touched *touched =
             QUO_MUTANT(REBUILD_MISSES_WRITES) ? NULL : find_touched(rebuild, entry.key);
-        struct quo_share share = quo_share_of(entry.key, entry.value);
+        struct quo_share share = quo_share_of_record(entry.key, entry.value);
         if (share.hash == 0 || entry.key.len < QUO_STORAGE_KEY_PREFIX ||
             entry.key.len > QUO_STORAGE_KEY_MAX)
             return false;
         if (touched != NULL)
             touched->met = true;
-        quo_trees_change(server, entry.key, QUO_SHARE_NONE,
-                         touched != NULL ? touched->share : share);
+        quo_trees_update_key(server, entry.key, QUO_SHARE_NONE,
+                             touched != NULL ? touched->share : share);
         last = entry.key;
     }
     if (!rebuild->range.more)
@@ -144,7 +144,7 @@ static void take_touched(struct quo_server *server)
     struct quo_rebuild *rebuild = &server->background->trees->rebuild;
     for (struct quo_touched *at = rebuild->touched; at != NULL; at = at->next)
         if (!at->met && !is_past(rebuild, at->entry.key) && !QUO_MUTANT(REBUILD_MISSES_WRITES))
-            quo_trees_change(server, at->entry.key, QUO_SHARE_NONE, at->share);
+            quo_trees_update_key(server, at->entry.key, QUO_SHARE_NONE, at->share);
 }
 
 static bool take(struct quo_server *server)
@@ -167,7 +167,7 @@ static void finish(struct quo_server *server)
     trees->rebuild.active = false;
     trees->saved.lags = true;
     quo_count(&server->stats.trees_rebuilt, 1);
-    quo_missed_wake(server);
+    quo_missed_recheck_partitions(server);
     quo_collector_wake(server);
 }
 
@@ -184,7 +184,7 @@ static void part_read(struct quo_load *load)
     server->store->ops->range_release(server->store, &rebuild->range);
     quo_rebuild_forget(rebuild);
     if (!taken) {
-        quo_trees_lose(server, rebuild->partition);
+        quo_trees_invalidate_on_failure(server, rebuild->partition);
         rebuild->active = rebuild->lost = false;
         return;
     }
@@ -220,8 +220,8 @@ static bool start(struct quo_server *server)
         if (trees->partitions[partition].state != QUO_FOREST_UNKNOWN ||
             server->partitions[partition].has_leftovers ||
             server->partitions[partition].has_strays ||
-            !quo_entry_has(&server->partitions[partition].entry, server->replica) ||
-            quo_holes_in_partition(server, partition))
+            !quo_entry_has_replica(&server->partitions[partition].entry, server->replica) ||
+            quo_holes_has_any_in_partition(server, partition))
             continue;
         trees->partitions[partition].state = QUO_FOREST_SCANNED;
         rebuild->partition = partition;
@@ -229,7 +229,7 @@ static bool start(struct quo_server *server)
         rebuild->lost = false;
         quo_put_u16(rebuild->cursor, (uint16_t)partition);
         rebuild->cursor_len = 2;
-        rebuild->hi_len = quo_partition_end(partition, rebuild->hi);
+        rebuild->hi_len = quo_partition_end_key(partition, rebuild->hi);
         return true;
     }
     return false;

@@ -142,7 +142,7 @@ static void save_oldest_dirty_trees(struct quo_group *group)
     saved->credit = QUO_MIN(saved->credit, 0);
 }
 
-void quo_saved_commit(struct quo_group *group)
+void quo_saved_trees_add_to_group(struct quo_group *group)
 {
     struct quo_background *background = group->server->background;
     if (background->trees == NULL) {
@@ -156,11 +156,11 @@ void quo_saved_commit(struct quo_group *group)
     if (saved->lags)
         drop_stale_and_save_unsaved(group);
     save_oldest_dirty_trees(group);
-    saved->credit += JOURNAL_SHARE * (int64_t)quo_journal_add(group);
+    saved->credit += JOURNAL_SHARE * (int64_t)quo_journal_add_entry(group);
     quo_journal_trim(group);
 }
 
-void quo_saved_settle(struct quo_server *server)
+void quo_saved_trees_on_group_stored(struct quo_server *server)
 {
     struct quo_saved *saved = &server->background->trees->saved;
     saved->stored = saved->coming;
@@ -169,7 +169,7 @@ void quo_saved_settle(struct quo_server *server)
 
 /* The saved trees are unchanged and still correct, but memory no longer says which they are. The
  * next group invalidates them all by marking a new life. */
-void quo_saved_revert(struct quo_server *server)
+void quo_saved_trees_on_commit_failed(struct quo_server *server)
 {
     struct quo_trees *trees = server->background->trees;
     for (uint32_t i = 0; i < server->partition_count; i++)
@@ -182,7 +182,7 @@ void quo_saved_revert(struct quo_server *server)
     trees->saved.coming = trees->saved.stored;
 }
 
-void quo_saved_forget(struct quo_server *server, uint32_t partition)
+void quo_saved_trees_drop_partition(struct quo_server *server, uint32_t partition)
 {
     struct quo_trees *trees = server->background->trees;
     struct quo_forest *forest = &trees->partitions[partition];
@@ -194,7 +194,7 @@ void quo_saved_forget(struct quo_server *server, uint32_t partition)
 }
 
 /* While the disk is full, only the deletion of stale trees is worth retrying. */
-uint64_t quo_saved_deadline(const struct quo_server *server)
+uint64_t quo_saved_trees_deadline(const struct quo_server *server)
 {
     const struct quo_saved *saved = &server->background->trees->saved;
     const bool has_writes = server->groups != NULL && server->groups->puts > 0;
@@ -206,11 +206,11 @@ uint64_t quo_saved_deadline(const struct quo_server *server)
 }
 
 /* The mark is written only so that the group is not empty. */
-void quo_saved_end_turn(struct quo_server *server)
+void quo_saved_trees_end_turn(struct quo_server *server)
 {
     struct quo_group *group = NULL;
     if (server->background->trees->saved.lags &&
-        quo_mono_us(server->env) >= quo_saved_deadline(server))
+        quo_mono_us(server->env) >= quo_saved_trees_deadline(server))
         group = quo_group_gather(server, MARK_LEN + MARK_VALUE_LEN);
     if (group != NULL)
         save_validity_mark(group);
@@ -286,7 +286,7 @@ static bool load_partition_trees(void *context, struct quo_slice key, struct quo
         at += len;
     }
     if (at != value.len) {
-        quo_trees_clear(trees, forest);
+        quo_trees_free_partition(trees, forest);
         return true;
     }
     forest->state = QUO_FOREST_READY;
@@ -299,17 +299,17 @@ static bool load_partition_trees(void *context, struct quo_slice key, struct quo
     return true;
 }
 
-enum quo_status quo_saved_read(struct quo_server *server)
+enum quo_status quo_saved_trees_load(struct quo_server *server)
 {
     struct quo_trees *trees = server->background->trees;
     struct finding finding = {.server = server, .status = QUO_OK};
-    enum quo_status status = quo_tasks_read(server, MARK, load_validity_mark, &finding);
+    enum quo_status status = quo_tasks_scan_meta_prefix(server, MARK, load_validity_mark, &finding);
     const bool is_ours = finding.marked && finding.digest == namespaces_digest(server, FORMAT);
     const bool is_earlier =
         finding.marked && finding.digest == namespaces_digest(server, EARLIER_FORMAT);
     finding.head_len = is_ours ? HEAD_LEN : EARLIER_HEAD_LEN;
     if (status == QUO_OK && (is_ours || is_earlier))
-        status = quo_tasks_read(server, PREFIX, load_partition_trees, &finding);
+        status = quo_tasks_scan_meta_prefix(server, PREFIX, load_partition_trees, &finding);
     if (status == QUO_OK)
         status = finding.status;
     if (is_ours)

@@ -6,7 +6,7 @@
 
 /* Making and freeing */
 
-void quo_trees_clear(struct quo_trees *trees, struct quo_forest *forest)
+void quo_trees_free_partition(struct quo_trees *trees, struct quo_forest *forest)
 {
     for (size_t i = 0; i < QUO_COUNT(forest->trees); i++) {
         struct quo_tree *tree = forest->trees[i];
@@ -28,7 +28,7 @@ static void invalidate_on_growth(struct quo_server *server, uint32_t partition,
                                  const struct quo_entry *previous, const struct quo_entry *next)
 {
     if (previous->growth.ns != next->growth.ns || previous->growth.to != next->growth.to)
-        quo_trees_forget(server, partition);
+        quo_trees_invalidate(server, partition);
 }
 
 static enum quo_status create_or_load_trees(struct quo_server *server,
@@ -62,7 +62,7 @@ static enum quo_status create_or_load_trees(struct quo_server *server,
         };
     if (fresh)
         return QUO_OK;
-    status = quo_saved_read(server);
+    status = quo_saved_trees_load(server);
     for (uint32_t i = 0; i < server->partition_count && status == QUO_OK; i++)
         if (server->partitions[i].unstored)
             invalidate_on_growth(server, i, &server->replaced[i], &server->partitions[i].entry);
@@ -75,7 +75,7 @@ static void free_trees(struct quo_server *server)
     if (trees == NULL)
         return;
     for (uint32_t i = 0; trees->partitions != NULL && i < server->partition_count; i++)
-        quo_trees_clear(trees, &trees->partitions[i]);
+        quo_trees_free_partition(trees, &trees->partitions[i]);
     server->store->ops->range_release(server->store, &trees->rebuild.range);
     quo_rebuild_forget(&trees->rebuild);
     quo_overlay_free(&trees->rebuild.table);
@@ -87,39 +87,39 @@ static void free_trees(struct quo_server *server)
 
 /* Changes */
 
-void quo_trees_forget(struct quo_server *server, uint32_t partition)
+void quo_trees_invalidate(struct quo_server *server, uint32_t partition)
 {
     struct quo_trees *trees = server->background->trees;
     struct quo_rebuild *rebuild = &trees->rebuild;
-    quo_trees_clear(trees, &trees->partitions[partition]);
-    quo_saved_forget(server, partition);
+    quo_trees_free_partition(trees, &trees->partitions[partition]);
+    quo_saved_trees_drop_partition(server, partition);
     trees->partitions[partition].state = QUO_FOREST_UNKNOWN;
     trees->wanted = true;
     if (rebuild->active && rebuild->partition == partition)
         rebuild->lost = true;
 }
 
-void quo_trees_want(struct quo_server *server)
+void quo_trees_schedule_rebuild(struct quo_server *server)
 {
     server->background->trees->wanted = true;
     server->background->trees->wake_us = quo_mono_us(server->env) + QUO_REBUILD_RETRY_US;
 }
 
-void quo_trees_lose(struct quo_server *server, uint32_t partition)
+void quo_trees_invalidate_on_failure(struct quo_server *server, uint32_t partition)
 {
-    quo_trees_forget(server, partition);
-    quo_trees_want(server);
+    quo_trees_invalidate(server, partition);
+    quo_trees_schedule_rebuild(server);
 }
 
-void quo_trees_empty(struct quo_server *server, uint32_t partition)
+void quo_trees_reset_to_empty(struct quo_server *server, uint32_t partition)
 {
     struct quo_trees *trees = server->background->trees;
     /* A running scan must first notice that it is obsolete; another one then builds the trees. */
     if ((trees->rebuild.active && trees->rebuild.partition == partition) ||
-        quo_holes_in_partition(server, partition))
+        quo_holes_has_any_in_partition(server, partition))
         return;
-    quo_trees_clear(trees, &trees->partitions[partition]);
-    quo_saved_forget(server, partition);
+    quo_trees_free_partition(trees, &trees->partitions[partition]);
+    quo_saved_trees_drop_partition(server, partition);
     trees->partitions[partition].state = QUO_FOREST_READY;
     trees->saved.lags = true;
 }
@@ -146,8 +146,9 @@ static bool is_tombstone_or_expiring(struct quo_share share)
     return share.hash != 0 && share.gone_ms != UINT64_MAX;
 }
 
-bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
-                         struct quo_share before, struct quo_share after, struct quo_tree_step *ret)
+bool quo_trees_compute_change(const struct quo_server *server, struct quo_slice key,
+                              struct quo_share before, struct quo_share after,
+                              struct quo_tree_step *ret)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
     /* Records of unknown namespaces are never compared. */
@@ -169,7 +170,7 @@ bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
     return true;
 }
 
-void quo_trees_take_step(struct quo_server *server, const struct quo_tree_step *step)
+void quo_trees_apply_change(struct quo_server *server, const struct quo_tree_step *step)
 {
     struct quo_trees *trees = server->background->trees;
     struct quo_forest *forest = &trees->partitions[step->partition];
@@ -178,17 +179,17 @@ void quo_trees_take_step(struct quo_server *server, const struct quo_tree_step *
     forest->gone_ms = QUO_MIN(forest->gone_ms, step->gone_ms);
     struct quo_tree *tree = allocate_leaf(trees, &forest->trees[step->replicas - 1], step->leaf);
     if (tree == NULL)
-        quo_trees_lose(server, step->partition);
+        quo_trees_invalidate_on_failure(server, step->partition);
     else
         quo_tree_toggle(tree, step->leaf, step->difference);
 }
 
-void quo_trees_change(struct quo_server *server, struct quo_slice key, struct quo_share before,
-                      struct quo_share after)
+void quo_trees_update_key(struct quo_server *server, struct quo_slice key, struct quo_share before,
+                          struct quo_share after)
 {
     struct quo_tree_step step;
-    if (quo_trees_find_step(server, key, before, after, &step))
-        quo_trees_take_step(server, &step);
+    if (quo_trees_compute_change(server, key, before, after, &step))
+        quo_trees_apply_change(server, &step);
 }
 
 static void apply_write_to_trees(struct quo_server *server, const struct quo_group *group,
@@ -197,7 +198,7 @@ static void apply_write_to_trees(struct quo_server *server, const struct quo_gro
     struct quo_slice key = unsynced->entry.key;
     switch (server->background->trees->partitions[quo_get_u16(key.data)].state) {
     case QUO_FOREST_READY:
-        quo_trees_change(server, key, unsynced->before, unsynced->after);
+        quo_trees_update_key(server, key, unsynced->before, unsynced->after);
         break;
     case QUO_FOREST_SCANNED:
         quo_rebuild_touch(server, key, group->sequence, unsynced->before, unsynced->after);
@@ -213,7 +214,7 @@ static void apply_stored_group_to_trees(struct quo_group *group)
     server->background->marked = false;
     if (server->background->trees == NULL)
         return;
-    quo_saved_settle(server);
+    quo_saved_trees_on_group_stored(server);
     /* A new entry may have made this node a replica. */
     if (group->adoptions != NULL)
         server->background->trees->wanted = true;
@@ -225,7 +226,7 @@ static void apply_stored_group_to_trees(struct quo_group *group)
 static void invalidate_all_trees(struct quo_server *server)
 {
     for (uint32_t i = 0; server->background->trees != NULL && i < server->partition_count; i++)
-        quo_trees_lose(server, i);
+        quo_trees_invalidate_on_failure(server, i);
 }
 
 /* The end of a growth changes the map's numbers, which the mark of the saved trees covers. */
@@ -245,10 +246,10 @@ static void on_entry_changed(struct quo_group *group, uint32_t partition,
 static void invalidate_on_failed_commit(struct quo_group *group)
 {
     if (group->server->background->trees != NULL)
-        quo_saved_revert(group->server);
+        quo_saved_trees_on_commit_failed(group->server);
     for (const struct quo_adoption *at = group->adoptions; at != NULL; at = at->next)
         if (group->server->background->trees != NULL && group->server->followed.digest != 0)
-            quo_trees_forget(group->server, at->partition);
+            quo_trees_invalidate(group->server, at->partition);
     if (group->server->failed)
         invalidate_all_trees(group->server);
 }
@@ -275,13 +276,13 @@ static void advance_rebuild_and_save(struct quo_server *server)
         return;
     if (!server->draining)
         quo_rebuild_end_turn(server);
-    quo_saved_end_turn(server);
+    quo_saved_trees_end_turn(server);
 }
 
 static bool has_no_read_or_save_pending(const struct quo_server *server)
 {
     const struct quo_trees *trees = server->background->trees;
-    return trees == NULL || (!trees->rebuild.reading && quo_saved_deadline(server) > 0);
+    return trees == NULL || (!trees->rebuild.reading && quo_saved_trees_deadline(server) > 0);
 }
 
 static uint64_t next_rebuild_or_save_us(const struct quo_server *server)
@@ -289,8 +290,8 @@ static uint64_t next_rebuild_or_save_us(const struct quo_server *server)
     const struct quo_trees *trees = server->background->trees;
     if (trees == NULL)
         return UINT64_MAX;
-    const bool scans = trees->wanted && !trees->rebuild.reading && !quo_tasks_rest(server);
-    return QUO_MIN(quo_saved_deadline(server), scans ? trees->wake_us : UINT64_MAX);
+    const bool scans = trees->wanted && !trees->rebuild.reading && !quo_tasks_must_stop(server);
+    return QUO_MIN(quo_saved_trees_deadline(server), scans ? trees->wake_us : UINT64_MAX);
 }
 
 const struct quo_node_task quo_trees_task = {
@@ -298,7 +299,7 @@ const struct quo_node_task quo_trees_task = {
     .free = free_trees,
     .follow_map = invalidate_on_new_namespaces,
     .follow_entry = on_entry_changed,
-    .commit = quo_saved_commit,
+    .commit = quo_saved_trees_add_to_group,
     .on_disk = apply_stored_group_to_trees,
     .lost = invalidate_on_failed_commit,
     .turn = advance_rebuild_and_save,
@@ -308,16 +309,16 @@ const struct quo_node_task quo_trees_task = {
 
 /* Reading */
 
-uint64_t quo_server_tombstones(const struct quo_server *server)
+uint64_t quo_server_count_tombstones(const struct quo_server *server)
 {
     uint64_t count = 0;
     for (uint32_t i = 0; server->background->trees != NULL && i < server->partition_count; i++)
-        if (quo_trees_ready(server, i))
+        if (quo_trees_are_ready(server, i))
             count += server->background->trees->partitions[i].gone;
     return count;
 }
 
-bool quo_trees_ready(const struct quo_server *server, uint32_t partition)
+bool quo_trees_are_ready(const struct quo_server *server, uint32_t partition)
 {
     return server->background->trees != NULL &&
            server->background->trees->partitions[partition].state == QUO_FOREST_READY;
@@ -329,7 +330,7 @@ static const struct quo_tree *tree_for_replica_count(const struct quo_server *se
     return server->background->trees->partitions[partition].trees[replicas - 1];
 }
 
-uint64_t quo_trees_root(const struct quo_server *server, uint32_t partition, uint8_t replicas)
+uint64_t quo_trees_root_hash(const struct quo_server *server, uint32_t partition, uint8_t replicas)
 {
     uint64_t root = 0;
     for (uint8_t n = replicas; n <= QUO_REPLICAS_MAX; n++)
@@ -338,16 +339,16 @@ uint64_t quo_trees_root(const struct quo_server *server, uint32_t partition, uin
     return root;
 }
 
-void quo_trees_branches(const struct quo_server *server, uint32_t partition, uint8_t replicas,
-                        uint64_t out[QUO_TREE_BRANCHES])
+void quo_trees_get_branch_hashes(const struct quo_server *server, uint32_t partition,
+                                 uint8_t replicas, uint64_t out[QUO_TREE_BRANCHES])
 {
     for (uint8_t n = replicas; n <= QUO_REPLICAS_MAX; n++)
         if (tree_for_replica_count(server, partition, n) != NULL)
             quo_tree_add_branches(tree_for_replica_count(server, partition, n), out);
 }
 
-void quo_trees_leaves(const struct quo_server *server, uint32_t partition, uint8_t replicas,
-                      uint32_t branch, uint64_t out[QUO_TREE_LEAVES])
+void quo_trees_get_leaf_hashes(const struct quo_server *server, uint32_t partition,
+                               uint8_t replicas, uint32_t branch, uint64_t out[QUO_TREE_LEAVES])
 {
     for (uint8_t n = replicas; n <= QUO_REPLICAS_MAX; n++)
         if (tree_for_replica_count(server, partition, n) != NULL)

@@ -109,32 +109,32 @@ extern const struct quo_node_task quo_trees_task;
 
 /* Computes the step for a key whose share changes from `before` to `after`. Returns false if the
  * trees do not change. */
-bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
-                         struct quo_share before, struct quo_share after,
-                         struct quo_tree_step *ret);
+bool quo_trees_compute_change(const struct quo_server *server, struct quo_slice key,
+                              struct quo_share before, struct quo_share after,
+                              struct quo_tree_step *ret);
 /* Applies the step. If memory runs out, the partition's trees become unknown. */
-void quo_trees_take_step(struct quo_server *server, const struct quo_tree_step *step);
+void quo_trees_apply_change(struct quo_server *server, const struct quo_tree_step *step);
 /* Computes the step and applies it. */
-void quo_trees_change(struct quo_server *server, struct quo_slice key, struct quo_share before,
-                      struct quo_share after);
+void quo_trees_update_key(struct quo_server *server, struct quo_slice key, struct quo_share before,
+                          struct quo_share after);
 /* Frees the trees of a partition. */
-void quo_trees_clear(struct quo_trees *trees, struct quo_forest *forest);
+void quo_trees_free_partition(struct quo_trees *trees, struct quo_forest *forest);
 /* Discards the partition's trees. A scan rebuilds them if this node holds the partition. */
-void quo_trees_forget(struct quo_server *server, uint32_t partition);
-/* Like quo_trees_forget, but after a failure, so scanning pauses for a while. */
-void quo_trees_lose(struct quo_server *server, uint32_t partition);
+void quo_trees_invalidate(struct quo_server *server, uint32_t partition);
+/* Like quo_trees_invalidate, but after a failure, so scanning pauses for a while. */
+void quo_trees_invalidate_on_failure(struct quo_server *server, uint32_t partition);
 /* Partitions whose trees are not known are scanned soon, unless they have holes. */
-void quo_trees_want(struct quo_server *server);
+void quo_trees_schedule_rebuild(struct quo_server *server);
 /* Resets the trees of a partition that has been emptied. */
-void quo_trees_empty(struct quo_server *server, uint32_t partition);
-bool quo_trees_ready(const struct quo_server *server, uint32_t partition);
+void quo_trees_reset_to_empty(struct quo_server *server, uint32_t partition);
+bool quo_trees_are_ready(const struct quo_server *server, uint32_t partition);
 /* These combine the partition's trees for namespaces with at least `replicas` replicas, giving the
  * root, the branches, or the leaves of one branch. The trees must be ready, and `out` zeroed. */
-uint64_t quo_trees_root(const struct quo_server *server, uint32_t partition, uint8_t replicas);
-void quo_trees_branches(const struct quo_server *server, uint32_t partition, uint8_t replicas,
-                        uint64_t out[QUO_TREE_BRANCHES]);
-void quo_trees_leaves(const struct quo_server *server, uint32_t partition, uint8_t replicas,
-                      uint32_t branch, uint64_t out[QUO_TREE_LEAVES]);
+uint64_t quo_trees_root_hash(const struct quo_server *server, uint32_t partition, uint8_t replicas);
+void quo_trees_get_branch_hashes(const struct quo_server *server, uint32_t partition,
+                                 uint8_t replicas, uint64_t out[QUO_TREE_BRANCHES]);
+void quo_trees_get_leaf_hashes(const struct quo_server *server, uint32_t partition,
+                               uint8_t replicas, uint32_t branch, uint64_t out[QUO_TREE_LEAVES]);
 
 /* rebuild.c */
 
@@ -148,26 +148,26 @@ void quo_rebuild_forget(struct quo_rebuild *rebuild);
 /* saved.c */
 
 /* Loads the saved trees. Returns QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or QUO_CORRUPT. */
-enum quo_status quo_saved_read(struct quo_server *server);
+enum quo_status quo_saved_trees_load(struct quo_server *server);
 /* Adds the writes that keep the saved trees correct to a group that is about to be committed. */
-void quo_saved_commit(struct quo_group *group);
+void quo_saved_trees_add_to_group(struct quo_group *group);
 /* `settle` is called when that group is on disk, and `revert` when it is lost. */
-void quo_saved_settle(struct quo_server *server);
-void quo_saved_revert(struct quo_server *server);
+void quo_saved_trees_on_group_stored(struct quo_server *server);
+void quo_saved_trees_on_commit_failed(struct quo_server *server);
 /* The next group deletes the partition's trees. */
-void quo_saved_forget(struct quo_server *server, uint32_t partition);
+void quo_saved_trees_drop_partition(struct quo_server *server, uint32_t partition);
 /* Returns when trees need a commit of their own to be saved or deleted; UINT64_MAX for never. */
-uint64_t quo_saved_deadline(const struct quo_server *server);
+uint64_t quo_saved_trees_deadline(const struct quo_server *server);
 /* Starts a group for that purpose, if one is due. */
-void quo_saved_end_turn(struct quo_server *server);
+void quo_saved_trees_end_turn(struct quo_server *server);
 
 /* journal.c */
 
 /* Adds the group's journal entry, if it changes saved trees. Returns the entry's size in bytes. */
-size_t quo_journal_add(struct quo_group *group);
+size_t quo_journal_add_entry(struct quo_group *group);
 /* Deletes some entries that no partition needs any more. */
 void quo_journal_trim(struct quo_group *group);
-/* Applies the journal to the loaded trees. Returns the same statuses as quo_saved_read. */
+/* Applies the journal to the loaded trees. Returns the same statuses as quo_saved_trees_load. */
 enum quo_status quo_journal_replay(struct quo_server *server);
 
 #endif

@@ -47,14 +47,14 @@ static bool report_unrepairable(struct quo_damage *damage, const char *file, con
     return true;
 }
 
-void quo_damage_advice(struct quo_damage *damage, char *out, size_t size)
+void quo_damage_get_advice(struct quo_damage *damage, char *out, size_t size)
 {
     pthread_mutex_lock(&damage->mutex);
     snprintf(out, size, "%s", damage->lasting);
     pthread_mutex_unlock(&damage->mutex);
 }
 
-bool quo_damage_is_lasting(struct quo_damage *damage)
+bool quo_damage_is_unrepairable(struct quo_damage *damage)
 {
     pthread_mutex_lock(&damage->mutex);
     const bool is_lasting = damage->lasting[0] != '\0';
@@ -62,7 +62,7 @@ bool quo_damage_is_lasting(struct quo_damage *damage)
     return is_lasting;
 }
 
-uint32_t quo_damage_holes(struct quo_damage *damage)
+uint32_t quo_damage_count_holes(struct quo_damage *damage)
 {
     uint32_t count;
 
@@ -74,7 +74,7 @@ uint32_t quo_damage_holes(struct quo_damage *damage)
 
 /* Parsing the messages of RocksDB 7.8.3 */
 
-bool quo_damage_parse(const char *message, struct quo_table_block *ret)
+bool quo_damage_parse_error(const char *message, struct quo_table_block *ret)
 {
     const char *end = strstr(message, ".sst"), *name = end;
     bool is_corrupt = strncmp(message, "Corruption", 10) == 0;
@@ -149,7 +149,7 @@ static char *seek_and_get_error(const struct probe *probe, struct quo_slice key)
         rocksdb_create_iterator_cf(probe->database->db, probe->options, probe->family);
     char *message = NULL;
 
-    rocksdb_iter_seek(iterator, quo_database_chars(key), key.len);
+    rocksdb_iter_seek(iterator, quo_database_slice_to_chars(key), key.len);
     rocksdb_iter_get_error(iterator, &message);
     rocksdb_iter_destroy(iterator);
     return message;
@@ -164,11 +164,11 @@ static bool seek_hits_damaged_block(struct probe *probe, struct quo_slice key)
 
     if (message == NULL)
         return false;
-    quo_damage_parse(message, &met);
+    quo_damage_parse_error(message, &met);
     if (probe->hidden_by == NULL && is_key_in_table(probe, key) &&
         is_other_table_reported_first(probe, met.file)) {
         probe->hidden_by = message;
-        memcpy(probe->hidden, quo_database_chars(key), key.len);
+        memcpy(probe->hidden, quo_database_slice_to_chars(key), key.len);
         probe->hidden_len = key.len;
         return false;
     }
@@ -273,7 +273,7 @@ static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *ho
 
     if (entry == NULL)
         return report_unrepairable(damage, block->file, "too much else is damaged");
-    if (quo_holes_write(&damage->holes, damage->directory) != QUO_OK) {
+    if (quo_holes_write_file(&damage->holes, damage->directory) != QUO_OK) {
         quo_holes_remove(&damage->holes, entry->id);
         return report_unrepairable(damage, block->file, "what is missing cannot be written down");
     }
@@ -299,7 +299,7 @@ static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *ho
  * Returns whether that succeeded. */
 static bool repair_block_and_log(struct quo_damage *damage, const struct quo_table_block *block)
 {
-    if (quo_table_block_correct(damage->directory, block) != QUO_OK)
+    if (quo_table_block_try_repair(damage->directory, block) != QUO_OK)
         return false;
     atomic_fetch_add(&damage->blocks, 1);
     log_event(damage, "storage.damaged",
@@ -308,11 +308,11 @@ static bool repair_block_and_log(struct quo_damage *damage, const struct quo_tab
     return true;
 }
 
-bool quo_damage_correct(struct quo_damage *damage, const char *message)
+bool quo_damage_repair_index_or_filter(struct quo_damage *damage, const char *message)
 {
     struct quo_table_block block;
 
-    return quo_damage_parse(message, &block) &&
+    return quo_damage_parse_error(message, &block) &&
            !quo_table_block_is_data(damage->directory, &block) &&
            repair_block_and_log(damage, &block);
 }
@@ -334,13 +334,13 @@ static bool triage_damaged_block(struct quo_damage *damage, enum quo_family fami
     else if (family == QUO_FAMILY_META)
         *ret_told = report_unrepairable(damage, block->file, "no other node has what it held");
     else
-        ret = quo_holes_find(&damage->holes, block) == NULL;
+        ret = quo_holes_find_by_block(&damage->holes, block) == NULL;
     pthread_mutex_unlock(&damage->mutex);
     return ret;
 }
 
-/* Implements quo_damage_found. If several tables are damaged at the same keys, only the one that
- * RocksDB meets first can be measured, so this follows up to `others` further tables. */
+/* Implements quo_damage_record_read_error. If several tables are damaged at the same keys, only the
+ * one that RocksDB meets first can be measured, so this follows up to `others` further tables. */
 static bool record_damage(struct quo_damage *damage, const struct quo_database *database,
                           enum quo_family family, struct quo_slice key, const char *message,
                           uint32_t others)
@@ -349,7 +349,8 @@ static bool record_damage(struct quo_damage *damage, const struct quo_database *
     struct bounds bounds;
     bool news = false;
 
-    if (!quo_damage_parse(message, &block) || !triage_damaged_block(damage, family, &block, &news))
+    if (!quo_damage_parse_error(message, &block) ||
+        !triage_damaged_block(damage, family, &block, &news))
         return news;
     struct probe probe = {
         .database = database, .family = database->families[family], .block = &block, .from = key};
@@ -357,7 +358,7 @@ static bool record_damage(struct quo_damage *damage, const struct quo_database *
         const struct quo_hole hole = {family, quo_slice(bounds.lo, bounds.lo_len),
                                       quo_slice(bounds.hi, bounds.hi_len)};
         pthread_mutex_lock(&damage->mutex);
-        if (quo_holes_find(&damage->holes, &block) == NULL)
+        if (quo_holes_find_by_block(&damage->holes, &block) == NULL)
             news = record_new_hole(damage, &hole, &block);
         pthread_mutex_unlock(&damage->mutex);
     } else if (probe.hidden_by != NULL && others > 0) {
@@ -368,8 +369,8 @@ static bool record_damage(struct quo_damage *damage, const struct quo_database *
     return news;
 }
 
-bool quo_damage_found(struct quo_damage *damage, const struct quo_database *database,
-                      enum quo_family family, struct quo_slice key, const char *message)
+bool quo_damage_record_read_error(struct quo_damage *damage, const struct quo_database *database,
+                                  enum quo_family family, struct quo_slice key, const char *message)
 {
     return record_damage(damage, database, family, key, message, OTHERS_MAX);
 }
@@ -390,7 +391,7 @@ static char *scan_until_error(const struct quo_database *database, int family,
     rocksdb_readoptions_set_total_order_seek(options, 1);
     iterator = rocksdb_create_iterator_cf(database->db, options, database->families[family]);
     memcpy(at, first.data, first.len);
-    for (rocksdb_iter_seek(iterator, quo_database_chars(first), first.len);
+    for (rocksdb_iter_seek(iterator, quo_database_slice_to_chars(first), first.len);
          rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
         const char *key = rocksdb_iter_key(iterator, &len);
         if (len + 1 >= QUO_DATABASE_KEY_MAX || quo_key_compare(quo_slice(key, len), last) > 0)
@@ -405,20 +406,20 @@ static char *scan_until_error(const struct quo_database *database, int family,
     return message;
 }
 
-bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *database,
-                       const char *message)
+bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_database *database,
+                               const char *message)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
     struct quo_table_block block;
     uint8_t at[QUO_DATABASE_KEY_MAX];
     char *found = NULL;
     size_t first_len, last_len, len = 0;
-    int table = quo_damage_parse(message, &block) ? find_table(files, block.file) : -1;
+    int table = quo_damage_parse_error(message, &block) ? find_table(files, block.file) : -1;
     int family = QUO_FAMILY_COUNT;
     bool news = false;
 
     if (table >= 0)
-        family = quo_database_family_of(rocksdb_livefiles_column_family_name(files, table));
+        family = quo_database_family_by_name(rocksdb_livefiles_column_family_name(files, table));
     if (family < QUO_FAMILY_COUNT) {
         const char *first = rocksdb_livefiles_smallestkey(files, table, &first_len);
         const char *last = rocksdb_livefiles_largestkey(files, table, &last_len);
@@ -428,8 +429,8 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
     }
     rocksdb_livefiles_destroy(files);
     if (found != NULL)
-        news =
-            quo_damage_found(damage, database, (enum quo_family)family, quo_slice(at, len), found);
+        news = quo_damage_record_read_error(damage, database, (enum quo_family)family,
+                                            quo_slice(at, len), found);
     rocksdb_free(found);
     return news;
 }
@@ -454,7 +455,7 @@ static void drop_best_effort_holes(struct quo_hole_list *holes)
     }
 }
 
-void quo_damage_mend(struct quo_damage *damage, bool all)
+void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all)
 {
     char why[QUO_DAMAGE_TEXT_MAX];
     bool changed = false;
@@ -466,7 +467,7 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
         /* The highest key that the block covered. */
         struct quo_slice key = quo_slice(at->hole.hi.data, at->hole.hi.len - 1);
         enum quo_status status =
-            quo_table_block_replace(damage->directory, &at->block, key, why, sizeof(why));
+            quo_table_block_replace_by_delete(damage->directory, &at->block, key, why, sizeof(why));
         /* After a failure the block is still in its table, so the next start must try again. */
         if (status == QUO_OK || status == QUO_NOT_FOUND)
             at->emptied = changed = true;
@@ -475,7 +476,7 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
     }
     drop_best_effort_holes(&damage->holes);
     if (changed)
-        quo_holes_write(&damage->holes, damage->directory);
+        quo_holes_write_file(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);
 }
 
@@ -494,7 +495,7 @@ static const struct quo_hole_entry *take_unannounced_hole(struct quo_damage *dam
     return at;
 }
 
-void quo_damage_announce(struct quo_damage *damage, struct quo_hole_watcher *watcher)
+void quo_damage_announce_holes(struct quo_damage *damage, struct quo_hole_watcher *watcher)
 {
     const struct quo_hole_entry *entry;
 
@@ -508,7 +509,7 @@ void quo_damage_close_hole(struct quo_damage *damage, uint64_t id)
 {
     pthread_mutex_lock(&damage->mutex);
     quo_holes_remove(&damage->holes, id);
-    quo_holes_write(&damage->holes, damage->directory);
+    quo_holes_write_file(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);
 }
 
@@ -522,7 +523,7 @@ enum quo_status quo_damage_open(struct quo_damage *damage, int directory, const 
 
     *damage = (struct quo_damage){.directory = directory, .path = path, .tell = tell_them};
     pthread_mutex_init(&damage->mutex, NULL);
-    status = quo_holes_read(&damage->holes, directory);
+    status = quo_holes_read_file(&damage->holes, directory);
     if (status != QUO_OK)
         snprintf(why, why_size, "%s/HOLES, the list of what is missing, cannot be read: %s", path,
                  quo_status_text(status));

@@ -1,8 +1,8 @@
 /* Handles damaged table blocks: finds which keys each one covered, records that durably, and
  * removes the block from its table so that scans and compactions can get past it.
  *
- * Threads: quo_damage_found and quo_damage_survey run in any thread that may read the database, and
- * the others in the loop thread.
+ * Threads: quo_damage_record_read_error and quo_damage_locate_by_scan run in any thread that may
+ * read the database, and the others in the loop thread.
  */
 #ifndef QUORATE_NODE_DAMAGE_ROCKSDB_H
 #define QUORATE_NODE_DAMAGE_ROCKSDB_H
@@ -37,34 +37,35 @@ void quo_damage_free(struct quo_damage *damage);
 
 /* Returns whether RocksDB's message is about a damaged table block, and if so, which one. If the
  * disk cannot read the block at all, its size is given as 0. */
-bool quo_damage_parse(const char *message, struct quo_table_block *ret);
+bool quo_damage_parse_error(const char *message, struct quo_table_block *ret);
 
 /* Records the damage that made a read or scan fail at `key` with this message. Returns true if the
  * loop thread has something new to handle. */
-bool quo_damage_found(struct quo_damage *damage, const struct quo_database *database,
-                      enum quo_family family, struct quo_slice key, const char *message);
+bool quo_damage_record_read_error(struct quo_damage *damage, const struct quo_database *database,
+                                  enum quo_family family, struct quo_slice key,
+                                  const char *message);
 /* Handles a failed compaction, whose message names no key, by scanning the table until the damage
- * is met. Returns the same as quo_damage_found. */
-bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *database,
-                       const char *message);
+ * is met. Returns the same as quo_damage_record_read_error. */
+bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_database *database,
+                               const char *message);
 
 /* Handles a failure to open the database. Returns whether the cause was a damaged index or filter
  * that has now been corrected. */
-bool quo_damage_correct(struct quo_damage *damage, const char *message);
+bool quo_damage_repair_index_or_filter(struct quo_damage *damage, const char *message);
 
 /* Tells the watcher of all holes that it has not been told of. */
-void quo_damage_announce(struct quo_damage *damage, struct quo_hole_watcher *watcher);
+void quo_damage_announce_holes(struct quo_damage *damage, struct quo_hole_watcher *watcher);
 /* Takes damaged blocks out of their tables: those whose holes were announced, or all. Requires that
  * the database is closed. */
-void quo_damage_mend(struct quo_damage *damage, bool all);
+void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all);
 /* Forgets a hole whose keys have been healed. */
 void quo_damage_close_hole(struct quo_damage *damage, uint64_t id);
 /* Returns whether some table cannot be repaired in place, so compactions would always fail on
  * it. */
-bool quo_damage_is_lasting(struct quo_damage *damage);
+bool quo_damage_is_unrepairable(struct quo_damage *damage);
 /* Writes the advice for the operator about such a table, or "" if there is none. */
-void quo_damage_advice(struct quo_damage *damage, char *out, size_t size);
+void quo_damage_get_advice(struct quo_damage *damage, char *out, size_t size);
 /* How many holes there are. */
-uint32_t quo_damage_holes(struct quo_damage *damage);
+uint32_t quo_damage_count_holes(struct quo_damage *damage);
 
 #endif

@@ -153,9 +153,9 @@ static void disable_record_count_check(rocksdb_options_t *options)
     rocksdb_free(message);
 }
 
-enum quo_status quo_database_tune(struct quo_database *database,
-                                  const struct quo_engine_options *wanted, char *why,
-                                  size_t why_size)
+enum quo_status quo_database_build_options(struct quo_database *database,
+                                           const struct quo_engine_options *wanted, char *why,
+                                           size_t why_size)
 {
     rocksdb_options_t *basic = rocksdb_options_create();
     rocksdb_block_based_table_options_t *table;
@@ -243,7 +243,7 @@ void quo_database_close(struct quo_database *database)
     database->db = NULL;
 }
 
-void quo_database_forget_blocks(struct quo_database *database)
+void quo_database_clear_block_cache(struct quo_database *database)
 {
     rocksdb_cache_set_capacity(database->cache, 0);
     rocksdb_cache_set_capacity(database->cache, database->cache_bytes);
@@ -262,7 +262,7 @@ void quo_database_free(struct quo_database *database)
         rocksdb_cache_destroy(database->cache);
 }
 
-int quo_database_family_of(const char *name)
+int quo_database_family_by_name(const char *name)
 {
     int family = 0;
 
@@ -273,7 +273,7 @@ int quo_database_family_of(const char *name)
 
 /* Statistics. */
 
-uint64_t quo_database_sum(const struct quo_database *database, const char *property)
+uint64_t quo_database_sum_property(const struct quo_database *database, const char *property)
 {
     uint64_t sum = 0, value;
 
@@ -285,17 +285,17 @@ uint64_t quo_database_sum(const struct quo_database *database, const char *prope
 }
 
 /* A compaction out of level 0 has no limit: it takes all tables that have piled up there. */
-uint64_t quo_database_compaction_bytes(const struct quo_database *database)
+uint64_t quo_database_max_compaction_bytes(const struct quo_database *database)
 {
-    const uint64_t tables = quo_database_sum(database, "rocksdb.live-sst-files-size");
+    const uint64_t tables = quo_database_sum_property(database, "rocksdb.live-sst-files-size");
     const uint64_t backlog =
-        quo_database_sum(database, "rocksdb.estimate-pending-compaction-bytes");
+        quo_database_sum_property(database, "rocksdb.estimate-pending-compaction-bytes");
 
     return QUO_MIN(tables,
                    COMPACTION_BYTES + TABLES_SLACK_BYTES + QUO_MIN(backlog, BACKLOG_BYTES_MAX));
 }
 
-uint64_t quo_database_figure(const struct quo_database *database, const char *property)
+uint64_t quo_database_get_property(const struct quo_database *database, const char *property)
 {
     uint64_t value;
 

@@ -14,13 +14,13 @@
 #define QUO_DATABASE_KEY_MAX 4200u
 
 /* RocksDB's slices may not be NULL, not even empty ones. */
-static inline const char *quo_database_chars(struct quo_slice slice)
+static inline const char *quo_database_slice_to_chars(struct quo_slice slice)
 {
     return slice.data == NULL ? "" : (const char *)slice.data;
 }
 
 /* Returns the partition number at the start of a key. A shorter key is padded with zeros. */
-static inline uint32_t quo_database_partition(struct quo_slice key)
+static inline uint32_t quo_database_partition_of_key(struct quo_slice key)
 {
     const uint8_t bytes[2] = {key.len > 0 ? key.data[0] : 0, key.len > 1 ? key.data[1] : 0};
     return quo_get_u16(bytes);
@@ -40,13 +40,13 @@ struct quo_database {
 extern const char *const quo_database_family_names[QUO_FAMILY_COUNT];
 
 /* Returns the family's number, or QUO_FAMILY_COUNT if no family has this name. */
-int quo_database_family_of(const char *name);
+int quo_database_family_by_name(const char *name);
 
 /* Builds the options for all later opens; call it once. Returns QUO_OK, or QUO_IO_ERROR with a
  * sentence in `why`. */
-enum quo_status quo_database_tune(struct quo_database *database,
-                                  const struct quo_engine_options *wanted, char *why,
-                                  size_t why_size);
+enum quo_status quo_database_build_options(struct quo_database *database,
+                                           const struct quo_engine_options *wanted, char *why,
+                                           size_t why_size);
 
 /* Opens the database, with background compactions if `compacts` is set. Returns QUO_OK, or
  * QUO_CORRUPT or QUO_IO_ERROR with RocksDB's message in `why`; it then stays closed. */
@@ -59,16 +59,16 @@ enum quo_status quo_database_open_read_only(struct quo_database *database, const
 /* Does nothing if it is closed. */
 void quo_database_close(struct quo_database *database);
 /* Empties the block cache. */
-void quo_database_forget_blocks(struct quo_database *database);
+void quo_database_clear_block_cache(struct quo_database *database);
 /* Also closes the database. */
 void quo_database_free(struct quo_database *database);
 
 /* Returns a numeric RocksDB property, summed over all families; 0 while the database is closed. */
-uint64_t quo_database_sum(const struct quo_database *database, const char *property);
+uint64_t quo_database_sum_property(const struct quo_database *database, const char *property);
 /* The same, for a property of the whole database. */
-uint64_t quo_database_figure(const struct quo_database *database, const char *property);
+uint64_t quo_database_get_property(const struct quo_database *database, const char *property);
 
 /* Estimates the most that one compaction reads. It needs room for what stays of that. */
-uint64_t quo_database_compaction_bytes(const struct quo_database *database);
+uint64_t quo_database_max_compaction_bytes(const struct quo_database *database);
 
 #endif

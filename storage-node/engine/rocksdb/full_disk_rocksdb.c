@@ -17,7 +17,7 @@ static bool has_text(const char *text, const char *what)
     return strstr(text, what) != NULL;
 }
 
-bool quo_full_disk_said(const char *message)
+bool quo_full_disk_is_in_message(const char *message)
 {
     return has_text(message, QUO_NO_SPACE) || has_text(message, NO_QUOTA);
 }
@@ -27,16 +27,16 @@ bool quo_full_disk_said(const char *message)
  * then lacks the end of the batch, and if writes are refused after a failed flush or compaction (a
  * .sst file). After any other failure, such as in an fsync or in the MANIFEST after the log was
  * written, the batch may have been stored. */
-enum quo_attempt quo_attempt_judge(const char *message)
+enum quo_attempt quo_classify_write_error(const char *message)
 {
     const char *file = strrchr(message, '/');
     struct quo_table_block block;
     bool append =
         has_text(message, "While appending to file") || has_text(message, "While open a file");
 
-    if (quo_damage_parse(message, &block))
+    if (quo_damage_parse_error(message, &block))
         return QUO_ATTEMPT_DAMAGED;
-    if (!quo_full_disk_said(message) || file == NULL || has_text(file, "MANIFEST"))
+    if (!quo_full_disk_is_in_message(message) || file == NULL || has_text(file, "MANIFEST"))
         return QUO_ATTEMPT_UNKNOWN;
     /* RocksDB recovers from a full disk by itself, but treats an exceeded quota as permanent. */
     if (has_text(file, ".sst"))
@@ -44,7 +44,7 @@ enum quo_attempt quo_attempt_judge(const char *message)
     return append && has_text(file, ".log") ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
 }
 
-bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size)
+bool quo_full_disk_measure_space(int directory, uint64_t *ret_free, uint64_t *ret_size)
 {
     struct statvfs disk;
 
@@ -60,10 +60,10 @@ static uint64_t free_disk_bytes(int directory)
 {
     uint64_t disk_free, disk_size;
 
-    return quo_full_disk_measure(directory, &disk_free, &disk_size) ? disk_free : 0;
+    return quo_full_disk_measure_space(directory, &disk_free, &disk_size) ? disk_free : 0;
 }
 
-bool quo_full_disk_take_room(int directory, uint64_t reserve, uint64_t bytes, uint64_t *allowance)
+bool quo_full_disk_admit_write(int directory, uint64_t reserve, uint64_t bytes, uint64_t *allowance)
 {
     if (reserve == 0)
         return true;
@@ -95,7 +95,7 @@ bool quo_full_disk_may_reopen(const struct quo_database *database, int directory
 {
     /* Recovery writes out as tables what is only in memory and in the log. */
     const uint64_t bytes =
-        REOPEN_SLACK_BYTES + quo_database_sum(database, "rocksdb.cur-size-all-mem-tables");
+        REOPEN_SLACK_BYTES + quo_database_sum_property(database, "rocksdb.cur-size-all-mem-tables");
 
     return free_disk_bytes(directory) >= reserve + bytes && can_allocate_file(directory, bytes);
 }

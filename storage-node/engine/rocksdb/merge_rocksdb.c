@@ -128,9 +128,9 @@ static void set_upper_bound(struct walk *walk, struct quo_slice tail, bool is_th
 static void set_run_upper_bound(struct walk *walk, uint32_t run)
 {
     const struct quo_merge *merge = &walk->reading->merge;
-    const struct quo_slice hi = merge->range->hi, cut = quo_merge_cut_at(merge);
+    const struct quo_slice hi = merge->range->hi, cut = quo_merge_get_cutoff_key(merge);
 
-    walk->head = quo_merge_head(merge, run);
+    walk->head = quo_merge_run_prefix(merge, run);
     memcpy(walk->end, walk->head.data, walk->head.len);
     if (cut.len > 0) {
         set_upper_bound(walk, cut, true);
@@ -213,7 +213,7 @@ static bool clear_skip_limit_error(struct walk *walk)
 static void end_range_among_tombstones(struct walk *walk)
 {
     struct quo_rocksdb_merge *reading = walk->reading;
-    struct quo_slice end = quo_merge_cut_at(&reading->merge);
+    struct quo_slice end = quo_merge_get_cutoff_key(&reading->merge);
     const size_t head_len = walk->head.len;
     struct tail from, lo, hi, middle;
     bool has_come = false, is_far = false;
@@ -246,7 +246,7 @@ static void end_range_among_tombstones(struct walk *walk)
         return;
     }
     memcpy(from.bytes + head_len, lo.bytes, lo.len);
-    quo_merge_stand_in(&reading->merge, quo_slice(from.bytes, head_len + lo.len));
+    quo_merge_end_run_with_stand_in(&reading->merge, quo_slice(from.bytes, head_len + lo.len));
 }
 
 /* Returns false when out of memory. */
@@ -270,16 +270,16 @@ static void merge_run_entries(struct walk *walk, uint32_t run, const struct stop
     uint8_t from[QUO_STORAGE_KEY_MAX + 1];
     struct quo_slice key, value;
 
-    key = quo_slice(from, quo_merge_first(merge, run, from));
+    key = quo_slice(from, quo_merge_begin_run(merge, run, from));
     seek_key(walk, stop != NULL ? quo_slice(stop->key, stop->len) : key);
-    while (read_key_value(walk, &key, &value) && quo_merge_is_within(merge, walk->head, key)) {
-        const size_t len = quo_merge_jump(merge, key, from);
+    while (read_key_value(walk, &key, &value) && quo_merge_is_key_in_run(merge, walk->head, key)) {
+        const size_t len = quo_merge_key_after_gap(merge, key, from);
         if (len > 0) {
             seek_key(walk, quo_slice(from, len));
             continue;
         }
         if ((stop == NULL && merge->taken == share && save_run_resume_key(walk, run, key)) ||
-            !quo_merge_add(merge, key, value))
+            !quo_merge_offer_entry(merge, key, value))
             return;
         advance_iterator(walk);
     }
@@ -298,7 +298,8 @@ static bool can_skip_remaining_runs(struct quo_merge *merge, uint32_t run)
     uint8_t first[QUO_STORAGE_KEY_MAX + 1];
 
     return merge->more && merge->range->names == NULL &&
-           quo_merge_refuses(merge, quo_slice(first, quo_merge_first(merge, run, first)));
+           quo_merge_refuse_key_if_full(merge,
+                                        quo_slice(first, quo_merge_begin_run(merge, run, first)));
 }
 
 static void merge_runs_in_two_passes(struct walk *walk)
@@ -311,7 +312,7 @@ static void merge_runs_in_two_passes(struct walk *walk)
             break;
         set_run_upper_bound(walk, run);
         if (merge->range->names != NULL)
-            quo_names_read(merge, run, &cursor);
+            quo_names_read_into_merge(merge, run, &cursor);
         else
             merge_run_entries(walk, run, NULL);
         if (run + 1 < merge->range->head_count)
@@ -319,14 +320,15 @@ static void merge_runs_in_two_passes(struct walk *walk)
     }
     for (struct stop *stop; (stop = walk->stops) != NULL; free(stop)) {
         walk->stops = stop->next;
-        if (!has_read_failed(walk) && !quo_merge_refuses(merge, quo_slice(stop->key, stop->len))) {
+        if (!has_read_failed(walk) &&
+            !quo_merge_refuse_key_if_full(merge, quo_slice(stop->key, stop->len))) {
             set_run_upper_bound(walk, stop->run);
             merge_run_entries(walk, stop->run, stop);
         }
     }
 }
 
-char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
+char *quo_merge_rocksdb_runs(struct quo_rocksdb_merge *reading)
 {
     const struct quo_range *range = reading->merge.range;
     struct walk walk = {.reading = reading};
@@ -348,7 +350,7 @@ char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
     rocksdb_perfcontext_reset(walk.counters);
     /* All runs share one iterator, because creating one costs more than a seek. */
     walk.iterator = rocksdb_create_iterator_cf(reading->db, walk.options, reading->family);
-    if (quo_merge_look_up(&reading->merge, look_up_exact_key, &walk))
+    if (quo_merge_look_up_filter_keys(&reading->merge, look_up_exact_key, &walk))
         merge_runs_in_two_passes(&walk);
     update_step_count(&walk);
     rocksdb_iter_destroy(walk.iterator);

@@ -26,6 +26,6 @@ struct quo_rocksdb_merge {
 };
 
 /* Returns NULL, or RocksDB's message if it failed at `at`. Free the message with rocksdb_free. */
-char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading);
+char *quo_merge_rocksdb_runs(struct quo_rocksdb_merge *reading);
 
 #endif

@@ -29,7 +29,7 @@ static void set_bit(_Atomic uint64_t *words, uint32_t number)
 
 void quo_promise_filter_add(struct quo_promise_filter *promised, struct quo_slice key)
 {
-    set_bit(promised->partitions, quo_database_partition(key));
+    set_bit(promised->partitions, quo_database_partition_of_key(key));
     set_bit(promised->keys, filter_bit_for_key(key));
 }
 
@@ -58,13 +58,13 @@ static void add_stored_keys_to_filter(struct quo_promise_filter *promised,
             continue;
         }
         atomic_store(&promised->too_many, true);
-        if (quo_database_partition(key) + 1 == QUO_PROMISED_MAX)
+        if (quo_database_partition_of_key(key) + 1 == QUO_PROMISED_MAX)
             return;
-        seek_partition(iterator, quo_database_partition(key) + 1);
+        seek_partition(iterator, quo_database_partition_of_key(key) + 1);
     }
 }
 
-void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
+void quo_promise_filter_load(struct quo_promise_filter *promised, rocksdb_t *db,
                              rocksdb_column_family_handle_t *promises)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
@@ -84,24 +84,24 @@ void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
     rocksdb_free(message);
 }
 
-bool quo_promise_filter_lacks(const struct quo_promise_filter *promised, struct quo_slice key)
+bool quo_promise_filter_lacks_key(const struct quo_promise_filter *promised, struct quo_slice key)
 {
     return atomic_load(&promised->complete) && !atomic_load(&promised->too_many) &&
            !has_bit(promised->keys, filter_bit_for_key(key));
 }
 
-bool quo_promise_filter_any(struct quo_promise_filter *promised, rocksdb_t *db,
-                            rocksdb_column_family_handle_t *promises, struct quo_slice lo,
-                            struct quo_slice hi)
+bool quo_promise_filter_may_have_any(struct quo_promise_filter *promised, rocksdb_t *db,
+                                     rocksdb_column_family_handle_t *promises, struct quo_slice lo,
+                                     struct quo_slice hi)
 {
     /* If hi is just a partition number, no key of that partition is below it. */
-    const uint32_t end = quo_database_partition(hi) + (hi.len > 2);
+    const uint32_t end = quo_database_partition_of_key(hi) + (hi.len > 2);
 
     if (!atomic_load(&promised->complete))
-        quo_promise_filter_find(promised, db, promises);
+        quo_promise_filter_load(promised, db, promises);
     if (!atomic_load(&promised->complete))
         return true;
-    for (uint32_t partition = quo_database_partition(lo); partition < end; partition++)
+    for (uint32_t partition = quo_database_partition_of_key(lo); partition < end; partition++)
         if (has_bit(promised->partitions, partition))
             return true;
     return false;

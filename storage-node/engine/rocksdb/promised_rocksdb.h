@@ -30,16 +30,16 @@ struct quo_promise_filter {
 void quo_promise_filter_add(struct quo_promise_filter *promised, struct quo_slice key);
 
 /* Adds the promises that were stored before opening. Until this succeeds, any key may have one. */
-void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
+void quo_promise_filter_load(struct quo_promise_filter *promised, rocksdb_t *db,
                              rocksdb_column_family_handle_t *promises);
 
 /* Whether there is certainly no promise of this key. */
-bool quo_promise_filter_lacks(const struct quo_promise_filter *promised, struct quo_slice key);
+bool quo_promise_filter_lacks_key(const struct quo_promise_filter *promised, struct quo_slice key);
 
-/* Returns whether there may be promises in [lo, hi). Calls quo_promise_filter_find if that has not
+/* Returns whether there may be promises in [lo, hi). Calls quo_promise_filter_load if that has not
  * succeeded yet, and returns true if it fails. */
-bool quo_promise_filter_any(struct quo_promise_filter *promised, rocksdb_t *db,
-                            rocksdb_column_family_handle_t *promises, struct quo_slice lo,
-                            struct quo_slice hi);
+bool quo_promise_filter_may_have_any(struct quo_promise_filter *promised, rocksdb_t *db,
+                                     rocksdb_column_family_handle_t *promises, struct quo_slice lo,
+                                     struct quo_slice hi);
 
 #endif

@@ -32,7 +32,7 @@ static enum quo_status handle_read_error(struct rocks_store *s, enum quo_family 
                              : has_error_class(message, "Corruption")      ? QUO_CORRUPT
                                                                            : QUO_IO_ERROR;
     if (status != QUO_WOULD_BLOCK &&
-        quo_damage_found(&s->damage, &s->database, family, key, message))
+        quo_damage_record_read_error(&s->damage, &s->database, family, key, message))
         atomic_store(&s->damage_found, true);
     rocksdb_free(message);
     return status;
@@ -51,7 +51,7 @@ static enum quo_status get_pinned_value(struct rocks_store *s, const rocksdb_rea
     if (s->database.db == NULL)
         return QUO_IO_ERROR;
     pinned = rocksdb_get_pinned_cf(s->database.db, options, s->database.families[family],
-                                   quo_database_chars(key), key.len, &message);
+                                   quo_database_slice_to_chars(key), key.len, &message);
     if (message != NULL)
         return handle_read_error(s, family, key, message);
     if (pinned == NULL)
@@ -92,7 +92,7 @@ enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, s
     return status;
 }
 
-void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned)
+void quo_rocks_release_pinned(struct quo_store *store, struct quo_pinned *pinned)
 {
     if (pinned->handle == NULL)
         return;
@@ -101,38 +101,39 @@ void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned)
     *pinned = (struct quo_pinned){0};
 }
 
-bool quo_rocks_lacks(struct quo_store *store, enum quo_family family, struct quo_slice key)
+bool quo_rocks_surely_lacks_key(struct quo_store *store, enum quo_family family,
+                                struct quo_slice key)
 {
     return family == QUO_FAMILY_PROMISE &&
-           quo_promise_filter_lacks(&rocks_of(store)->promised, key);
+           quo_promise_filter_lacks_key(&rocks_of(store)->promised, key);
 }
 
 void quo_rocks_end_turn(struct quo_store *store)
 {
-    quo_readers_hand_over(&rocks_of(store)->key_readers);
+    quo_readers_submit_staged_loads(&rocks_of(store)->key_readers);
 }
 
-void quo_rocks_load(struct quo_store *store, struct quo_load *load)
+void quo_rocks_start_key_load(struct quo_store *store, struct quo_load *load)
 {
     struct rocks_store *s = rocks_of(store);
 
     load->value = (struct quo_pinned){0};
     load->range = NULL;
     s->loads_under_way++;
-    quo_readers_gather(&s->key_readers, load);
+    quo_readers_stage_load(&s->key_readers, load);
     if (!s->has_turns)
         quo_rocks_end_turn(store);
 }
 
-void quo_rocks_range(struct quo_store *store, struct quo_range *range)
+void quo_rocks_start_range_load(struct quo_store *store, struct quo_range *range)
 {
     struct rocks_store *s = rocks_of(store);
 
     quo_range_begin(range);
     range->load.range = range;
     s->loads_under_way++;
-    quo_readers_gather(&s->range_readers, &range->load);
-    quo_readers_hand_over(&s->range_readers);
+    quo_readers_stage_load(&s->range_readers, &range->load);
+    quo_readers_submit_staged_loads(&s->range_readers);
 }
 
 void quo_rocks_range_release(struct quo_store *store, struct quo_range *range)
@@ -180,7 +181,7 @@ static enum quo_status handle_scan_error(struct rocks_store *s, enum quo_family 
 
     if (status != QUO_WOULD_BLOCK)
         return status;
-    quo_reclaim_urge(&s->reclaim, family, key);
+    quo_reclaim_request_compaction(&s->reclaim, family, key);
     return QUO_BUSY;
 }
 
@@ -221,13 +222,14 @@ static bool may_continue_range_read(const struct quo_rocksdb_merge *reading)
     struct rocks_store *s = reading->context;
 
     return !atomic_load_explicit(&reading->merge.range->is_abandoned, memory_order_relaxed) &&
-           (reading->steps < s->range_steps_max || !quo_readers_are_short(&s->range_readers));
+           (reading->steps < s->range_steps_max || !quo_readers_have_backlog(&s->range_readers));
 }
 
 static void note_skipped_tombstones(const struct quo_rocksdb_merge *reading, struct quo_slice head,
                                     uint64_t count)
 {
-    quo_reclaim_note_passed(&((struct rocks_store *)reading->context)->reclaim, head, count);
+    quo_reclaim_count_skipped_deletes(&((struct rocks_store *)reading->context)->reclaim, head,
+                                      count);
 }
 
 /* Returns whether the read must be repeated with `needs_all_marks` set. */
@@ -248,7 +250,7 @@ static bool read_merged_range(struct rocks_store *s, struct quo_range *range, bo
         range->load.status = QUO_IO_ERROR;
     if (s->database.db == NULL || !quo_merge_begin(&reading.merge, range))
         return false;
-    char *message = quo_merge_rocksdb(&reading);
+    char *message = quo_merge_rocksdb_runs(&reading);
     if (message != NULL)
         range->load.status = handle_scan_error(s, range->load.family,
                                                quo_slice(reading.at, reading.at_len), message);
@@ -280,7 +282,7 @@ static void read_key_of_snapshot(struct rocks_store *s, struct quo_range *range)
         (void)quo_range_add(range, range->lo, found.bytes);
     else if (status != QUO_NOT_FOUND)
         range->load.status = status;
-    quo_rocks_release(&s->store, &found);
+    quo_rocks_release_pinned(&s->store, &found);
     rocksdb_readoptions_destroy(options);
 }
 
@@ -299,8 +301,9 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         return;
     }
     if (range->load.family == QUO_FAMILY_PROMISE && s->database.db != NULL &&
-        !quo_promise_filter_any(&s->promised, s->database.db,
-                                s->database.families[QUO_FAMILY_PROMISE], range->lo, range->hi))
+        !quo_promise_filter_may_have_any(&s->promised, s->database.db,
+                                         s->database.families[QUO_FAMILY_PROMISE], range->lo,
+                                         range->hi))
         return;
     struct quo_rocksdb_scan scan = {.lo = range->lo,
                                     .hi = range->hi,
@@ -314,7 +317,7 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         range->load.status = status;
 }
 
-void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load)
+void quo_rocks_run_range_load(struct quo_readers *readers, struct quo_load *load)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, range_readers);
 
@@ -329,7 +332,7 @@ void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load)
     atomic_fetch_add_explicit(&s->ranges_stopped, load->status == QUO_BUSY, memory_order_relaxed);
 }
 
-void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first)
+void quo_rocks_run_key_loads(struct quo_readers *readers, struct quo_load *first)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, key_readers);
 
@@ -341,7 +344,7 @@ void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first)
 
 static void run_finished_load_callbacks(struct rocks_store *s, struct quo_readers *readers)
 {
-    struct quo_load *load = quo_readers_take_done(readers), *next;
+    struct quo_load *load = quo_readers_take_finished_loads(readers), *next;
 
     quo_rocks_announce_damage(s);
     for (; load != NULL; load = next) {
@@ -350,16 +353,16 @@ static void run_finished_load_callbacks(struct rocks_store *s, struct quo_reader
         atomic_fetch_add_explicit(&s->loads_served, 1, memory_order_relaxed);
         load->done(load);
     }
-    quo_rocks_mend_damage(s);
+    quo_rocks_remove_bad_blocks(s);
 }
 
-void quo_rocks_finish_keys(struct quo_task *task)
+void quo_rocks_finish_key_loads(struct quo_task *task)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, key_readers.done_task);
     run_finished_load_callbacks(s, &s->key_readers);
 }
 
-void quo_rocks_finish_ranges(struct quo_task *task)
+void quo_rocks_finish_range_loads(struct quo_task *task)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, range_readers.done_task);
     run_finished_load_callbacks(s, &s->range_readers);

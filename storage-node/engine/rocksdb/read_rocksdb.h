@@ -4,14 +4,15 @@
 
 #include "storage-node/engine/rocksdb/state_rocksdb.h"
 
-/* These functions implement the members of struct quo_store_ops with the same names. */
+/* These functions implement the members of struct quo_store_ops that read. */
 enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, struct quo_slice key,
                               struct quo_pinned *ret);
-void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned);
-bool quo_rocks_lacks(struct quo_store *store, enum quo_family family, struct quo_slice key);
+void quo_rocks_release_pinned(struct quo_store *store, struct quo_pinned *pinned);
+bool quo_rocks_surely_lacks_key(struct quo_store *store, enum quo_family family,
+                                struct quo_slice key);
 void quo_rocks_end_turn(struct quo_store *store);
-void quo_rocks_load(struct quo_store *store, struct quo_load *load);
-void quo_rocks_range(struct quo_store *store, struct quo_range *range);
+void quo_rocks_start_key_load(struct quo_store *store, struct quo_load *load);
+void quo_rocks_start_range_load(struct quo_store *store, struct quo_range *range);
 void quo_rocks_range_release(struct quo_store *store, struct quo_range *range);
 struct quo_store_snapshot *quo_rocks_snapshot_new(struct quo_store *store);
 void quo_rocks_snapshot_free(struct quo_store *store, struct quo_store_snapshot *snapshot);
@@ -21,9 +22,9 @@ enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, 
                                void *context);
 
 /* The `serve` functions run in reader threads, and the `finish` functions then run on the loop. */
-void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first);
-void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load);
-void quo_rocks_finish_keys(struct quo_task *task);
-void quo_rocks_finish_ranges(struct quo_task *task);
+void quo_rocks_run_key_loads(struct quo_readers *readers, struct quo_load *first);
+void quo_rocks_run_range_load(struct quo_readers *readers, struct quo_load *load);
+void quo_rocks_finish_key_loads(struct quo_task *task);
+void quo_rocks_finish_range_loads(struct quo_task *task);
 
 #endif

@@ -110,13 +110,13 @@ void quo_readers_stop(struct quo_readers *readers)
     pthread_cond_destroy(&readers->came);
 }
 
-void quo_readers_gather(struct quo_readers *readers, struct quo_load *load)
+void quo_readers_stage_load(struct quo_readers *readers, struct quo_load *load)
 {
     load->engine = NULL;
     move_loads(&(struct quo_load_list){load, load, 1}, 1, &readers->gathered);
 }
 
-void quo_readers_hand_over(struct quo_readers *readers)
+void quo_readers_submit_staged_loads(struct quo_readers *readers)
 {
     if (readers->gathered.count == 0)
         return;
@@ -128,7 +128,7 @@ void quo_readers_hand_over(struct quo_readers *readers)
     pthread_cond_signal(&readers->came);
 }
 
-struct quo_load *quo_readers_take_done(struct quo_readers *readers)
+struct quo_load *quo_readers_take_finished_loads(struct quo_readers *readers)
 {
     pthread_mutex_lock(&readers->mutex);
     struct quo_load *first = readers->done.first;
@@ -137,7 +137,7 @@ struct quo_load *quo_readers_take_done(struct quo_readers *readers)
     return first;
 }
 
-bool quo_readers_are_short(struct quo_readers *readers)
+bool quo_readers_have_backlog(struct quo_readers *readers)
 {
     pthread_mutex_lock(&readers->mutex);
     const bool are_short = readers->waiting.count > readers->idle;

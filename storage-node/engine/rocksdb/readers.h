@@ -26,7 +26,7 @@ struct quo_readers {
     /* Runs in a reader, and performs the list of loads, which are linked through ->engine. */
     void (*serve)(struct quo_readers *readers, struct quo_load *first);
     struct quo_mailbox *mailbox;
-    struct quo_task done_task; /* posted when quo_readers_take_done() has something */
+    struct quo_task done_task; /* posted when quo_readers_take_finished_loads() has something */
     uint32_t group_max;        /* loads that a reader takes at once */
 
     pthread_t threads[QUO_READERS_MAX];
@@ -46,12 +46,12 @@ bool quo_readers_start(struct quo_readers *readers, uint32_t count);
 /* Waits until the threads have done all loads that were handed over, and ends them. */
 void quo_readers_stop(struct quo_readers *readers);
 
-/* Keeps the load until quo_readers_hand_over(). */
-void quo_readers_gather(struct quo_readers *readers, struct quo_load *load);
-void quo_readers_hand_over(struct quo_readers *readers);
+/* Keeps the load until quo_readers_submit_staged_loads(). */
+void quo_readers_stage_load(struct quo_readers *readers, struct quo_load *load);
+void quo_readers_submit_staged_loads(struct quo_readers *readers);
 /* Returns the finished loads, linked through ->engine, or NULL if there are none. */
-struct quo_load *quo_readers_take_done(struct quo_readers *readers);
+struct quo_load *quo_readers_take_finished_loads(struct quo_readers *readers);
 /* Returns whether more loads are waiting than threads are idle. Any thread. */
-bool quo_readers_are_short(struct quo_readers *readers);
+bool quo_readers_have_backlog(struct quo_readers *readers);
 
 #endif

@@ -29,7 +29,7 @@
 
 static uint32_t garbage_account_of(enum quo_family family, struct quo_slice key)
 {
-    return family == QUO_FAMILY_DATA ? QUO_FAMILY_COUNT + quo_database_partition(key)
+    return family == QUO_FAMILY_DATA ? QUO_FAMILY_COUNT + quo_database_partition_of_key(key)
                                      : (uint32_t)family;
 }
 
@@ -50,8 +50,8 @@ static void wake_if_enough_new_garbage(struct quo_reclaim *reclaim, uint64_t byt
         (void)eventfd_write(reclaim->bell, 1);
 }
 
-void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family family,
-                              struct quo_slice key, uint64_t bytes)
+void quo_reclaim_count_deleted_bytes(struct quo_reclaim *reclaim, enum quo_family family,
+                                     struct quo_slice key, uint64_t bytes)
 {
     const bool is_data = family == QUO_FAMILY_DATA;
 
@@ -65,12 +65,14 @@ void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family famil
     wake_if_enough_new_garbage(reclaim, is_data ? bytes : reclaim->least / ENTRIES_LEAST);
 }
 
-void quo_reclaim_note_passed(struct quo_reclaim *reclaim, struct quo_slice key, uint64_t marks)
+void quo_reclaim_count_skipped_deletes(struct quo_reclaim *reclaim, struct quo_slice key,
+                                       uint64_t marks)
 {
-    quo_reclaim_note_deleted(reclaim, QUO_FAMILY_DATA, key, marks * PASSED_MARK_BYTES);
+    quo_reclaim_count_deleted_bytes(reclaim, QUO_FAMILY_DATA, key, marks * PASSED_MARK_BYTES);
 }
 
-void quo_reclaim_urge(struct quo_reclaim *reclaim, enum quo_family family, struct quo_slice key)
+void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
+                                    struct quo_slice key)
 {
     if (reclaim->accounts == NULL)
         return;
@@ -129,7 +131,7 @@ static struct table describe_table(const rocksdb_livefiles_t *files, int number)
     const char *name = rocksdb_livefiles_name(files, number);
     struct table table = {
         .file = name + (name[0] == '/'),
-        .family = quo_database_family_of(rocksdb_livefiles_column_family_name(files, number)),
+        .family = quo_database_family_by_name(rocksdb_livefiles_column_family_name(files, number)),
         .bytes = rocksdb_livefiles_size(files, number),
     };
     struct quo_slice key;
@@ -152,7 +154,7 @@ static void count_old_format_tables(struct quo_reclaim *reclaim,
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         const struct table table = describe_table(files, i);
         if (table.family >= QUO_FAMILY_COUNT ||
-            !quo_table_read_facts(reclaim->directory, table.file, &facts) || !facts.is_old)
+            !quo_table_read_metadata(reclaim->directory, table.file, &facts) || !facts.is_old)
             continue;
         count++;
         for (uint32_t account = table.first; urges && account <= table.last; account++)
@@ -197,7 +199,7 @@ static struct layout divide_data_into_spans(const struct quo_reclaim *reclaim,
     const uint32_t partitions = layout.end - QUO_FAMILY_COUNT;
     layout.width = (uint32_t)((partitions + spans - 1) / spans);
     layout.raw_bytes = layout.bytes = bytes / partitions * layout.width;
-    if (largest.bytes > 0 && quo_table_read_facts(reclaim->directory, largest.file, &facts))
+    if (largest.bytes > 0 && quo_table_read_metadata(reclaim->directory, largest.file, &facts))
         layout.raw_bytes =
             (uint64_t)((double)layout.bytes * (double)facts.raw_bytes / (double)largest.bytes);
     rocksdb_livefiles_destroy(files);
@@ -316,17 +318,18 @@ static bool has_disk_room_to_compact(const struct quo_reclaim *reclaim,
     const double stays = 1 - (double)atomic_load(&reclaim->total) / (raw_bytes + 1);
     uint64_t disk_free, disk_size;
 
-    return quo_full_disk_measure(reclaim->directory, &disk_free, &disk_size) &&
+    return quo_full_disk_measure_space(reclaim->directory, &disk_free, &disk_size) &&
            disk_free >=
-               (uint64_t)((double)quo_database_compaction_bytes(database) * QUO_MAX(stays, 0)) +
-                   quo_database_sum(database, "rocksdb.cur-size-all-mem-tables") / 2;
+               (uint64_t)((double)quo_database_max_compaction_bytes(database) * QUO_MAX(stays, 0)) +
+                   quo_database_sum_property(database, "rocksdb.cur-size-all-mem-tables") / 2;
 }
 
 /* Returns false if it has to be done again. RocksDB does not say how a compaction has ended. */
-static bool compact_and_deduct(struct quo_reclaim *reclaim, const struct quo_database *database,
-                               struct compacted_span span)
+static bool compact_and_deduct_garbage(struct quo_reclaim *reclaim,
+                                       const struct quo_database *database,
+                                       struct compacted_span span)
 {
-    const uint64_t errors = quo_database_figure(database, "rocksdb.background-errors");
+    const uint64_t errors = quo_database_get_property(database, "rocksdb.background-errors");
     uint64_t *amounts = calloc(span.end - span.first, sizeof *amounts);
     bool is_done = amounts != NULL;
 
@@ -337,7 +340,7 @@ static bool compact_and_deduct(struct quo_reclaim *reclaim, const struct quo_dat
     if (is_done)
         run_manual_compaction(database, span);
     is_done = is_done && !atomic_load(&reclaim->is_interrupted) &&
-              quo_database_figure(database, "rocksdb.background-errors") == errors;
+              quo_database_get_property(database, "rocksdb.background-errors") == errors;
     if (is_done && atomic_load(&reclaim->old_tables) > 0)
         count_old_format_tables(reclaim, database, false);
     for (uint32_t i = span.first; is_done && i < span.end; i++) {
@@ -355,7 +358,7 @@ static int mark_asleep_and_get_timeout(struct quo_reclaim *reclaim)
     return atomic_load(&reclaim->unseen) < reclaim->least ? -1 : (int)reclaim->every_ms;
 }
 
-int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *database)
+int quo_reclaim_compact_if_due(struct quo_reclaim *reclaim, const struct quo_database *database)
 {
     struct compacted_span span;
 
@@ -378,7 +381,7 @@ int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *dat
         choose_partitions_to_compact(reclaim, database, is_settled, &span)) {
         if (!has_disk_room_to_compact(reclaim, database))
             return (int)reclaim->every_ms;
-        const bool is_done = compact_and_deduct(reclaim, database, span);
+        const bool is_done = compact_and_deduct_garbage(reclaim, database, span);
         reclaim->next = is_done ? span.end : 0;
         if (is_done && span.first >= QUO_FAMILY_COUNT)
             reclaim->may_take_rest = reclaim->share == SHARE;

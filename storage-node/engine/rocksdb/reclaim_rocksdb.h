@@ -5,8 +5,8 @@
  * it is deleted. A long wave of deletes would leave a remainder below that, so one more pass
  * follows when it ends. The counts are saved in a file beside the tables.
  *
- * Threads: quo_reclaim_step() runs in one thread; the `note` and `urge` functions in any; the
- * others in the thread that opens and closes the database.
+ * Threads: quo_reclaim_compact_if_due() runs in one thread; the `note` and `urge` functions in any;
+ * the others in the thread that opens and closes the database.
  */
 #ifndef QUORATE_NODE_ENGINE_RECLAIM_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_RECLAIM_ROCKSDB_H
@@ -31,7 +31,7 @@ struct quo_reclaim {
     _Atomic uint64_t old_tables;
     atomic_bool is_asleep, is_interrupted;
 
-    /* Used only by the thread that calls quo_reclaim_step(). */
+    /* Used only by the thread that calls quo_reclaim_compact_if_due(). */
     uint64_t seen_total, seen[QUO_FAMILY_COUNT]; /* the amounts at the last step */
     uint32_t next;  /* the account at which the current pass continues; 0 between passes */
     uint32_t share; /* this pass compacts spans of which 1/share is deleted */
@@ -46,16 +46,18 @@ bool quo_reclaim_open(struct quo_reclaim *reclaim, const struct quo_engine_optio
 void quo_reclaim_free(struct quo_reclaim *reclaim);
 
 /* Counts `bytes` of this key, before compression, as deleted. */
-void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family family,
-                              struct quo_slice key, uint64_t bytes);
+void quo_reclaim_count_deleted_bytes(struct quo_reclaim *reclaim, enum quo_family family,
+                                     struct quo_slice key, uint64_t bytes);
 /* Counts deletion marks that a scan had to skip in this key's partition. */
-void quo_reclaim_note_passed(struct quo_reclaim *reclaim, struct quo_slice key, uint64_t marks);
+void quo_reclaim_count_skipped_deletes(struct quo_reclaim *reclaim, struct quo_slice key,
+                                       uint64_t marks);
 /* The partition of this key is to be compacted now, whatever it costs. */
-void quo_reclaim_urge(struct quo_reclaim *reclaim, enum quo_family family, struct quo_slice key);
+void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
+                                    struct quo_slice key);
 
 /* Does one compaction if one is due, which may take many seconds. `database` is NULL while it may
  * not be compacted. Returns the milliseconds until the next step; -1: until the bell rings. */
-int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *database);
+int quo_reclaim_compact_if_due(struct quo_reclaim *reclaim, const struct quo_database *database);
 /* Makes a step return soon, and later ones at once, until quo_reclaim_resume(). */
 void quo_reclaim_interrupt(struct quo_reclaim *reclaim, const struct quo_database *database);
 void quo_reclaim_resume(struct quo_reclaim *reclaim, const struct quo_database *database);

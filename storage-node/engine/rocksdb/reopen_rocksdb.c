@@ -54,12 +54,12 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
     if (status != QUO_OK)
         return status;
     /* A compaction that meets damage stops all writes. */
-    const bool compacts = !quo_damage_is_lasting(&s->damage);
+    const bool compacts = !quo_damage_is_unrepairable(&s->damage);
     uint32_t corrections = 0;
     do
         status = quo_database_open(&s->database, s->path, compacts, ret_message, MESSAGE_MAX);
     while (status == QUO_CORRUPT && corrections++ < CORRECTIONS_MAX &&
-           quo_damage_correct(&s->damage, ret_message));
+           quo_damage_repair_index_or_filter(&s->damage, ret_message));
     if (status == QUO_OK && corrections > 0)
         ret_message[0] = '\0';
     atomic_store(&s->is_paused, false);
@@ -72,7 +72,7 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
     return QUO_CORRUPT;
 }
 
-enum quo_status quo_rocks_open_anew(struct rocks_store *s)
+enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s)
 {
     enum quo_status status = QUO_DISK_FULL;
 
@@ -86,7 +86,7 @@ enum quo_status quo_rocks_open_anew(struct rocks_store *s)
         if (status == QUO_OK) {
             s->log_broken = false;
             atomic_fetch_add_explicit(&s->reopened, 1, memory_order_relaxed);
-        } else if (quo_full_disk_said(s->attempt_message)) {
+        } else if (quo_full_disk_is_in_message(s->attempt_message)) {
             status = QUO_DISK_FULL;
         }
     }
@@ -98,11 +98,11 @@ void quo_rocks_announce_damage(struct rocks_store *s)
 {
     if (s->watcher == NULL || !atomic_exchange(&s->damage_found, false))
         return;
-    quo_damage_announce(&s->damage, s->watcher);
+    quo_damage_announce_holes(&s->damage, s->watcher);
     s->wants_mending = true;
 }
 
-void quo_rocks_mend_damage(struct rocks_store *s)
+void quo_rocks_remove_bad_blocks(struct rocks_store *s)
 {
     if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0)
         return;
@@ -110,9 +110,9 @@ void quo_rocks_mend_damage(struct rocks_store *s)
     if (atomic_load(&s->pins) == 0) {
         s->wants_mending = false;
         close_database(s);
-        quo_damage_mend(&s->damage, false);
+        quo_damage_remove_bad_blocks(&s->damage, false);
         /* The cache may hold old copies of the blocks that were just replaced. */
-        quo_database_forget_blocks(&s->database);
+        quo_database_clear_block_cache(&s->database);
         s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
     }
     pthread_rwlock_unlock(&s->gate);

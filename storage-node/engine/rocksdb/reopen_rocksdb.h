@@ -10,13 +10,13 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
 /* Reopens the database after a full disk has broken the log. RocksDB starts a new log only when it
  * has something to flush, and a write before that may abort the process. This runs on the loop and
  * blocks it, because the loop's batches and reads use the open database's families. */
-enum quo_status quo_rocks_open_anew(struct rocks_store *s);
+enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s);
 
 /* Tells the watcher of new damage, and schedules its removal. */
 void quo_rocks_announce_damage(struct rocks_store *s);
 
 /* Removes damaged blocks from the tables, closing and reopening the database for that. While a
  * commit is running or a value is pinned, it leaves the work to a later call. */
-void quo_rocks_mend_damage(struct rocks_store *s);
+void quo_rocks_remove_bad_blocks(struct rocks_store *s);
 
 #endif

@@ -14,7 +14,7 @@ static rocksdb_readoptions_t *make_read_options(const struct quo_rocksdb_scan *s
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
 
-    rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_chars(scan->hi),
+    rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_slice_to_chars(scan->hi),
                                                 scan->hi.len);
     rocksdb_readoptions_set_max_skippable_internal_keys(options, scan->marks_max);
     rocksdb_readoptions_set_fill_cache(options, 0);
@@ -36,7 +36,7 @@ char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
     bool more = true;
 
     scan->at = scan->lo;
-    rocksdb_iter_seek(iterator, quo_database_chars(scan->lo), scan->lo.len);
+    rocksdb_iter_seek(iterator, quo_database_slice_to_chars(scan->lo), scan->lo.len);
     while (more && rocksdb_iter_valid(iterator)) {
         struct quo_slice key, value;
 

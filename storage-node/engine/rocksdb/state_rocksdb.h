@@ -99,12 +99,12 @@ static inline struct rocks_store *rocks_of(const struct quo_store *store)
 static inline bool may_compact(struct rocks_store *s)
 {
     return s->database.db != NULL && atomic_load(&s->takes_writes) &&
-           !quo_damage_is_lasting(&s->damage);
+           !quo_damage_is_unrepairable(&s->damage);
 }
 
 /* Turns off RocksDB's per-thread counters, such as of key comparisons, which took a fifth of the
  * instructions of a put. Call it in each thread that uses RocksDB. */
-static inline void count_nothing(void)
+static inline void disable_perf_counters(void)
 {
     rocksdb_set_perf_level(rocksdb_disable);
 }

@@ -51,7 +51,7 @@ static void locate_damage_if_requested(struct rocks_store *s)
     if (!is_wanted)
         return;
     if (s->database.db != NULL)
-        quo_damage_survey(&s->damage, &s->database, message);
+        quo_damage_locate_by_scan(&s->damage, &s->database, message);
     atomic_store(&s->damage_found, true);
 }
 
@@ -82,7 +82,7 @@ static void *run_maintenance_thread(void *store)
     count_nothing();
     pthread_rwlock_rdlock(&s->gate);
     if (s->database.db != NULL)
-        quo_promise_filter_find(&s->promised, s->database.db,
+        quo_promise_filter_load(&s->promised, s->database.db,
                                 s->database.families[QUO_FAMILY_PROMISE]);
     pthread_rwlock_unlock(&s->gate);
     for (;;) {
@@ -93,14 +93,14 @@ static void *run_maintenance_thread(void *store)
         pthread_rwlock_rdlock(&s->gate);
         locate_damage_if_requested(s);
         pause_or_resume_compactions(s);
-        wait_ms = quo_reclaim_step(&s->reclaim, may_compact(s) ? &s->database : NULL);
+        wait_ms = quo_reclaim_compact_if_due(&s->reclaim, may_compact(s) ? &s->database : NULL);
         pthread_rwlock_unlock(&s->gate);
     }
 }
 
 static void rocks_note_dead_bytes(struct quo_store *store, struct quo_slice key, uint64_t bytes)
 {
-    quo_reclaim_note_deleted(&rocks_of(store)->reclaim, QUO_FAMILY_DATA, key, bytes);
+    quo_reclaim_count_deleted_bytes(&rocks_of(store)->reclaim, QUO_FAMILY_DATA, key, bytes);
 }
 
 /* Damage. */
@@ -125,7 +125,7 @@ static void rocks_set_hole_watcher(struct quo_store *store, struct quo_hole_watc
     struct rocks_store *s = rocks_of(store);
 
     s->watcher = watcher;
-    quo_damage_announce(&s->damage, watcher);
+    quo_damage_announce_holes(&s->damage, watcher);
 }
 
 static void rocks_forget_healed_hole(struct quo_store *store, uint64_t id)
@@ -137,7 +137,7 @@ static void rocks_forget_healed_hole(struct quo_store *store, uint64_t id)
 
 static uint64_t estimate_live_bytes(const struct rocks_store *s)
 {
-    return quo_database_sum(&s->database, "rocksdb.estimate-live-data-size");
+    return quo_database_sum_property(&s->database, "rocksdb.estimate-live-data-size");
 }
 
 static bool rocks_measure_space(struct quo_store *store, struct quo_store_space *ret)
@@ -146,10 +146,11 @@ static bool rocks_measure_space(struct quo_store *store, struct quo_store_space 
     /* What is still in memory is on the disk too, in the write-ahead log. */
     struct quo_store_space space = {
         .held = estimate_live_bytes(s) +
-                quo_database_sum(&s->database, "rocksdb.cur-size-all-mem-tables")};
-    const uint64_t compaction = s->reserve > 0 ? quo_database_compaction_bytes(&s->database) : 0;
+                quo_database_sum_property(&s->database, "rocksdb.cur-size-all-mem-tables")};
+    const uint64_t compaction =
+        s->reserve > 0 ? quo_database_max_compaction_bytes(&s->database) : 0;
 
-    if (!quo_full_disk_measure(s->directory, &space.free, &space.size))
+    if (!quo_full_disk_measure_space(s->directory, &space.free, &space.size))
         return false;
     space.room = space.free - QUO_MIN(space.free, s->reserve + compaction);
     space.spare = space.free - QUO_MIN(space.free, 2 * s->floor);
@@ -222,10 +223,10 @@ static void rocks_close(struct quo_store *store)
 
 static const struct quo_store_ops rocks_ops = {
     .get = quo_rocks_get,
-    .release = quo_rocks_release,
-    .lacks = quo_rocks_lacks,
-    .load = quo_rocks_load,
-    .range = quo_rocks_range,
+    .release = quo_rocks_release_pinned,
+    .lacks = quo_rocks_surely_lacks_key,
+    .load = quo_rocks_start_key_load,
+    .range = quo_rocks_start_range_load,
     .range_release = quo_rocks_range_release,
     .snapshot_new = quo_rocks_snapshot_new,
     .snapshot_free = quo_rocks_snapshot_free,
@@ -296,14 +297,14 @@ static struct rocks_store *allocate_store(const struct quo_engine_options *optio
     sem_init(&s->commit_came, 0, 0);
     s->commit_task.run = quo_rocks_finish_commit;
     s->key_readers = (struct quo_readers){.begin = count_nothing,
-                                          .serve = quo_rocks_serve_keys,
+                                          .serve = quo_rocks_run_key_loads,
                                           .mailbox = s->mailbox,
-                                          .done_task.run = quo_rocks_finish_keys,
+                                          .done_task.run = quo_rocks_finish_key_loads,
                                           .group_max = LOADS_AT_ONCE};
     s->range_readers = (struct quo_readers){.begin = count_nothing,
-                                            .serve = quo_rocks_serve_range,
+                                            .serve = quo_rocks_run_range_load,
                                             .mailbox = s->mailbox,
-                                            .done_task.run = quo_rocks_finish_ranges,
+                                            .done_task.run = quo_rocks_finish_range_loads,
                                             .group_max = 1};
     quo_readers_init(&s->key_readers);
     quo_readers_init(&s->range_readers);
@@ -322,15 +323,15 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
         snprintf(why, why_size, "out of memory");
         return QUO_NO_MEMORY;
     }
-    status = quo_directory_hold(s->path, &s->directory, s->failure, MESSAGE_MAX);
+    status = quo_directory_create_and_lock(s->path, &s->directory, s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
         status =
             quo_damage_open(&s->damage, s->directory, s->path, s->tell, s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
-        status = quo_database_tune(&s->database, options, s->failure, MESSAGE_MAX);
+        status = quo_database_build_options(&s->database, options, s->failure, MESSAGE_MAX);
     if (status == QUO_OK) {
         make_read_write_options(s);
-        quo_damage_mend(&s->damage, true);
+        quo_damage_remove_bad_blocks(&s->damage, true);
         status = quo_rocks_open_database(s, s->failure);
     }
     if (status == QUO_OK)
@@ -350,13 +351,13 @@ static const char *advise_on_corruption(const char *message)
 {
     struct quo_table_block block;
 
-    return quo_damage_parse(message, &block)
+    return quo_damage_parse_error(message, &block)
                ? "; start the node: it repairs this table if it can, and otherwise says what to do"
                : corrupt_advice;
 }
 
-enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **ret, char *why,
-                                          size_t why_size)
+enum quo_status quo_store_rocksdb_open_read_only(const char *path, struct quo_store **ret,
+                                                 char *why, size_t why_size)
 {
     const struct quo_engine_options wanted = {.path = path,
                                               .block_cache_bytes = INSPECTION_BYTES,
@@ -369,11 +370,12 @@ enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **r
         snprintf(why, why_size, "out of memory");
         return QUO_NO_MEMORY;
     }
-    enum quo_status status = quo_directory_share(path, &s->directory, s->failure, MESSAGE_MAX);
+    enum quo_status status =
+        quo_directory_lock_shared(path, &s->directory, s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
         status = quo_wal_check(path, &last, &tail, s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
-        status = quo_database_tune(&s->database, &wanted, s->failure, MESSAGE_MAX);
+        status = quo_database_build_options(&s->database, &wanted, s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
         status = quo_database_open_read_only(&s->database, path, s->failure, MESSAGE_MAX);
     if (status != QUO_OK) {
@@ -386,19 +388,19 @@ enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **r
     return QUO_OK;
 }
 
-const char *quo_store_rocksdb_failure(const struct quo_store *store)
+const char *quo_store_rocksdb_last_error(const struct quo_store *store)
 {
     QUO_REQUIRE(store->ops == &rocks_ops);
     return rocks_of(store)->failure;
 }
 
-void quo_store_rocksdb_advice(struct quo_store *store, char *out, size_t size)
+void quo_store_rocksdb_get_advice(struct quo_store *store, char *out, size_t size)
 {
     QUO_REQUIRE(store->ops == &rocks_ops);
-    quo_damage_advice(&rocks_of(store)->damage, out, size);
+    quo_damage_get_advice(&rocks_of(store)->damage, out, size);
 }
 
-void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures *ret)
+void quo_store_rocksdb_get_metrics(struct quo_store *store, struct quo_store_figures *ret)
 {
     struct rocks_store *s = rocks_of(store);
     struct quo_store_space space = {0};
@@ -408,18 +410,20 @@ void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures
     *ret = (struct quo_store_figures){
         .disk_free_bytes = space.free,
         .disk_bytes = space.size,
-        .memtable_bytes = quo_database_sum(&s->database, "rocksdb.cur-size-all-mem-tables"),
+        .memtable_bytes =
+            quo_database_sum_property(&s->database, "rocksdb.cur-size-all-mem-tables"),
         .cache_bytes = rocksdb_cache_get_usage(s->database.cache),
         .cache_pinned_bytes = rocksdb_cache_get_pinned_usage(s->database.cache),
-        .table_bytes = quo_database_sum(&s->database, "rocksdb.total-sst-files-size"),
+        .table_bytes = quo_database_sum_property(&s->database, "rocksdb.total-sst-files-size"),
         .live_bytes = estimate_live_bytes(s),
-        .keys = quo_database_sum(&s->database, "rocksdb.estimate-num-keys"),
+        .keys = quo_database_sum_property(&s->database, "rocksdb.estimate-num-keys"),
         .compaction_pending_bytes =
-            quo_database_sum(&s->database, "rocksdb.estimate-pending-compaction-bytes"),
-        .compactions_running = quo_database_figure(&s->database, "rocksdb.num-running-compactions"),
-        .flushes_running = quo_database_figure(&s->database, "rocksdb.num-running-flushes"),
-        .background_errors = quo_database_figure(&s->database, "rocksdb.background-errors"),
-        .write_stopped = quo_database_figure(&s->database, "rocksdb.is-write-stopped"),
+            quo_database_sum_property(&s->database, "rocksdb.estimate-pending-compaction-bytes"),
+        .compactions_running =
+            quo_database_get_property(&s->database, "rocksdb.num-running-compactions"),
+        .flushes_running = quo_database_get_property(&s->database, "rocksdb.num-running-flushes"),
+        .background_errors = quo_database_get_property(&s->database, "rocksdb.background-errors"),
+        .write_stopped = quo_database_get_property(&s->database, "rocksdb.is-write-stopped"),
         .commits = atomic_load_explicit(&s->commits, memory_order_relaxed),
         .syncs = atomic_load_explicit(&s->syncs, memory_order_relaxed),
         .loads = atomic_load_explicit(&s->loads_served, memory_order_relaxed),
@@ -427,8 +431,8 @@ void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures
         .outdated_bytes = atomic_load(&s->reclaim.total),
         .old_tables = atomic_load(&s->reclaim.old_tables),
         .ranges_stopped = atomic_load_explicit(&s->ranges_stopped, memory_order_relaxed),
-        .holes = quo_damage_holes(&s->damage),
-        .damaged_tables = quo_damage_is_lasting(&s->damage),
+        .holes = quo_damage_count_holes(&s->damage),
+        .damaged_tables = quo_damage_is_unrepairable(&s->damage),
         .reopened = atomic_load_explicit(&s->reopened, memory_order_relaxed),
     };
 }

@@ -229,7 +229,7 @@ static bool read_table_metadata(int fd, struct quo_table_facts *ret)
     return true;
 }
 
-bool quo_table_read_facts(int directory, const char *file, struct quo_table_facts *ret)
+bool quo_table_read_metadata(int directory, const char *file, struct quo_table_facts *ret)
 {
     const int fd = openat(directory, file, O_RDONLY | O_CLOEXEC);
     const bool is_read = fd >= 0 && read_table_metadata(fd, ret);
@@ -288,7 +288,7 @@ static enum quo_status fix_bit_or_zero_filter(int fd, const struct quo_table_blo
                : QUO_IO_ERROR;
 }
 
-enum quo_status quo_table_block_correct(int directory, const struct quo_table_block *block)
+enum quo_status quo_table_block_try_repair(int directory, const struct quo_table_block *block)
 {
     int fd = openat(directory, block->file, O_RDWR | O_CLOEXEC);
     enum quo_status status = QUO_UNSUPPORTED;
@@ -311,7 +311,7 @@ bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
 {
     struct quo_table_facts facts;
 
-    return quo_table_read_facts(directory, block->file, &facts) &&
+    return quo_table_read_metadata(directory, block->file, &facts) &&
            is_block_in_range(block, 0, facts.data_end);
 }
 
@@ -342,8 +342,9 @@ static enum quo_status overwrite_damaged_block(int fd, const struct quo_table_bl
     return written ? QUO_OK : QUO_IO_ERROR;
 }
 
-enum quo_status quo_table_block_replace(int directory, const struct quo_table_block *block,
-                                        struct quo_slice key, char *why, size_t why_size)
+enum quo_status quo_table_block_replace_by_delete(int directory,
+                                                  const struct quo_table_block *block,
+                                                  struct quo_slice key, char *why, size_t why_size)
 {
     int fd = openat(directory, block->file, O_RDWR | O_CLOEXEC);
     enum quo_status status = QUO_IO_ERROR;

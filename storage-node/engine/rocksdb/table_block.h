@@ -35,7 +35,7 @@ struct quo_table_facts {
 };
 
 /* Returns false if they cannot be read. The store may have the file open. */
-bool quo_table_read_facts(int directory, const char *file, struct quo_table_facts *ret);
+bool quo_table_read_metadata(int directory, const char *file, struct quo_table_facts *ret);
 
 /* Whether the block is one of a table's data, and not of its index, filter or properties. */
 bool quo_table_block_is_data(int directory, const struct quo_table_block *block);
@@ -45,13 +45,14 @@ bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
  * data that no other node has. A damaged part of a filter is replaced by one that lets every key
  * pass. The store may have the file open. Returns QUO_OK if the block is now sound on disk,
  * QUO_UNSUPPORTED if it cannot be corrected, or QUO_IO_ERROR. */
-enum quo_status quo_table_block_correct(int directory, const struct quo_table_block *block);
+enum quo_status quo_table_block_try_repair(int directory, const struct quo_table_block *block);
 
 /* Replaces the block by a deletion of `key`, which must be at or above all keys before the block,
  * and below all keys after it. Returns QUO_OK if the new block is on disk or the old one is sound
  * after all; QUO_NOT_FOUND if the file is gone; QUO_UNSUPPORTED if this is not a data block or is
  * too small; or QUO_IO_ERROR. The last two come with a sentence in `why`. */
-enum quo_status quo_table_block_replace(int directory, const struct quo_table_block *block,
-                                        struct quo_slice key, char *why, size_t why_size);
+enum quo_status quo_table_block_replace_by_delete(int directory,
+                                                  const struct quo_table_block *block,
+                                                  struct quo_slice key, char *why, size_t why_size);
 
 #endif

@@ -31,7 +31,7 @@ static uint64_t find_last_key_to_trim(const rocksdb_livefiles_t *files, uint64_t
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         const uint8_t *key = (const uint8_t *)rocksdb_livefiles_largestkey(files, i, &len);
         const char *family = rocksdb_livefiles_column_family_name(files, i);
-        if (quo_database_family_of(family) == QUO_FAMILY_CHANGES && len == 8)
+        if (quo_database_family_by_name(family) == QUO_FAMILY_CHANGES && len == 8)
             tables[count++] =
                 (struct trimmed_table){quo_get_u64(key), rocksdb_livefiles_size(files, i)};
     }
@@ -46,8 +46,8 @@ static uint64_t find_last_key_to_trim(const rocksdb_livefiles_t *files, uint64_t
     return last;
 }
 
-void quo_trim_changes(struct quo_trim *trim, const struct quo_database *database, int directory,
-                      size_t bytes)
+void quo_trim_change_list_if_due(struct quo_trim *trim, const struct quo_database *database,
+                                 int directory, size_t bytes)
 {
     uint64_t disk_free, disk_size = UINT64_MAX;
     uint8_t lo[8] = {0}, hi[8];
@@ -58,7 +58,7 @@ void quo_trim_changes(struct quo_trim *trim, const struct quo_database *database
         return;
     }
     trim->left_bytes = trim->every_bytes;
-    (void)quo_full_disk_measure(directory, &disk_free, &disk_size);
+    (void)quo_full_disk_measure_space(directory, &disk_free, &disk_size);
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
     const uint64_t last =
         find_last_key_to_trim(files, QUO_MIN(trim->bytes_max, disk_size / DISK_SHARE));

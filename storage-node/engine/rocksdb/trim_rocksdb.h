@@ -13,7 +13,7 @@ struct quo_trim {
 };
 
 /* Call before each write of `bytes`, with the database open. `directory` is that of the store. */
-void quo_trim_changes(struct quo_trim *trim, const struct quo_database *database, int directory,
-                      size_t bytes);
+void quo_trim_change_list_if_due(struct quo_trim *trim, const struct quo_database *database,
+                                 int directory, size_t bytes);
 
 #endif

@@ -50,8 +50,8 @@ void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum 
         batch->incomplete = true;
     else
         rocksdb_writebatch_put_cf(batch->native, s->database.families[family],
-                                  quo_database_chars(key), key.len, quo_database_chars(value),
-                                  value.len);
+                                  quo_database_slice_to_chars(key), key.len,
+                                  quo_database_slice_to_chars(value), value.len);
 }
 
 void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
@@ -59,12 +59,12 @@ void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
 {
     struct rocks_store *s = rocks_of(store);
 
-    quo_reclaim_note_deleted(&s->reclaim, family, key, key.len);
+    quo_reclaim_count_deleted_bytes(&s->reclaim, family, key, key.len);
     if (s->database.db == NULL)
         batch->incomplete = true;
     else
         rocksdb_writebatch_delete_cf(batch->native, s->database.families[family],
-                                     quo_database_chars(key), key.len);
+                                     quo_database_slice_to_chars(key), key.len);
 }
 
 /* Commits. */
@@ -76,20 +76,20 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 
     rocksdb_writebatch_data(commit->batch->native, &bytes);
     if (commit->batch->incomplete ||
-        !quo_full_disk_take_room(s->directory, s->floor, bytes, &s->allowance)) {
+        !quo_full_disk_admit_write(s->directory, s->floor, bytes, &s->allowance)) {
         snprintf(s->attempt_message, MESSAGE_MAX,
                  QUO_NO_SPACE ": fewer than %" PRIu64 " bytes are free, which are kept in reserve",
                  s->floor + bytes);
         return QUO_ATTEMPT_NO_ROOM;
     }
-    quo_trim_changes(&s->trim, &s->database, s->directory, bytes);
+    quo_trim_change_list_if_due(&s->trim, &s->database, s->directory, bytes);
     rocksdb_write(s->database.db, commit->sync ? s->write_synced : s->write_unsynced,
                   commit->batch->native, &message);
     if (message == NULL)
         return QUO_ATTEMPT_OK;
     snprintf(s->attempt_message, MESSAGE_MAX, "%s", message);
     rocksdb_free(message);
-    const enum quo_attempt attempt = quo_attempt_judge(s->attempt_message);
+    const enum quo_attempt attempt = quo_classify_write_error(s->attempt_message);
     if (attempt != QUO_ATTEMPT_NO_ROOM)
         atomic_store(&s->takes_writes, false);
     return attempt;
@@ -147,11 +147,11 @@ void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit)
 
     QUO_REQUIRE(s->commit == NULL);
     quo_rocks_announce_damage(s);
-    quo_rocks_mend_damage(s);
+    quo_rocks_remove_bad_blocks(s);
     status = s->failed ? QUO_IO_ERROR : QUO_OK;
     s->commit = commit;
     if (status == QUO_OK && s->log_broken)
-        status = quo_rocks_open_anew(s);
+        status = quo_rocks_reopen_after_full_disk(s);
     if (status != QUO_OK) {
         s->attempt = status == QUO_DISK_FULL ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
@@ -203,7 +203,7 @@ void quo_rocks_finish_commit(struct quo_task *task)
     atomic_fetch_add_explicit(&s->syncs, status == QUO_OK && commit->sync, memory_order_relaxed);
     s->commit = NULL;
     quo_rocks_announce_damage(s);
-    quo_rocks_mend_damage(s);
+    quo_rocks_remove_bad_blocks(s);
     commit->status = status;
     commit->done(commit);
 }

@@ -170,7 +170,8 @@ static struct quo_counter_finding judge_order(const struct quo_history_op **adds
     return (struct quo_counter_finding){0};
 }
 
-struct quo_counter_finding quo_counter_check(const struct quo_history_op *ops, size_t count)
+struct quo_counter_finding quo_counter_check_crdt_request(const struct quo_history_op *ops,
+                                                          size_t count)
 {
     struct quo_counter_finding finding = judge_range(ops, count);
     int way = direction(ops, count);

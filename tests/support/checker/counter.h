@@ -22,6 +22,7 @@ bool quo_counter_applies(const struct quo_history_op *ops, size_t count);
 
 /* Judges the operations of one key, in any order. Requires quo_counter_applies, and sums that fit
  * in 64 bits. */
-struct quo_counter_finding quo_counter_check(const struct quo_history_op *ops, size_t count);
+struct quo_counter_finding quo_counter_check_crdt_request(const struct quo_history_op *ops,
+                                                          size_t count);
 
 #endif

@@ -55,7 +55,7 @@ static size_t of_key(const struct quo_history *h, uint32_t key, struct quo_histo
 static int judge_counter(const struct quo_history *h, uint32_t key,
                          const struct quo_history_op *ops, size_t n)
 {
-    struct quo_counter_finding finding = quo_counter_check(ops, n);
+    struct quo_counter_finding finding = quo_counter_check_crdt_request(ops, n);
     if (finding.what == NULL)
         return 0;
     printf("key %s: %s\n", h->keys[key], finding.what);

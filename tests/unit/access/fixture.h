@@ -51,8 +51,8 @@ static inline bool has_name(const void *certificate, const char *name)
 
 static inline bool may(int who, enum quo_right right, const char *ns, const char *key)
 {
-    return quo_identity_may(&identities[who], right, quo_slice_of(ns), key != NULL,
-                            quo_slice_of(key != NULL ? key : ""));
+    return quo_identity_may_access(&identities[who], right, quo_slice_of(ns), key != NULL,
+                                   quo_slice_of(key != NULL ? key : ""));
 }
 
 #endif

@@ -20,7 +20,7 @@ static void expect(const struct quo_access *access, const struct quo_shown *show
 {
     const struct quo_access_identity *found = NULL;
 
-    assert_int_equal(quo_access_identify(access, shown, &found), refusal);
+    assert_int_equal(quo_access_identify_client(access, shown, &found), refusal);
     assert_ptr_equal(found, refusal == QUO_REFUSAL_NONE ? &identities[who] : NULL);
 }
 
@@ -95,15 +95,15 @@ TEST(every_letter_of_a_right_counts)
         const struct quo_grant grant = {.right = QUO_RIGHT_READ, .ns = right, .prefix = right};
         const struct quo_access_identity who = {.name = "x", .grants = &grant, .grant_count = 1};
 
-        assert_true(quo_identity_may(&who, QUO_RIGHT_READ, right, true, right));
+        assert_true(quo_identity_may_access(&who, QUO_RIGHT_READ, right, true, right));
         for (size_t i = 0; i < len; i++) {
             char changed[sizeof text];
             const struct quo_slice other = {(const uint8_t *)changed, len};
 
             memcpy(changed, text, sizeof text);
             changed[i] ^= 1;
-            assert_false(quo_identity_may(&who, QUO_RIGHT_READ, other, true, right));
-            assert_false(quo_identity_may(&who, QUO_RIGHT_READ, right, true, other));
+            assert_false(quo_identity_may_access(&who, QUO_RIGHT_READ, other, true, right));
+            assert_false(quo_identity_may_access(&who, QUO_RIGHT_READ, right, true, other));
         }
     }
 }
@@ -116,8 +116,8 @@ TEST(who_writes_reads_and_not_the_other_way)
     assert_true(may(OPS, QUO_RIGHT_READ, "whatever", "x"));
     assert_false(may(OPS, QUO_RIGHT_WRITE, "whatever", "x"));
     assert_false(may(ANYONE, QUO_RIGHT_READ, "default", "x"));
-    assert_true(quo_identity_has(&identities[OPS], QUO_RIGHT_OPERATE));
-    assert_false(quo_identity_has(&identities[SHOP], QUO_RIGHT_WATCH));
+    assert_true(quo_identity_has_right(&identities[OPS], QUO_RIGHT_OPERATE));
+    assert_false(quo_identity_has_right(&identities[SHOP], QUO_RIGHT_WATCH));
 }
 
 TEST(rights_are_described)
@@ -126,14 +126,16 @@ TEST(rights_are_described)
     const struct quo_access_identity identity = {.name = "odd", .grants = &odd, .grant_count = 1};
     char text[80];
 
-    assert_string_equal(quo_identity_describe(&identities[SHOP], text, sizeof text),
+    assert_string_equal(quo_identity_describe_rights(&identities[SHOP], text, sizeof text),
                         "write default/shop/, bank/; read social/");
-    assert_string_equal(quo_identity_describe(&identities[OPS], text, sizeof text),
+    assert_string_equal(quo_identity_describe_rights(&identities[OPS], text, sizeof text),
                         "read *; watch; operate");
-    assert_string_equal(quo_identity_describe(&identities[ANYONE], text, sizeof text), "nothing");
-    assert_string_equal(quo_identity_describe(&identity, text, sizeof text),
+    assert_string_equal(quo_identity_describe_rights(&identities[ANYONE], text, sizeof text),
+                        "nothing");
+    assert_string_equal(quo_identity_describe_rights(&identity, text, sizeof text),
                         "read default/\\x01\\x5c\\xe4");
-    assert_string_equal(quo_identity_describe(&identities[SHOP], text, 16), "write defaul...");
+    assert_string_equal(quo_identity_describe_rights(&identities[SHOP], text, 16),
+                        "write defaul...");
 }
 
 TEST(a_rate_is_kept)
@@ -143,29 +145,30 @@ TEST(a_rate_is_kept)
 
     /* As many as it is a second may come at once; then one in each of its steps. */
     for (int i = 0; i < 1000; i++)
-        taken += quo_rate_take(&due_ns, 100, 1, 5000000);
+        taken += quo_rate_try_consume(&due_ns, 100, 1, 5000000);
     assert_int_equal(taken, 100);
-    assert_false(quo_rate_take(&due_ns, 100, 1, 5009999));
-    assert_true(quo_rate_take(&due_ns, 100, 1, 5010000));
-    assert_false(quo_rate_take(&due_ns, 100, 1, 5010000));
+    assert_false(quo_rate_try_consume(&due_ns, 100, 1, 5009999));
+    assert_true(quo_rate_try_consume(&due_ns, 100, 1, 5010000));
+    assert_false(quo_rate_try_consume(&due_ns, 100, 1, 5010000));
     for (uint64_t us = 6000000, i = 0; i < 100000; i++, us += 100)
-        taken += quo_rate_take(&due_ns, 100, 1, us);
+        taken += quo_rate_try_consume(&due_ns, 100, 1, us);
     assert_in_range(taken, 1190, 1200);
     atomic_store(&due_ns, 0);
-    assert_true(quo_rate_take(&due_ns, 1, 1, 1) && !quo_rate_take(&due_ns, 1, 1, 1000000));
-    assert_true(quo_rate_take(&due_ns, QUO_ACCESS_RATE_MAX, 1, 3000000));
+    assert_true(quo_rate_try_consume(&due_ns, 1, 1, 1) &&
+                !quo_rate_try_consume(&due_ns, 1, 1, 1000000));
+    assert_true(quo_rate_try_consume(&due_ns, QUO_ACCESS_RATE_MAX, 1, 3000000));
 }
 
 TEST(a_value_larger_than_the_rate_is_paid_off_afterwards)
 {
     _Atomic uint64_t due_ns = 0;
 
-    assert_true(quo_rate_take(&due_ns, 1000, 600, 1000000));
-    assert_false(quo_rate_take(&due_ns, 1000, 600, 1000000));
-    assert_false(quo_rate_take(&due_ns, 1000, 5000, 1500000));
-    assert_true(quo_rate_take(&due_ns, 1000, 5000, 2000000));
-    assert_false(quo_rate_take(&due_ns, 1000, 1, 6000000));
-    assert_true(quo_rate_take(&due_ns, 1000, 1000, 7000000));
+    assert_true(quo_rate_try_consume(&due_ns, 1000, 600, 1000000));
+    assert_false(quo_rate_try_consume(&due_ns, 1000, 600, 1000000));
+    assert_false(quo_rate_try_consume(&due_ns, 1000, 5000, 1500000));
+    assert_true(quo_rate_try_consume(&due_ns, 1000, 5000, 2000000));
+    assert_false(quo_rate_try_consume(&due_ns, 1000, 1, 6000000));
+    assert_true(quo_rate_try_consume(&due_ns, 1000, 1000, 7000000));
 }
 
 TEST(refusals_have_names)

@@ -26,14 +26,14 @@ static uint64_t run_world(struct world *w, uint64_t seconds)
     for (uint64_t ms = 0; ms < seconds * 1000; ms++, w->now_us += 1000) {
         uint64_t *now = &w->lately[ms % 10], lately = 0;
         for (*now = 0; quo_pace_wait_us(&w->pace, w->now_us) == 0; *now += 500)
-            quo_pace_spend(&w->pace, 500);
+            quo_pace_spend_bytes(&w->pace, 500);
         spent += *now;
         for (size_t i = 0; i < 10; i++)
             lately += w->lately[i];
         const bool is_slow = lately * 100 > w->bearable;
         w->slow += is_slow;
         if (w->bearable != 0)
-            quo_pace_observe(&w->pace, is_slow ? 5 * USUAL_US : USUAL_US, w->now_us);
+            quo_pace_record_latency(&w->pace, is_slow ? 5 * USUAL_US : USUAL_US, w->now_us);
     }
     return spent / seconds;
 }
@@ -81,7 +81,7 @@ TEST(a_debt_is_waited_for)
 {
     struct world w = make_world(MIB, 0);
     uint64_t wait_us;
-    quo_pace_spend(&w.pace, 16 * MIB);
+    quo_pace_spend_bytes(&w.pace, 16 * MIB);
     while ((wait_us = quo_pace_wait_us(&w.pace, w.now_us)) > 0)
         w.now_us += wait_us;
     assert_in_range(w.now_us - SECOND_US, 159 * SECOND_US / 10, 161 * SECOND_US / 10);
@@ -91,21 +91,22 @@ TEST(the_estimate_goes_by_the_speed_of_late)
 {
     struct quo_progress progress = {.count = 0};
     uint64_t s = 0, left = 1000;
-    assert_int_equal(quo_progress_ms(&progress, 0, 0), 0);
+    assert_int_equal(quo_progress_estimate_ms_left(&progress, 0, 0), 0);
     /* While a node is away nothing gets on, and that time does not count afterwards. */
     for (; s < 100; s++) {
-        quo_progress_note(&progress, left, s * SECOND_US);
-        assert_int_equal(quo_progress_ms(&progress, left, s * SECOND_US), UINT64_MAX);
+        quo_progress_record_work_left(&progress, left, s * SECOND_US);
+        assert_int_equal(quo_progress_estimate_ms_left(&progress, left, s * SECOND_US), UINT64_MAX);
     }
     for (; left > 500; s++) {
-        quo_progress_note(&progress, left -= 10, s * SECOND_US);
-        assert_int_equal(quo_progress_ms(&progress, left, s * SECOND_US), left * 100 + 1);
+        quo_progress_record_work_left(&progress, left -= 10, s * SECOND_US);
+        assert_int_equal(quo_progress_estimate_ms_left(&progress, left, s * SECOND_US),
+                         left * 100 + 1);
     }
     for (; left > 400; s++)
-        quo_progress_note(&progress, left -= 2, s * SECOND_US);
-    assert_int_equal(quo_progress_ms(&progress, left, (s - 1) * SECOND_US), 200001);
+        quo_progress_record_work_left(&progress, left -= 2, s * SECOND_US);
+    assert_int_equal(quo_progress_estimate_ms_left(&progress, left, (s - 1) * SECOND_US), 200001);
     /* It is stuck. */
     for (uint32_t i = 0; i < QUO_PROGRESS_SAMPLES; i++)
-        quo_progress_note(&progress, left, s++ * SECOND_US);
-    assert_int_equal(quo_progress_ms(&progress, left, s * SECOND_US), UINT64_MAX);
+        quo_progress_record_work_left(&progress, left, s++ * SECOND_US);
+    assert_int_equal(quo_progress_estimate_ms_left(&progress, left, s * SECOND_US), UINT64_MAX);
 }

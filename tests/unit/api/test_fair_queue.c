@@ -39,7 +39,7 @@ static void add_items(uint32_t count, uint16_t flow, uint16_t weight, uint32_t c
 
 static struct quo_fair_item *take_item(void)
 {
-    return quo_fair_take(&queue, false, NOW_US, NULL, NULL);
+    return quo_fair_take_next(&queue, false, NOW_US, NULL, NULL);
 }
 
 /* Takes so many items, and returns the cost of those of this flow and size. */
@@ -117,17 +117,17 @@ TEST(during_congestion_each_namespace_has_only_its_guaranteed_rate)
     const struct quo_fair_item *feed = make_item(0, 1000, 4096), *bank = make_item(1, 1, 4096);
     uint32_t passed = 0;
 
-    while (passed < 10000 && quo_fair_pass(&queue, feed, true, NOW_US))
+    while (passed < 10000 && quo_fair_try_bypass_queue(&queue, feed, true, NOW_US))
         passed++;
     assert_in_range(passed, 256, 258); /* This is a quarter of a second's worth. */
-    assert_true(quo_fair_pass(&queue, feed, false, NOW_US));
-    assert_true(quo_fair_pass(&queue, bank, true, NOW_US));
+    assert_true(quo_fair_try_bypass_queue(&queue, feed, false, NOW_US));
+    assert_true(quo_fair_try_bypass_queue(&queue, bank, true, NOW_US));
     add_items(2, 0, 1, 4096);
-    assert_null(quo_fair_take(&queue, true, NOW_US, NULL, NULL));
-    assert_non_null(quo_fair_take(&queue, true, NOW_US + 1000, NULL, NULL));
-    assert_null(quo_fair_take(&queue, true, NOW_US + 1000, NULL, NULL));
+    assert_null(quo_fair_take_next(&queue, true, NOW_US, NULL, NULL));
+    assert_non_null(quo_fair_take_next(&queue, true, NOW_US + 1000, NULL, NULL));
+    assert_null(quo_fair_take_next(&queue, true, NOW_US + 1000, NULL, NULL));
     /* A newcomer does not overtake the items of its own lane. */
-    assert_false(quo_fair_pass(&queue, feed, false, 2 * NOW_US));
+    assert_false(quo_fair_try_bypass_queue(&queue, feed, false, 2 * NOW_US));
 }
 
 static bool has_room(void *context, const struct quo_fair_item *item)
@@ -141,8 +141,8 @@ TEST(a_namespace_without_room_holds_up_no_other)
 
     add_items(2, 0, 1, 4096);
     add_items(1, 1, 1, 4096);
-    assert_int_equal(quo_fair_take(&queue, false, NOW_US, has_room, &full)->flow, 1);
-    assert_null(quo_fair_take(&queue, false, NOW_US, has_room, &full));
+    assert_int_equal(quo_fair_take_next(&queue, false, NOW_US, has_room, &full)->flow, 1);
+    assert_null(quo_fair_take_next(&queue, false, NOW_US, has_room, &full));
 }
 
 static uint32_t fill_memory(uint16_t flow)
@@ -196,14 +196,14 @@ TEST(while_others_wait_only_the_guaranteed_rate_passes_them)
     const struct quo_fair_item *large = make_item(0, 1, 2 * LARGE);
 
     add_items(1, 1, 1, 4096);
-    assert_true(quo_fair_pass(&queue, large, false, NOW_US));
-    assert_false(quo_fair_pass(&queue, large, false, NOW_US));
+    assert_true(quo_fair_try_bypass_queue(&queue, large, false, NOW_US));
+    assert_false(quo_fair_try_bypass_queue(&queue, large, false, NOW_US));
 }
 
 TEST(the_guaranteed_rate_and_the_turns_are_separate_accounts)
 {
     add_items(2, 0, 1, LARGE);
-    assert_non_null(quo_fair_take(&queue, true, NOW_US, NULL, NULL));
+    assert_non_null(quo_fair_take_next(&queue, true, NOW_US, NULL, NULL));
     assert_int_equal(queue.flows[0].start, 0);
     assert_non_null(take_item());
     assert_int_equal(queue.flows[0].lanes[1].guarantee_us, NOW_US + 250000);

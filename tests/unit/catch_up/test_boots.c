@@ -18,7 +18,7 @@ static struct quo_boots boots_up_to(uint64_t number)
 static enum quo_loss judge(struct quo_mark mark, uint64_t stored, bool has_epochs)
 {
     struct quo_boots boots = boots_up_to(stored);
-    return quo_boots_judge(&mark, &boots, has_epochs);
+    return quo_boots_detect_loss(&mark, &boots, has_epochs);
 }
 
 TEST(test_ordinary_starts_lose_nothing)
@@ -65,16 +65,16 @@ TEST(test_another_boot_of_the_same_number_is_another)
 TEST(test_a_boot_goes_on)
 {
     struct quo_boots boots = boots_up_to(3), older = boots;
-    struct quo_boot later = quo_boots_renew(&boots, nth_boot(3));
+    struct quo_boot later = quo_boots_increment_number(&boots, nth_boot(3));
     assert_int_equal(boots.count, 3);
-    assert_true(quo_boot_goes_on(nth_boot(3), later));
-    assert_false(quo_boot_goes_on(later, nth_boot(3)));
+    assert_true(quo_boot_is_continued_by(nth_boot(3), later));
+    assert_false(quo_boot_is_continued_by(later, nth_boot(3)));
     assert_true(quo_boots_has(&boots, later));
     assert_true(quo_boots_has(&boots, nth_boot(3)));
     assert_false(quo_boots_has(&older, later));
     /* Somebody remembers it further on than the store that came back. */
     quo_boots_add(&older, later);
-    assert_true(quo_boot_goes_on(later, quo_boots_renew(&older, nth_boot(3))));
+    assert_true(quo_boot_is_continued_by(later, quo_boots_increment_number(&older, nth_boot(3))));
 }
 
 TEST(test_the_latest_boots_are_remembered)
@@ -97,7 +97,7 @@ TEST(test_the_latest_boots_are_remembered)
 TEST(test_what_is_settled_is_missed_by_nobody)
 {
     struct quo_boots boots = boots_up_to(5);
-    quo_boots_settle(&boots, 4);
+    quo_boots_mark_seen_up_to(&boots, 4);
     assert_int_equal(boots.count, 2);
     assert_true(quo_boots_has(&boots, (struct quo_boot){4, 7}));
     assert_true(quo_boots_has(&boots, QUO_BOOT_UNNUMBERED));
@@ -105,7 +105,7 @@ TEST(test_what_is_settled_is_missed_by_nobody)
     assert_false(quo_boots_has(&boots, (struct quo_boot){5, 7}));
     assert_false(quo_boots_has(&boots, nth_boot(6)));
     assert_true(quo_boot_equal(quo_boots_last(&boots), nth_boot(5)));
-    quo_boots_settle(&boots, 5);
+    quo_boots_mark_seen_up_to(&boots, 5);
     assert_int_equal(boots.count, 1);
     assert_true(quo_boots_has(&boots, nth_boot(5)));
 }
@@ -115,31 +115,31 @@ TEST(test_it_votes_when_it_has_caught_up_with_all)
     struct quo_entry entry = {
         .epoch = 4, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {11, 22, 33}};
     struct quo_return at = {0};
-    assert_false(quo_return_is_over(&at, &entry, 22));
-    quo_return_note(&at, &entry, 33);
-    quo_return_note(&at, &entry, 33);
-    quo_return_note(&at, &entry, 44); /* who is none of them does not count */
-    assert_false(quo_return_is_over(&at, &entry, 22));
-    assert_true(quo_return_needs(&at, &entry, 11));
-    assert_false(quo_return_needs(&at, &entry, 33));
-    assert_false(quo_return_needs(&at, &entry, 44));
-    quo_return_note(&at, &entry, 11);
-    assert_true(quo_return_is_over(&at, &entry, 22));
-    assert_false(quo_return_is_over(&at, &entry, 44));
+    assert_false(quo_return_has_caught_up_with_all(&at, &entry, 22));
+    quo_return_mark_caught_up_with(&at, &entry, 33);
+    quo_return_mark_caught_up_with(&at, &entry, 33);
+    quo_return_mark_caught_up_with(&at, &entry, 44); /* who is none of them does not count */
+    assert_false(quo_return_has_caught_up_with_all(&at, &entry, 22));
+    assert_true(quo_return_must_catch_up_with(&at, &entry, 11));
+    assert_false(quo_return_must_catch_up_with(&at, &entry, 33));
+    assert_false(quo_return_must_catch_up_with(&at, &entry, 44));
+    quo_return_mark_caught_up_with(&at, &entry, 11);
+    assert_true(quo_return_has_caught_up_with_all(&at, &entry, 22));
+    assert_false(quo_return_has_caught_up_with_all(&at, &entry, 44));
     /* Under another epoch there may be others. */
     entry.epoch++;
-    assert_false(quo_return_is_over(&at, &entry, 22));
-    quo_return_note(&at, &entry, 11);
-    assert_true(quo_return_needs(&at, &entry, 33));
-    quo_return_note(&at, &entry, 33);
-    assert_true(quo_return_is_over(&at, &entry, 22));
+    assert_false(quo_return_has_caught_up_with_all(&at, &entry, 22));
+    quo_return_mark_caught_up_with(&at, &entry, 11);
+    assert_true(quo_return_must_catch_up_with(&at, &entry, 33));
+    quo_return_mark_caught_up_with(&at, &entry, 33);
+    assert_true(quo_return_has_caught_up_with_all(&at, &entry, 22));
     entry.state = QUO_ENTRY_JOINT;
-    assert_false(quo_return_is_over(&at, &entry, 22));
+    assert_false(quo_return_has_caught_up_with_all(&at, &entry, 22));
 }
 
 TEST(test_the_only_replica_has_nobody_to_ask)
 {
     const struct quo_entry entry = {
         .epoch = 1, .state = QUO_ENTRY_NORMAL, .n = 1, .replicas = {11}};
-    assert_true(quo_return_is_over(&(struct quo_return){0}, &entry, 11));
+    assert_true(quo_return_has_caught_up_with_all(&(struct quo_return){0}, &entry, 11));
 }

@@ -32,8 +32,8 @@ TEST(an_intent_is_read_as_it_was_written_and_only_by_its_operation)
     const struct quo_intent intent = make_intent();
     struct quo_record record = encode_intent(intent);
 
-    assert_false(quo_intent_find(&record, &intent.attempt, &found));
-    assert_true(quo_intent_find(&record, &intent.opid, &found));
+    assert_false(quo_intent_decode_if_opid(&record, &intent.attempt, &found));
+    assert_true(quo_intent_decode_if_opid(&record, &intent.opid, &found));
     assert_true(quo_opid_equal(&found.attempt, &intent.attempt));
     assert_int_equal(found.digest, intent.digest);
     assert_int_equal(found.ns, intent.ns);
@@ -41,7 +41,7 @@ TEST(an_intent_is_read_as_it_was_written_and_only_by_its_operation)
     assert_true(quo_slice_equal(found.key, intent.key));
     assert_true(quo_slice_equal(found.next.value, intent.next.value));
     record.flags = 0;
-    assert_false(quo_intent_find(&record, &intent.opid, &found));
+    assert_false(quo_intent_decode_if_opid(&record, &intent.opid, &found));
 }
 
 TEST(a_damaged_intent_is_none)
@@ -51,17 +51,17 @@ TEST(a_damaged_intent_is_none)
 
     record.intent.len -= intent.next.value.len; /* A value reaches to the end, wherever that is. */
     while (record.intent.len-- > 0)
-        assert_false(quo_intent_of(&record, &found));
+        assert_false(quo_intent_decode(&record, &found));
     for (size_t len = 0; len <= QUO_KEY_MAX + 1; len += QUO_KEY_MAX + 1) {
         const size_t at_next = AT_KEY_LEN + 2 + len + sizeof intent.result;
         quo_put_u16(bytes + AT_KEY_LEN, (uint16_t)len);
         quo_record_encode(&intent.next, bytes + at_next);
         record.intent.len = at_next + quo_record_size(&intent.next);
-        assert_false(quo_intent_of(&record, &found));
+        assert_false(quo_intent_decode(&record, &found));
     }
     intent.next.flags = 0; /* This is neither a write nor a check. */
     record = encode_intent(intent);
-    assert_false(quo_intent_of(&record, &found));
+    assert_false(quo_intent_decode(&record, &found));
 }
 
 TEST(only_a_later_success_of_the_same_request_counts)
@@ -75,5 +75,5 @@ TEST(only_a_later_success_of_the_same_request_counts)
         {.code = QUO_CHANGE_BOUND, .digest = 0x500, .at = {9, 1}}};
 
     for (size_t i = 0; i < QUO_COUNT(decisions); i++)
-        assert_int_equal(quo_intent_counts(&intent, &decisions[i]), i < 2);
+        assert_int_equal(quo_intent_is_committed(&intent, &decisions[i]), i < 2);
 }

@@ -22,7 +22,7 @@ TEST(what_is_text_passes)
     struct quo_json_fault fault;
 
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
-        if (!quo_json_text_check(quo_slice_of(texts[i]), &fault))
+        if (!quo_json_check_strings(quo_slice_of(texts[i]), &fault))
             fail_msg("%s: %zu %s", texts[i], fault.at, fault.what);
     }
 }
@@ -52,13 +52,13 @@ TEST(what_is_none_is_found)
     struct quo_json_fault fault;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        if (quo_json_text_check(quo_slice_of(rows[i].text), &fault))
+        if (quo_json_check_strings(quo_slice_of(rows[i].text), &fault))
             fail_msg("passed: %s", rows[i].text);
         if (strstr(fault.what, rows[i].what) == NULL || fault.at != rows[i].at ||
             !quo_slice_equal(fault.name, quo_slice_of(rows[i].name)))
             fail_msg("%s: %zu %s", rows[i].text, fault.at, fault.what);
     }
-    assert_false(quo_json_text_check(quo_slice("{\0\"\0", 4), &fault));
+    assert_false(quo_json_check_strings(quo_slice("{\0\"\0", 4), &fault));
     assert_non_null(strstr(fault.what, "UTF-16"));
     assert_true(quo_json_is_utf16(quo_slice("\0{", 2)));
 }
@@ -80,7 +80,7 @@ TEST(only_pairs_of_surrogates_pass)
             const bool is_text = !is_low && !is_next_high && is_high == is_next_low;
 
             snprintf(text, sizeof text, "\"\\u%04x\\u%04X\"", unit, next);
-            if (quo_json_text_check(quo_slice_of(text), &fault) != is_text)
+            if (quo_json_check_strings(quo_slice_of(text), &fault) != is_text)
                 fail_msg("%s", text);
         }
     }
@@ -90,11 +90,11 @@ TEST(any_bytes_become_text)
 {
     char out[16];
 
-    assert_int_equal(quo_utf8_of_any(quo_slice_of("caf\xc3\xa9"), out), 5);
+    assert_int_equal(quo_utf8_from_utf8_or_latin1(quo_slice_of("caf\xc3\xa9"), out), 5);
     assert_memory_equal(out, "caf\xc3\xa9", 5);
-    assert_int_equal(quo_utf8_of_any(quo_slice_of("caf\xe9"), out), 5);
+    assert_int_equal(quo_utf8_from_utf8_or_latin1(quo_slice_of("caf\xe9"), out), 5);
     assert_memory_equal(out, "caf\xc3\xa9", 5);
-    assert_int_equal(quo_utf8_of_any(quo_slice("\x80\xff\x7f", 3), out), 5);
+    assert_int_equal(quo_utf8_from_utf8_or_latin1(quo_slice("\x80\xff\x7f", 3), out), 5);
     assert_memory_equal(out, "\xc2\x80\xc3\xbf\x7f", 5);
-    assert_int_equal(quo_utf8_of_any(quo_slice(NULL, 0), out), 0);
+    assert_int_equal(quo_utf8_from_utf8_or_latin1(quo_slice(NULL, 0), out), 0);
 }

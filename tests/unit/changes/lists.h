@@ -77,13 +77,13 @@ static inline struct quo_line write_key(const char *key, const char *value)
 
 static inline size_t put_line(uint8_t *out, uint64_t number, const struct quo_line *line)
 {
-    quo_line_cursor_put(out, (struct quo_line_cursor){number, BOOT});
+    quo_line_cursor_encode(out, (struct quo_line_cursor){number, BOOT});
     return QUO_CURSOR_SIZE + quo_line_encode(line, out + QUO_CURSOR_SIZE);
 }
 
 static inline uint64_t cursor_of(int node)
 {
-    return quo_position_find(&position, w.replicas[node].id).number;
+    return quo_position_get_cursor(&position, w.replicas[node].id).number;
 }
 
 static inline void answer_question(struct world_frame frame)
@@ -98,7 +98,7 @@ static inline void answer_question(struct world_frame frame)
     assert_int_equal(quo_msg_changes_decode(quo_slice(frame.body, frame.len), asked), QUO_OK);
     for (size_t i = 0; i < asked->nodes.len; i += QUO_CHANGES_NODE_SIZE)
         if (quo_get_u64(asked->nodes.data + i) == w.replicas[node].id)
-            at = quo_line_cursor_get(asked->nodes.data + i + 16).number;
+            at = quo_line_cursor_decode(asked->nodes.data + i + 16).number;
     assert_true(at <= list->count);
     assert_true(quo_slice_equal(asked->prefix, request.prefix));
     free(frame.body);
@@ -166,8 +166,8 @@ static inline void keep_page(void *context, const struct quo_changes_answer *ans
 static inline void begin_page(void)
 {
     pages = 0;
-    assert_int_equal(quo_service_changes(w.services[0].service, &request, keep_page, &page, &job),
-                     QUO_OK);
+    assert_int_equal(
+        quo_service_list_changes(w.services[0].service, &request, keep_page, &page, &job), QUO_OK);
 }
 
 static inline void expect_verdict(enum quo_verdict verdict, enum quo_status refusal)

@@ -19,31 +19,31 @@ TEST(a_read_that_missed_the_record_counts_only_if_its_node_took_part)
 {
     const struct quo_line line = {.version = listed};
 
-    assert_int_equal(quo_line_judge(&line, newer, false), QUO_LINE_PASSES);
-    assert_int_equal(quo_line_judge(&line, listed, false), QUO_LINE_PASSES);
-    assert_int_equal(quo_line_judge(&line, older, false), QUO_LINE_IS_UNSEEN);
-    assert_int_equal(quo_line_judge(&line, older, true), QUO_LINE_PASSES);
+    assert_int_equal(quo_line_judge_by_read(&line, newer, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_line_judge_by_read(&line, listed, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_line_judge_by_read(&line, older, false), QUO_LINE_IS_UNSEEN);
+    assert_int_equal(quo_line_judge_by_read(&line, older, true), QUO_LINE_PASSES);
     quo_mutant_planted = QUO_MUTANT_ANY_READ_PASSES;
-    assert_int_equal(quo_line_judge(&line, older, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_line_judge_by_read(&line, older, false), QUO_LINE_PASSES);
 }
 
 TEST(a_line_is_held_while_its_record_has_an_intent)
 {
     const struct quo_line line = {.flags = QUO_LINE_INTENT, .version = listed};
 
-    assert_int_equal(quo_line_judge(&line, newer, false), QUO_LINE_PASSES);
-    assert_int_equal(quo_line_judge(&line, listed, true), QUO_LINE_IS_HELD);
+    assert_int_equal(quo_line_judge_by_read(&line, newer, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_line_judge_by_read(&line, listed, true), QUO_LINE_IS_HELD);
     quo_mutant_planted = QUO_MUTANT_INTENT_PASSED;
-    assert_int_equal(quo_line_judge(&line, listed, true), QUO_LINE_PASSES);
+    assert_int_equal(quo_line_judge_by_read(&line, listed, true), QUO_LINE_PASSES);
 }
 
 static bool name_key(enum quo_collection collection, const uint8_t *key, size_t len,
                      struct quo_changed *ret)
 {
-    return quo_line_name(&(struct quo_line){.ns = quo_collection_ns(1, collection),
-                                            .version = listed,
-                                            .key = quo_slice(key, len)},
-                         ret);
+    return quo_line_parse_changed_item(&(struct quo_line){.ns = quo_collection_ns(1, collection),
+                                                          .version = listed,
+                                                          .key = quo_slice(key, len)},
+                                       ret);
 }
 
 TEST(a_claim_names_the_entry_of_its_own_version)
@@ -62,7 +62,7 @@ TEST(a_claim_names_the_entry_of_its_own_version)
         assert_true(
             name_key(QUO_COLLECTION_TIMELINE, keys[1], quo_entry_key(name, &id, keys[1]), &entry));
         assert_true(quo_entry_id_equal(&entry.entry, &id));
-        assert_int_equal(quo_changed_is_same(&claim, &entry), !is_other);
+        assert_int_equal(quo_changed_is_same_item(&claim, &entry), !is_other);
     }
 }
 
@@ -79,5 +79,5 @@ TEST(items_differ_by_collection_name_and_element)
     assert_true(name_key(QUO_COLLECTION_SET, key, quo_dot_key(a, b, older, key), &item));
     assert_true(quo_slice_equal(item.element, b));
     for (size_t i = 0; i < QUO_COUNT(others); i++)
-        assert_false(quo_changed_is_same(&item, &others[i]));
+        assert_false(quo_changed_is_same_item(&item, &others[i]));
 }

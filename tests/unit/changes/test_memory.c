@@ -21,8 +21,8 @@ static bool try_page(bool waits)
     position.count = pages = 0;
     heap.is_watched = true;
     const enum quo_status status =
-        waits ? quo_service_changes_wait(service, &request, 10, keep_page, &page, &ticket)
-              : quo_service_changes(service, &request, keep_page, &page, &job);
+        waits ? quo_service_wait_for_changes(service, &request, 10, keep_page, &page, &ticket)
+              : quo_service_list_changes(service, &request, keep_page, &page, &job);
     heap.is_watched = false;
     run_for(status == QUO_OK ? 2 * TIMEOUT_MS : 0);
     assert_int_equal(pages, status == QUO_OK);

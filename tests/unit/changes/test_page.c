@@ -47,7 +47,8 @@ static void request_page(struct quo_version snapshot)
                                                 .timeout_ms = 1000};
     static struct quo_job *job;
 
-    assert_int_equal(quo_service_changes(f.service, &request, keep_position, NULL, &job), QUO_OK);
+    assert_int_equal(quo_service_list_changes(f.service, &request, keep_position, NULL, &job),
+                     QUO_OK);
 }
 
 static void deliver_answer(const struct fake_frame *to, uint8_t type, struct quo_slice body)
@@ -61,8 +62,8 @@ static void deliver_answer(const struct fake_frame *to, uint8_t type, struct quo
 static void answer_with_read_set(void)
 {
     const struct quo_entry *entry = &f.map.entries[0];
-    const struct quo_read_set_row row = {*entry, quo_read_set_bit(entry, LEAVING) |
-                                                     quo_read_set_bit(entry, STAYING)};
+    const struct quo_read_set_row row = {*entry, quo_read_set_replica_bit(entry, LEAVING) |
+                                                     quo_read_set_replica_bit(entry, STAYING)};
     uint8_t bytes[QUO_READ_SET_ROW_MAX], body[QUO_READ_SET_ROW_MAX + 16];
     const struct quo_msg_snapshots message = {
         .bytes = quo_slice(bytes, quo_read_set_row_encode(&row, bytes))};
@@ -81,14 +82,14 @@ static void answer_with_ends(void)
     const struct quo_msg_listed message = {.now_ms = f.wall_ms,
                                            .items = quo_slice(line, sizeof line)};
 
-    quo_line_cursor_put(line, (struct quo_line_cursor){LAST_LINE, 1});
+    quo_line_cursor_encode(line, (struct quo_line_cursor){LAST_LINE, 1});
     quo_msg_listed_encode(&message, body);
     while (f.first < f.count) {
         const struct fake_frame asked = fake_next(&f, QUO_MESSAGE_CHANGES);
         deliver_answer(&asked, QUO_MESSAGE_LISTED, quo_slice(body, quo_msg_listed_size(&message)));
     }
     assert_true(is_complete);
-    assert_int_equal(quo_position_find(&position, STAYING).number, LAST_LINE);
+    assert_int_equal(quo_position_get_cursor(&position, STAYING).number, LAST_LINE);
 }
 
 TEST(a_follower_drops_the_cursor_of_a_node_that_has_left)
@@ -96,7 +97,7 @@ TEST(a_follower_drops_the_cursor_of_a_node_that_has_left)
     request_page(QUO_VERSION_NONE);
     f.map.nodes[0].port = 0;
     answer_with_ends();
-    assert_int_equal(quo_position_find(&position, LEAVING).number, 0);
+    assert_int_equal(quo_position_get_cursor(&position, LEAVING).number, 0);
 }
 
 /* Without the cursor, a proxy that still knows the node would repeat all of its lines. */
@@ -106,5 +107,5 @@ TEST(the_tail_of_a_snapshot_keeps_that_cursor)
     answer_with_read_set();
     f.map.nodes[0].port = 0;
     answer_with_ends();
-    assert_int_equal(quo_position_find(&position, LEAVING).number, LAST_LINE);
+    assert_int_equal(quo_position_get_cursor(&position, LEAVING).number, LAST_LINE);
 }

@@ -21,12 +21,13 @@ static bool is_accepted(struct quo_position_scope made, struct quo_position_scop
 
 TEST(the_text_has_all_of_a_position_and_nothing_of_an_earlier_one)
 {
-    quo_position_move(&parsed, 103, (struct quo_line_cursor){1, 1});
+    quo_position_set_cursor(&parsed, 103, (struct quo_line_cursor){1, 1});
     assert_true(is_accepted(usual, usual));
     assert_int_equal(parsed.complete_ms, written.complete_ms);
     assert_int_equal(parsed.count, written.count);
     for (uint32_t i = 0; i < written.count; i++) {
-        const struct quo_line_cursor cursor = quo_position_find(&parsed, written.nodes[i].replica);
+        const struct quo_line_cursor cursor =
+            quo_position_get_cursor(&parsed, written.nodes[i].replica);
         assert_int_equal(cursor.number, written.nodes[i].cursor.number);
         assert_int_equal(cursor.boot, written.nodes[i].cursor.boot);
     }
@@ -69,12 +70,12 @@ TEST(a_damaged_position_is_refused)
 TEST(a_cursor_moves_with_its_number_or_its_boot)
 {
     parsed = written;
-    assert_false(quo_position_move(&parsed, 102, (struct quo_line_cursor){3, 4}));
-    assert_true(quo_position_move(&parsed, 102, (struct quo_line_cursor){3, 5}));
-    assert_true(quo_position_move(&parsed, 102, (struct quo_line_cursor){4, 5}));
+    assert_false(quo_position_set_cursor(&parsed, 102, (struct quo_line_cursor){3, 4}));
+    assert_true(quo_position_set_cursor(&parsed, 102, (struct quo_line_cursor){3, 5}));
+    assert_true(quo_position_set_cursor(&parsed, 102, (struct quo_line_cursor){4, 5}));
     for (uint64_t replica = 1000; replica < 1000 + QUO_NODES_MAX - 2; replica++)
-        assert_true(quo_position_move(&parsed, replica, (struct quo_line_cursor){1, 1}));
-    assert_false(quo_position_move(&parsed, 1, (struct quo_line_cursor){1, 1}));
+        assert_true(quo_position_set_cursor(&parsed, replica, (struct quo_line_cursor){1, 1}));
+    assert_false(quo_position_set_cursor(&parsed, 1, (struct quo_line_cursor){1, 1}));
 }
 
 TEST(pruning_keeps_only_the_nodes_of_the_map)
@@ -84,9 +85,9 @@ TEST(pruning_keeps_only_the_nodes_of_the_map)
     small_map_begin(&map, 1, 1, 102);
     map.nodes[1].port = 0;
     parsed = written;
-    quo_position_move(&parsed, 103, (struct quo_line_cursor){1, 1});
-    quo_position_prune(&parsed, &map);
+    quo_position_set_cursor(&parsed, 103, (struct quo_line_cursor){1, 1});
+    quo_position_drop_removed_nodes(&parsed, &map);
     assert_int_equal(parsed.count, 1);
-    assert_int_equal(quo_position_find(&parsed, 102).number, 3);
-    assert_int_equal(quo_position_find(&parsed, 103).number, 0);
+    assert_int_equal(quo_position_get_cursor(&parsed, 102).number, 3);
+    assert_int_equal(quo_position_get_cursor(&parsed, 103).number, 0);
 }

@@ -47,7 +47,7 @@ TEST(a_position_of_now_is_fresh_and_settling_does_not_renew_it)
     const uint64_t began_ms = w.wall_ms;
 
     add_line(ALL_NODES, write_key("a", "1"));
-    quo_position_move(&position, w.replicas[0].id, (struct quo_line_cursor){77, BOOT});
+    quo_position_set_cursor(&position, w.replicas[0].id, (struct quo_line_cursor){77, BOOT});
     lists[2].is_unsettled = true;
     request.mode = QUO_CHANGES_NOW_OF_ALL;
     expect_page("", false);
@@ -64,7 +64,7 @@ TEST(a_position_of_now_is_fresh_and_settling_does_not_renew_it)
 TEST(a_quorum_does_not_count_if_the_replicas_changed_meanwhile)
 {
     struct quo_entry newer = w.map.entries[3];
-    uint8_t bytes[3 + QUO_ENTRY_SIZE_MAX] = {(uint8_t)(2 + quo_entry_size(&newer)), 0, 3};
+    uint8_t bytes[3 + QUO_ENTRY_SIZE_MAX] = {(uint8_t)(2 + quo_entry_encoded_size(&newer)), 0, 3};
 
     newer.epoch++;
     quo_entry_encode(&newer, bytes + 3);
@@ -233,8 +233,8 @@ static void begin_wait(uint32_t wait_ms)
     quo_ticket ticket;
 
     pages = 0;
-    assert_int_equal(quo_service_changes_wait(w.services[0].service, &request, wait_ms, keep_page,
-                                              &page, &ticket),
+    assert_int_equal(quo_service_wait_for_changes(w.services[0].service, &request, wait_ms,
+                                                  keep_page, &page, &ticket),
                      QUO_OK);
     run_for(100);
 }

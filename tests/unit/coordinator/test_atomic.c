@@ -10,7 +10,7 @@ static struct quo_atomic_effects effects;
 
 static void start_batch(uint8_t count, uint8_t ttls)
 {
-    quo_atomic_start(&batch, count, ttls, 1000, &effects);
+    quo_atomic_start_attempt(&batch, count, ttls, 1000, &effects);
 }
 
 static void report_step(uint8_t key, enum quo_atomic_result result)
@@ -154,7 +154,7 @@ TEST(a_step_that_fails_leaves_no_intent_behind)
 
 TEST(only_a_batch_that_has_waited_is_too_late)
 {
-    assert_true(quo_atomic_is_too_late(900, 100, 30));
-    assert_false(quo_atomic_is_too_late(900, 100, 10));
-    assert_false(quo_atomic_is_too_late(0, 100, 30));
+    assert_true(quo_atomic_is_too_late_to_start(900, 100, 30));
+    assert_false(quo_atomic_is_too_late_to_start(900, 100, 10));
+    assert_false(quo_atomic_is_too_late_to_start(0, 100, 30));
 }

@@ -7,7 +7,7 @@ static struct quo_plan plan_for(const struct quo_distance distances[3], quo_memb
 {
     struct quo_plan plan = {.count = 3, .rs = 2, .ws = 2, .sets = {.of = {7}}, .up = up};
 
-    quo_distance_plan(&plan, distances, up & 1);
+    quo_distance_fill_plan(&plan, distances, up & 1);
     return plan;
 }
 
@@ -48,13 +48,13 @@ TEST(the_shortest_trip_ignores_a_stall_and_follows_a_longer_route)
 {
     struct quo_distance distance = {0};
 
-    quo_distance_observe(&distance, 100);
-    quo_distance_observe(&distance, UINT64_MAX);
+    quo_distance_record_round_trip(&distance, 100);
+    quo_distance_record_round_trip(&distance, UINT64_MAX);
     assert_in_range(distance.least_us, 100, 110);
     assert_true(distance.usual_us > 10000);
     for (int i = 0; i < 10000; i++)
-        quo_distance_observe(&distance, 30000);
+        quo_distance_record_round_trip(&distance, 30000);
     assert_int_equal(distance.least_us, 30000);
-    quo_distance_observe(&distance, 200);
+    quo_distance_record_round_trip(&distance, 200);
     assert_int_equal(distance.least_us, 200);
 }

@@ -15,12 +15,13 @@ static struct quo_read_set_row row;
 /* Returns whether the replicas that have reported are enough. */
 static bool report_replica(struct quo_entry entry, uint32_t epoch, uint64_t replica)
 {
-    const quo_quorums quorums = quo_quorums_of(&(struct quo_namespace){.n = 3, .rs = 2});
+    const quo_quorums quorums = quo_quorums_of_namespace(&(struct quo_namespace){.n = 3, .rs = 2});
 
     entry.epoch = epoch;
-    quo_read_set_add(&row, &(struct quo_read_set_row){entry, quo_read_set_bit(&entry, replica)},
-                     quorums);
-    return quo_read_set_has(&row, quorums);
+    quo_read_set_merge_row(
+        &row, &(struct quo_read_set_row){entry, quo_read_set_replica_bit(&entry, replica)},
+        quorums);
+    return quo_read_set_has_quorums(&row, quorums);
 }
 
 TEST(outside_a_move_the_first_quorum_counts_whatever_its_epochs)
@@ -29,7 +30,8 @@ TEST(outside_a_move_the_first_quorum_counts_whatever_its_epochs)
     assert_false(report_replica(settled, 1, 1));
     assert_true(report_replica(settled, 2, 3));
     assert_true(report_replica(settled, 1, 2));
-    assert_int_equal(row.counted, quo_read_set_bit(&settled, 1) | quo_read_set_bit(&settled, 3));
+    assert_int_equal(row.counted,
+                     quo_read_set_replica_bit(&settled, 1) | quo_read_set_replica_bit(&settled, 3));
     assert_int_equal(row.entry.epoch, 2);
 }
 

@@ -13,7 +13,7 @@ static void expect(enum quo_kind kind, uint32_t retention_s, uint64_t least, uin
     map->namespaces[0].retention_s = 600;
     map->namespaces[1].kind = kind;
     map->namespaces[1].retention_s = retention_s;
-    assert_int_equal(quo_grace_least_ms(map), least);
+    assert_int_equal(quo_grace_min_ms(map), least);
     assert_int_equal(quo_grace_default_ms(map), chosen);
     free(map);
 }

@@ -125,7 +125,7 @@ static inline bool body_is(const char *text)
 
 static inline void answer_to(struct quo_operation op, struct quo_response res)
 {
-    quo_answer_data(&op, &res, map, &facts, &answer);
+    quo_answer_for_key_operation(&op, &res, map, &facts, &answer);
     assert_string_equal(header("request-id"), "id-1");
     assert_string_equal(header("server-timing"), "total;dur=1234.567, quorum;dur=0.310");
     assert_non_null(header("consistency-receipt"));

@@ -45,22 +45,22 @@ TEST(stored_pages_have_no_rights)
 TEST(pages_of_others_read_what_is_shared)
 {
     answer_to(operation(QUO_METHOD_GET), response(QUO_VERDICT_FOUND));
-    quo_answer_share(&answer, quo_slice(NULL, 0));
+    quo_answer_add_cors_headers(&answer, quo_slice(NULL, 0));
     assert_string_equal(header("vary"), "consistency, session-token, origin");
     assert_null(header("access-control-allow-origin"));
     answer_to(operation(QUO_METHOD_GET), response(QUO_VERDICT_FOUND));
-    quo_answer_share(&answer, quo_slice_of("https://app.example"));
+    quo_answer_add_cors_headers(&answer, quo_slice_of("https://app.example"));
     assert_string_equal(header("access-control-allow-origin"), "https://app.example");
     assert_non_null(strstr(header("access-control-expose-headers"), "etag, "));
     assert_null(header("access-control-allow-methods"));
-    quo_answer_options(QUO_METHOD_GET | QUO_METHOD_PUT, &facts, &answer);
-    quo_answer_share(&answer, quo_slice_of("https://app.example"));
+    quo_answer_for_http_options(QUO_METHOD_GET | QUO_METHOD_PUT, &facts, &answer);
+    quo_answer_add_cors_headers(&answer, quo_slice_of("https://app.example"));
     assert_string_equal(header("vary"), "origin");
     assert_string_equal(header("access-control-allow-methods"), "GET, PUT");
     assert_non_null(strstr(header("access-control-allow-headers"), "authorization, "));
-    quo_answer_index(quo_slice_of("text"), NULL, &facts, &answer);
+    quo_answer_for_index_page(quo_slice_of("text"), NULL, &facts, &answer);
     assert_string_equal(header("vary"), "accept");
-    quo_answer_share(&answer, quo_slice(NULL, 0));
+    quo_answer_add_cors_headers(&answer, quo_slice(NULL, 0));
     assert_string_equal(header("vary"), "accept, origin");
 }
 
@@ -168,7 +168,7 @@ TEST(caches_ask_before_they_show_a_copy)
     assert_string_equal(header("cache-control"), "no-cache");
     assert_null(header("vary"));
     quo_problem_set(&problem, QUO_PROBLEM_KEY_TOO_LONG, "x");
-    quo_answer_problem(&problem, &facts, &answer);
+    quo_answer_for_problem(&problem, &facts, &answer);
     assert_int_equal(answer.status, 414);
     assert_string_equal(header("cache-control"), "no-cache");
 }
@@ -247,7 +247,7 @@ TEST(shortages_are_counted)
     {
         struct quo_operation op = operation(QUO_METHOD_GET);
 
-        quo_answer_data(&op, &res, map, &facts, &answer);
+        quo_answer_for_key_operation(&op, &res, map, &facts, &answer);
     }
     assert_int_equal(answer.status, 504);
     assert_true(body_has("strong needs 2 of 3 replicas; 1 answered within 250 ms"));
@@ -457,20 +457,20 @@ TEST(the_longest_receipt_fits)
     for (size_t i = 0; i < QUO_COUNT(res.receipt.answered); i++)
         res.receipt.answered[i] = 11;
     assert_true(quo_receipt_format(&res, &op.consistency, true, map, out) < sizeof out);
-    quo_answer_data(&op, &res, map, &long_facts, &answer);
+    quo_answer_for_key_operation(&op, &res, map, &long_facts, &answer);
     op = operation(QUO_METHOD_PUT);
     op.key = quo_slice(long_key, sizeof long_key);
     res.is_consensus = true;
     res.since = 1;
     res.verdict = QUO_VERDICT_TIMEOUT;
     res.outcome = QUO_UNKNOWN;
-    quo_answer_data(&op, &res, map, &long_facts, &answer);
+    quo_answer_for_key_operation(&op, &res, map, &long_facts, &answer);
     assert_int_equal(answer.status, 504);
     res.verdict = QUO_VERDICT_WRITTEN;
     op.prefers_representation = true;
     res.change.changed = res.record.changed;
     res.change.replayed = true;
-    quo_answer_data(&op, &res, map, &long_facts, &answer);
+    quo_answer_for_key_operation(&op, &res, map, &long_facts, &answer);
     assert_int_equal(answer.status, 200);
     assert_non_null(strstr(header("content-location"), "%00%00"));
     snprintf(map->nodes[0].name, sizeof map->nodes[0].name, "node-1");
@@ -502,23 +502,23 @@ TEST(problems_and_options_list_methods)
 
     quo_problem_set(&problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "x");
     problem.allowed = QUO_METHOD_GET | QUO_METHOD_OPTIONS;
-    quo_answer_problem(&problem, &facts, &answer);
+    quo_answer_for_problem(&problem, &facts, &answer);
     assert_int_equal(answer.status, 405);
     assert_string_equal(header("allow"), "GET, OPTIONS");
     assert_string_equal(header("content-type"), "application/problem+json");
     assert_string_equal(header("server-timing"), "total;dur=1234.567");
     quo_problem_set(&problem, QUO_PROBLEM_BAD_KEY, "x");
-    quo_answer_problem(&problem, &facts, &answer);
+    quo_answer_for_problem(&problem, &facts, &answer);
     assert_null(header("allow"));
     assert_null(header("accept-patch"));
     quo_problem_set(&problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED, "x");
-    quo_answer_problem(&problem, &facts, &answer);
+    quo_answer_for_problem(&problem, &facts, &answer);
     assert_int_equal(answer.status, 415);
     assert_string_equal(header("accept-patch"), "application/merge-patch+json");
-    quo_answer_options(QUO_METHOD_PUT, &facts, &answer);
+    quo_answer_for_http_options(QUO_METHOD_PUT, &facts, &answer);
     assert_int_equal(answer.status, 204);
     assert_string_equal(header("allow"), "PUT");
     assert_null(header("accept-patch"));
-    quo_answer_options(QUO_METHOD_PATCH, &facts, &answer);
+    quo_answer_for_http_options(QUO_METHOD_PATCH, &facts, &answer);
     assert_string_equal(header("accept-patch"), "application/merge-patch+json");
 }

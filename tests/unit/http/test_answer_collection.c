@@ -96,14 +96,14 @@ TEST(an_append_says_where_its_entry_is)
     struct quo_append_answer appended = {.response = &response, .id = id};
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_POST);
-    quo_answer_appended(&of, &appended, &answer);
+    quo_answer_for_append(&of, &appended, &answer);
     assert_int_equal(answer.status, 201);
     assert_string_equal(header("location"), "/v1/timelines/social/a%2Fb/entries/" ID);
     assert_string_equal(header("etag"), "\"" ID "\"");
     assert_string_equal(header("idempotent-replayed"), "");
     assert_body("{\"id\":\"" ID "\"}\n");
     appended.is_replayed = true;
-    quo_answer_appended(&of, &appended, &answer);
+    quo_answer_for_append(&of, &appended, &answer);
     assert_string_equal(header("idempotent-replayed"), "?1");
 }
 
@@ -113,19 +113,19 @@ TEST(an_append_that_failed_says_what_is_known)
     struct quo_append_answer appended = {.response = &response, .id = id};
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_POST);
-    quo_answer_appended(&of, &appended, &answer);
+    quo_answer_for_append(&of, &appended, &answer);
     assert_int_equal(answer.status, 504);
     assert_true(body_has("\"outcome\":\"unknown\""));
     assert_true(body_has("\"operation\":\"/v1/timelines/social/a%2Fb/entries/" ID "\""));
     assert_true(body_has("GET the path in the member operation"));
     response = written(QUO_VERDICT_UNAVAILABLE, QUO_NOT_APPLIED);
     appended.id.version = QUO_VERSION_NONE;
-    quo_answer_appended(&of, &appended, &answer);
+    quo_answer_for_append(&of, &appended, &answer);
     assert_int_equal(answer.status, 503);
     assert_false(body_has("operation"));
     response = written(QUO_VERDICT_DECLINED, QUO_NOT_APPLIED);
     response.change.code = QUO_CHANGE_KEY_REUSED;
-    quo_answer_appended(&of, &appended, &answer);
+    quo_answer_for_append(&of, &appended, &answer);
     assert_int_equal(answer.status, 422);
 }
 
@@ -164,7 +164,7 @@ TEST(a_page_shows_values_as_what_they_are)
 #define WHEN "\"id\":\"" ID "\",\"time\":\"1970-01-01T00:00:00.000Z\""
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_GET);
-    quo_answer_timeline(&of, &page, &body, &answer);
+    quo_answer_for_timeline_page(&of, &page, &body, &answer);
     assert_int_equal(answer.status, 200);
     assert_body("{\"entries\":["
                 "{" WHEN ",\"size\":7,\"content-type\":\"application/json; charset=utf-8\","
@@ -183,11 +183,11 @@ TEST(a_page_shows_values_as_what_they_are)
     quo_text_free(&body);
     page.count = 0;
     page.before = page.sealed = QUO_VERSION_NONE;
-    quo_answer_timeline(&of, &page, &body, &answer);
+    quo_answer_for_timeline_page(&of, &page, &body, &answer);
     assert_body("{\"entries\":[],\"before\":null,\"complete-before\":null}");
     assert_string_equal(header("link"), "");
     page.verdict = QUO_VERDICT_TIMEOUT;
-    quo_answer_timeline(&of, &page, &body, &answer);
+    quo_answer_for_timeline_page(&of, &page, &body, &answer);
     assert_int_equal(answer.status, 504);
 }
 
@@ -206,7 +206,7 @@ TEST(a_page_is_text_whatever_was_stored)
         .verdict = QUO_VERDICT_FOUND, .entries = entries, .count = 3, .receipt = {.n = 3}};
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_GET);
-    quo_answer_timeline(&of, &page, &body, &answer);
+    quo_answer_for_timeline_page(&of, &page, &body, &answer);
     assert_true(quo_utf8_is_valid(answer.body));
     assert_true(body_has("\"content-type\":\"a/b; name=caf\xc3\xa9\",\"encoding\":\"text\""));
     assert_true(body_has("\"encoding\":\"base64\",\"value\":\"IsCvIg==\"}"));
@@ -226,7 +226,7 @@ TEST(a_set_shows_its_elements)
     char cursor[QUO_SET_CURSOR_MAX + 1], text[QUO_SET_CURSOR_MAX + 128];
 
     ask(QUO_ROUTE_SET, QUO_METHOD_GET);
-    quo_answer_set(&of, &list, &body, &answer);
+    quo_answer_for_set_listing(&of, &list, &body, &answer);
     quo_set_cursor_format(1, quo_slice_of("a/b"), list.after, cursor);
     snprintf(text, sizeof text, "{\"elements\":[\"a\",\"\xc3\xa9\"],\"cursor\":\"%s\"}", cursor);
     assert_body(text);
@@ -235,16 +235,16 @@ TEST(a_set_shows_its_elements)
     assert_string_equal(header("link"), text);
     quo_text_free(&body);
     ask(QUO_ROUTE_ELEMENT, QUO_METHOD_GET);
-    quo_answer_element(&of, &list, &body, &answer);
+    quo_answer_for_set_element(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 200);
     assert_body("{\"element\":\"e\\\"1\"}");
     quo_text_free(&body);
     list.count = 0;
-    quo_answer_element(&of, &list, &body, &answer);
+    quo_answer_for_set_element(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 404);
     assert_true(body_has("/problems/key-not-found"));
     list.verdict = QUO_VERDICT_UNAVAILABLE;
-    quo_answer_set(&of, &list, &body, &answer);
+    quo_answer_for_set_listing(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 503);
 }
 
@@ -254,7 +254,7 @@ static struct quo_slice tag_of_timeline(const struct quo_page_answer *page)
     static unsigned next;
     char *tag = tags[next++ % 4];
 
-    quo_answer_timeline(&of, page, &body, &answer);
+    quo_answer_for_timeline_page(&of, page, &body, &answer);
     quo_text_free(&body);
     snprintf(tag, sizeof tags[0], "%s", header("etag"));
     return quo_slice_of(tag);
@@ -277,23 +277,23 @@ TEST(the_tag_of_a_timeline_is_that_of_its_entries)
     assert_memory_equal(tag.data, "W/\"", 3);
     operation.if_none_match = tag;
     page.sealed.hlc++; /* which it does by itself */
-    quo_answer_timeline(&of, &page, &body, &answer);
+    quo_answer_for_timeline_page(&of, &page, &body, &answer);
     assert_int_equal(answer.status, 304);
     assert_int_equal(answer.body.len, 0);
     assert_string_equal(header("etag"), (const char *)tag.data);
-    assert_false(quo_answer_timeline_is_news(&operation, &page));
+    assert_false(quo_timeline_is_new_to_client(&operation, &page));
     page.count = 1;
-    assert_true(quo_answer_timeline_is_news(&operation, &page));
+    assert_true(quo_timeline_is_new_to_client(&operation, &page));
     assert_false(quo_slice_equal(tag_of_timeline(&page), tag));
     page.count = 2;
     page.before = id.version; /* there are more now */
-    assert_true(quo_answer_timeline_is_news(&operation, &page));
+    assert_true(quo_timeline_is_new_to_client(&operation, &page));
     page.before = QUO_VERSION_NONE;
     operation.wants_bytes = true;
-    assert_true(quo_answer_timeline_is_news(&operation, &page));
+    assert_true(quo_timeline_is_new_to_client(&operation, &page));
     operation.wants_bytes = false;
     entries[0].id.version.node++;
-    assert_true(quo_answer_timeline_is_news(&operation, &page));
+    assert_true(quo_timeline_is_new_to_client(&operation, &page));
 }
 
 TEST(the_tag_of_a_set_is_that_of_its_elements)
@@ -306,33 +306,33 @@ TEST(the_tag_of_a_set_is_that_of_its_elements)
     char tag[64];
 
     ask(QUO_ROUTE_SET, QUO_METHOD_GET);
-    quo_answer_set(&of, &list, &body, &answer);
+    quo_answer_for_set_listing(&of, &list, &body, &answer);
     snprintf(tag, sizeof tag, "%s", header("etag"));
     operation.if_none_match = quo_slice_of(tag);
     quo_text_free(&body);
-    quo_answer_set(&of, &list, &body, &answer);
+    quo_answer_for_set_listing(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 304);
-    assert_false(quo_answer_set_is_news(&operation, &list));
+    assert_false(quo_set_is_new_to_client(&operation, &list));
     list.after = quo_slice("\0\1b", 3);
-    assert_true(quo_answer_set_is_news(&operation, &list));
+    assert_true(quo_set_is_new_to_client(&operation, &list));
     list = (struct quo_set_list){.verdict = QUO_VERDICT_FOUND};
-    assert_true(quo_answer_set_is_news(&operation, &list));
+    assert_true(quo_set_is_new_to_client(&operation, &list));
     /* One element is there or not, by whose hand ever. */
     ask(QUO_ROUTE_ELEMENT, QUO_METHOD_GET);
-    assert_false(quo_answer_set_is_news(&operation, &list));
+    assert_false(quo_set_is_new_to_client(&operation, &list));
     list.elements = quo_slice("\0\1a", 3);
     list.count = 1;
-    assert_true(quo_answer_set_is_news(&operation, &list));
-    quo_answer_element(&of, &list, &body, &answer);
+    assert_true(quo_set_is_new_to_client(&operation, &list));
+    quo_answer_for_set_element(&of, &list, &body, &answer);
     quo_text_free(&body);
     snprintf(tag, sizeof tag, "%s", header("etag"));
     operation.if_none_match = quo_slice_of(tag);
     list.after = quo_slice("\0\1a\0", 4);
-    assert_false(quo_answer_set_is_news(&operation, &list));
-    quo_answer_element(&of, &list, &body, &answer);
+    assert_false(quo_set_is_new_to_client(&operation, &list));
+    quo_answer_for_set_element(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 304);
     list.count = 0;
-    assert_true(quo_answer_set_is_news(&operation, &list));
+    assert_true(quo_set_is_new_to_client(&operation, &list));
 }
 
 TEST(changes_are_counted)
@@ -341,13 +341,13 @@ TEST(changes_are_counted)
     const struct quo_set_changed changed = {.response = &response, .count = 3};
 
     ask(QUO_ROUTE_SET_ADD, QUO_METHOD_POST);
-    quo_answer_set_changed(&of, &changed, &answer);
+    quo_answer_for_set_change(&of, &changed, &answer);
     assert_body("{\"added\":3}\n");
     ask(QUO_ROUTE_SET_REMOVE, QUO_METHOD_POST);
-    quo_answer_set_changed(&of, &changed, &answer);
+    quo_answer_for_set_change(&of, &changed, &answer);
     assert_body("{\"removed\":3}\n");
     response = written(QUO_VERDICT_TIMEOUT, QUO_UNKNOWN);
-    quo_answer_set_changed(&of, &changed, &answer);
+    quo_answer_for_set_change(&of, &changed, &answer);
     assert_int_equal(answer.status, 504);
     assert_true(body_has("\"outcome\":\"unknown\""));
     assert_false(body_has("\"operation\""));
@@ -359,14 +359,14 @@ TEST(an_entry_is_answered_as_a_key_is)
     struct quo_response response = written(QUO_VERDICT_ABSENT, QUO_NOT_APPLIED);
 
     ask(QUO_ROUTE_ENTRY, QUO_METHOD_GET);
-    quo_answer_entry(&of, &response, &answer);
+    quo_answer_for_timeline_entry(&of, &response, &answer);
     assert_int_equal(answer.status, 404);
     ask(QUO_ROUTE_ENTRY, QUO_METHOD_DELETE);
     response = written(QUO_VERDICT_WRITTEN, QUO_APPLIED);
-    quo_answer_entry(&of, &response, &answer);
+    quo_answer_for_timeline_entry(&of, &response, &answer);
     assert_int_equal(answer.status, 204);
     response = written(QUO_VERDICT_TIMEOUT, QUO_UNKNOWN);
-    quo_answer_entry(&of, &response, &answer);
+    quo_answer_for_timeline_entry(&of, &response, &answer);
     assert_int_equal(answer.status, 504);
     assert_string_equal(header("link"), "");
 }

@@ -37,7 +37,7 @@ static void make(struct quo_operation op, struct quo_list_answer list)
     quo_text_free(&text);
     text = (struct quo_text){0};
     map->partition_count = 8;
-    quo_answer_list(&op, &list, map, &facts, &text, &answer);
+    quo_answer_for_listing(&op, &list, map, &facts, &text, &answer);
     assert_string_equal(header("request-id"), "id-1");
     assert_string_equal(header("server-timing"), "total;dur=1234.567, quorum;dur=0.310");
 }
@@ -181,14 +181,14 @@ TEST(a_page_that_the_client_has_is_not_sent_again)
     memcpy(etag, header("etag"), sizeof etag);
     op.if_none_match = quo_slice(etag, sizeof etag);
     struct quo_list_answer list = found(&key, 1);
-    assert_false(quo_answer_list_is_news(&op, &list));
+    assert_false(quo_listing_is_new_to_client(&op, &list));
     make(op, list);
     assert_int_equal(answer.status, 304);
     assert_int_equal(answer.body.len, 0);
     key.changed.hlc++;
-    assert_true(quo_answer_list_is_news(&op, &list));
+    assert_true(quo_listing_is_new_to_client(&op, &list));
     make(op, list);
     assert_int_equal(answer.status, 200);
     list.more = true;
-    assert_true(quo_answer_list_is_news(&op, &list));
+    assert_true(quo_listing_is_new_to_client(&op, &list));
 }

@@ -9,7 +9,7 @@ static bool parse_query(const char *text, struct quo_ask *ret, struct quo_proble
     struct quo_query_string query;
 
     return quo_query_parse(quo_slice_of(text), QUO_PARAMETERS_OF_ASK, &query, problem) &&
-           quo_ask_of_query(&query, ret, problem);
+           quo_ask_parse_query(&query, ret, problem);
 }
 
 TEST(queries_are_read)
@@ -18,9 +18,9 @@ TEST(queries_are_read)
     struct quo_ask ask;
 
     assert_true(parse_query("", &ask, &problem));
-    assert_true(quo_ask_is_nothing(&ask));
+    assert_true(quo_ask_is_empty(&ask));
     assert_true(parse_query("&&", &ask, &problem));
-    assert_true(quo_ask_is_nothing(&ask));
+    assert_true(quo_ask_is_empty(&ask));
     assert_true(parse_query("level=all&r=0&w=12&dw=3&timeout=2s", &ask, &problem));
     assert_true(ask.has_level && ask.level == QUO_LEVEL_ALL);
     assert_int_equal(ask.r, 0);
@@ -134,7 +134,7 @@ TEST(times_to_live_are_read)
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_true(parse_query(rows[i].query, &ask, &problem));
         assert_int_equal(ask.ttl_ms, rows[i].ms);
-        assert_true(quo_ask_is_nothing(&ask)); /* of consistency */
+        assert_true(quo_ask_is_empty(&ask)); /* of consistency */
     }
 }
 
@@ -172,7 +172,7 @@ TEST(an_end_is_a_moment)
     assert_true(ask.expires_ms == 1766084409828);
     assert_true(parse_query("expires=1970-01-01T00:00:00Z", &ask, &problem));
     assert_true(ask.expires_ms != 0); /* which would be for ever */
-    assert_true(quo_ask_is_nothing(&ask));
+    assert_true(quo_ask_is_empty(&ask));
 }
 
 TEST(headers_are_read)

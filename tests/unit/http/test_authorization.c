@@ -10,10 +10,10 @@ TEST(tokens_are_taken_out)
     struct quo_slice token;
 
     for (size_t i = 0; i < QUO_COUNT(good); i++) {
-        assert_true(quo_authorization_token(quo_slice_of(good[i]), &token));
+        assert_true(quo_parse_bearer_authorization(quo_slice_of(good[i]), &token));
         assert_true(quo_slice_equal(token, quo_slice_of(TOKEN)));
     }
-    assert_true(quo_authorization_token(quo_slice_of("Bearer " TOKEN "019-._~+/="), &token));
+    assert_true(quo_parse_bearer_authorization(quo_slice_of("Bearer " TOKEN "019-._~+/="), &token));
 }
 
 TEST(anything_else_is_refused)
@@ -36,9 +36,9 @@ TEST(anything_else_is_refused)
     struct quo_slice token;
 
     for (size_t i = 0; i < QUO_COUNT(bad); i++)
-        assert_false(quo_authorization_token(quo_slice_of(bad[i]), &token));
-    assert_false(quo_authorization_token(quo_slice("Bearer " TOKEN "\0", 40), &token));
+        assert_false(quo_parse_bearer_authorization(quo_slice_of(bad[i]), &token));
+    assert_false(quo_parse_bearer_authorization(quo_slice("Bearer " TOKEN "\0", 40), &token));
     memset(longest + 7, 'x', QUO_BEARER_MAX + 1);
-    assert_true(quo_authorization_token(quo_slice(longest, sizeof longest - 1), &token));
-    assert_false(quo_authorization_token(quo_slice(longest, sizeof longest), &token));
+    assert_true(quo_parse_bearer_authorization(quo_slice(longest, sizeof longest - 1), &token));
+    assert_false(quo_parse_bearer_authorization(quo_slice(longest, sizeof longest), &token));
 }

@@ -26,11 +26,11 @@ static void assert_lines(const char *body, const char *const *expected, size_t c
 
     assert_true(check("/v1/batch", NULL, quo_slice_of(body)));
     for (size_t i = 0; i < count; i++) {
-        assert_true(quo_batch_take_line(&lines, &line));
+        assert_true(quo_batch_next_line(&lines, &line));
         if (!quo_slice_equal(line, quo_slice_of(expected[i])))
             fail_msg("%.*s is not %s", (int)line.len, (const char *)line.data, expected[i]);
     }
-    assert_false(quo_batch_take_line(&lines, &line));
+    assert_false(quo_batch_next_line(&lines, &line));
 }
 
 TEST(lines_end_as_any_system_ends_them)

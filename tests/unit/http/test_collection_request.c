@@ -60,7 +60,7 @@ TEST(pages_of_timelines)
 {
     assert_true(parse("GET", "/v1/timelines/social/a%2Fb", NULL, ""));
     assert_int_equal(parsed.route, QUO_ROUTE_TIMELINE);
-    assert_int_equal(quo_route_collection(parsed.route), QUO_COLLECTION_TIMELINE);
+    assert_int_equal(quo_route_collection_type(parsed.route), QUO_COLLECTION_TIMELINE);
     assert_true(quo_slice_equal(quo_slice(parsed.key, parsed.key_len), quo_slice_of("a/b")));
     assert_int_equal(parsed.limit, QUO_PAGE_DEFAULT);
     assert_true(quo_version_is_none(parsed.before));
@@ -113,7 +113,7 @@ TEST(entries_and_elements)
     assert_true(parsed.entry.is_keyed);
     assert_true(parse("GET", "/v1/sets/social/s/elements/x%3Aadd%00", NULL, ""));
     assert_int_equal(parsed.route, QUO_ROUTE_ELEMENT);
-    assert_int_equal(quo_route_collection(parsed.route), QUO_COLLECTION_SET);
+    assert_int_equal(quo_route_collection_type(parsed.route), QUO_COLLECTION_SET);
     assert_true(
         quo_slice_equal(quo_slice(parsed.element, parsed.element_len), quo_slice("x:add\0", 6)));
     assert_true(parse("POST", "/v1/sets/social/s:add", NULL, "{}"));

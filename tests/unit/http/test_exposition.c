@@ -61,8 +61,8 @@ TEST(loops_are_summed)
         quo_count(&http[i].floods[QUO_FLOOD_RESETS], 1);
     }
     atomic_store(&service[1].node_up[0], 1);
-    quo_node_clocks_hear(&clocks, 0, WALL_MS - 3600250, MONO_US);
-    quo_http_exposition(&sources, &map, &env, &text);
+    quo_node_clocks_record_time(&clocks, 0, WALL_MS - 3600250, MONO_US);
+    quo_http_render_metrics(&sources, &map, &env, &text);
     assert_false(text.failed);
     assert_has(&text, "\nquo_node_connections{node=\"node-1\",replica=\"00000000000000ab\"} 1\n");
     assert_has(&text,
@@ -107,7 +107,7 @@ TEST(each_node_has_its_lines)
     const struct quo_http_sources sources = {.build = "", .clocks = &clocks};
     struct quo_text text = {0};
 
-    quo_http_exposition(&sources, &map, &env, &text);
+    quo_http_render_metrics(&sources, &map, &env, &text);
     assert_has(&text, "\nquo_node_up{node=\"a\",replica=\"00000000000000ab\"} 0\n");
     assert_null(strstr(text.data, "node=\"left\""));
     quo_text_free(&text);
@@ -129,7 +129,7 @@ TEST(each_namespace_has_its_line)
     atomic_store(&http[0].below[3][3], 3);
     atomic_store(&http[1].below[3][3], 4);
     atomic_store(&http[1].below[3][2], 5);
-    quo_http_exposition(&sources, &map, &env, &text);
+    quo_http_render_metrics(&sources, &map, &env, &text);
     assert_has(&text, "\nquo_namespace_partitions_lacking_quorum{namespace=\"prices\"} 4\n");
     quo_text_free(&text);
 }

@@ -55,15 +55,15 @@ TEST(every_beginning_wants_more)
         memcpy(bytes, text, i);
         assert_int_equal(quo_head_parse(bytes, i, fields, FIELDS_MAX, &head, &why),
                          QUO_FRAMING_MORE);
-        assert_true(quo_head_may_end((const uint8_t *)text, len, i));
-        assert_false(quo_head_may_end((const uint8_t *)text, len - 1, i));
+        assert_true(quo_head_may_be_complete((const uint8_t *)text, len, i));
+        assert_false(quo_head_may_be_complete((const uint8_t *)text, len - 1, i));
     }
 }
 
 TEST(lines_may_end_with_lf_alone)
 {
     assert_int_equal(parse("GET / HTTP/1.1\nHost: x\n\n"), QUO_FRAMING_WHOLE);
-    assert_true(quo_head_may_end((const uint8_t *)"a\n\n", 3, 2));
+    assert_true(quo_head_may_be_complete((const uint8_t *)"a\n\n", 3, 2));
 }
 
 /* RFC 9112 section 3.2.2: a Host field beside a whole URL is ignored. */

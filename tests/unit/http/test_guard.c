@@ -187,9 +187,9 @@ TEST(bodies_count_that_only_the_library_knows)
     feed(HEADERS, END_HEADERS, 1, 10, 0);
     feed(DATA, 0, 1, 1000, 0);
     quo_guard_bodies(&guard, 10);
-    assert_int_equal(quo_guard_held(&guard), 1000);
+    assert_int_equal(quo_guard_buffered_size(&guard), 1000);
     quo_guard_bodies(&guard, QUO_GUARD_BODIES_MAX);
-    assert_int_equal(quo_guard_held(&guard), QUO_GUARD_BODIES_MAX);
+    assert_int_equal(quo_guard_buffered_size(&guard), QUO_GUARD_BODIES_MAX);
     assert_int_equal(feed(PING, 0, 0, 8, 0), QUO_FLOOD_NONE);
     quo_guard_bodies(&guard, QUO_GUARD_BODIES_MAX + 1);
     assert_int_equal(feed(PING, 0, 0, 8, 0), QUO_FLOOD_BODIES);
@@ -300,7 +300,7 @@ TEST(large_blocks_are_summed_while_their_requests_last)
             QUO_FLOOD_NONE);
     }
     quo_guard_open(&guard, 0);
-    assert_int_equal(quo_guard_held(&guard), 0);
+    assert_int_equal(quo_guard_buffered_size(&guard), 0);
     for (; stream < 20000 && flood == QUO_FLOOD_NONE; stream += 2)
         flood = feed_fields(HEADERS, END_STREAM | END_HEADERS, stream, QUO_GUARD_FIELDS_MAX);
     assert_int_equal(flood, QUO_FLOOD_HEADERS);

@@ -52,11 +52,11 @@ TEST(list_headers_are_joined)
     char out[16] = "";
 
     request.header_count = split_headers("a: 1\nb: 2\na: 34\na: ", list);
-    assert_int_equal(quo_request_join(&request, "a", out, sizeof out), 5);
+    assert_int_equal(quo_request_join_header_values(&request, "a", out, sizeof out), 5);
     assert_memory_equal(out, "1,34,", 5);
-    assert_int_equal(quo_request_join(&request, "a", out, 2), 5);
-    assert_int_equal(quo_request_join(&request, "a", NULL, 0), 5);
-    assert_int_equal(quo_request_join(&request, "c", out, sizeof out), 0);
+    assert_int_equal(quo_request_join_header_values(&request, "a", out, 2), 5);
+    assert_int_equal(quo_request_join_header_values(&request, "a", NULL, 0), 5);
+    assert_int_equal(quo_request_join_header_values(&request, "c", out, sizeof out), 0);
 }
 
 TEST(media_types_are_compared)

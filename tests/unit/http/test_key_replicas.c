@@ -43,7 +43,8 @@ static void say_record(uint8_t i, const struct quo_record *record, bool shows_it
         reply.record = quo_slice(bytes, quo_record_size(record));
     }
     quo_msg_reply_encode(&reply, body);
-    quo_key_replicas_hear(&replicas, i, quo_slice(body, quo_msg_reply_size(&reply)), 400, &entry);
+    quo_key_replicas_store_answer(&replicas, i, quo_slice(body, quo_msg_reply_size(&reply)), 400,
+                                  &entry);
     assert_int_equal(entry.len, 0);
 }
 
@@ -63,7 +64,8 @@ static void say_status(uint8_t i, enum quo_status status)
     uint8_t body[256];
 
     quo_msg_reply_encode(&reply, body);
-    quo_key_replicas_hear(&replicas, i, quo_slice(body, quo_msg_reply_size(&reply)), 400, &entry);
+    quo_key_replicas_store_answer(&replicas, i, quo_slice(body, quo_msg_reply_size(&reply)), 400,
+                                  &entry);
 }
 
 static void expect_parts(const char *const *parts)
@@ -158,14 +160,14 @@ TEST(a_record_that_one_shows_is_known_of_all)
 
     for (uint8_t i = 0; i < 3; i++)
         say_record(i, &record, false);
-    assert_int_equal(quo_key_replicas_unknown(&replicas), 0);
+    assert_int_equal(quo_key_replicas_next_to_fetch(&replicas), 0);
     replicas.of[0].was_asked_in_full = true;
-    assert_int_equal(quo_key_replicas_unknown(&replicas), 1);
+    assert_int_equal(quo_key_replicas_next_to_fetch(&replicas), 1);
     say_status(1, QUO_IO_ERROR); /* what it has said before stays true */
     say_record(1, &record, true);
-    assert_int_equal(quo_key_replicas_unknown(&replicas), -1);
+    assert_int_equal(quo_key_replicas_next_to_fetch(&replicas), -1);
     say_record(2, &record, false);
-    assert_int_equal(quo_key_replicas_unknown(&replicas), -1);
+    assert_int_equal(quo_key_replicas_next_to_fetch(&replicas), -1);
     EXPECT("\"agree\":3", "{\"node\":\"node-3\",\"state\":\"newest\",\"etag\"", "\"size\":5");
 }
 

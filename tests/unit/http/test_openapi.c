@@ -6,7 +6,7 @@ static char *document;
 
 static int copy_document(void **state)
 {
-    struct quo_slice bytes = quo_openapi();
+    struct quo_slice bytes = quo_openapi_document();
 
     (void)state;
     document = calloc(1, bytes.len + 1);
@@ -34,7 +34,7 @@ static void assert_documented(const char *text)
 TEST(it_is_the_file)
 {
     FILE *file = fopen(QUO_SOURCE_DIR "/api/http/openapi.yaml", "rb");
-    struct quo_slice bytes = quo_openapi();
+    struct quo_slice bytes = quo_openapi_document();
     int c;
 
     assert_non_null(file);

@@ -15,7 +15,7 @@ static struct quo_slice page(const char *headers)
         .origins = &origins,
     };
 
-    return quo_origins_of_page(&request);
+    return quo_request_allowed_origin(&request);
 }
 
 TEST(those_that_are_named_are_found)

@@ -13,7 +13,7 @@ static struct quo_query_string query;
 static bool parse(const char *text, unsigned allowed)
 {
     return quo_query_parse(quo_slice_of(text), allowed, &query, &problem) &&
-           quo_paging_of_query(&query, &paging, &problem);
+           quo_paging_parse_query(&query, &paging, &problem);
 }
 
 static void assert_prefix(const char *text, struct quo_slice expected)
@@ -32,7 +32,7 @@ TEST(all_of_a_query_is_read)
     assert_int_equal(paging.limit, 7);
     assert_true(quo_slice_equal(paging.cursor, quo_slice_of("Zm9v")));
     assert_int_equal(paging.before.len, 0);
-    assert_true(quo_ask_of_query(&query, &ask, &problem));
+    assert_true(quo_ask_parse_query(&query, &ask, &problem));
     assert_true(ask.level == QUO_LEVEL_QUORUM && ask.r == 2);
     assert_true(parse("before=01-02", QUO_PARAMETER_BIT(BEFORE)));
     assert_true(quo_slice_equal(paging.before, quo_slice_of("01-02")));

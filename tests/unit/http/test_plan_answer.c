@@ -52,7 +52,8 @@ TEST(a_loss_is_said_before_it_is_accepted)
     const bool up[QUO_NODES_MAX] = {true, false, true, true};
     char why[256], part[64];
 
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_not_equal(size.lacking, 0);
     quo_plan_render_proposal("x", &next, &size, &text);
     snprintf(part, sizeof part, "\"partitions_without_quorum\":%u,", (unsigned)size.lacking);

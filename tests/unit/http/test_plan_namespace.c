@@ -56,7 +56,7 @@ TEST(a_new_one_comes_with_the_next_map)
     assert_int_equal(shop->ws, 3);
     assert_true(shop->require_idempotency_key);
     assert_int_equal(quo_map_check(&next, why, sizeof why), QUO_OK);
-    assert_int_equal(quo_map_may_follow(&map, &next, false, why, sizeof why), QUO_OK);
+    assert_int_equal(quo_map_check_successor(&map, &next, false, why, sizeof why), QUO_OK);
 }
 
 /* What the one before has left on disks would be in the other. */
@@ -90,7 +90,7 @@ TEST(a_weaker_level_will_do_until_it_is_taken_back)
 /* Older releases refuse a map that names these members, so it must not name their defaults. */
 TEST(weight_quota_and_ttl_are_in_the_map_only_while_they_are_set)
 {
-    const struct quo_map_members all = quo_namespace_settings();
+    const struct quo_map_members all = quo_namespace_setting_members();
     const char *const set[] = {"7", "5000000000000", "60"};
     char text[QUO_SETTING_TEXT_MAX];
 
@@ -103,9 +103,9 @@ TEST(weight_quota_and_ttl_are_in_the_map_only_while_they_are_set)
                      QUO_PLAN_FINE);
     for (size_t i = 0; i < QUO_COUNT(set); i++) {
         const struct quo_map_member *member = &all.members[all.count - QUO_COUNT(set) + i];
-        assert_true(quo_namespace_setting_text(&map.namespaces[1], member, text));
+        assert_true(quo_namespace_format_setting(&map.namespaces[1], member, text));
         assert_string_equal(text, set[i]);
-        assert_false(quo_namespace_setting_text(&next.namespaces[1], member, text));
+        assert_false(quo_namespace_format_setting(&next.namespaces[1], member, text));
     }
     assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"shop\",\"kind\":\"cas\"}}"),
                      QUO_PLAN_FINE);
@@ -173,14 +173,14 @@ TEST(more_replicas_take_a_plan)
 
     next.epoch++;
     next.namespaces[1] = quo_namespace_resized(&map.namespaces[1], 3);
-    assert_int_equal(quo_map_may_follow(&map, &next, true, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_check_successor(&map, &next, true, why, sizeof why), QUO_INVALID);
     next.namespaces[1] = map.namespaces[1];
     for (uint32_t i = 0; i < map.partition_count; i++)
-        next.entries[i].growth = quo_growth_begin(&map, &map.entries[i]);
+        next.entries[i].growth = quo_growth_for_joint_entry(&map, &map.entries[i]);
     quo_growth_end(&next);
     assert_int_equal(next.namespaces[1].ws, 2);
     assert_null(quo_map_find_growing(&next));
-    assert_int_equal(quo_map_may_follow(&map, &next, true, why, sizeof why), QUO_OK);
+    assert_int_equal(quo_map_check_successor(&map, &next, true, why, sizeof why), QUO_OK);
 }
 
 /* Nothing moves, so there is nothing to say of zones. */

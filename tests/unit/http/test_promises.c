@@ -29,5 +29,5 @@ TEST(sentences_say_what_was_found)
     char text[QUO_PROMISES_TEXT_MAX];
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
-        assert_string_equal(quo_promises_text(&rows[i].promises, text), rows[i].text);
+        assert_string_equal(quo_audit_report_format(&rows[i].promises, text), rows[i].text);
 }

@@ -61,8 +61,8 @@ static void assert_says(const struct bed *bed, bool needs_quorum, bool ready, co
 {
     struct quo_text text = {0};
 
-    assert_int_equal(quo_http_readiness(&bed->sources, &map, needs_quorum, true, &env, &text),
-                     ready);
+    assert_int_equal(
+        quo_http_render_readiness(&bed->sources, &map, needs_quorum, true, &env, &text), ready);
     assert_string_equal(text.data, said);
     quo_text_free(&text);
 }
@@ -105,14 +105,14 @@ TEST(clocks_that_differ_are_told)
 {
     struct bed *bed = *state;
 
-    quo_node_clocks_hear(&bed->clocks, 0, WALL_MS + 4900, 5000000);
+    quo_node_clocks_record_time(&bed->clocks, 0, WALL_MS + 4900, 5000000);
     assert_says(bed, false, true, "ready\n");
-    quo_node_clocks_hear(&bed->clocks, 1, WALL_MS - 3600000, 5000000);
-    quo_node_clocks_hear(&bed->clocks, 2, WALL_MS + 6000, 5000000);
+    quo_node_clocks_record_time(&bed->clocks, 1, WALL_MS - 3600000, 5000000);
+    quo_node_clocks_record_time(&bed->clocks, 2, WALL_MS + 6000, 5000000);
     assert_says(bed, false, true,
                 "ready\nbut the clocks of 2 of 3 nodes differ from this proxy's: that of node-2 is "
                 "3600 s behind; set those that are wrong\n");
-    quo_node_clocks_hear(&bed->clocks, 1, WALL_MS, 5000000);
-    quo_node_clocks_hear(&bed->clocks, 2, WALL_MS, 5000000);
+    quo_node_clocks_record_time(&bed->clocks, 1, WALL_MS, 5000000);
+    quo_node_clocks_record_time(&bed->clocks, 2, WALL_MS, 5000000);
     assert_says(bed, false, true, "ready\n");
 }

@@ -343,15 +343,15 @@ TEST(values_that_are_written_can_have_a_time_to_live)
     struct quo_parsed parsed;
 
     assert_true(parse("PUT", "/v1/kv/default/k?ttl=30s", NULL, 0, &parsed, &problem));
-    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
     assert_true(
         parse("PUT", "/v1/kv/default/k?ttl=500ms", "consistency: eventual", 0, &parsed, &problem));
-    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 500);
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 500);
     assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
     assert_true(parse_body("PATCH", "/v1/kv/bank/k?ttl=1h",
                            "content-type: application/merge-patch+json", quo_slice_of("{}"),
                            &parsed, &problem));
-    assert_int_equal(quo_request_submission(&parsed, quo_slice_of("{}")).write.ttl_ms, 3600000);
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice_of("{}")).write.ttl_ms, 3600000);
     for (size_t i = 0; i < QUO_COUNT(others); i++) {
         assert_false(parse(others[i].method, others[i].target, NULL, 0, &parsed, &problem));
         assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
@@ -595,7 +595,7 @@ TEST(counters_of_slots_are_submitted_by_prefix)
 
     assert_true(parse_body("POST", "/v1/counters/social/hits:add", "idempotency-key: x",
                            quo_slice_of("{\"by\":-5}"), &parsed, &problem));
-    request = quo_request_submission(&parsed, quo_slice_of("{"));
+    request = quo_request_from_parsed(&parsed, quo_slice_of("{"));
     assert_int_equal(request.type, QUO_REQUEST_ADD);
     assert_int_equal(request.collection, QUO_COLLECTION_COUNTER);
     assert_true(quo_slice_equal(request.key, quo_slice("\0\4hits", 6)));
@@ -620,7 +620,7 @@ TEST(counters_of_slots_are_submitted_by_prefix)
     memcpy(target, "/v1/counters/bank///", 20);
     target[18] = target[19] = 'x';
     assert_true(parse("GET", target, NULL, 0, &parsed, &problem));
-    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).collection,
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).collection,
                      QUO_COLLECTION_NONE);
 }
 
@@ -632,13 +632,13 @@ TEST(a_value_can_end_at_a_moment)
 
     assert_true(
         parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &parsed, &problem));
-    assert_true(quo_request_date(&parsed, end - 30000, &problem));
-    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
-    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ends_ms, end);
+    assert_true(quo_request_resolve_times(&parsed, end - 30000, &problem));
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ends_ms, end);
     /* One that is over is gone at once, whenever the request is sent again. */
-    assert_true(quo_request_date(&parsed, end + 30000, &problem));
-    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 1);
-    assert_false(quo_request_date(&parsed, end - QUO_TTL_MAX_MS - 86400000, &problem));
+    assert_true(quo_request_resolve_times(&parsed, end + 30000, &problem));
+    assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 1);
+    assert_false(quo_request_resolve_times(&parsed, end - QUO_TTL_MAX_MS - 86400000, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
     assert_non_null(strstr(problem.detail, "3654 days from now; it must be within 3653"));
     assert_false(parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z&ttl=1s", NULL, 0,
@@ -692,7 +692,7 @@ TEST(writes_are_submitted_as_they_were_asked)
     assert_true(
         parse_body("PUT", "/v1/kv/mixed/%6B", headers, quo_slice_of("v"), &parsed, &problem));
     assert_true(parsed.prefers_representation);
-    request = quo_request_submission(&parsed, quo_slice_of("v"));
+    request = quo_request_from_parsed(&parsed, quo_slice_of("v"));
     assert_int_equal(request.type, QUO_REQUEST_PUT);
     assert_string_equal(request.ns->name, "mixed");
     assert_true(quo_slice_equal(request.key, quo_slice_of("k")));
@@ -707,7 +707,7 @@ TEST(writes_are_submitted_as_they_were_asked)
 
     assert_true(
         parse_body("DELETE", "/v1/kv/default/k", NULL, quo_slice_of("v"), &parsed, &problem));
-    request = quo_request_submission(&parsed, quo_slice_of("v"));
+    request = quo_request_from_parsed(&parsed, quo_slice_of("v"));
     assert_int_equal(request.type, QUO_REQUEST_DELETE);
     assert_int_equal(request.write.value.len, 0);
     assert_false(request.write.has_opid);
@@ -717,14 +717,14 @@ TEST(writes_are_submitted_as_they_were_asked)
     assert_true(parse_body("PATCH", "/v1/kv/bank/k",
                            "content-type: Application/Merge-Patch+JSON ; charset=utf-8",
                            quo_slice_of("{}"), &parsed, &problem));
-    request = quo_request_submission(&parsed, quo_slice_of("{}"));
+    request = quo_request_from_parsed(&parsed, quo_slice_of("{}"));
     assert_int_equal(request.type, QUO_REQUEST_PATCH);
     assert_true(quo_slice_equal(request.write.value, quo_slice_of("{}")));
     assert_int_equal(request.write.content_type.len, 0);
 
     assert_true(parse_body("POST", "/v1/counters/bank/k:add:add", NULL,
                            quo_slice_of("{\"by\":-5,\"min\":0}"), &parsed, &problem));
-    request = quo_request_submission(&parsed, quo_slice_of("{"));
+    request = quo_request_from_parsed(&parsed, quo_slice_of("{"));
     assert_int_equal(request.type, QUO_REQUEST_ADD);
     assert_true(quo_slice_equal(request.key, quo_slice_of("k:add")));
     assert_int_equal(request.write.by, -5);
@@ -733,7 +733,7 @@ TEST(writes_are_submitted_as_they_were_asked)
 
     assert_true(parse("POST", "/v1/kv/bank/a%2Fb/operations/" DECIDED ":resolve", NULL, 0, &parsed,
                       &problem));
-    request = quo_request_submission(&parsed, quo_slice(NULL, 0));
+    request = quo_request_from_parsed(&parsed, quo_slice(NULL, 0));
     assert_int_equal(request.type, QUO_REQUEST_RESOLVE);
     assert_true(quo_slice_equal(request.key, quo_slice_of("a/b")));
     assert_true(request.write.has_opid);
@@ -742,7 +742,7 @@ TEST(writes_are_submitted_as_they_were_asked)
     assert_true(request.write.since == 0x0190000000000001);
 
     assert_true(parse("GET", "/v1/kv/bank/k/operations/" DECIDED, NULL, 0, &parsed, &problem));
-    request = quo_request_submission(&parsed, quo_slice(NULL, 0));
+    request = quo_request_from_parsed(&parsed, quo_slice(NULL, 0));
     assert_int_equal(request.type, QUO_REQUEST_GET);
     assert_true(request.consistency.strong);
 }

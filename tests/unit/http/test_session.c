@@ -86,7 +86,7 @@ static bool merge(const char *header, const char *body, struct quo_token *ret,
     const struct quo_http_request request = {
         .headers = headers, .header_count = header != NULL, .body = quo_slice_of(body)};
 
-    return quo_session_merge(&request, &secret, ret, problem);
+    return quo_session_merge_request_tokens(&request, &secret, ret, problem);
 }
 
 TEST(bodies_are_read)
@@ -147,19 +147,19 @@ TEST(an_operation_heeds_the_token)
 
     quo_token_add(&token, KEY(1), (struct quo_version){9, 0}, false, 0);
     get.consistency.level = QUO_LEVEL_STRONG;
-    quo_session_ask(&token, KEY(1), &get);
+    quo_session_apply_to_request(&token, KEY(1), &get);
     assert_true(quo_version_is_none(get.fresh.least) && get.fresh.low_firm == 0);
     get.consistency.level = QUO_LEVEL_SESSION;
-    quo_session_ask(&token, KEY(1), &get);
+    quo_session_apply_to_request(&token, KEY(1), &get);
     assert_int_equal(get.fresh.least.hlc, 9);
     assert_int_equal(get.fresh.low_firm, 0);
     get.fresh = (struct quo_freshness){0};
-    quo_session_ask(&token, KEY(2), &get);
+    quo_session_apply_to_request(&token, KEY(2), &get);
     assert_true(quo_version_is_none(get.fresh.least));
     assert_int_equal(get.fresh.low_firm, 5);
     assert_int_equal(get.fresh.low_weak, 4);
     put.consistency.level = QUO_LEVEL_STRONG;
-    quo_session_ask(&token, KEY(2), &put);
+    quo_session_apply_to_request(&token, KEY(2), &put);
     assert_int_equal(put.above, 9);
 }
 
@@ -169,11 +169,11 @@ TEST(what_a_session_writes_is_on_a_disk)
     struct quo_request put = {.type = QUO_REQUEST_PUT, .consistency = {.w = 2, .dw = 0}};
     const struct quo_token token = {0};
 
-    quo_session_ask(&token, KEY(1), &put);
+    quo_session_apply_to_request(&token, KEY(1), &put);
     assert_int_equal(put.consistency.w, 2);
     assert_int_equal(put.consistency.dw, 1);
     put.consistency.dw = 2;
-    quo_session_ask(&token, KEY(1), &put);
+    quo_session_apply_to_request(&token, KEY(1), &put);
     assert_int_equal(put.consistency.dw, 2);
 }
 
@@ -181,7 +181,7 @@ static struct quo_token learned(struct quo_response response)
 {
     struct quo_token token = {0};
 
-    quo_session_learn(&token, KEY(1), &response);
+    quo_session_record_response(&token, KEY(1), &response);
     return token;
 }
 

@@ -18,7 +18,7 @@ static void pass_seconds(uint64_t seconds)
 {
     for (; seconds > 0; seconds--) {
         sampler.skip = sampler.taken = 0;
-        quo_traffic_advance(&traffic, &sources, &map, 1, now_us += SECOND);
+        quo_traffic_tick_report_schedule(&traffic, &sources, &map, 1, now_us += SECOND);
     }
 }
 
@@ -50,8 +50,8 @@ static bool add_report(uint64_t id, const char *name)
 
     traffic.id = id;
     snprintf(traffic.name, sizeof traffic.name, "%s", name);
-    const bool has_requests = quo_traffic_report(&traffic, &sources, &map, now_us, &report);
-    quo_traffic_add(&sum, &map, quo_slice(report.data, report.size));
+    const bool has_requests = quo_traffic_put_report(&traffic, &sources, &map, now_us, &report);
+    quo_traffic_add_reports(&sum, &map, quo_slice(report.data, report.size));
     quo_text_free(&report);
     return has_requests;
 }
@@ -59,7 +59,7 @@ static bool add_report(uint64_t id, const char *name)
 static void request_key(const char *key)
 {
     if (sampler.skip-- == 0)
-        quo_traffic_sample(&traffic, &sampler, 9, quo_slice_of(key));
+        quo_traffic_sample_key(&traffic, &sampler, 9, quo_slice_of(key));
 }
 
 TEST(each_proxy_counts_once_and_the_worst_is_named)
@@ -99,9 +99,9 @@ TEST(the_history_goes_round)
     add_report(1, "a");
     add_report(2, "b");
     for (uint32_t i = 0; i < QUO_HISTORY_POINTS; i++)
-        quo_history_add(&history, &sum, &map);
+        quo_history_add_point(&history, &sum, &map);
     sum.namespace_count = 0;
-    quo_history_add(&history, &sum, &map);
+    quo_history_add_point(&history, &sum, &map);
     assert_int_equal(history.points[SOCIAL][0].requests, 0);
     assert_int_equal(history.points[SOCIAL][1].requests, 32 * QUO_TRAFFIC_SECONDS);
     assert_int_equal(history.points[SOCIAL][1].errors, 8 * QUO_TRAFFIC_SECONDS);
@@ -117,14 +117,14 @@ TEST(a_plan_makes_progress_while_nodes_copy)
 
     map.plan.id = 1;
     gauges.more[0][QUO_GAUGE_COPIED] = 5;
-    quo_monitor_maps(&monitor, &sharing, &gauges, 10 * SECOND);
-    quo_monitor_maps(&monitor, &sharing, &gauges, 20 * SECOND);
+    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 10 * SECOND);
+    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 20 * SECOND);
     assert_int_equal(monitor.progress_us, 10 * SECOND);
     gauges.more[0][QUO_GAUGE_COPIED]++;
-    quo_monitor_maps(&monitor, &sharing, &gauges, 30 * SECOND);
+    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 30 * SECOND);
     assert_int_equal(monitor.progress_us, 30 * SECOND);
     map.epoch++;
-    quo_monitor_maps(&monitor, &sharing, &gauges, 40 * SECOND);
+    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 40 * SECOND);
     assert_int_equal(monitor.progress_us, 40 * SECOND);
     assert_int_equal(monitor.due_epoch, map.epoch - 1);
 }
@@ -171,14 +171,14 @@ TEST(the_largest_report_fits_its_message)
     for (unsigned i = 0; i < 16 * QUO_TRAFFIC_KEYS_MAX; i++) {
         pass_seconds(i == 8 * QUO_TRAFFIC_KEYS_MAX ? 5 : 0);
         snprintf(key, sizeof key, "%-200u", i / 2);
-        quo_traffic_sample(&traffic, &(struct quo_key_sampler){0}, 9, quo_slice_of(key));
+        quo_traffic_sample_key(&traffic, &(struct quo_key_sampler){0}, 9, quo_slice_of(key));
     }
-    quo_traffic_report(&traffic, &sources, &map, now_us, &report);
+    quo_traffic_put_report(&traffic, &sources, &map, now_us, &report);
     memset(facts.build, 'b', sizeof facts.build - 1);
     memset(facts.name, 'n', sizeof facts.name - 1);
-    quo_traffic_report_facts(&traffic, &facts, &report);
+    quo_traffic_put_proxy_facts(&traffic, &facts, &report);
     assert_in_range(report.size, 1, QUO_TRAFFIC_REPORT_MAX);
-    quo_traffic_add(&sum, &map, quo_slice(report.data, report.size));
+    quo_traffic_add_reports(&sum, &map, quo_slice(report.data, report.size));
     assert_int_equal(sum.namespace_count, QUO_NAMESPACES_MAX);
     assert_int_equal(sum.key_count, 2 * QUO_TRAFFIC_KEYS_MAX);
     assert_string_equal(sum.facts[0].build, facts.build);

@@ -36,7 +36,7 @@ static int look_after(uint64_t us)
     f.mono_us += us;
     quo_service_expire(f.service, f.mono_us);
     f.first = f.count;
-    quo_usages_look(&usages, f.service, &f.map, f.mono_us);
+    quo_usages_poll_if_due(&usages, f.service, &f.map, f.mono_us);
     return f.count - f.first;
 }
 
@@ -59,7 +59,7 @@ static void report_bytes(uint32_t partitions, uint64_t bytes)
 
 static uint64_t bytes_of(int ns)
 {
-    return quo_usages_bytes(&usages, &f.map, &f.map.namespaces[ns]);
+    return quo_usages_get_namespace_size(&usages, &f.map, &f.map.namespaces[ns]);
 }
 
 TEST(the_partitions_that_answer_stand_for_all)
@@ -99,7 +99,7 @@ static void expect_metrics(const char *samples)
 {
     struct quo_text text = {0}, found = {0};
 
-    quo_usages_exposition(&usages, &f.map, &text);
+    quo_usages_render_metrics(&usages, &f.map, &text);
     assert_non_null(strstr(text.data, "# TYPE quo_namespace_bytes_max gauge\n"));
     quo_text_add(&found, "\n");
     for (char *rest = text.data, *line; (line = strsep(&rest, "\n")) != NULL;)

@@ -92,9 +92,9 @@ static struct result carry_out(bool evenly)
     count_held(held);
     share_out(shares);
     map.plan.id = ++map.epoch;
-    quo_map_want(&map, evenly);
+    quo_map_compute_targets(&map, evenly);
     for (uint32_t i = 0; i < map.partition_count; i++) {
-        quo_map_target(&map, i, &target);
+        quo_map_get_target_entry(&map, i, &target);
         for (uint8_t place = 0; place < map.replicas; place++) {
             result.moved += map.entries[i].replicas[place] != target.replicas[place];
             for (uint8_t other = 0; other < place; other++)
@@ -221,8 +221,8 @@ TEST(a_thousand_nodes_are_planned_for)
     for (int added = 0; added < 2; added++) {
         const uint64_t start_us = now_us();
         balance.spread.zone_count = balance.node_count;
-        quo_spread_deal(&balance.spread);
-        quo_balance(&balance, true);
+        quo_spread_set_zone_bounds(&balance.spread);
+        quo_balance_replicas(&balance, true);
         print_message("%u nodes, %u partitions: %.1f ms, %zu KiB\n", balance.node_count,
                       LARGE_PARTITIONS, 1e-3 * (double)(now_us() - start_us),
                       (balance.node_count * (sizeof *nodes + sizeof *zones) +

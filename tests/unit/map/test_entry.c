@@ -34,7 +34,7 @@ TEST(bytes_are_the_golden_ones)
     };
     struct quo_entry entry = joint(), decoded;
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
-    assert_int_equal(quo_entry_size(&entry), sizeof expected);
+    assert_int_equal(quo_entry_encoded_size(&entry), sizeof expected);
     quo_entry_encode(&entry, bytes);
     assert_memory_equal(bytes, expected, sizeof expected);
     assert_int_equal(quo_entry_decode(quo_slice(bytes, sizeof expected), &decoded), QUO_OK);
@@ -51,7 +51,7 @@ TEST(every_size_round_trips)
             entry.n_next = n_next;
             for (uint8_t i = 0; i < n_next; i++)
                 entry.next[i] = 200u + i;
-            size_t size = quo_entry_size(&entry);
+            size_t size = quo_entry_encoded_size(&entry);
             assert_true(size <= sizeof bytes);
             quo_entry_encode(&entry, bytes);
             assert_int_equal(quo_entry_decode(quo_slice(bytes, size), &decoded), QUO_OK);
@@ -63,7 +63,7 @@ TEST(every_size_round_trips)
 TEST(wrong_sizes_are_refused)
 {
     struct quo_entry entry = joint(), decoded = normal(1), untouched = normal(1);
-    size_t size = quo_entry_size(&entry);
+    size_t size = quo_entry_encoded_size(&entry);
     uint8_t bytes[QUO_ENTRY_SIZE_MAX + 1] = {0};
     quo_entry_encode(&entry, bytes);
     for (size_t len = 0; len <= size + 1; len++) {
@@ -84,7 +84,7 @@ static enum quo_status decode_encoded(const struct quo_entry *entry)
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
     struct quo_entry decoded;
     quo_entry_encode(entry, bytes);
-    return quo_entry_decode(quo_slice(bytes, quo_entry_size(entry)), &decoded);
+    return quo_entry_decode(quo_slice(bytes, quo_entry_encoded_size(entry)), &decoded);
 }
 
 TEST(nonsense_is_refused)
@@ -125,7 +125,7 @@ TEST(nonsense_is_refused)
 TEST(single_byte_changes_are_refused_or_kept)
 {
     struct quo_entry entry = joint(), decoded;
-    size_t size = quo_entry_size(&entry);
+    size_t size = quo_entry_encoded_size(&entry);
     uint8_t bytes[QUO_ENTRY_SIZE_MAX], again[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(&entry, bytes);
     for (size_t at = 0; at < size; at++) {
@@ -159,10 +159,10 @@ TEST(equality_ignores_what_stands_behind_the_counts)
 TEST(membership_covers_both_lists)
 {
     struct quo_entry entry = joint();
-    assert_true(quo_entry_has(&entry, 0x1111111111111111));
-    assert_true(quo_entry_has(&entry, 0x4444444444444444));
-    assert_false(quo_entry_has(&entry, 0x5555555555555555));
-    assert_false(quo_entry_has(&entry, 0)); /* what stands behind the counts */
+    assert_true(quo_entry_has_replica(&entry, 0x1111111111111111));
+    assert_true(quo_entry_has_replica(&entry, 0x4444444444444444));
+    assert_false(quo_entry_has_replica(&entry, 0x5555555555555555));
+    assert_false(quo_entry_has_replica(&entry, 0)); /* what stands behind the counts */
 }
 
 /* Old ones first; of a set whose leaving replicas are gone only those vote that stay or come. */
@@ -175,11 +175,11 @@ TEST(members_and_votes)
                               .replicas = {11, 12, 13},
                               .next = {11, 14, 13}};
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    assert_int_equal(quo_entry_members(&entry, members), 4);
+    assert_int_equal(quo_entry_list_members(&entry, members), 4);
     assert_memory_equal(members, ((uint64_t[]){11, 12, 13, 14}), 4 * sizeof *members);
-    assert_true(quo_entry_votes(&entry, 12) && quo_entry_votes(&entry, 14));
+    assert_true(quo_entry_is_voter(&entry, 12) && quo_entry_is_voter(&entry, 14));
     entry.state = QUO_ENTRY_GONE;
-    assert_true(quo_entry_votes(&entry, 11) && quo_entry_votes(&entry, 14));
-    assert_false(quo_entry_votes(&entry, 12));
-    assert_true(quo_entry_has(&entry, 12));
+    assert_true(quo_entry_is_voter(&entry, 11) && quo_entry_is_voter(&entry, 14));
+    assert_false(quo_entry_is_voter(&entry, 12));
+    assert_true(quo_entry_has_replica(&entry, 12));
 }

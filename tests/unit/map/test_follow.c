@@ -26,7 +26,7 @@ static void expect_refused(const char *sentence)
 {
     char why[300] = "";
     quo_map_place(&newer);
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_check_successor(&map, &newer, false, why, sizeof why), QUO_INVALID);
     if (strstr(why, sentence) == NULL)
         fail_msg("\"%s\" does not say \"%s\"", why, sentence);
     fresh_maps(NULL);
@@ -36,9 +36,9 @@ static void follow(bool in_force)
 {
     char why[300] = "";
     quo_map_place(&newer);
-    if (quo_map_may_follow(&map, &newer, in_force, why, sizeof why) != QUO_OK)
+    if (quo_map_check_successor(&map, &newer, in_force, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
-    quo_map_follow(&map, &newer);
+    quo_map_adopt_newer(&map, &newer);
 }
 
 TEST(each_unsafe_change_is_refused)
@@ -83,7 +83,7 @@ TEST(a_node_that_holds_nothing_may_come_and_not_go)
     assert_int_equal(map.node_count, 4);
     fill(&newer, 3);
     char why[300];
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_check_successor(&map, &newer, false, why, sizeof why), QUO_INVALID);
     assert_non_null(strstr(why, "nodes: idle is missing"));
 }
 
@@ -129,7 +129,7 @@ TEST(a_proxy_follows_what_is_in_force)
     assert_int_equal(map.nodes[1].port, 0);
     assert_int_equal(map.nodes[3].replica, 99);
     assert_int_equal(map.entries[0].epoch, 2);
-    assert_true(quo_entry_has(&map.entries[0], 99));
+    assert_true(quo_entry_has_replica(&map.entries[0], 99));
     fill(&newer, 3); /* and back */
     follow(true);
     assert_int_equal(map.node_count, 4);
@@ -152,7 +152,7 @@ static void move_one(uint32_t epoch)
 static void expect_entries_refused(const char *sentence)
 {
     char why[300] = "";
-    assert_int_equal(quo_map_may_follow(&map, &newer, true, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_check_successor(&map, &newer, true, why, sizeof why), QUO_INVALID);
     if (strstr(why, sentence) == NULL)
         fail_msg("\"%s\" does not say \"%s\"", why, sentence);
 }
@@ -162,9 +162,9 @@ TEST(moved_entries_are_taken_over)
     char why[300];
     const struct quo_entry before = map.entries[5];
     move_one(4);
-    if (quo_map_may_follow(&map, &newer, false, why, sizeof why) != QUO_OK)
+    if (quo_map_check_successor(&map, &newer, false, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
-    quo_map_follow(&map, &newer);
+    quo_map_adopt_newer(&map, &newer);
     assert_true(quo_entry_equal(&map.entries[3], &newer.entries[3]));
     assert_true(quo_entry_equal(&map.entries[5], &before));
     assert_true(quo_map_has_entries(&map));
@@ -182,9 +182,9 @@ TEST(a_plan_changes_the_number_of_replicas)
     char why[300];
     move_one(4);
     newer.replicas = 2;
-    if (quo_map_may_follow(&map, &newer, false, why, sizeof why) != QUO_OK)
+    if (quo_map_check_successor(&map, &newer, false, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
-    quo_map_follow(&map, &newer);
+    quo_map_adopt_newer(&map, &newer);
     assert_int_equal(map.replicas, 2);
 }
 
@@ -194,7 +194,7 @@ TEST(the_file_of_the_first_day_gets_no_bad_advice)
     move_one(4);
     small_map_add_namespace(&newer, 9, "_cluster", 3);
     newer.entries_digest = quo_map_digest_entries(&newer);
-    quo_map_follow(&map, &newer);
+    quo_map_adopt_newer(&map, &newer);
     fill(&newer, 5);
     expect_entries_refused("does not say where partitions have moved; take the newest");
     move_one(5);
@@ -209,19 +209,19 @@ TEST(only_who_was_removed_may_go)
 {
     char why[300] = "";
     move_one(4);
-    quo_map_follow(&map, &newer);
+    quo_map_adopt_newer(&map, &newer);
     move_one(5);
     newer.node_count = 3;
     newer.entries[3] = map.entries[5];
     newer.entries[3].epoch = 5;
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_check_successor(&map, &newer, false, why, sizeof why), QUO_INVALID);
     assert_non_null(strstr(why, "quorate remove node-4"));
     map.nodes[3].leaving = true;
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_OK);
+    assert_int_equal(quo_map_check_successor(&map, &newer, false, why, sizeof why), QUO_OK);
     /* Who has missed a map cannot know. */
     map.nodes[3].leaving = false;
     newer.epoch++;
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_OK);
+    assert_int_equal(quo_map_check_successor(&map, &newer, false, why, sizeof why), QUO_OK);
 }
 
 /* A proxy was away while all nodes of its map were replaced. */
@@ -242,16 +242,16 @@ TEST(moves_among_strangers_are_deferred)
     newer.entries[3] = newer.entries[4] = joint;
     newer.entries[4].replicas[2] = 13; /* which was there before */
     newer.entries_digest = quo_map_digest_entries(&newer);
-    quo_map_follow(&map, &newer);
-    quo_map_defer_moves(&map);
+    quo_map_adopt_newer(&map, &newer);
+    quo_map_defer_unconfirmed_moves(&map);
     assert_int_equal(map.entries[3].state, QUO_ENTRY_NORMAL);
     assert_int_equal(map.entries[3].epoch, 7);
     assert_memory_equal(map.entries[3].replicas, joint.replicas, 3 * sizeof *joint.replicas);
     assert_true(quo_entry_equal(&map.entries[4], &newer.entries[4]));
     /* With the next map they are no strangers any more. */
     newer.epoch = 10;
-    quo_map_follow(&map, &newer);
-    quo_map_defer_moves(&map);
+    quo_map_adopt_newer(&map, &newer);
+    quo_map_defer_unconfirmed_moves(&map);
     assert_true(quo_entry_equal(&map.entries[3], &joint));
 }
 
@@ -262,8 +262,8 @@ TEST(a_new_node_takes_the_index_of_the_one_that_left_first)
         fill(&newer, epoch);
         newer.nodes[1].replica = 1000 + epoch;
         quo_map_place(&newer);
-        assert_int_equal(quo_map_may_follow(&map, &newer, true, why, sizeof why), QUO_OK);
-        quo_map_follow(&map, &newer);
+        assert_int_equal(quo_map_check_successor(&map, &newer, true, why, sizeof why), QUO_OK);
+        quo_map_adopt_newer(&map, &newer);
         assert_int_not_equal(map.nodes[quo_map_node(&map, 1000 + epoch)].port, 0);
     }
     assert_int_equal(map.node_count, QUO_NODES_MAX);
@@ -281,14 +281,14 @@ TEST(a_step_of_a_plan_changes_entries_alone)
     fill(&newer, 3);
     map.entries_digest = 7;
     newer.entries_digest = 8;
-    assert_false(quo_map_is_step(&map, &newer));
+    assert_false(quo_map_is_plan_step(&map, &newer));
     map.plan.id = newer.plan.id = 2;
-    assert_true(quo_map_is_step(&map, &newer));
+    assert_true(quo_map_is_plan_step(&map, &newer));
     newer.nodes[1].leaving = true;
-    assert_false(quo_map_is_step(&map, &newer));
+    assert_false(quo_map_is_plan_step(&map, &newer));
     newer.nodes[1].leaving = false;
     newer.plan.id = 3;
-    assert_false(quo_map_is_step(&map, &newer));
+    assert_false(quo_map_is_plan_step(&map, &newer));
 }
 
 TEST(a_copy_is_the_same)

@@ -44,7 +44,7 @@ static struct quo_map_snapshot *make_map(const char *cluster, uint32_t epoch)
 static struct quo_map_snapshot *make_moved(uint32_t epoch, uint32_t moved)
 {
     struct quo_map_snapshot *first = make_map("a1", epoch), *snapshot;
-    struct quo_map *map = quo_map_snapshot_copy(first);
+    struct quo_map *map = quo_map_snapshot_copy_map(first);
     struct quo_text text = {0};
 
     map->nodes[1] = map->nodes[0];
@@ -81,7 +81,8 @@ static void keep(const char *cluster, uint32_t epoch)
 /* The epoch that a program starts with that has this map file. */
 static uint32_t start_with(struct quo_map_snapshot *file)
 {
-    struct quo_map_snapshot *kept = quo_kept_map_read(directory, &file->map, why, sizeof why);
+    struct quo_map_snapshot *kept =
+        quo_kept_map_read_if_preferred(directory, &file->map, why, sizeof why);
     const uint32_t epoch = kept != NULL ? kept->map.epoch : file->map.epoch;
 
     quo_map_snapshot_release(kept);

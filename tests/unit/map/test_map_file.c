@@ -405,13 +405,13 @@ TEST(files_are_loaded)
     int fd = memfd_create("map", MFD_CLOEXEC);
     assert_int_equal(write(fd, good, strlen(good)), strlen(good));
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    assert_int_equal(quo_map_snapshot_read(path, &loaded, why, sizeof why), QUO_OK);
+    assert_int_equal(quo_map_snapshot_read_file(path, &loaded, why, sizeof why), QUO_OK);
     assert_int_equal(loaded->map.epoch, 4);
     quo_map_snapshot_release(loaded);
 
     assert_int_equal(ftruncate(fd, 0), 0);
     assert_int_equal(pwrite(fd, bad, strlen(bad), 0), strlen(bad));
-    assert_int_equal(quo_map_snapshot_read(path, &loaded, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_snapshot_read_file(path, &loaded, why, sizeof why), QUO_INVALID);
     snprintf(expected, sizeof expected, "%s: line 2: unknown member 'x'", path);
     assert_string_equal(why, expected);
     close(fd);
@@ -420,12 +420,13 @@ TEST(files_are_loaded)
 TEST(unreadable_files_are_errors)
 {
     struct quo_map_snapshot *loaded;
-    assert_int_equal(quo_map_snapshot_read("/nonexistent/map", &loaded, why, sizeof why),
+    assert_int_equal(quo_map_snapshot_read_file("/nonexistent/map", &loaded, why, sizeof why),
                      QUO_NOT_FOUND);
     assert_string_equal(why, "/nonexistent/map: No such file or directory");
-    assert_int_equal(quo_map_snapshot_read("/tmp", &loaded, why, sizeof why), QUO_IO_ERROR);
+    assert_int_equal(quo_map_snapshot_read_file("/tmp", &loaded, why, sizeof why), QUO_IO_ERROR);
     assert_string_equal(why, "/tmp: Is a directory");
-    assert_int_equal(quo_map_snapshot_read("/dev/zero", &loaded, why, sizeof why), QUO_TOO_LARGE);
+    assert_int_equal(quo_map_snapshot_read_file("/dev/zero", &loaded, why, sizeof why),
+                     QUO_TOO_LARGE);
     assert_string_equal(why, "/dev/zero: larger than 4194304 bytes");
 }
 
@@ -488,7 +489,7 @@ static void fill_moving(void)
         memcpy(map->entries[i].next, (uint64_t[]){100, 103, 109}, 3 * sizeof(uint64_t));
     }
     map->entries_digest = quo_map_digest_entries(map);
-    quo_map_want(map, true);
+    quo_map_compute_targets(map, true);
     assert_int_equal(quo_map_check(map, why_not, sizeof why_not), QUO_OK);
 }
 
@@ -523,11 +524,11 @@ TEST(what_is_written_is_read)
     map->plan.replicas = 5;
     struct quo_entry *longer = &map->entries[6];
     longer->replicas[3] = 100;
-    while (quo_entry_has(longer, longer->replicas[3]))
+    while (quo_entry_has_replica(longer, longer->replicas[3]))
         longer->replicas[3]++;
     longer->n++;
     map->entries_digest = quo_map_digest_entries(map);
-    quo_map_want(map, false);
+    quo_map_compute_targets(map, false);
     expect_read_as_written();
 }
 
@@ -577,8 +578,8 @@ TEST(a_plan_without_its_moves_is_thought_out)
         fail_msg("%s", why);
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry target;
-        quo_map_target(map, i, &target);
-        assert_false(quo_entry_has(&target, map->nodes[2].replica));
+        quo_map_get_target_entry(map, i, &target);
+        assert_false(quo_entry_has_replica(&target, map->nodes[2].replica));
     }
     quo_text_free(&text);
     quo_text_free(&cut);

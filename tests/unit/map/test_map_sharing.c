@@ -110,7 +110,7 @@ static void on_map(void *context, struct quo_map_snapshot *map, const char *from
     if (!bed.takes)
         return;
     quo_map_snapshot_release(bed.newest);
-    bed.newest = quo_map_snapshot_hold(map);
+    bed.newest = quo_map_snapshot_acquire(map);
 }
 
 static void on_shared(void *context)
@@ -131,7 +131,7 @@ static int set_up_one(bool is_proxy)
     bed.env.ops = &env_ops;
     bed.takes = true;
     bed.newest = make(5);
-    bed.map = quo_map_snapshot_copy(bed.newest);
+    bed.map = quo_map_snapshot_copy_map(bed.newest);
     bed.nodes = bed.asked = (struct quo_transport){&transport_ops, &behind, NULL};
     const struct quo_map_sharing_options options = {
         .env = &bed.env,
@@ -258,10 +258,10 @@ TEST_WITH(a_proxy_knows_whether_nodes_have_its_map, set_up_proxy, tear_down)
 {
     up(0);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 4, false);
-    assert_true(quo_map_sharing_is_alone(&bed.sharing));
+    assert_true(quo_map_sharing_is_unconfirmed(&bed.sharing));
     assert_int_equal(bed.shared, 0);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 5, true);
-    assert_false(quo_map_sharing_is_alone(&bed.sharing));
+    assert_false(quo_map_sharing_is_unconfirmed(&bed.sharing));
     assert_int_equal(bed.shared, 1);
     up(1);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 6, true);
@@ -318,7 +318,7 @@ TEST(the_steps_of_a_plan_are_not_waited_for)
  * it has never heard of. */
 TEST_WITH(a_proxy_follows_among_strangers, set_up_proxy, tear_down)
 {
-    struct quo_map *map = quo_map_snapshot_copy(bed.newest);
+    struct quo_map *map = quo_map_snapshot_copy_map(bed.newest);
     struct quo_text text = {0};
     uint8_t body[2048];
     map->epoch = 9;

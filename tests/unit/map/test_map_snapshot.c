@@ -45,7 +45,7 @@ static void take(struct quo_task *task)
     char host[16];
 
     assert_true(newer->map.epoch > follower->map->epoch);
-    quo_map_follow(follower->map, &newer->map);
+    quo_map_adopt_newer(follower->map, &newer->map);
     snprintf(host, sizeof host, "h%u", (unsigned)newer->map.epoch);
     assert_string_equal(follower->map->nodes[0].host, host);
     assert_int_equal(follower->map->namespaces[0].timeout_ms, 100 + newer->map.epoch);
@@ -60,7 +60,7 @@ static void *run(void *context)
     struct follower *follower = context;
 
     follower->loop = quo_loop_new();
-    follower->map = quo_map_snapshot_copy(follower->first);
+    follower->map = quo_map_snapshot_copy_map(follower->first);
     quo_map_snapshot_release(follower->first);
     follower->inbox.task.run = take;
     follower->inbox.mailbox = quo_loop_mailbox(follower->loop);
@@ -81,7 +81,7 @@ TEST(every_loop_ends_with_the_newest)
     pthread_barrier_init(&ready, NULL, LOOPS + 1);
     for (uint32_t i = 0; i < LOOPS; i++) {
         followers[i].ready = &ready;
-        followers[i].first = quo_map_snapshot_hold(first);
+        followers[i].first = quo_map_snapshot_acquire(first);
         assert_int_equal(pthread_create(&followers[i].thread, NULL, run, &followers[i]), 0);
     }
     quo_map_snapshot_release(first);
@@ -89,7 +89,7 @@ TEST(every_loop_ends_with_the_newest)
     for (uint32_t epoch = 2; epoch <= LAST_EPOCH; epoch++) {
         struct quo_map_snapshot *newer = make(epoch);
         for (uint32_t i = 0; i < LOOPS; i++)
-            quo_map_inbox_post(&followers[i].inbox, quo_map_snapshot_hold(newer));
+            quo_map_inbox_post(&followers[i].inbox, quo_map_snapshot_acquire(newer));
         quo_map_snapshot_release(newer);
     }
     pthread_barrier_wait(&ready);
@@ -111,7 +111,7 @@ TEST(the_next_map_takes_the_memory_of_the_last)
         struct rusage before, after;
         getrusage(RUSAGE_SELF, &before);
         struct quo_map_snapshot *snapshot = make(epoch);
-        struct quo_map *map = quo_map_snapshot_copy(snapshot);
+        struct quo_map *map = quo_map_snapshot_copy_map(snapshot);
         getrusage(RUSAGE_SELF, &after);
         assert_int_equal(map->epoch, epoch);
         quo_map_free(map);
@@ -126,7 +126,7 @@ TEST(the_next_map_takes_the_memory_of_the_last)
 static struct quo_map_snapshot *make_large(void)
 {
     struct quo_map_snapshot *first = make(1), *large;
-    struct quo_map *map = quo_map_snapshot_copy(first);
+    struct quo_map *map = quo_map_snapshot_copy_map(first);
     struct quo_text text = {0};
     char why[200];
 
@@ -144,7 +144,7 @@ static struct quo_map_snapshot *make_large(void)
     map->proxy_count = 1;
     map->plan = (struct quo_map_plan){.id = 1, .destroyed = true};
     map->entries_digest = quo_map_digest_entries(map);
-    quo_map_want(map, true);
+    quo_map_compute_targets(map, true);
     quo_map_write(map, &text);
     quo_map_free(map);
     if (quo_map_snapshot_parse(quo_slice(text.data, text.size), &large, why, sizeof why) != QUO_OK)
@@ -167,7 +167,7 @@ TEST(nothing_of_a_map_is_left_in_the_next)
     assert_int_equal(quo_map_parse(small->text, expected, why, sizeof why), QUO_OK);
     assert_memory_equal(&small->map, expected, sizeof *expected);
 
-    struct quo_map *copy = quo_map_snapshot_copy(small);
+    struct quo_map *copy = quo_map_snapshot_copy_map(small);
     assert_int_equal(copy->wanted[0][0], 0);
     quo_map_free(copy);
     quo_map_snapshot_release(small);
@@ -186,7 +186,7 @@ TEST(the_text_is_kept_without_its_mark)
     assert_int_equal(good->text.data[0], '{');
     assert_int_equal(good->text.data[good->text.len - 1], '}');
     quo_map_snapshot_release(good);
-    assert_int_equal(quo_map_snapshot_read("/nonexistent/map", &snapshot, why, sizeof why),
+    assert_int_equal(quo_map_snapshot_read_file("/nonexistent/map", &snapshot, why, sizeof why),
                      QUO_NOT_FOUND);
     assert_string_equal(why, "/nonexistent/map: No such file or directory");
 }

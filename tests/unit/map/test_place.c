@@ -37,7 +37,7 @@ static uint32_t held_by(const struct quo_map *m, uint32_t node)
 {
     uint32_t held = 0;
     for (uint32_t p = 0; p < m->partition_count; p++)
-        held += quo_entry_has(&m->entries[p], m->nodes[node].replica);
+        held += quo_entry_has_replica(&m->entries[p], m->nodes[node].replica);
     return held;
 }
 
@@ -47,7 +47,7 @@ static uint64_t fingerprint(const struct quo_map *m)
     for (uint32_t p = 0; p < m->partition_count; p++) {
         uint8_t bytes[QUO_ENTRY_SIZE_MAX];
         quo_entry_encode(&m->entries[p], bytes);
-        hash = XXH3_64bits_withSeed(bytes, quo_entry_size(&m->entries[p]), hash);
+        hash = XXH3_64bits_withSeed(bytes, quo_entry_encoded_size(&m->entries[p]), hash);
     }
     return hash;
 }
@@ -145,12 +145,12 @@ TEST(notes_are_where_their_key_is)
     map.partition_count = 65536;
     for (uint32_t i = 0; i < 1000; i++) {
         const struct quo_slice key = quo_slice(&i, sizeof i);
-        quo_note_key(7, key, &opid, note);
+        quo_note_encode_key(7, key, &opid, note);
         assert_int_equal(quo_map_partition(&map, id, quo_slice(note, sizeof note)),
                          quo_map_partition(&map, 7, key));
     }
-    quo_note_key(7, quo_slice_of("a"), &opid, note);
-    quo_note_key(7, quo_slice_of("b"), &opid, second);
+    quo_note_encode_key(7, quo_slice_of("a"), &opid, note);
+    quo_note_encode_key(7, quo_slice_of("b"), &opid, second);
     assert_memory_not_equal(note, second, sizeof note);
     assert_int_equal(quo_map_partition(&map, id, quo_slice_of("short")), 0);
 }
@@ -180,7 +180,8 @@ TEST(entries_are_proper)
             assert_int_equal(map.entries[p].n, replicas);
             quo_entry_encode(&map.entries[p], bytes);
             assert_int_equal(
-                quo_entry_decode(quo_slice(bytes, quo_entry_size(&map.entries[p])), &decoded),
+                quo_entry_decode(quo_slice(bytes, quo_entry_encoded_size(&map.entries[p])),
+                                 &decoded),
                 QUO_OK);
             for (uint8_t i = 0; i < replicas; i++)
                 assert_true(quo_map_node(&map, map.entries[p].replicas[i]) >= 0);
@@ -248,7 +249,7 @@ TEST(heavier_node_only_gains)
     for (uint32_t p = 0; p < 1024; p++) {
         for (uint32_t i = 0; i < 3; i++) {
             uint64_t replica = other.entries[p].replicas[i];
-            assert_true(replica == heavier || quo_entry_has(&map.entries[p], replica));
+            assert_true(replica == heavier || quo_entry_has_replica(&map.entries[p], replica));
         }
     }
     assert_true(held_by(&other, 2) > held_by(&map, 2));
@@ -357,11 +358,11 @@ TEST(a_seat_moves_nothing_else)
     map.nodes[2].leaving = true;
     map.node_count = 8;
     map.plan.id = 10;
-    quo_map_want(&map, false);
+    quo_map_compute_targets(&map, false);
     for (uint32_t p = 0; p < map.partition_count; p++) {
         const struct quo_entry *entry = &map.entries[p];
         struct quo_entry target;
-        quo_map_target(&map, p, &target);
+        quo_map_get_target_entry(&map, p, &target);
         for (uint8_t i = 0; i < 3; i++) {
             const bool leaves = entry->replicas[i] == map.nodes[2].replica;
             assert_int_equal(target.replicas[i], leaves ? 999 : entry->replicas[i]);
@@ -376,11 +377,11 @@ TEST(who_stays_keeps_its_position)
     make(&other, 1024, 3, 6, NULL);
     memcpy(other.entries, map.entries, map.partition_count * sizeof *map.entries);
     other.plan.id = 10;
-    quo_map_want(&other, true);
+    quo_map_compute_targets(&other, true);
     uint32_t came = 0;
     for (uint32_t p = 0; p < map.partition_count; p++) {
         struct quo_entry target;
-        quo_map_target(&other, p, &target);
+        quo_map_get_target_entry(&other, p, &target);
         for (uint8_t i = 0; i < 3; i++) {
             const bool is_new = target.replicas[i] != map.entries[p].replicas[i];
             came += is_new;

@@ -11,10 +11,10 @@ static struct quo_entry first[QUO_PARTITIONS_MAX];
 static void carry_out_plan(bool evenly)
 {
     map.plan.id = ++map.epoch;
-    quo_map_want(&map, evenly);
+    quo_map_compute_targets(&map, evenly);
     for (uint32_t i = 0; i < map.partition_count; i++) {
         struct quo_entry target;
-        quo_map_target(&map, i, &target);
+        quo_map_get_target_entry(&map, i, &target);
         map.entries[i] = target;
     }
     map.replicas = quo_map_planned_replicas(&map);
@@ -43,7 +43,7 @@ static bool could_hand_over(uint32_t from, uint32_t to, uint8_t few)
         for (uint8_t place = few; place < map.replicas; place++) {
             struct quo_entry entry = map.entries[i];
             if (entry.replicas[place] != map.nodes[from].replica ||
-                quo_entry_has(&entry, map.nodes[to].replica))
+                quo_entry_has_replica(&entry, map.nodes[to].replica))
                 continue;
             entry.replicas[place] = map.nodes[to].replica;
             if (!is_crowded(&entry, map.replicas))

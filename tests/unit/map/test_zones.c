@@ -28,7 +28,8 @@ static uint32_t find_fewest_moves(const double shares[QUO_NODES_MAX])
                 continue;
             if (is_first((uint32_t)at))
                 flow_connect(partitions + i, zone, (int)most_of[at], 0);
-            flow_connect(zone, nodes + at, 1, !quo_entry_has(&before[i], map.nodes[at].replica));
+            flow_connect(zone, nodes + at, 1,
+                         !quo_entry_has_replica(&before[i], map.nodes[at].replica));
         }
     }
     for (int at = 0; at < (int)map.node_count; at++) {
@@ -52,14 +53,14 @@ static uint32_t carry_out_plan(bool evenly)
     uint32_t moved = 0;
 
     map.plan.id = ++map.epoch;
-    quo_map_want(&map, evenly);
+    quo_map_compute_targets(&map, evenly);
     for (uint32_t i = 0; i < map.partition_count; i++) {
         before[i] = map.entries[i];
-        quo_map_target(&map, i, &map.entries[i]);
+        quo_map_get_target_entry(&map, i, &map.entries[i]);
         for (uint8_t place = 0; place < map.replicas; place++) {
             const uint64_t replica = map.entries[i].replicas[place];
             assert_false(map.nodes[quo_map_node(&map, replica)].leaving);
-            moved += !quo_entry_has(&before[i], replica);
+            moved += !quo_entry_has_replica(&before[i], replica);
             for (uint8_t other = 0; other < place; other++)
                 assert_true(map.entries[i].replicas[other] != replica);
         }
@@ -263,7 +264,7 @@ TEST(the_smallest_zone_has_all)
     quo_map_place(&map);
     carry_out_plan(true);
     for (uint32_t i = 0; i < map.partition_count; i++)
-        held += quo_entry_has(&map.entries[i], map.nodes[5].replica);
+        held += quo_entry_has_replica(&map.entries[i], map.nodes[5].replica);
     assert_int_equal(held, 1024);
 }
 

@@ -29,7 +29,7 @@ static void everybody_is_ready(struct quo_move_reports *reports, const struct qu
         const struct quo_entry *entry = &map->entries[i];
         if (entry->state == QUO_ENTRY_NORMAL)
             continue;
-        const uint8_t count = quo_entry_members(entry, members);
+        const uint8_t count = quo_entry_list_members(entry, members);
         for (uint8_t m = 0; m < count; m++)
             hear(reports, map, members[m], i, entry->epoch, QUO_MOVING_READY, 0);
     }
@@ -60,7 +60,7 @@ static struct figures move_some(struct quo_map *map, uint32_t steps)
     while (figures.steps < steps) {
         everybody_is_ready(reports, map);
         const double start_s = now_s();
-        const enum quo_move_step step = quo_move_step(map, reports, next);
+        const enum quo_move_step step = quo_move_compute_next_map(map, reports, next);
         const double took_s = now_s() - start_s;
         figures.longest_s = took_s > figures.longest_s ? took_s : figures.longest_s;
         figures.steps++;
@@ -94,7 +94,7 @@ static void add_one(struct quo_map *map)
     plan(map, 0, comes);
     const struct figures figures = move_all(map);
     for (uint32_t i = 0; i < map->partition_count; i++)
-        held += quo_entry_has(&map->entries[i], comes);
+        held += quo_entry_has_replica(&map->entries[i], comes);
     assert_int_equal(held, share);
     print_message("%u partitions, now %u nodes: moved %u, it has %u; %u steps, longest %.1f ms\n",
                   map->partition_count, map->node_count, figures.moved, held, figures.steps,
@@ -142,16 +142,17 @@ TEST(test_an_amended_plan_ends_only_when_the_dead_node_holds_nothing)
     struct quo_move_reports *reports = calloc(1, sizeof *reports);
     plan(map, 1, 6);
     everybody_is_ready(reports, map);
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     quo_map_copy(map, next);
     const uint32_t id = map->plan.id;
     plan(map, 2, 7);
     for (map->plan.id = id; map->plan.id != 0; quo_map_copy(map, next)) {
         everybody_is_ready(reports, map);
-        assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+        assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     }
     for (uint32_t i = 0; i < map->partition_count; i++)
-        assert_false(quo_entry_has(&map->entries[i], 1) || quo_entry_has(&map->entries[i], 2));
+        assert_false(quo_entry_has_replica(&map->entries[i], 1) ||
+                     quo_entry_has_replica(&map->entries[i], 2));
     free(reports);
     free(map);
     free(next);

@@ -38,7 +38,7 @@ static void take_step(uint32_t partition)
 TEST(test_the_first_ones_begin_at_once)
 {
     take_step(0);
-    assert_true(quo_move_is_due(map, next, 0));
+    assert_true(quo_move_is_step_due(map, next, 0));
 }
 
 TEST(test_who_is_ready_waits_for_the_others)
@@ -47,9 +47,9 @@ TEST(test_who_is_ready_waits_for_the_others)
     move(1);
     take_step(0);
     take_step(2);
-    assert_false(quo_move_is_due(map, next, 0));
+    assert_false(quo_move_is_step_due(map, next, 0));
     take_step(1);
-    assert_true(quo_move_is_due(map, next, 0));
+    assert_true(quo_move_is_step_due(map, next, 0));
 }
 
 TEST(test_nobody_waits_for_long)
@@ -57,6 +57,6 @@ TEST(test_nobody_waits_for_long)
     move(0);
     move(1);
     take_step(0);
-    assert_false(quo_move_is_due(map, next, QUO_MOVE_STEP_US - 1));
-    assert_true(quo_move_is_due(map, next, QUO_MOVE_STEP_US));
+    assert_false(quo_move_is_step_due(map, next, QUO_MOVE_STEP_US - 1));
+    assert_true(quo_move_is_step_due(map, next, QUO_MOVE_STEP_US));
 }

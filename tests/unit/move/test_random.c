@@ -61,7 +61,7 @@ static void fill(uint64_t replica, uint32_t partition)
 {
     struct held *held = &w.held[replica][partition];
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_members(&held->entry, members);
+    const uint8_t count = quo_entry_list_members(&held->entry, members);
     if (held->entry.state == QUO_ENTRY_NORMAL || held->stage == QUO_MOVING_READY)
         return;
     if (held->stage < QUO_MOVING_FILLING) {
@@ -69,7 +69,7 @@ static void fill(uint64_t replica, uint32_t partition)
         return;
     }
     for (uint8_t i = 0; i < count; i++)
-        if (quo_entry_votes(&held->entry, members[i]) &&
+        if (quo_entry_is_voter(&held->entry, members[i]) &&
             (!is_up(members[i]) || !has_this(members[i], partition, &held->entry)))
             return;
     held->stage = QUO_MOVING_READY;
@@ -125,9 +125,9 @@ static void listen(struct mover *mover)
 static bool may_end(const struct quo_entry *entry, uint32_t partition)
 {
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_members(entry, members);
+    const uint8_t count = quo_entry_list_members(entry, members);
     for (uint8_t i = 0; i < count; i++) {
-        if (!quo_entry_votes(entry, members[i]))
+        if (!quo_entry_is_voter(entry, members[i]))
             continue;
         if (!has_this(members[i], partition, entry))
             return false;
@@ -147,7 +147,7 @@ static void judge_resize(uint32_t partition, const struct quo_entry *after)
     for (uint8_t i = both; i < after->n_next; i++) {
         assert_false(node_named(w.map, after->next[i])->leaving);
         assert_true(has_this(after->next[i], partition, &w.map->entries[partition]));
-        assert_false(quo_entry_has(&w.map->entries[partition], after->next[i]));
+        assert_false(quo_entry_has_replica(&w.map->entries[partition], after->next[i]));
     }
 }
 
@@ -216,7 +216,8 @@ static enum quo_move_step drive(struct mover *mover)
     if (below(4) > 0)
         quo_map_copy(mover->map, w.map);
     listen(mover);
-    const enum quo_move_step step = quo_move_step(mover->map, mover->reports, mover->next);
+    const enum quo_move_step step =
+        quo_move_compute_next_map(mover->map, mover->reports, mover->next);
     /* In the place of the one that it was made from, or not at all. */
     if (step == QUO_MOVE_PUBLISH && mover->map->epoch == w.map->epoch) {
         judge(mover->next);
@@ -239,7 +240,7 @@ static uint64_t any_that_stays(void)
 static void note_planned(void)
 {
     for (uint32_t i = 0; i < w.map->partition_count; i++)
-        quo_map_target(w.map, i, &w.planned[i]);
+        quo_map_get_target_entry(w.map, i, &w.planned[i]);
 }
 
 static void begin_plan(uint64_t leaves, uint64_t comes)
@@ -330,7 +331,7 @@ static void judge_end(void)
         assert_int_equal(w.map->entries[i].state, QUO_ENTRY_NORMAL);
         assert_int_equal(w.map->entries[i].n, w.map->replicas);
         for (uint8_t place = 0; place < w.map->replicas; place++)
-            assert_true(quo_entry_has(&w.planned[i], w.map->entries[i].replicas[place]));
+            assert_true(quo_entry_has_replica(&w.planned[i], w.map->entries[i].replicas[place]));
     }
     for (uint32_t i = 0; i < w.map->node_count; i++)
         assert_false(w.map->nodes[i].leaving);

@@ -47,7 +47,7 @@ static void all_answer(void)
 /* Publishes what the step says; expects it to be of this state. */
 static const struct quo_entry *publishes(enum quo_entry_state state, uint64_t third)
 {
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     assert_int_equal(next->epoch, map->epoch + 1);
     assert_true(quo_map_has_entries(next));
     quo_map_copy(map, next);
@@ -62,8 +62,8 @@ static void waits(enum quo_move_cause cause, uint64_t replica, uint64_t other)
 {
     struct quo_move_progress progress;
     struct quo_move_wait wait = {0};
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_WAIT);
-    assert_int_equal(quo_move_explain(map, reports, &progress, &wait, 1), 1);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_WAIT);
+    assert_int_equal(quo_move_explain_progress(map, reports, &progress, &wait, 1), 1);
     assert_int_equal(wait.cause, cause);
     assert_int_equal(wait.replica, replica);
     assert_int_equal(wait.other, other);
@@ -76,16 +76,16 @@ static void say(uint64_t replica, enum quo_moving_stage stage, uint16_t missing)
 
 static void ends_without(uint64_t replica)
 {
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     quo_map_copy(map, next);
     assert_true(quo_map_node(map, replica) < 0);
     assert_int_equal(map->plan.id, 0);
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_DONE);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_DONE);
 }
 
 static void resizes(enum quo_entry_state state, uint8_t n, uint8_t n_next)
 {
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     quo_map_copy(map, next);
     assert_int_equal(map->entries[0].state, state);
     assert_int_equal(map->entries[0].n, n);
@@ -110,7 +110,7 @@ TEST(test_more_replicas_come_together)
     waits(QUO_MOVE_FOR_FILLING, E, A);
     say(E, QUO_MOVING_READY, 0);
     resizes(QUO_ENTRY_NORMAL, 5, 0);
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     assert_int_equal(next->replicas, 5);
     assert_int_equal(next->plan.id, 0);
     assert_int_equal(next->plan.replicas, 0);
@@ -136,7 +136,7 @@ TEST(test_a_replica_that_answers_is_replaced)
     struct quo_move_progress progress;
     plan(map, C, D);
     all_answer();
-    assert_int_equal(quo_move_explain(map, reports, &progress, NULL, 0), 0);
+    assert_int_equal(quo_move_explain_progress(map, reports, &progress, NULL, 0), 0);
     const struct quo_entry *entry = publishes(QUO_ENTRY_JOINT, D);
     assert_int_equal(entry->replicas[2], C);
     waits(QUO_MOVE_FOR_ADOPTION, A, 0);
@@ -223,7 +223,7 @@ TEST(test_a_plan_is_taken_back)
         map->plan.id = 0;
         node_named(map, C)->leaving = false;
         publishes(QUO_ENTRY_NORMAL, C);
-        assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_DONE);
+        assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_DONE);
         node_named(map, D)->leaving = true;
     }
 }
@@ -288,6 +288,6 @@ TEST(test_reports_are_checked)
     const struct quo_slice bad[] = {quo_slice(partition, 17), quo_slice(stage, 17),
                                     quo_slice(none, 17), quo_slice(stage, 16)};
     for (size_t i = 0; i < QUO_COUNT(bad); i++)
-        assert_int_equal(quo_move_hear(reports, map, A, 1, bad[i]), QUO_MALFORMED);
-    assert_int_equal(quo_move_hear(reports, map, A, 1, quo_slice(NULL, 0)), QUO_OK);
+        assert_int_equal(quo_move_store_node_reports(reports, map, A, 1, bad[i]), QUO_MALFORMED);
+    assert_int_equal(quo_move_store_node_reports(reports, map, A, 1, quo_slice(NULL, 0)), QUO_OK);
 }

@@ -48,7 +48,7 @@ AROUND_EACH_TEST(begin, end);
 
 static uint64_t measure_memory(void)
 {
-    return quo_machine_measure(scratch.root).memory_bytes;
+    return quo_machine_read_limits(scratch.root).memory_bytes;
 }
 
 TEST(the_least_limit_of_all_enclosing_groups_counts)
@@ -87,7 +87,7 @@ TEST(an_lxc_container_shows_its_limit_only_in_meminfo)
 
 static uint32_t measure_cores(void)
 {
-    return quo_machine_measure(scratch.root).cores;
+    return quo_machine_read_limits(scratch.root).cores;
 }
 
 TEST(a_quota_of_processor_time_limits_the_cores)
@@ -124,7 +124,8 @@ TEST(sizes_follow_the_machine)
     };
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        const struct quo_node_sizes sizes = quo_machine_share(rows[i].machine, &settings);
+        const struct quo_node_sizes sizes =
+            quo_machine_choose_node_sizes(rows[i].machine, &settings);
         assert_int_equal(sizes.record_cache_bytes, rows[i].record_mib * MIB);
         assert_int_equal(sizes.cache_bytes, rows[i].block_mib * MIB);
         assert_int_equal(sizes.reader_threads, rows[i].readers);
@@ -139,7 +140,7 @@ TEST(what_is_set_counts)
     settings.memory_bytes = 2 * GIB;
     settings.record_cache_bytes = 0;
     settings.reader_threads = 64;
-    const struct quo_node_sizes sizes = quo_machine_share(large, &settings);
+    const struct quo_node_sizes sizes = quo_machine_choose_node_sizes(large, &settings);
     assert_int_equal(sizes.record_cache_bytes, 0);
     assert_int_equal(sizes.cache_bytes, 192 * MIB);
     assert_int_equal(sizes.reader_threads, 64);

@@ -52,7 +52,8 @@ TEST(a_replacement_moves_what_the_old_node_had)
     assert_true(next.nodes[1].leaving);
     assert_int_equal(next.nodes[3].seat, 102);
     up[1] = false;
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.moving, 64);
     assert_int_equal(size.gets[3], 64);
     assert_int_equal(size.gives[1], 64);
@@ -78,7 +79,8 @@ TEST(only_who_changes_shares_moves_others)
         spec.count = 0;
         want(QUO_PLAN_REPLACE, "node-2")->node.weight = weight;
         assert_int_equal(start(), QUO_PLAN_FINE);
-        assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+        assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                         QUO_PLAN_FINE);
         for (uint32_t i = 0; i < 8; i++)
             given += i == 1 ? 0 : size.gives[i];
         assert_true(weight == 200 ? given > 0 : given == 0);
@@ -101,9 +103,10 @@ static enum quo_plan_fault come_with(struct quo_plan_disk disk)
 {
     struct quo_plan_disk disks[4] = {{0, 64 * GB}, {0, 64 * GB}, {0, 64 * GB}, disk};
 
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.gets[3], 48);
-    return quo_plan_check_room(&next, &size, disks, why, sizeof why);
+    return quo_plan_check_disk_space(&next, &size, disks, why, sizeof why);
 }
 
 static void remove_node(const char *name, uint64_t wall_ms)
@@ -113,7 +116,7 @@ static void remove_node(const char *name, uint64_t wall_ms)
         if (strcmp(next.nodes[i].name, name) == 0)
             next.nodes[i] = next.nodes[--next.node_count];
     }
-    quo_plan_note_removed(&map, &next, wall_ms);
+    quo_plan_record_removed_nodes(&map, &next, wall_ms);
 }
 
 static void name_zones(const char *const zones[3])
@@ -134,7 +137,7 @@ TEST(who_has_left_is_remembered_with_its_zone)
     name_zones((const char *[]){"a", "b", "c"});
     quo_map_copy(&next, &map);
     next.node_count = 2;
-    quo_plan_note_removed(&map, &next, 1000);
+    quo_plan_record_removed_nodes(&map, &next, 1000);
     assert_string_equal(next.removed[0].name, "node-3");
     assert_string_equal(next.removed[0].zone, "c");
 }
@@ -146,7 +149,8 @@ TEST(a_replacement_comes_to_the_same_zone)
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_string_equal(next.nodes[3].zone, "b");
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.gets[3], 64);
     snprintf(spec.changes[0].node.zone, 2, "d");
     assert_int_equal(start(), QUO_PLAN_FINE);
@@ -176,10 +180,11 @@ TEST(a_cluster_is_told_its_zones)
         want_zone(map.nodes[i].name, (const char *[]){"a", "b", "c"}[i % 3]);
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_string_equal(next.nodes[4].zone, "b");
-    assert_true(quo_map_weigh_zones(&next, false, NULL).without_quorum > 0);
-    assert_int_equal(quo_map_weigh_zones(&next, true, NULL).without_quorum, 0);
-    assert_int_equal(quo_map_weigh_zones(&next, true, NULL).losing_writes, 0);
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_true(quo_map_find_worst_zone_loss(&next, false, NULL).without_quorum > 0);
+    assert_int_equal(quo_map_find_worst_zone_loss(&next, true, NULL).without_quorum, 0);
+    assert_int_equal(quo_map_find_worst_zone_loss(&next, true, NULL).losing_writes, 0);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.holds[0] + size.holds[3], 64);
     /* The same once more joins the plan. */
     memcpy(&map, &next, sizeof map);
@@ -199,7 +204,8 @@ TEST(more_replicas_cost_nothing)
     assert_int_equal(next.replicas, 3);
     assert_int_equal(next.plan.replicas, 5);
     up[4] = false;
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.moving, 64);
     assert_int_equal(size.fewest, 2);
     for (uint32_t i = 0; i < 6; i++) {
@@ -251,7 +257,8 @@ TEST(no_namespace_loses_replicas)
     map.namespace_count--;
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(next.replicas, 3);
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.moving, 64);
     assert_int_equal(size.fewest, 3);
     spec.replicas = 0;
@@ -263,10 +270,10 @@ TEST(no_namespace_loses_replicas)
     assert_int_equal(start(), QUO_PLAN_FINE);
     /* Stopped at once it leaves all as it was; later what every partition has. */
     quo_map_copy(&map, &next);
-    assert_true(quo_plan_stop(&map, map.plan.id, &next));
+    assert_true(quo_plan_cancel(&map, map.plan.id, &next));
     assert_int_equal(next.replicas, 5);
     map.entries[7].n = 3;
-    assert_true(quo_plan_stop(&map, map.plan.id, &next));
+    assert_true(quo_plan_cancel(&map, map.plan.id, &next));
     assert_int_equal(next.replicas, 3);
 }
 
@@ -353,7 +360,8 @@ TEST(an_amendment_keeps_what_the_plan_was_to_do)
     assert_int_equal(amend("node-2"), QUO_PLAN_FINE);
     assert_int_equal(next.plan.id, map.plan.id);
     assert_int_equal(next.epoch, map.epoch + 1);
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.holds[1], 0);
     assert_in_range(size.holds[3], 46, 50);
     assert_in_range(size.holds[4], 46, 50);
@@ -368,7 +376,8 @@ TEST(an_amended_replacement_moves_nothing_else)
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(amend("node-4"), QUO_PLAN_FINE);
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.holds[8], 0);
     assert_int_equal(size.gets[9], size.gives[1]);
     assert_int_equal(size.moving, size.gives[1]);
@@ -414,7 +423,7 @@ TEST(a_node_that_has_all_is_not_added_once_more)
     assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_FINE);
     for (uint32_t i = 0; i < next.partition_count; i++) {
         struct quo_entry target;
-        quo_map_target(&next, i, &target);
+        quo_map_get_target_entry(&next, i, &target);
         next.entries[i] = target;
     }
     assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_BUSY);
@@ -436,7 +445,8 @@ TEST(a_node_gets_no_more_than_its_disk_has_room_for)
     assert_int_equal(come_with((struct quo_plan_disk){UINT64_MAX, 0}), QUO_PLAN_FINE);
     for (int i = 0; i < 3; i++) /* earlier releases say nothing */
         disks[i].held = UINT64_MAX;
-    assert_int_equal(quo_plan_check_room(&next, &size, disks, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_check_disk_space(&next, &size, disks, why, sizeof why),
+                     QUO_PLAN_FINE);
 }
 
 TEST(a_node_that_was_removed_is_told_from_one_that_never_was)
@@ -477,21 +487,21 @@ TEST(a_plan_takes_as_long_as_its_busiest_node)
     struct quo_sample sample = {.count = 2, .bytes = 2 * QUO_MEND_RATE / 8};
 
     memset(&size, 0, sizeof size);
-    quo_sample_estimate(&sample, 3, &size);
+    quo_sample_estimate_plan_size(&sample, 3, &size);
     const uint64_t least = size.seconds;
     size.gets[0] = size.copies[0] = 16;
     size.gets[2] = size.copies[2] = 80;
-    quo_sample_estimate(&sample, 3, &size);
+    quo_sample_estimate_plan_size(&sample, 3, &size);
     assert_int_equal(size.bytes, 96 * (QUO_MEND_RATE / 8));
     assert_int_equal(size.seconds, least + 10);
     size.each = QUO_MEND_RATE / 4; /* nodes have more than the sample shows */
-    quo_sample_estimate(&sample, 3, &size);
+    quo_sample_estimate_plan_size(&sample, 3, &size);
     assert_int_equal(size.seconds, least + 20);
     size.each = 0;
     /* However small they are, it takes only so many in a second. */
     sample.bytes = 2;
     size.gets[2] = size.copies[2] = 5 * QUO_MOVES_NODE_MAX;
-    quo_sample_estimate(&sample, 3, &size);
+    quo_sample_estimate_plan_size(&sample, 3, &size);
     assert_int_equal(size.seconds, least + 5);
 }
 
@@ -522,10 +532,12 @@ TEST(without_a_quorum_the_missing_are_named)
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
     up[1] = up[2] = false;
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_NO_QUORUM);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_NO_QUORUM);
     assert_non_null(strstr(why, "node-2 node-3."));
     next.plan.accept_loss = true;
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
 }
 
 TEST(stopped_at_once_it_leaves_the_nodes_as_they_were)
@@ -534,8 +546,8 @@ TEST(stopped_at_once_it_leaves_the_nodes_as_they_were)
 
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_false(quo_plan_stop(&next, 9, &stopped));
-    assert_true(quo_plan_stop(&next, 4, &stopped));
+    assert_false(quo_plan_cancel(&next, 9, &stopped));
+    assert_true(quo_plan_cancel(&next, 4, &stopped));
     assert_int_equal(stopped.plan.id, 0);
     assert_int_equal(stopped.cancelled, 4);
     assert_int_equal(stopped.epoch, 5);
@@ -548,12 +560,13 @@ TEST(a_cancelled_replacement_can_begin_again_with_the_same_node)
 {
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_true(quo_plan_stop(&next, 4, &map));
+    assert_true(quo_plan_cancel(&next, 4, &map));
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(next.node_count, 4);
     assert_true(next.nodes[1].leaving);
     assert_false(next.nodes[3].leaving);
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
     assert_int_equal(size.gets[3], 64);
 
     snprintf(spec.changes[0].node.name, QUO_NAME_MAX, "node-5");

@@ -182,7 +182,7 @@ TEST_WITH(errors_are_read_in_the_form_of_each_release, NULL, NULL)
     char why[100];
 
     for (size_t i = 0; i < QUO_COUNT(said_by); i++) {
-        quo_etcd_read_error(said_by[i][0], why, sizeof why);
+        quo_etcd_parse_error_response(said_by[i][0], why, sizeof why);
         assert_string_equal(why, said_by[i][1]);
     }
 }
@@ -226,10 +226,10 @@ TEST_WITH(answers_of_others_are_none, NULL, NULL)
     struct quo_etcd_value value;
 
     for (size_t i = 0; i < QUO_COUNT(wrong); i++) {
-        assert_false(quo_etcd_read_get(wrong[i], &value));
-        assert_false(quo_etcd_read_cas(wrong[i], &value));
-        assert_false(quo_etcd_read_login(wrong[i], token));
+        assert_false(quo_etcd_parse_get_response(wrong[i], &value));
+        assert_false(quo_etcd_parse_cas_response(wrong[i], &value));
+        assert_false(quo_etcd_parse_login_response(wrong[i], token));
     }
-    assert_false(quo_etcd_read_cas("{\"header\":{},\"succeeded\":true}", &value));
-    assert_false(quo_etcd_read_login("{\"token\":\"a\\r\\nb: c\"}", token));
+    assert_false(quo_etcd_parse_cas_response("{\"header\":{},\"succeeded\":true}", &value));
+    assert_false(quo_etcd_parse_login_response("{\"token\":\"a\\r\\nb: c\"}", token));
 }

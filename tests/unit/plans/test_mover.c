@@ -35,7 +35,7 @@ static int setup(void **state)
     fake_state_init(&left);
     assert_int_equal(quo_map_snapshot_parse(quo_slice_of(text), &snapshot, why, sizeof why),
                      QUO_OK);
-    map = quo_map_snapshot_copy(snapshot);
+    map = quo_map_snapshot_copy_map(snapshot);
     updates = (struct quo_updates){.env = &w.services[0].env,
                                    .service = w.services[0].service,
                                    .state = &fake.state,
@@ -127,7 +127,7 @@ TEST(it_stays_unknown_when_the_next_attempt_is_refused)
 TEST(a_service_needs_no_namespace)
 {
     map->namespace_count = 0;
-    assert_false(quo_updates_keep_map(&updates));
+    assert_false(quo_updates_is_map_in_state(&updates));
     fake.state.service = "etcd";
     change();
     assert_int_equal(done.result, QUO_UPDATE_DONE);
@@ -144,13 +144,13 @@ static bool accept_loss(void *context, const struct quo_map *newest, struct quo_
 TEST(who_accepts_a_loss_does_without_the_state)
 {
     fake.is_away = true;
-    quo_update_begin_alone(&updates, accept_loss, on_done, NULL);
+    quo_update_begin_without_quorum(&updates, accept_loss, on_done, NULL);
     world_pass(&w, 1500);
     assert_int_equal(done.result, QUO_UPDATE_DONE);
     assert_in_range(done.epoch, 10000, 20000);
     /* Another operator at the same moment finds the plan. */
     const uint32_t epoch = done.epoch;
-    quo_update_begin_alone(&updates, accept_loss, on_done, NULL);
+    quo_update_begin_without_quorum(&updates, accept_loss, on_done, NULL);
     world_pass(&w, 1500);
     assert_int_equal(done.result, QUO_UPDATE_NOTHING);
     assert_int_equal(done.epoch, epoch);

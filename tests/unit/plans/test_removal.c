@@ -32,7 +32,7 @@ static bool may_add(const char *unreached)
 
     for (size_t i = 0; i < QUO_COUNT(informed); i++)
         informed[i] = strchr(unreached, '1' + (int)i) == NULL;
-    return quo_removal_check_add(&map, informed, why, sizeof why) == QUO_PLAN_FINE;
+    return quo_removal_check_new_namespace(&map, informed, why, sizeof why) == QUO_PLAN_FINE;
 }
 
 TEST(nodes_that_form_no_quorum_hold_nothing_up)

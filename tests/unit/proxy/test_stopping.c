@@ -37,21 +37,21 @@ AROUND_EACH_TEST(prepare, NULL);
 
 TEST(test_a_standstill_takes_no_time_from_requests)
 {
-    assert_true(quo_stopping_await(*state, TIME_MS, after_a_standstill));
+    assert_true(quo_stopping_poll_until(*state, TIME_MS, after_a_standstill));
 }
 
 TEST(test_it_ends_when_the_time_has_passed)
 {
-    assert_false(quo_stopping_await(*state, TIME_MS, never));
+    assert_false(quo_stopping_poll_until(*state, TIME_MS, never));
     assert_int_equal(asked, CHECKS + 1);
 }
 
 TEST(test_only_a_further_signal_to_end_ends_it_at_once)
 {
     raise(SIGHUP);
-    assert_false(quo_stopping_await(*state, TIME_MS, never));
+    assert_false(quo_stopping_poll_until(*state, TIME_MS, never));
     assert_int_equal(asked, CHECKS + 1);
     raise(SIGTERM);
-    assert_false(quo_stopping_await(*state, TIME_MS, never));
+    assert_false(quo_stopping_poll_until(*state, TIME_MS, never));
     assert_int_equal(asked, CHECKS + 2);
 }

@@ -124,15 +124,15 @@ TEST(test_only_the_same_move_goes_on_when_its_leaver_is_gone)
     struct quo_entry gone = before, others[] = {before, before, before, before, before};
 
     gone.state = QUO_ENTRY_GONE;
-    assert_false(quo_replica_arrives(&before, &gone, D));
-    assert_true(quo_replica_arrives(&before, &before, D));
-    assert_false(quo_replica_arrives(&before, &before, A));
-    assert_false(quo_replica_arrives(&before, &before, 55));
+    assert_false(quo_replica_must_start_empty(&before, &gone, D));
+    assert_true(quo_replica_must_start_empty(&before, &before, D));
+    assert_false(quo_replica_must_start_empty(&before, &before, A));
+    assert_false(quo_replica_must_start_empty(&before, &before, 55));
     others[0].state = QUO_ENTRY_GONE;
     others[1].n++;
     others[2].n_next++;
     others[3].replicas[2]++;
     others[4].next[0]++;
     for (size_t i = 0; i < QUO_COUNT(others); i++)
-        assert_true(quo_replica_arrives(&others[i], &gone, D));
+        assert_true(quo_replica_must_start_empty(&others[i], &gone, D));
 }

@@ -32,8 +32,9 @@ TEST(what_is_newer_than_the_loss_is_known)
 
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         const struct quo_replica_view view = {.version = at(cases[i].held)};
-        assert_int_equal(quo_replica_knows(&view, cases[i].op, at(cases[i].request), at(BELOW)),
-                         cases[i].knows);
+        assert_int_equal(
+            quo_replica_may_answer_in_hole(&view, cases[i].op, at(cases[i].request), at(BELOW)),
+            cases[i].knows);
     }
 }
 
@@ -44,14 +45,14 @@ TEST(a_quorum_of_the_others_meets_every_write)
         for (uint8_t ws = (uint8_t)(n / 2 + 1); ws <= n; ws++) {
             const struct quo_namespace lww = namespace_of(QUO_KIND_LWW, n, ws);
             const struct quo_namespace cas = namespace_of(QUO_KIND_CAS, n, ws);
-            uint8_t asked = quo_heal_quorum(&lww);
+            uint8_t asked = quo_heal_quorum_size(&lww);
             assert_true(asked <= n - 1);
             assert_true(asked + (ws - 1) > n - 1);
-            assert_int_equal(quo_heal_quorum(&cas), n - 1);
+            assert_int_equal(quo_heal_quorum_size(&cas), n - 1);
         }
     }
     const struct quo_namespace alone = namespace_of(QUO_KIND_LWW, 1, 1);
-    assert_int_equal(quo_heal_quorum(&alone), UINT8_MAX);
+    assert_int_equal(quo_heal_quorum_size(&alone), UINT8_MAX);
 }
 
 TEST(the_newest_is_taken_where_that_is_safe)
@@ -82,7 +83,7 @@ TEST(the_newest_is_taken_where_that_is_safe)
             .holders = cases[i].holders,
             .sealed = at(cases[i].sealed),
         };
-        assert_int_equal(quo_heal_judge(&ns, &votes), cases[i].what);
+        assert_int_equal(quo_heal_choose_action(&ns, &votes), cases[i].what);
     }
 }
 

@@ -178,7 +178,7 @@ static void expect_stranger(const char *variable, const char *value, const char 
 {
     setenv(variable, value, 1);
     strangers[0] = '\0';
-    quo_config_strangers(keys, QUO_COUNT(keys), note_stranger);
+    quo_config_find_unknown_env_vars(keys, QUO_COUNT(keys), note_stranger);
     assert_string_equal(strangers, expected);
     unsetenv(variable);
 }

@@ -49,7 +49,7 @@ static bool is_warned_of(const char *path, mode_t mode)
 
     assert_int_equal(chmod(path, mode), 0);
     dup2(log, STDERR_FILENO);
-    quo_warn_of_readable(path, "this key");
+    quo_warn_if_world_readable(path, "this key");
     dup2(before, STDERR_FILENO);
     assert_int_equal(fstat(log, &info), 0);
     close(log);
@@ -67,6 +67,6 @@ TEST(files_that_everybody_can_read_are_warned_of)
     assert_false(is_warned_of(path, 0600));
     assert_false(is_warned_of(path, 0640));
     unlink(path);
-    quo_warn_of_readable(path, "nothing");
-    quo_warn_of_readable("", "nothing");
+    quo_warn_if_world_readable(path, "nothing");
+    quo_warn_if_world_readable("", "nothing");
 }

@@ -444,7 +444,7 @@ static inline void client_put(struct cluster *c, uint32_t node, uint16_t partiti
         .partition = partition,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&c->map->entries[partition])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&c->map->entries[partition])),
         .flags = QUO_STORE_SYNC,
         .key = quo_slice_of(key),
         .record = quo_slice(bytes, len),
@@ -471,7 +471,7 @@ static inline void client_acc(struct cluster *c, uint32_t node, uint16_t partiti
         .partition = partition,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&c->map->entries[partition])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&c->map->entries[partition])),
         .key = quo_slice_of(key),
         .record = quo_slice(bytes, quo_record_size(&record)),
     };
@@ -488,7 +488,7 @@ static inline void client_prep(struct cluster *c, uint32_t node, uint16_t partit
         .partition = partition,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&c->map->entries[partition])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&c->map->entries[partition])),
         .ballot = version_of(n),
         .key = quo_slice_of(key),
     };

@@ -353,7 +353,7 @@ static inline uint64_t send_store(struct harness *h, struct quo_msg_store *messa
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(&h->entry, entry);
-    message->entry = quo_slice(entry, quo_entry_size(&h->entry));
+    message->entry = quo_slice(entry, quo_entry_encoded_size(&h->entry));
     message->partition = h->partition;
     size_t len = quo_msg_store_size(message);
     uint8_t *body = malloc(len);
@@ -405,7 +405,7 @@ static inline uint64_t prep_of(struct harness *h, uint32_t ns, const char *key, 
         .partition = h->partition,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&h->entry)),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&h->entry)),
         .ballot = version_of(n),
         .value_max = value_max,
         .key = quo_slice_of(key),
@@ -424,7 +424,7 @@ static inline uint64_t send_acc(struct harness *h, struct quo_msg_acc *message)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(&h->entry, entry);
-    message->entry = quo_slice(entry, quo_entry_size(&h->entry));
+    message->entry = quo_slice(entry, quo_entry_encoded_size(&h->entry));
     message->partition = h->partition;
     size_t len = quo_msg_acc_size(message);
     uint8_t *body = malloc(len);
@@ -467,7 +467,7 @@ static inline uint64_t query_of(struct harness *h, uint32_t ns, const char *key,
         .partition = h->partition,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&h->entry)),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&h->entry)),
         .value_max = value_max,
         .key = quo_slice_of(key),
     };

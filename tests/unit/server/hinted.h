@@ -131,7 +131,7 @@ static inline uint64_t hinted_send(struct hinted *s, uint64_t target, uint32_t n
         .partition = s->h.partition,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&s->h.entry)),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&s->h.entry)),
         .key = quo_slice_of(key),
         .record = quo_slice(bytes, len),
     };

@@ -122,7 +122,7 @@ TEST(test_pages_bring_it_all)
                 .partition = MOVED,
                 .ns = of[i % 3].ns,
                 .kind = (uint8_t)of[i % 3].kind,
-                .entry = quo_slice(entry, quo_entry_size(&at->map->entries[MOVED])),
+                .entry = quo_slice(entry, quo_entry_encoded_size(&at->map->entries[MOVED])),
                 .flags = QUO_STORE_SYNC,
                 .key = quo_slice_of(key),
                 .record = quo_slice(bytes, quo_record_size(&record)),

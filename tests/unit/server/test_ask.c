@@ -23,17 +23,17 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
         asker->status = (enum quo_status)answer->reply->status;
     }
     if (asker->next != NULL)
-        quo_ask_begin(server, &asker->next->question, QUO_MESH_HEAL, on_answer, WAIT_US);
+        quo_ask_begin_question(server, &asker->next->question, QUO_MESH_HEAL, on_answer, WAIT_US);
 }
 
 static uint64_t ask_once(struct harness *h, struct asker *asker)
 {
-    return quo_ask_begin(h->server, &asker->question, QUO_MESH_HEAL, on_answer, WAIT_US);
+    return quo_ask_begin_question(h->server, &asker->question, QUO_MESH_HEAL, on_answer, WAIT_US);
 }
 
 static void answer_with(struct harness *h, uint64_t id, enum quo_status status)
 {
-    quo_ask_on_reply(h->server, id, &(struct quo_msg_reply){.status = (uint8_t)status});
+    quo_ask_on_local_reply(h->server, id, &(struct quo_msg_reply){.status = (uint8_t)status});
 }
 
 static void expect_counts(const struct asker *asker, uint32_t answers, uint32_t expiries)
@@ -99,8 +99,8 @@ SERVER_TEST(test_nobody_hears_of_a_question_that_was_ended)
     struct harness *h = *state;
     struct asker asker = {.answers = 0};
     const uint64_t id = ask_once(h, &asker);
-    quo_ask_end(h->server, &asker.question);
-    quo_ask_end(h->server, &asker.question);
+    quo_ask_end_question(h->server, &asker.question);
+    quo_ask_end_question(h->server, &asker.question);
     answer_with(h, id, QUO_OK);
     const uint64_t before = ask_once(h, &asker), after = ask_once(h, &asker);
     answer_with(h, before, QUO_OK);
@@ -120,7 +120,7 @@ SERVER_TEST(test_writes_share_a_question)
         if (i == 0)
             answer_with(h, id, QUO_SUPERSEDED);
     }
-    quo_ask_count_down(h->server, &asker.question);
+    quo_ask_expect_one_answer_fewer(h->server, &asker.question);
     assert_int_equal(asker.question.waits, 2);
     for (int i = 0; i < 4; i++)
         answer_with(h, id, QUO_OK);

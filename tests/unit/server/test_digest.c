@@ -31,7 +31,7 @@ static void send_digest(uint32_t node, uint16_t partition, const struct quo_entr
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(entry, bytes);
     struct quo_msg_digest message = {.partition = partition,
-                                     .entry = quo_slice(bytes, quo_entry_size(entry)),
+                                     .entry = quo_slice(bytes, quo_entry_encoded_size(entry)),
                                      .replicas = replicas};
     struct packet *packet = packet_new(&c, quo_msg_digest_size(&message));
     quo_msg_digest_encode(&message, packet->body);

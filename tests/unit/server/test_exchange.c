@@ -115,27 +115,28 @@ TEST(test_who_was_away_is_behind_until_it_is_equal)
     char key[24];
     start_older(&c, 1);
     for (uint32_t node = 0; node < NODES; node++)
-        assert_int_equal(quo_server_behind(c.nodes[node].server), PARTITIONS);
+        assert_int_equal(quo_server_count_partitions_behind(c.nodes[node].server), PARTITIONS);
     links_set(&c, true);
     cluster_run(&c, SECOND_US);
     for (uint32_t node = 0; node < NODES; node++)
-        assert_int_equal(quo_server_behind(c.nodes[node].server), 0);
+        assert_int_equal(quo_server_count_partitions_behind(c.nodes[node].server), 0);
     link_set(&c, 0, 2, false);
     link_set(&c, 2, 0, false);
-    assert_int_equal(quo_server_behind(c.nodes[2].server), 0); /* one of the others is enough */
+    assert_int_equal(quo_server_count_partitions_behind(c.nodes[2].server),
+                     0); /* one of the others is enough */
     link_set(&c, 1, 2, false);
     link_set(&c, 2, 1, false);
-    assert_int_equal(quo_server_behind(c.nodes[2].server), PARTITIONS);
+    assert_int_equal(quo_server_count_partitions_behind(c.nodes[2].server), PARTITIONS);
     for (uint32_t node = 0; node < 2; node++)
         client_put(&c, node, 3, NS_LWW, name_of(key, 1), 1000, quo_slice_of("missed"));
     cluster_run(&c, SECOND_US);
     links_set(&c, true);
-    assert_int_equal(quo_server_behind(c.nodes[2].server), PARTITIONS);
-    for (int i = 0; i < 100 && quo_server_behind(c.nodes[2].server) > 0; i++) {
-        assert_int_equal(quo_server_behind(c.nodes[0].server), 0);
+    assert_int_equal(quo_server_count_partitions_behind(c.nodes[2].server), PARTITIONS);
+    for (int i = 0; i < 100 && quo_server_count_partitions_behind(c.nodes[2].server) > 0; i++) {
+        assert_int_equal(quo_server_count_partitions_behind(c.nodes[0].server), 0);
         cluster_run(&c, SECOND_US / 10);
     }
-    assert_int_equal(quo_server_behind(c.nodes[2].server), 0);
+    assert_int_equal(quo_server_count_partitions_behind(c.nodes[2].server), 0);
     assert_true(all_equal(&c));
     cluster_stop(&c);
 }

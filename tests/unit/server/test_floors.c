@@ -23,7 +23,7 @@ static uint64_t send_floor(struct harness *h, struct quo_msg_floor message)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX], body[256];
     quo_entry_encode(&h->entry, entry);
-    message.entry = quo_slice(entry, quo_entry_size(&h->entry));
+    message.entry = quo_slice(entry, quo_entry_encoded_size(&h->entry));
     message.partition = h->partition;
     quo_msg_floor_encode(&message, body);
     send_frame(h, QUO_MESSAGE_FLOOR, body, quo_msg_floor_size(&message));
@@ -94,7 +94,7 @@ static void bury(struct harness *h, uint32_t ns, const char *key, uint64_t n)
 
 static struct quo_version sealed_of(const struct harness *h)
 {
-    return quo_server_sealed(h->server, h->partition);
+    return quo_server_sealed_floor(h->server, h->partition);
 }
 
 TEST(test_the_gate_is_answered_when_it_is_on_disk)
@@ -160,7 +160,7 @@ TEST(test_what_is_sealed_stops_copies_too)
         expect_version(&h, id, QUO_OK, 0, true);
         restart(&h, life == 0);
     }
-    assert_int_equal(quo_server_tombstones(h.server), 0);
+    assert_int_equal(quo_server_count_tombstones(h.server), 0);
     harness_stop(&h);
 }
 
@@ -225,7 +225,7 @@ static void fill_in(struct harness *h)
     expect(h, put_flags(h, NS_CRDT, "short", 4, expires, 0, 1), QUO_OK);
     expect(h, put_flags(h, NS_CRDT, "long", 5, expires, 0, 1000), QUO_OK);
     expect(h, put_flags(h, NS_CRDT, "stays", 6, QUO_RECORD_BLIND, 0, 0), QUO_OK);
-    assert_int_equal(quo_server_tombstones(h->server), 6);
+    assert_int_equal(quo_server_count_tombstones(h->server), 6);
 }
 
 static uint64_t held(struct harness *h, uint32_t ns, const char *key)
@@ -243,7 +243,7 @@ static void check_dropped(struct harness *h)
     assert_int_equal(held(h, NS_CRDT, "long"), HLC(5));
     assert_int_equal(held(h, NS_CRDT, "stays"), HLC(6));
     assert_int_equal(held(h, NS_LWW, "new"), HLC_ABOVE(1));
-    assert_int_equal(quo_server_tombstones(h->server), 2);
+    assert_int_equal(quo_server_count_tombstones(h->server), 2);
     assert_int_equal(ready_count(h), PARTITIONS);
 }
 
@@ -255,7 +255,7 @@ TEST(test_what_is_cleared_is_dropped)
     take_floor(&h, QUO_FLOOR_GATE, FLOOR);
     take_floor(&h, QUO_FLOOR_SEAL, FLOOR);
     rest(&h);
-    assert_int_equal(quo_server_tombstones(h.server), 6);
+    assert_int_equal(quo_server_count_tombstones(h.server), 6);
     take_floor(&h, QUO_FLOOR_DROP, FLOOR);
     check_dropped(&h);
     assert_int_equal(STAT(&h, collected), 4);
@@ -287,7 +287,7 @@ TEST(test_dropping_goes_on_after_a_stop)
             quo_server_free(h.server);
             harness_open(&h);
             rest(&h);
-            assert_int_equal(quo_server_tombstones(h.server), 3);
+            assert_int_equal(quo_server_count_tombstones(h.server), 3);
             harness_stop(&h);
             continue;
         }

@@ -76,17 +76,17 @@ TEST(test_trees_have_what_was_there_before)
     follow(&h);
     assert_int_equal(status_of(&h, put_new(&h, "key", 1)), QUO_OK);
     assert_int_equal(ready_count(&h), PARTITIONS);
-    const uint64_t root = quo_trees_root(h.server, h.partition, 1);
+    const uint64_t root = quo_trees_root_hash(h.server, h.partition, 1);
     quo_server_free(h.server);
     h.map->namespace_count--;
     harness_open(&h);
     rest(&h);
-    assert_int_equal(quo_trees_root(h.server, h.partition, 1), 0);
+    assert_int_equal(quo_trees_root_hash(h.server, h.partition, 1), 0);
     h.map->namespace_count++;
     follow(&h);
     rest(&h);
     assert_int_equal(ready_count(&h), PARTITIONS);
-    assert_int_equal(quo_trees_root(h.server, h.partition, 1), root);
+    assert_int_equal(quo_trees_root_hash(h.server, h.partition, 1), root);
     harness_stop(&h);
 }
 

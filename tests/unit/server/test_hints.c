@@ -309,7 +309,7 @@ TEST(they_are_delivered_under_the_entry_of_now)
     struct quo_entry newer = entry_of(4, SELF, SECOND, STRANGER);
     quo_entry_encode(&newer, bytes);
     struct quo_msg_reply reply = {.status = QUO_WRONG_EPOCH,
-                                  .entry = quo_slice(bytes, quo_entry_size(&newer))};
+                                  .entry = quo_slice(bytes, quo_entry_encoded_size(&newer))};
     hinted_answer_with(&s, PEER_SECOND, id, &reply);
     assert_int_equal(hinted_stored(&s), 1);
     hinted_pass(&s, QUO_HINT_PAUSE_MS * 1000);

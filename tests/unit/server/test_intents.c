@@ -117,7 +117,7 @@ static void restart_node(struct harness *h)
 
 static bool has_any(const struct harness *h)
 {
-    return quo_intents_any_before(h->server, UINT64_MAX);
+    return quo_intents_has_any_before(h->server, UINT64_MAX);
 }
 
 static void fail_next_commit(struct harness *h)
@@ -220,10 +220,10 @@ ASKING_TEST(count_from_their_commit_and_only_where_the_node_votes)
     struct harness *h = *state;
 
     hears(h, hold_key(h, "k", 5, true), QUO_OK);
-    assert_false(quo_intents_any_before(h->server, h->mono_us - 1));
-    assert_true(quo_intents_any_before(h->server, h->mono_us));
+    assert_false(quo_intents_has_any_before(h->server, h->mono_us - 1));
+    assert_true(quo_intents_has_any_before(h->server, h->mono_us));
     restart_node(h);
-    assert_true(quo_intents_any_before(h->server, 0));
+    assert_true(quo_intents_has_any_before(h->server, 0));
     h->entry = entry_of(h->entry.epoch + 2, 101, 102, 103);
     hears(h, hold_key(h, "other", 5, false), QUO_NOT_REPLICA);
     assert_false(has_any(h));
@@ -243,7 +243,7 @@ ASKING_TEST(are_remembered_up_to_a_limit)
     }
     settle(h);
     assert_int_equal(h->server->background->intents.table.count, QUO_NODE_INTENTS_MAX);
-    assert_true(quo_intents_any_before(h->server, 0));
+    assert_true(quo_intents_has_any_before(h->server, 0));
 }
 
 ASKING_TEST(whose_list_is_damaged_keep_the_node_from_starting)

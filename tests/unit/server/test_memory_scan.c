@@ -13,7 +13,7 @@ static uint64_t scan(uint64_t countdown)
         .partition = h.partition,
         .ns = NS_LWW,
         .kind = QUO_KIND_LWW,
-        .entry = quo_slice(entry, quo_entry_size(&h.entry)),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&h.entry)),
         .value_max = 1000,
         .count_max = 100,
     };

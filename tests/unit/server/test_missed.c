@@ -141,7 +141,7 @@ TEST(an_emptied_store_is_filled_in_pages)
     c.options.mark = &mark;
     c.frames = 0;
     assert_true(rejoin_node(1) < SECOND_US);
-    assert_false(quo_server_votes(c.nodes[1].server, 0));
+    assert_false(quo_server_is_voting_in(c.nodes[1].server, 0));
     assert_int_equal(records_read[0] + records_read[2], STORED);
     assert_true(c.frames < STORED / 50);
     cluster_stop(&c);
@@ -160,7 +160,7 @@ TEST(a_replica_that_may_have_forgotten_something_sends_no_pages)
     node_open(&c.nodes[2]);
     link_set(&c, 2, 1, true);
     cluster_run(&c, SECOND_US / 10);
-    assert_false(quo_missed_is_due(c.nodes[2].server, PARTITIONS - 1));
+    assert_false(quo_missed_is_fetch_pending(c.nodes[2].server, PARTITIONS - 1));
     assert_int_equal(contents_of(&c.nodes[2]).records, 10);
     cluster_stop(&c);
 }

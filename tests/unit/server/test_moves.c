@@ -47,7 +47,7 @@ TEST(test_the_map_is_told_when_all_of_it_is_on_disk)
     moves_follow(&c, 0);
     uint8_t items[QUO_MOVING_BYTES_MAX];
     struct quo_msg_moving report;
-    quo_server_moving(c.nodes[0].server, 0, items, &report);
+    quo_server_build_moves_report(c.nodes[0].server, 0, items, &report);
     assert_int_equal(report.epoch, 1);
     send_moves(&c, 0, 4);
     assert_int_equal(c.moving.epoch, 2);

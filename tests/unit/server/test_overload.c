@@ -14,7 +14,7 @@ static int start(void **state)
 {
     (void)state;
     harness_prepare(&h);
-    limits = quo_overload_limits_for(4);
+    limits = quo_overload_limits_for_threads(4);
     h.limits = &limits;
     h.other_type = QUO_MESSAGE_CONGESTED;
     harness_open(&h);
@@ -178,7 +178,7 @@ static void congest_node(void)
 
 static void relieve_node(void)
 {
-    limits = quo_overload_limits_for(4);
+    limits = quo_overload_limits_for_threads(4);
 }
 
 TEST(namespaces_get_turns_by_their_weights)

@@ -46,7 +46,7 @@ static uint8_t status_of_query(struct harness *h, uint64_t snapshot, uint32_t ns
     uint8_t entry[QUO_ENTRY_SIZE_MAX], body[256];
     const struct quo_msg_query query = {.ns = ns,
                                         .kind = kind_of(ns) | mark,
-                                        .entry = quo_entry_bytes(&h->entry, entry),
+                                        .entry = quo_entry_encode_to_slice(&h->entry, entry),
                                         .key = quo_slice_of("k")};
 
     quo_msg_query_encode(&query, body);

@@ -39,7 +39,7 @@ static size_t make_body(uint8_t type, uint8_t *out)
     uint8_t entry_bytes[QUO_ENTRY_SIZE_MAX], record_bytes[QUO_RECORD_OVERHEAD_MAX];
     struct quo_entry entry = entry_of(1, SELF, SECOND, THIRD);
     quo_entry_encode(&entry, entry_bytes);
-    struct quo_slice encoded = quo_slice(entry_bytes, quo_entry_size(&entry));
+    struct quo_slice encoded = quo_slice(entry_bytes, quo_entry_encoded_size(&entry));
     if (type == QUO_MESSAGE_PREP)
         return make_prep(encoded, out);
     if (type == QUO_MESSAGE_ACC)

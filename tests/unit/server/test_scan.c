@@ -39,7 +39,7 @@ static uint64_t send(struct quo_msg_scan message)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(&h.entry, entry);
-    message.entry = quo_slice(entry, quo_entry_size(&h.entry));
+    message.entry = quo_slice(entry, quo_entry_encoded_size(&h.entry));
     size_t len = quo_msg_scan_size(&message);
     uint8_t *body = malloc(len);
     quo_msg_scan_encode(&message, body);
@@ -412,7 +412,7 @@ static uint64_t send_crowd(void)
     static struct quo_overload_limits limits;
     uint64_t id = 0;
 
-    limits = quo_overload_limits_for(4);
+    limits = quo_overload_limits_for_threads(4);
     quo_overload_init(h.server, &(struct quo_server_options){.limits = &limits});
     put_some(NS_LWW, "a");
     for (uint32_t i = 0; i < CROWD; i++)

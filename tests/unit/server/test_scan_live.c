@@ -48,7 +48,7 @@ static void ask(const char *prefix, const char *after, uint16_t count_max, uint6
         .partition = h.partition,
         .ns = NS_LWW,
         .kind = QUO_KIND_LWW,
-        .entry = quo_slice(entry, quo_entry_size(&h.entry)),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&h.entry)),
         .now_ms = now_ms,
         .count_max = count_max,
         .prefix = quo_slice_of(prefix),

@@ -172,10 +172,10 @@ TEST(notes_do_not_count)
         .value_len = 100};
 
     quo_put_u32(key + 2, quo_collection_ns(NS_CAS, QUO_COLLECTION_NOTES));
-    quo_usage_add(h->server, &entry, 1);
+    quo_usage_adjust_for_record(h->server, &entry, 1);
     assert_int_equal(ask_bytes(h, NS_CAS), 0);
     quo_put_u32(key + 2, NS_CAS);
-    quo_usage_add(h->server, &entry, 1);
+    quo_usage_adjust_for_record(h->server, &entry, 1);
     assert_int_equal(ask_bytes(h, NS_CAS), sizeof key + 100);
 }
 

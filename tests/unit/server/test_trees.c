@@ -64,7 +64,7 @@ static void stop(struct harness *h)
 }
 static uint64_t root(const struct harness *h)
 {
-    return quo_trees_root(h->server, h->partition, 1);
+    return quo_trees_root_hash(h->server, h->partition, 1);
 }
 static uint64_t hash_of(const struct harness *h, uint32_t ns, const char *key, uint64_t n,
                         uint8_t flags)
@@ -167,13 +167,13 @@ TEST(test_replicas_compare_what_both_hold)
     settle(&h);
     uint64_t two = hash_of(&h, NS_LWW, "k", 1, QUO_RECORD_BLIND);
     uint64_t three = hash_of(&h, NS_CAS, "c", 5, 0);
-    assert_int_equal(quo_trees_root(h.server, h.partition, 2), two ^ three);
-    assert_int_equal(quo_trees_root(h.server, h.partition, 3), three);
+    assert_int_equal(quo_trees_root_hash(h.server, h.partition, 2), two ^ three);
+    assert_int_equal(quo_trees_root_hash(h.server, h.partition, 3), three);
     uint64_t branches[QUO_TREE_BRANCHES] = {0}, sum = 0;
-    quo_trees_branches(h.server, h.partition, 3, branches);
+    quo_trees_get_branch_hashes(h.server, h.partition, 3, branches);
     for (size_t i = 0; i < QUO_TREE_BRANCHES; i++) {
         uint64_t leaves[QUO_TREE_LEAVES] = {0}, all = 0;
-        quo_trees_leaves(h.server, h.partition, 3, (uint32_t)i, leaves);
+        quo_trees_get_leaf_hashes(h.server, h.partition, 3, (uint32_t)i, leaves);
         for (size_t leaf = 0; leaf < QUO_TREE_LEAVES; leaf++)
             all ^= leaves[leaf];
         assert_int_equal(all, branches[i]);
@@ -283,7 +283,8 @@ static bool count_entry(void *context, struct quo_slice key, struct quo_slice va
 static struct journal journal_of(struct harness *h)
 {
     struct journal journal = {.entries = 0};
-    assert_int_equal(quo_tasks_read(h->server, "journal", count_entry, &journal), QUO_OK);
+    assert_int_equal(quo_tasks_scan_meta_prefix(h->server, "journal", count_entry, &journal),
+                     QUO_OK);
     return journal;
 }
 
@@ -351,7 +352,7 @@ TEST(test_trees_that_were_lost_do_not_come_back)
     struct harness h;
     start(&h);
     fill(&h, 100);
-    quo_trees_lose(h.server, h.partition);
+    quo_trees_invalidate_on_failure(h.server, h.partition);
     put_synced(&h, "k", 7);
     crash(&h);
     harness_open(&h);

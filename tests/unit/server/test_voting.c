@@ -41,7 +41,7 @@ static bool is_node(struct quo_transport *transport, uint64_t peer)
 static void mark(struct world *w, uint32_t node)
 {
     struct quo_server_voting voting;
-    quo_server_voting(w->c.nodes[node].server, &voting);
+    quo_server_get_voting_status(w->c.nodes[node].server, &voting);
     if (!quo_boot_is_none(voting.boot))
         w->marks[node] = (struct quo_mark){.is_there = true, .boot = voting.boot};
 }
@@ -156,7 +156,7 @@ static enum quo_status ask_version(struct world *w, uint32_t node, const char *k
     struct quo_msg_query message = {
         .ns = NS_LWW,
         .kind = QUO_KIND_LWW,
-        .entry = quo_slice(entry, quo_entry_size(&w->c.map->entries[0])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&w->c.map->entries[0])),
         .key = quo_slice_of(key),
     };
     struct packet *packet = packet_new(&w->c, quo_msg_query_size(&message));
@@ -186,7 +186,7 @@ static enum quo_status add_at(struct world *w, uint32_t node, int64_t by)
     struct quo_msg_slot message = {
         .ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_COUNTER),
         .kind = QUO_KIND_CRDT,
-        .entry = quo_slice(entry, quo_entry_size(&w->c.map->entries[0])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&w->c.map->entries[0])),
         .by = (uint64_t)by,
         .since = HLC(1),
         .key = quo_slice(name, sizeof name),
@@ -201,7 +201,7 @@ static enum quo_status add_at(struct world *w, uint32_t node, int64_t by)
 static struct quo_server_voting voting_of(const struct world *w, uint32_t node)
 {
     struct quo_server_voting voting;
-    quo_server_voting(w->c.nodes[node].server, &voting);
+    quo_server_get_voting_status(w->c.nodes[node].server, &voting);
     return voting;
 }
 static void expect_silent(struct world *w, uint32_t node, enum quo_loss loss)
@@ -369,7 +369,7 @@ static enum quo_status moves_status(const struct world *w, uint32_t node)
 {
     uint8_t items[QUO_MOVING_BYTES_MAX];
     struct quo_msg_moving report;
-    quo_server_moving(w->c.nodes[node].server, 0, items, &report);
+    quo_server_build_moves_report(w->c.nodes[node].server, 0, items, &report);
     assert_int_not_equal(report.epoch, 0); /* the node serves; one that is starting reports 0 */
     return (enum quo_status)report.status;
 }
@@ -402,9 +402,9 @@ TEST(test_an_emptied_store_does_not_hold_up_a_move)
     for (uint32_t i = 0; i < NODES; i++)
         quo_server_follow_map(w->c.nodes[i].server, w->c.map, QUO_DELETE_GRACE_MS);
     run(w, 60 * S);
-    assert_false(quo_server_votes(w->c.nodes[0].server, 0));
-    quo_server_moving(w->c.nodes[2].server, 0, items, &report);
-    assert_true(quo_moving_next(report.items, &at, &item));
+    assert_false(quo_server_is_voting_in(w->c.nodes[0].server, 0));
+    quo_server_build_moves_report(w->c.nodes[2].server, 0, items, &report);
+    assert_true(quo_moving_decode_next(report.items, &at, &item));
     assert_int_equal(item.stage, QUO_MOVING_READY);
     /* After the move has ended, the first node votes again. */
     *entry = (struct quo_entry){
@@ -414,7 +414,7 @@ TEST(test_an_emptied_store_does_not_hold_up_a_move)
     for (uint32_t i = 0; i < NODES; i++)
         quo_server_follow_map(w->c.nodes[i].server, w->c.map, QUO_DELETE_GRACE_MS);
     run(w, 60 * S);
-    assert_true(quo_server_votes(w->c.nodes[0].server, 0));
+    assert_true(quo_server_is_voting_in(w->c.nodes[0].server, 0));
     world_free(w);
 }
 
@@ -667,7 +667,7 @@ static void delete_everywhere(struct world *w, const char *key, uint64_t n)
     struct quo_msg_store message = {
         .ns = NS_LWW,
         .kind = QUO_KIND_LWW,
-        .entry = quo_slice(entry, quo_entry_size(&w->c.map->entries[0])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&w->c.map->entries[0])),
         .flags = QUO_STORE_SYNC,
         .key = quo_slice_of(key),
         .record = quo_slice(bytes, quo_record_size(&record)),
@@ -708,7 +708,7 @@ TEST(test_deleted_keys_do_not_come_back)
         client_acc(&w->c, i, 0, NS_CAS, "unused", 6, quo_slice_of("x"));
     delete_everywhere(w, "a", 9);
     run(w, 60 * S);
-    assert_int_equal(quo_server_tombstones(w->c.nodes[0].server), 0);
+    assert_int_equal(quo_server_count_tombstones(w->c.nodes[0].server), 0);
     restart_with(w, 1, older, beside);
     expect_back(w, 1);
     for (uint32_t i = 0; i < NODES; i++) {
@@ -728,7 +728,7 @@ static void raise_floor(struct world *w, uint32_t node, enum quo_floor_stage sta
         .stage = (uint8_t)stage,
         .floor = quo_floor_of_ms(START_MS + 1),
         .namespaces = w->c.nodes[node].server->background->namespaces_digest,
-        .entry = quo_slice(entry, quo_entry_size(&w->c.map->entries[0])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&w->c.map->entries[0])),
     };
     struct packet *packet = packet_new(&w->c, quo_msg_floor_size(&message));
     quo_msg_floor_encode(&message, packet->body);
@@ -756,7 +756,7 @@ TEST(test_a_collection_is_ended_by_an_older_copy_of_who_began_it)
     expect_back(w, 0);
     run(w, 10 * S);
     for (uint32_t i = 0; i < NODES; i++)
-        assert_int_equal(quo_server_tombstones(w->c.nodes[i].server), 0);
+        assert_int_equal(quo_server_count_tombstones(w->c.nodes[i].server), 0);
     assert_true(all_equal(&w->c));
     world_free(w);
 }

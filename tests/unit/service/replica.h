@@ -323,7 +323,7 @@ static inline struct quo_frame replica_refuse(struct replica *r, uint64_t id, ui
 
     if (status == QUO_WRONG_EPOCH) {
         quo_entry_encode(&mine, bytes);
-        reply.entry = quo_slice(bytes, quo_entry_size(&mine));
+        reply.entry = quo_slice(bytes, quo_entry_encoded_size(&mine));
     }
     return replica_reply(r, id, &reply);
 }

@@ -215,7 +215,7 @@ TEST(a_newer_epoch_gets_the_same_record)
     quo_entry_encode(&newer, bytes);
     struct quo_msg_reply reply = {.status = QUO_WRONG_EPOCH,
                                   .now_ms = f.wall_ms,
-                                  .entry = quo_slice(bytes, quo_entry_size(&newer))};
+                                  .entry = quo_slice(bytes, quo_entry_encoded_size(&newer))};
     fake_deliver(&f, frame.peer, frame.id, &reply);
     for (int i = 0; i < 2; i++) {
         struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);

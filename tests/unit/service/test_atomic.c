@@ -383,7 +383,7 @@ static uint32_t want_settled(const char *key, bool is_later)
     struct quo_record record;
 
     assert_int_equal(quo_record_decode(replica_record(world_key(&w, 0, 0, key)), &record), QUO_OK);
-    (is_later ? quo_settle_want_later : quo_settle_want)(
+    (is_later ? quo_settle_schedule_intent_later : quo_settle_schedule_intent)(
         w.services[0].service, &w.map.namespaces[0], quo_slice_of(key), &record);
     return w.services[0].service->settles.count;
 }
@@ -397,7 +397,7 @@ TEST(all_intents_that_are_wanted_are_settled_and_each_once)
     assert_int_equal(want_settled("a", false), 1);
     assert_int_equal(want_settled("b", false), 2);
     assert_int_equal(want_settled("c", true), 3);
-    quo_settle_begin(w.services[0].service);
+    quo_settle_start_scheduled(w.services[0].service);
     world_pass(&w, 10);
     assert_false(has_intent("a") || has_intent("b"));
     assert_true(has_intent("c"));
@@ -419,7 +419,7 @@ TEST(an_intent_stays_while_its_decision_is_unknown)
     for (int is_sent = 0; is_sent < 2; is_sent++) {
         assert_int_equal(want_settled("a", false), 1);
         set_refusal(is_sent ? QUO_OK : QUO_DISK_FULL);
-        quo_settle_begin(w.services[0].service);
+        quo_settle_start_scheduled(w.services[0].service);
         world_run_but(&w, QUO_MESSAGE_ACC);
         assert_int_equal(world_lose(&w, QUO_MESSAGE_ACC), 3 * is_sent);
         world_wait(&w, QUO_TIMEOUT_DEFAULT_MS);
@@ -427,7 +427,7 @@ TEST(an_intent_stays_while_its_decision_is_unknown)
     }
     assert_int_equal(want_settled("a", false), 1);
     w.map.namespaces[0].kind = QUO_KIND_LWW;
-    quo_settle_begin(w.services[0].service);
+    quo_settle_start_scheduled(w.services[0].service);
     assert_int_equal(settles->count, 0);
     assert_int_equal(WORLD_COUNTED(&w, 0, settled), 0);
     world_skip(&w, QUO_HELD_PATIENCE_MS);

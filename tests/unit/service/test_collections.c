@@ -238,8 +238,9 @@ TEST(a_deleted_entry_does_not_come_back)
     request.id.version.hlc += 5; /* any id of the operation will do */
     struct cw_appended ignored = {0};
     struct quo_job *job = NULL;
-    assert_int_equal(
-        quo_service_entry(w.services[1].service, &request, on_response, &ignored, &job), QUO_OK);
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[1].service, &request, on_response,
+                                                     &ignored, &job),
+                     QUO_OK);
     world_run(&w);
     assert_int_equal(ignored.verdict, QUO_VERDICT_WRITTEN);
     read_page(QUO_VERSION_NONE, 10, QUO_LEVEL_QUORUM);
@@ -252,8 +253,9 @@ TEST(a_deleted_entry_does_not_come_back)
     request.is_delete = false;
     request.consistency = cw_want(&w, QUO_LEVEL_QUORUM, false);
     request.id = a.id;
-    assert_int_equal(
-        quo_service_entry(w.services[1].service, &request, on_response, &ignored, &job), QUO_OK);
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[1].service, &request, on_response,
+                                                     &ignored, &job),
+                     QUO_OK);
     world_run(&w);
     assert_int_equal(ignored.verdict, QUO_VERDICT_ABSENT);
 }

@@ -52,12 +52,12 @@ TEST(arrives_whole)
     uint8_t tags[QUO_FORWARD_TAGS_SIZE], body[4096];
     struct quo_msg_forward sent = {.flags = QUO_FORWARD_SENT, .key = quo_slice_of("k")}, received;
 
-    quo_forward_put_write(&write, tags, &sent);
+    quo_forward_encode_write(&write, tags, &sent);
     assert_true(quo_msg_forward_size(&sent) <= sizeof body);
     quo_msg_forward_encode(&sent, body);
     assert_int_equal(
         quo_msg_forward_decode(quo_slice(body, quo_msg_forward_size(&sent)), &received), QUO_OK);
-    arrived = quo_forward_read_write(&received);
+    arrived = quo_forward_decode_write(&received);
     assert_same(&arrived, &write);
     assert_true((received.flags & QUO_FORWARD_SENT) != 0);
 }
@@ -70,8 +70,8 @@ TEST(the_moment_of_the_end_arrives)
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
     struct quo_msg_forward message = {0};
 
-    quo_forward_put_write(&write, tags, &message);
-    const struct quo_write arrived = quo_forward_read_write(&message);
+    quo_forward_encode_write(&write, tags, &message);
+    const struct quo_write arrived = quo_forward_decode_write(&message);
     assert_same(&arrived, &write);
     assert_int_equal(message.ttl_ms, 30000);
 }
@@ -82,8 +82,8 @@ TEST(nothing_is_made_up)
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
     struct quo_msg_forward message = {0};
 
-    quo_forward_put_write(&write, tags, &message);
-    arrived = quo_forward_read_write(&message);
+    quo_forward_encode_write(&write, tags, &message);
+    arrived = quo_forward_decode_write(&message);
     assert_same(&arrived, &write);
 }
 
@@ -100,7 +100,7 @@ TEST(a_part_arrives_whole)
         .code = QUO_CHANGE_FENCED,
         .line = 16,
     };
-    struct quo_msg_forward_part sent = quo_forward_part_message(&part), received;
+    struct quo_msg_forward_part sent = quo_forward_encode_part(&part), received;
     uint8_t body[512];
 
     sent.forward = quo_slice_of("a FORWARD");
@@ -109,7 +109,7 @@ TEST(a_part_arrives_whole)
     assert_int_equal(
         quo_msg_forward_part_decode(quo_slice(body, quo_msg_forward_part_size(&sent)), &received),
         QUO_OK);
-    const struct quo_part arrived = quo_forward_read_part(&received);
+    const struct quo_part arrived = quo_forward_decode_part(&received);
     assert_int_equal(arrived.type, part.type);
     assert_true(quo_opid_equal(&arrived.attempt, &part.attempt));
     assert_true(quo_version_equal(arrived.set, part.set));

@@ -32,7 +32,7 @@ static void serve(const char *large)
     struct quo_entry entry;
 
     quo_entry_encode(&newer, bytes);
-    wrong.entry = quo_slice(bytes, quo_entry_size(&newer));
+    wrong.entry = quo_slice(bytes, quo_entry_encoded_size(&newer));
     while (f.first < f.count) {
         struct fake_frame frame = f.frames[f.first++];
         if (frame.type == QUO_MESSAGE_STORE) {

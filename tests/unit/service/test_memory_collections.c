@@ -123,8 +123,8 @@ static enum quo_status wait_for_page(struct quo_job **job)
     quo_ticket ticket;
 
     (void)job;
-    return quo_service_page_wait(w.services[0].service, &request, 1000, is_news, on_page, NULL,
-                                 &ticket);
+    return quo_service_wait_for_timeline(w.services[0].service, &request, 1000, is_news, on_page,
+                                         NULL, &ticket);
 }
 
 static void on_sum(void *context, const struct quo_sum_answer *found)
@@ -143,7 +143,7 @@ static enum quo_status sum(struct quo_job **job)
         .consistency = cw_want(&w, QUO_LEVEL_QUORUM, false),
     };
 
-    return quo_service_sum(w.services[0].service, &request, on_sum, NULL, job);
+    return quo_service_sum_counter(w.services[0].service, &request, on_sum, NULL, job);
 }
 
 static enum quo_status delete_entry(struct quo_job **job)
@@ -158,7 +158,7 @@ static enum quo_status delete_entry(struct quo_job **job)
         .consistency = cw_want(&w, QUO_LEVEL_STRONG, true),
     };
 
-    return quo_service_entry(w.services[0].service, &request, on_entry, NULL, job);
+    return quo_service_get_or_delete_entry(w.services[0].service, &request, on_entry, NULL, job);
 }
 
 /* Something for each request to find. */

@@ -284,7 +284,7 @@ TEST(a_newer_epoch_is_learned_once_and_for_all)
     /* Not one that names a node that is not in the map. */
     newer.replicas[0] = 999;
     quo_entry_encode(&newer, bytes);
-    wrong.entry = quo_slice(bytes, quo_entry_size(&newer));
+    wrong.entry = quo_slice(bytes, quo_entry_encoded_size(&newer));
     fake_submit(&f, &get, &a);
     struct fake_frame first = fake_next(&f, QUO_MESSAGE_QUERY);
     fake_next(&f, QUO_MESSAGE_QUERY);
@@ -422,8 +422,8 @@ TEST(readiness_counts_partitions_without_a_quorum)
     assert_true(quo_service_ready(f.service, &shortage));
     f.map.namespaces[1].ws = 3; /* of these only one lacks its quorum */
     assert_false(quo_service_ready(f.service, &shortage));
-    assert_int_equal(quo_shortage_of(&shortage, &f.map.namespaces[0]), 0);
-    assert_int_equal(quo_shortage_of(&shortage, &f.map.namespaces[1]), 1);
+    assert_int_equal(quo_shortage_count_partitions(&shortage, &f.map.namespaces[0]), 0);
+    assert_int_equal(quo_shortage_count_partitions(&shortage, &f.map.namespaces[1]), 1);
     f.map.namespaces[1].ws = 2;
     f.transport.events->on_down(f.transport.receiver, 0);
     assert_false(quo_service_ready(f.service, &shortage));

@@ -47,7 +47,7 @@ static void on_done(void *context, const struct quo_survey_answer *answers, uint
     if (!heard->asks_again)
         return;
     heard->asks_again = false;
-    quo_service_survey_abandon(f.service, heard->gives_up);
+    quo_service_abandon_survey(f.service, heard->gives_up);
     heard->again = ask(heard);
 }
 
@@ -63,7 +63,7 @@ static enum quo_status try_to_ask(struct heard *heard, quo_ticket *ret)
         .timeout_ms = 1000,
     };
 
-    return quo_service_survey(f.service, &question, on_done, heard, ret);
+    return quo_service_start_survey(f.service, &question, on_done, heard, ret);
 }
 
 static quo_ticket ask(struct heard *heard)
@@ -153,8 +153,8 @@ TEST(only_so_many_are_asked_at_once)
     for (uint32_t i = 0; i < QUO_SURVEYS_MAX; i++)
         tickets[i] = ask(&heard[i]);
     assert_int_equal(try_to_ask(&last, &ticket), QUO_BUSY);
-    quo_service_survey_abandon(f.service, tickets[3]);
-    quo_service_survey_abandon(f.service, tickets[3]);
+    quo_service_abandon_survey(f.service, tickets[3]);
+    quo_service_abandon_survey(f.service, tickets[3]);
     ask(&last);
     f.transport.events->on_down(f.transport.receiver, 0);
     f.transport.events->on_down(f.transport.receiver, 2);
@@ -191,7 +191,7 @@ static uint64_t fill_survey(struct heard *heard)
                                                  .timeout_ms = 1000};
     struct quo_frame frame = {QUO_MESSAGE_LISTED, 0, quo_slice(page, sizeof page)};
 
-    assert_int_equal(quo_service_survey(f.service, &question, on_done, heard, NULL), QUO_OK);
+    assert_int_equal(quo_service_start_survey(f.service, &question, on_done, heard, NULL), QUO_OK);
     for (int i = 0; i < 3; i++)
         frame.id = fake_next(&f, QUO_MESSAGE_LIST).id;
     for (uint64_t peer = 0; peer < 2; peer++)

@@ -11,7 +11,7 @@ static int start(void **state)
 {
     (void)state;
     world_init(&w, 1, 1);
-    windows = quo_service_windows(w.services[0].service);
+    windows = quo_service_get_windows(w.services[0].service);
     return 0;
 }
 
@@ -32,7 +32,7 @@ static uint32_t fill_with(uint16_t flow, uint16_t weight, uint32_t cost)
     uint32_t count = 0;
 
     for (; quo_windows_have_room(windows, &item, w.mono_us); count++)
-        quo_windows_take(windows, &item);
+        quo_windows_reserve_room(windows, &item);
     return count;
 }
 
@@ -44,8 +44,8 @@ static uint32_t fill_window(uint16_t flow)
 static void release_requests(uint16_t flow, uint32_t count)
 {
     while (count-- > 0)
-        quo_windows_release(windows,
-                            &(struct quo_fair_item){.flow = flow, .cost = QUO_COST_REQUEST});
+        quo_windows_release_room(windows,
+                                 &(struct quo_fair_item){.flow = flow, .cost = QUO_COST_REQUEST});
 }
 
 static void send_warning(uint64_t node, bool is_write)
@@ -100,9 +100,9 @@ TEST(one_node_is_enough_for_reads_which_may_go_only_there)
 
 static void make_both_active(uint16_t bank_weight)
 {
-    quo_windows_note(windows, &(struct quo_fair_item){.flow = BANK, .weight = bank_weight},
-                     w.mono_us);
-    quo_windows_note(windows, &(struct quo_fair_item){.flow = FEED, .weight = 1}, w.mono_us);
+    quo_windows_mark_active(windows, &(struct quo_fair_item){.flow = BANK, .weight = bank_weight},
+                            w.mono_us);
+    quo_windows_mark_active(windows, &(struct quo_fair_item){.flow = FEED, .weight = 1}, w.mono_us);
 }
 
 TEST(the_smallest_windows_follow_the_weights_too)
@@ -119,9 +119,9 @@ static uint32_t play_rounds(uint32_t held, int rounds, bool is_delayed, uint32_t
         make_both_active(1);
         release_requests(FEED, held);
         held = fill_window(FEED);
-        assert_true(quo_windows_want_probe(windows, w.mono_us));
-        quo_windows_adjust(windows, is_delayed, distance_us, w.mono_us);
-        assert_false(quo_windows_want_probe(windows, w.mono_us));
+        assert_true(quo_windows_is_probe_due(windows, w.mono_us));
+        quo_windows_resize_after_probe(windows, is_delayed, distance_us, w.mono_us);
+        assert_false(quo_windows_is_probe_due(windows, w.mono_us));
         world_skip(&w, 11 + distance_us / 1000);
     }
     return held;
@@ -136,7 +136,7 @@ TEST(beside_another_namespace_a_window_follows_the_round_trips)
     assert_int_equal(held = play_rounds(held, 15, true, 100), 64);
     assert_int_equal(held = play_rounds(held, 2, true, 60000), 64 * 31);
     world_skip(&w, 1000);
-    assert_false(quo_windows_want_probe(windows, w.mono_us));
+    assert_false(quo_windows_is_probe_due(windows, w.mono_us));
     assert_int_equal(held + fill_window(FEED), 2048);
 }
 

@@ -28,18 +28,19 @@ enum quo_status quo_etcd_client_new(const struct quo_etcd_options *options,
 /* No-op for NULL. */
 void quo_etcd_client_free(struct quo_etcd_client *client);
 
-uint32_t quo_etcd_client_count(const struct quo_etcd_client *client);
+uint32_t quo_etcd_client_count_endpoints(const struct quo_etcd_client *client);
 /* Returns the current endpoint: the first, until the next is chosen. */
 const char *quo_etcd_client_endpoint(const struct quo_etcd_client *client);
-void quo_etcd_client_choose_next(struct quo_etcd_client *client);
+void quo_etcd_client_switch_endpoint(struct quo_etcd_client *client);
 
 /* Sends a request to /v3/`path`. `answer` must be empty, and the caller frees it. */
-enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const char *path,
-                                        const struct quo_text *question, struct quo_text *answer);
+enum quo_etcd_reply quo_etcd_client_send_request(struct quo_etcd_client *client, const char *path,
+                                                 const struct quo_text *question,
+                                                 struct quo_text *answer);
 
 /* Returns why the last request failed. The text is valid until the next request. */
-const char *quo_etcd_client_why(const struct quo_etcd_client *client);
+const char *quo_etcd_client_last_error(const struct quo_etcd_client *client);
 /* Returns whether that reason came from etcd itself. */
-bool quo_etcd_client_was_answered(const struct quo_etcd_client *client);
+bool quo_etcd_client_is_server_error(const struct quo_etcd_client *client);
 
 #endif

@@ -132,7 +132,7 @@ static void explain_http_error(struct quo_etcd_client *client, long status,
                                const struct quo_text *answer)
 {
     if (answer->size > 0)
-        quo_etcd_read_error(answer->data, client->why, sizeof client->why);
+        quo_etcd_parse_error_response(answer->data, client->why, sizeof client->why);
     if (client->why[0] != '\0')
         return;
     /* etcd 3.4 disables the gateway if its configuration file does not mention it. */
@@ -210,7 +210,8 @@ static bool write_login_request(struct quo_etcd_client *client, struct quo_text 
     }
     while (len > 0 && (password[len - 1] == '\n' || password[len - 1] == '\r'))
         len--;
-    quo_etcd_write_login(quo_slice_of(client->options.user), quo_slice(password, len), question);
+    quo_etcd_format_login_request(quo_slice_of(client->options.user), quo_slice(password, len),
+                                  question);
     explicit_bzero(password, len);
     free(password);
     return true;
@@ -223,7 +224,7 @@ static enum quo_etcd_reply log_in(struct quo_etcd_client *client)
 
     if (write_login_request(client, &question))
         reply = post_request(client, "auth/authenticate", &question, &answer);
-    if (reply == QUO_ETCD_GOOD && !quo_etcd_read_login(answer.data, client->token)) {
+    if (reply == QUO_ETCD_GOOD && !quo_etcd_parse_login_response(answer.data, client->token)) {
         snprintf(client->why, sizeof client->why, "its answer to a login cannot be understood");
         reply = QUO_ETCD_NONE;
     }
@@ -237,8 +238,9 @@ static enum quo_etcd_reply log_in(struct quo_etcd_client *client)
 /* A token becomes invalid when etcd restarts or its users change, so a refused request is retried
  * once after a new login. A token is also dropped if there is no response: after a restore from a
  * snapshot, etcd does not answer older tokens until it has seen as many changes as before. */
-enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const char *path,
-                                        const struct quo_text *question, struct quo_text *answer)
+enum quo_etcd_reply quo_etcd_client_send_request(struct quo_etcd_client *client, const char *path,
+                                                 const struct quo_text *question,
+                                                 struct quo_text *answer)
 {
     for (bool is_again = false;; is_again = true) {
         const bool is_fresh = client->token[0] == '\0' && client->options.user[0] != '\0';
@@ -383,7 +385,7 @@ void quo_etcd_client_free(struct quo_etcd_client *client)
     free(client);
 }
 
-uint32_t quo_etcd_client_count(const struct quo_etcd_client *client)
+uint32_t quo_etcd_client_count_endpoints(const struct quo_etcd_client *client)
 {
     return client->endpoint_count;
 }
@@ -393,17 +395,17 @@ const char *quo_etcd_client_endpoint(const struct quo_etcd_client *client)
     return client->endpoints[client->endpoint];
 }
 
-void quo_etcd_client_choose_next(struct quo_etcd_client *client)
+void quo_etcd_client_switch_endpoint(struct quo_etcd_client *client)
 {
     client->endpoint = (client->endpoint + 1) % client->endpoint_count;
 }
 
-const char *quo_etcd_client_why(const struct quo_etcd_client *client)
+const char *quo_etcd_client_last_error(const struct quo_etcd_client *client)
 {
     return client->why;
 }
 
-bool quo_etcd_client_was_answered(const struct quo_etcd_client *client)
+bool quo_etcd_client_is_server_error(const struct quo_etcd_client *client)
 {
     return client->was_answered;
 }

@@ -56,8 +56,8 @@ static enum quo_etcd_news note_successful_call(struct quo_etcd_condition *condit
     return QUO_ETCD_NO_NEWS;
 }
 
-enum quo_etcd_news quo_etcd_condition_hear(struct quo_etcd_condition *condition,
-                                           const struct quo_etcd_end *end, uint64_t now_us)
+enum quo_etcd_news quo_etcd_condition_record_call(struct quo_etcd_condition *condition,
+                                                  const struct quo_etcd_end *end, uint64_t now_us)
 {
     if (end->is_good)
         return note_successful_call(condition, end);
@@ -77,7 +77,7 @@ enum quo_etcd_news quo_etcd_condition_hear(struct quo_etcd_condition *condition,
     return condition->answers ? QUO_ETCD_TAKES_NO_CHANGES : QUO_ETCD_IS_AWAY;
 }
 
-size_t quo_etcd_condition_wants(const struct quo_etcd_condition *condition, uint64_t now_us)
+size_t quo_etcd_condition_probe_size(const struct quo_etcd_condition *condition, uint64_t now_us)
 {
     return condition->answers && now_us - condition->tried_us >= TRY_US ? condition->change_size
                                                                         : 0;

@@ -66,9 +66,9 @@ static bool parse_call_result(struct etcd_call *call, const char *text, bool is_
 {
     if (!call->is_cas) {
         call->result = QUO_STATE_DONE;
-        return quo_etcd_read_get(text, &call->value);
+        return quo_etcd_parse_get_response(text, &call->value);
     }
-    if (!quo_etcd_read_cas(text, &call->value))
+    if (!quo_etcd_parse_cas_response(text, &call->value))
         return false;
     if (call->value.is_put || (is_unsure && is_stored_value_ours(call)))
         call->result = QUO_STATE_DONE;
@@ -94,12 +94,12 @@ send_call_to_endpoint(struct quo_etcd *etcd, const struct etcd_call *call, struc
 
     format_etcd_key(etcd, call->key, key);
     if (call->is_cas)
-        quo_etcd_write_cas(quo_slice_of(key), call->revision, quo_slice(call->bytes, call->len),
-                           &question);
+        quo_etcd_format_cas_request(quo_slice_of(key), call->revision,
+                                    quo_slice(call->bytes, call->len), &question);
     else
-        quo_etcd_write_get(quo_slice_of(key), &question);
-    reply =
-        quo_etcd_client_ask(etcd->client, call->is_cas ? "kv/txn" : "kv/range", &question, answer);
+        quo_etcd_format_get_request(quo_slice_of(key), &question);
+    reply = quo_etcd_client_send_request(etcd->client, call->is_cas ? "kv/txn" : "kv/range",
+                                         &question, answer);
     quo_text_free(&question);
     return reply;
 }
@@ -108,13 +108,14 @@ send_call_to_endpoint(struct quo_etcd *etcd, const struct etcd_call *call, struc
 static void note_endpoint_failure(const struct quo_etcd *etcd, bool is_garbled,
                                   struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
 {
-    const bool was_answered = quo_etcd_client_was_answered(etcd->client);
+    const bool was_answered = quo_etcd_client_is_server_error(etcd->client);
 
     if (end->was_answered && !was_answered)
         return;
     end->was_answered = was_answered;
     snprintf(why, QUO_ETCD_ERROR_MAX, "%s",
-             is_garbled ? "its answer cannot be understood" : quo_etcd_client_why(etcd->client));
+             is_garbled ? "its answer cannot be understood"
+                        : quo_etcd_client_last_error(etcd->client));
 }
 
 /* Tries the endpoints in turn until one serves the call. Returns the worst of the failures. */
@@ -124,7 +125,7 @@ static enum quo_etcd_reply try_each_endpoint(struct quo_etcd *etcd, struct etcd_
     enum quo_etcd_reply worst = QUO_ETCD_NONE;
 
     *end = (struct quo_etcd_end){.change_size = call->is_cas ? call->len + 1 : 0, .why = why};
-    for (uint32_t i = 0; i < quo_etcd_client_count(etcd->client); i++) {
+    for (uint32_t i = 0; i < quo_etcd_client_count_endpoints(etcd->client); i++) {
         struct quo_text answer = {0};
         enum quo_etcd_reply reply;
 
@@ -138,7 +139,7 @@ static enum quo_etcd_reply try_each_endpoint(struct quo_etcd *etcd, struct etcd_
             break;
         note_endpoint_failure(etcd, reply == QUO_ETCD_GOOD, end, why);
         worst = QUO_MAX(worst, reply == QUO_ETCD_GOOD ? QUO_ETCD_LOST : reply);
-        quo_etcd_client_choose_next(etcd->client);
+        quo_etcd_client_switch_endpoint(etcd->client);
     }
     return worst;
 }
@@ -184,7 +185,7 @@ static void update_and_log_health(struct quo_etcd *etcd, const struct quo_etcd_e
     enum quo_etcd_news news;
 
     pthread_mutex_lock(&etcd->mutex);
-    news = quo_etcd_condition_hear(&etcd->condition, end, now_us());
+    news = quo_etcd_condition_record_call(&etcd->condition, end, now_us());
     pthread_mutex_unlock(&etcd->mutex);
     if (news == QUO_ETCD_IS_BACK)
         quo_log(QUO_LOG_INFO, "etcd.back", "endpoint=%s", quo_etcd_client_endpoint(etcd->client));
@@ -203,7 +204,7 @@ static void probe_etcd_with_write(struct quo_etcd *etcd)
     struct quo_etcd_end end;
 
     pthread_mutex_lock(&etcd->mutex);
-    call.len = quo_etcd_condition_wants(&etcd->condition, now_us());
+    call.len = quo_etcd_condition_probe_size(&etcd->condition, now_us());
     pthread_mutex_unlock(&etcd->mutex);
     if (call.len == 0 || (call.bytes = calloc(1, call.len)) == NULL)
         return;

@@ -22,15 +22,15 @@ static void append_base64(struct quo_slice bytes, struct quo_text *text)
     free(encoded);
 }
 
-void quo_etcd_write_get(struct quo_slice key, struct quo_text *text)
+void quo_etcd_format_get_request(struct quo_slice key, struct quo_text *text)
 {
     quo_text_add(text, "{\"key\":\"");
     append_base64(key, text);
     quo_text_add(text, "\"}");
 }
 
-void quo_etcd_write_cas(struct quo_slice key, uint64_t revision, struct quo_slice bytes,
-                        struct quo_text *text)
+void quo_etcd_format_cas_request(struct quo_slice key, uint64_t revision, struct quo_slice bytes,
+                                 struct quo_text *text)
 {
     quo_text_add(text, "{\"compare\":[{\"target\":\"MOD\",\"result\":\"EQUAL\",\"key\":\"");
     append_base64(key, text);
@@ -41,7 +41,7 @@ void quo_etcd_write_cas(struct quo_slice key, uint64_t revision, struct quo_slic
     quo_text_add(text, "\",\"value\":\"");
     append_base64(bytes, text);
     quo_text_add(text, "\"}}],\"failure\":[{\"request_range\":");
-    quo_etcd_write_get(key, text);
+    quo_etcd_format_get_request(key, text);
     quo_text_add(text, "}]}");
 }
 
@@ -55,7 +55,8 @@ static void write_json_string(yajl_gen gen, struct quo_slice text)
     yajl_gen_string(gen, text.data, text.len);
 }
 
-void quo_etcd_write_login(struct quo_slice user, struct quo_slice password, struct quo_text *text)
+void quo_etcd_format_login_request(struct quo_slice user, struct quo_slice password,
+                                   struct quo_text *text)
 {
     yajl_gen gen = yajl_gen_alloc(NULL);
 
@@ -138,7 +139,7 @@ static yajl_val parse_json_object(const char *text)
     return NULL;
 }
 
-bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret)
+bool quo_etcd_parse_get_response(const char *text, struct quo_etcd_value *ret)
 {
     yajl_val document = parse_json_object(text);
     /* etcd's responses always have a header; without one, some other server has answered. */
@@ -149,7 +150,7 @@ bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret)
     return is_good;
 }
 
-bool quo_etcd_read_cas(const char *text, struct quo_etcd_value *ret)
+bool quo_etcd_parse_cas_response(const char *text, struct quo_etcd_value *ret)
 {
     yajl_val document = parse_json_object(text);
     yajl_val header = find_json_member(document, "header", yajl_t_object);
@@ -169,7 +170,7 @@ bool quo_etcd_read_cas(const char *text, struct quo_etcd_value *ret)
     return is_good;
 }
 
-bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
+bool quo_etcd_parse_login_response(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
 {
     yajl_val document = parse_json_object(text);
     const char *token = find_json_string(document, "token");
@@ -183,7 +184,7 @@ bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
     return is_good;
 }
 
-void quo_etcd_read_error(const char *text, char *ret, size_t size)
+void quo_etcd_parse_error_response(const char *text, char *ret, size_t size)
 {
     yajl_val document = parse_json_object(text);
     const char *error = find_json_string(document, "error");

@@ -30,7 +30,7 @@ static const struct quo_access_identity *find(const struct quo_access *access, c
     const struct quo_access_identity *who = NULL;
 
     assert_true(quo_sha256(quo_slice_of(token != NULL ? token : ""), sha256));
-    quo_access_identify(access, &shown, &who);
+    quo_access_identify_client(access, &shown, &who);
     return who;
 }
 
@@ -55,13 +55,15 @@ static void check_whole(const char *text)
     assert_non_null(shop);
     assert_string_equal(shop->name, "shop");
     assert_int_equal(shop->rate, 2000);
-    assert_true(quo_identity_may(shop, QUO_RIGHT_WRITE, quo_slice_of("default"), true, key));
-    assert_false(quo_identity_may(shop, QUO_RIGHT_WRITE, quo_slice_of("default"), true, other));
-    assert_true(quo_identity_may(shop, QUO_RIGHT_READ, quo_slice_of("social"), true, other));
+    assert_true(quo_identity_may_access(shop, QUO_RIGHT_WRITE, quo_slice_of("default"), true, key));
+    assert_false(
+        quo_identity_may_access(shop, QUO_RIGHT_WRITE, quo_slice_of("default"), true, other));
+    assert_true(quo_identity_may_access(shop, QUO_RIGHT_READ, quo_slice_of("social"), true, other));
     assert_null(find(access, "Token"));
     anyone = find(access, NULL);
     assert_string_equal(anyone->name, "anyone");
-    assert_false(quo_identity_may(anyone, QUO_RIGHT_READ, quo_slice_of("default"), false, key));
+    assert_false(
+        quo_identity_may_access(anyone, QUO_RIGHT_READ, quo_slice_of("default"), false, key));
     assert_int_equal(access->certificate_count, 1);
     assert_int_equal(access->certificates[0].of->rights, QUO_RIGHT_WATCH | QUO_RIGHT_OPERATE);
     assert_int_equal(strlen(access->sha256), 64);
@@ -156,7 +158,7 @@ TEST(what_was_counted_goes_on)
     assert_int_equal(parse("identities = ( { name = \"new\"; tokens = []; }, " SHOP "} );", &next),
                      QUO_OK);
     atomic_store(&before->identities[0].meter->requests, 7);
-    quo_access_succeed(next, before);
+    quo_access_inherit_rate_meters(next, before);
     atomic_fetch_add(&before->identities[0].meter->requests, 1);
     quo_access_free(before);
     assert_int_equal(atomic_load(&next->identities[0].meter->requests), 0);
@@ -169,6 +171,6 @@ TEST(a_file_that_is_not_there)
 {
     struct quo_access *access;
 
-    assert_int_equal(quo_access_read("/no/such/file", &access, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_access_read_file("/no/such/file", &access, why, sizeof why), QUO_INVALID);
     assert_string_equal(why, "/no/such/file: No such file or directory");
 }

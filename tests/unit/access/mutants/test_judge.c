@@ -30,7 +30,7 @@ TEST(a_certificate_must_be_trusted)
     const struct quo_shown shown = {.certificate = "ops.test", .has_name = has_name};
     const struct quo_access_identity *who;
 
-    assert_int_equal(quo_access_identify(&closed, &shown, &who), QUO_REFUSAL_CERTIFICATE);
+    assert_int_equal(quo_access_identify_client(&closed, &shown, &who), QUO_REFUSAL_CERTIFICATE);
     quo_mutant_planted = QUO_MUTANT_CERTIFICATE_UNTRUSTED;
-    assert_int_equal(quo_access_identify(&closed, &shown, &who), QUO_REFUSAL_NONE);
+    assert_int_equal(quo_access_identify_client(&closed, &shown, &who), QUO_REFUSAL_NONE);
 }

@@ -20,7 +20,7 @@ static struct quo_entry begin_move(void)
     memcpy(map->entries[0].replicas, (uint64_t[]){A, B, C}, 3 * sizeof(uint64_t));
     memcpy(map->wanted[0], (uint16_t[]){D, E, C}, 3 * sizeof(uint16_t)); /* places, plus 1 */
     map->plan.id = map->epoch;
-    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
     const struct quo_entry entry = next->entries[0];
     free(map);
     free(next);

@@ -461,24 +461,24 @@ TEST(files_are_read_again)
 
     side.until = 10 * DAY;
     start_tls(&side, "again");
-    const int64_t before = quo_member_tls_expires(side.tls);
-    struct ssl_ctx_st *context = quo_member_tls_acquire(side.tls, true);
+    const int64_t before = quo_member_tls_earliest_expiry(side.tls);
+    struct ssl_ctx_st *context = quo_member_tls_acquire_context(side.tls, true);
 
     other.from = -2 * DAY;
     other.until = -DAY;
     write_files(&other, "again");
     assert_int_equal(quo_member_tls_reload(side.tls, why, sizeof why), QUO_INVALID);
     assert_non_null(strstr(why, "expired"));
-    assert_int_equal(quo_member_tls_expires(side.tls), before);
+    assert_int_equal(quo_member_tls_earliest_expiry(side.tls), before);
     assert_ptr_equal(SSL_CTX_get0_certificate(context),
-                     SSL_CTX_get0_certificate(quo_member_tls_acquire(side.tls, true)));
+                     SSL_CTX_get0_certificate(quo_member_tls_acquire_context(side.tls, true)));
     SSL_CTX_free(context);
     SSL_CTX_free(context);
     other.from = -DAY;
     other.until = 20 * DAY;
     write_files(&other, "again");
     assert_int_equal(quo_member_tls_reload(side.tls, why, sizeof why), QUO_OK);
-    assert_true(quo_member_tls_expires(side.tls) > before + 9 * DAY);
+    assert_true(quo_member_tls_earliest_expiry(side.tls) > before + 9 * DAY);
     quo_member_tls_free(side.tls);
 }
 
@@ -499,17 +499,17 @@ TEST(its_end_is_announced_daily)
     side.from = -DAY;
     side.until = 100 * DAY;
     start_tls(&side, "ending");
-    const uint64_t end_ms = (uint64_t)quo_member_tls_expires(side.tls) * 1000;
+    const uint64_t end_ms = (uint64_t)quo_member_tls_earliest_expiry(side.tls) * 1000;
     const uint64_t day_ms = DAY * UINT64_C(1000);
 
-    quo_member_tls_remind(side.tls, end_ms - 31 * day_ms);
+    quo_member_tls_warn_of_expiry(side.tls, end_ms - 31 * day_ms);
     assert_int_equal(count_reminders(), 0);
     for (uint64_t hours = 0; hours < 48; hours++)
-        quo_member_tls_remind(side.tls, end_ms - 30 * day_ms + hours * day_ms / 24);
+        quo_member_tls_warn_of_expiry(side.tls, end_ms - 30 * day_ms + hours * day_ms / 24);
     assert_int_equal(count_reminders(), 2);
     assert_true(has_logged("days_left=30"));
     assert_true(has_logged("days_left=29"));
-    quo_member_tls_remind(side.tls, end_ms + day_ms);
+    quo_member_tls_warn_of_expiry(side.tls, end_ms + day_ms);
     assert_true(has_logged("days_left=0"));
     quo_member_tls_free(side.tls);
 }
@@ -524,7 +524,8 @@ TEST(the_file_is_named_that_ends)
     start_tls(&side, "longer");
     assert_true(has_logged("longer.pem\" subject=\"/CN=longer\""));
     assert_true(has_logged("first=\"/CN=authority\""));
-    quo_member_tls_remind(side.tls, (uint64_t)quo_member_tls_expires(side.tls) * 1000);
+    quo_member_tls_warn_of_expiry(side.tls,
+                                  (uint64_t)quo_member_tls_earliest_expiry(side.tls) * 1000);
     assert_true(has_logged("longer.authority\" days_left=0"));
     quo_member_tls_free(side.tls);
 }

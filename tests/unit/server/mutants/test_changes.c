@@ -18,11 +18,11 @@ static void send_question(void)
     uint64_t digest = 0;
 
     for (uint16_t p = 0; p < PARTITIONS; p++)
-        if (quo_entry_has(&h.map->entries[p], SELF))
-            digest = quo_entry_digest(digest, p, &h.map->entries[p]);
+        if (quo_entry_has_replica(&h.map->entries[p], SELF))
+            digest = quo_entry_add_to_digest(digest, p, &h.map->entries[p]);
     quo_put_u64(nodes, SELF);
     quo_put_u64(nodes + 8, digest);
-    quo_line_cursor_put(nodes + 16, cursor);
+    quo_line_cursor_encode(nodes + 16, cursor);
     asked.nodes = quo_slice(nodes, sizeof nodes);
     asked.kind = kind_of(asked.ns);
     quo_msg_changes_encode(&asked, body);
@@ -42,8 +42,8 @@ static enum quo_status ask_changes(void)
     assert_int_equal(last_other(&h)->id, h.last_id);
     const struct quo_slice lines = last_other(&h)->listed.items;
     for (size_t at = QUO_CURSOR_SIZE; at < lines.len; at += QUO_CURSOR_SIZE) {
-        cursor = quo_line_cursor_get(lines.data + at - QUO_CURSOR_SIZE);
-        assert_true(quo_line_next(lines, &at, &line));
+        cursor = quo_line_cursor_decode(lines.data + at - QUO_CURSOR_SIZE);
+        assert_true(quo_line_decode_next(lines, &at, &line));
         if (line.key.len == 0)
             break;
         keys[count++] = (char)line.key.data[0];
@@ -245,7 +245,7 @@ TEST(a_break_outlasts_a_failed_commit_and_nobody_is_answered_before_it)
 {
     *quo_store_memory_faults(h.store) =
         (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
-    quo_changes_interrupt(h.server, QUO_LINE_BREAK);
+    quo_changes_queue_gap_or_break(h.server, QUO_LINE_BREAK);
     assert_int_equal(h.server->last_line, cursor.number + 1);
     quo_server_end_turn(h.server);
     send_question();
@@ -259,7 +259,7 @@ TEST(a_break_outlasts_a_failed_commit_and_nobody_is_answered_before_it)
 
 TEST(a_break_that_is_on_disk_does_not_come_back_with_a_failed_commit)
 {
-    quo_changes_interrupt(h.server, QUO_LINE_BREAK);
+    quo_changes_queue_gap_or_break(h.server, QUO_LINE_BREAK);
     turn(&h);
     expect_break();
     *quo_store_memory_faults(h.store) =
@@ -310,7 +310,7 @@ TEST(what_an_only_replica_has_forgotten_ends_a_position)
     h.map->namespaces[1].n = 1;
     restart_node();
     const struct quo_line_cursor before = cursor;
-    quo_changes_interrupt(h.server, QUO_LINE_FORGOT);
+    quo_changes_queue_gap_or_break(h.server, QUO_LINE_FORGOT);
     turn(&h);
     assert_int_equal(ask_changes(), QUO_TOO_OLD);
     cursor = before;
@@ -431,7 +431,7 @@ TEST(a_node_without_a_list_says_so)
 {
     h.keeps_changes = false;
     restart_node();
-    quo_changes_interrupt(h.server, QUO_LINE_JOINED);
+    quo_changes_queue_gap_or_break(h.server, QUO_LINE_JOINED);
     const uint64_t commits = quo_store_memory_commits(h.store);
     turn(&h);
     assert_int_equal(ask_changes(), QUO_CHANGES_OFF);
@@ -445,10 +445,10 @@ TEST(metrics_say_how_far_the_list_reaches_back)
     h.wall_ms += 2000;
     lose_line(1);
     write_keys("b");
-    assert_int_equal(quo_server_changes_reach_ms(h.server), 7000);
+    assert_int_equal(quo_server_oldest_change_age_ms(h.server), 7000);
     h.mono_us += 10000000;
     write_keys("c");
-    assert_int_equal(quo_server_changes_reach_ms(h.server), 2000);
+    assert_int_equal(quo_server_oldest_change_age_ms(h.server), 2000);
     assert_int_equal(STAT(&h, changes_trimmed), 1);
 }
 

@@ -113,7 +113,7 @@ static struct quo_slice entry_bytes(const struct world *w, const struct key *key
 {
     const struct quo_entry *entry = &w->c.map->entries[key->partition];
     quo_entry_encode(entry, out);
-    return quo_slice(out, quo_entry_size(entry));
+    return quo_slice(out, quo_entry_encoded_size(entry));
 }
 
 static void send_record(struct world *w, uint32_t node, const struct key *key,
@@ -571,7 +571,7 @@ static bool is_clean(struct world *w)
 {
     uint64_t tombstones = 0;
     for (uint32_t i = 0; i < NODES; i++)
-        tombstones += quo_server_tombstones(w->c.nodes[i].server);
+        tombstones += quo_server_count_tombstones(w->c.nodes[i].server);
     return tombstones == 0 && all_equal(&w->c);
 }
 
@@ -659,7 +659,7 @@ static uint32_t race(struct world *w)
     const struct quo_server *server = w->c.nodes[0].server;
     while (SUM(&w->c, collected) < NODES)
         cluster_run(&w->c, MS);
-    assert_true(quo_version_compare(quo_server_sealed(server, key->partition), low) < 0);
+    assert_true(quo_version_compare(quo_server_sealed_floor(server, key->partition), low) < 0);
     uint32_t first = give(w, key, issue(w, key, 0, low, 0), ALL_NODES, 0);
     uint32_t second = give(w, key, issue(w, key, 0, high, 0), ALL_NODES, 0);
     cluster_stop(&w->c);

@@ -26,7 +26,7 @@ static void ask_fresh(struct cluster *c, uint32_t node, uint16_t partition, uint
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(entry, bytes);
     struct quo_msg_fresh message = {
-        .partition = partition, .entry = quo_slice(bytes, quo_entry_size(entry)), .ns = ns};
+        .partition = partition, .entry = quo_slice(bytes, quo_entry_encoded_size(entry)), .ns = ns};
     struct packet *packet = packet_new(c, quo_msg_fresh_size(&message));
     quo_msg_fresh_encode(&message, packet->body);
     client_send(c, node, QUO_MESSAGE_FRESH, packet);
@@ -215,7 +215,7 @@ TEST(hearsay_is_checked)
         quo_entry_encode(&entry, bytes);
         struct quo_msg_equal message = {
             .partition = wrong == 2 ? PARTITIONS : 0,
-            .entry = quo_slice(bytes, quo_entry_size(&entry) - (wrong == 3)),
+            .entry = quo_slice(bytes, quo_entry_encoded_size(&entry) - (wrong == 3)),
             .replica = wrong == 4 ? STRANGER : SELF,
             .since_us = wrong == 0 ? c.mono_us + SECOND_US : c.mono_us,
         };
@@ -242,7 +242,7 @@ TEST(hearsay_of_sums_is_checked)
         for (uint16_t i = 0; i < PARTITIONS; i++) {
             struct quo_entry entry = c.map->entries[i];
             entry.epoch += wrong == 2 && i == 0;
-            message.entries = quo_entry_digest(message.entries, i, &entry);
+            message.entries = quo_entry_add_to_digest(message.entries, i, &entry);
         }
         struct packet *packet = packet_new(&c, quo_msg_alike_size(&message));
         quo_msg_alike_encode(&message, packet->body);

@@ -58,7 +58,7 @@ static enum quo_status ask(struct world *w, uint32_t node, uint32_t ns, const ch
         .partition = PARTITION,
         .ns = ns,
         .kind = kind_of(ns),
-        .entry = quo_slice(entry, quo_entry_size(&w->c.map->entries[PARTITION])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&w->c.map->entries[PARTITION])),
         .value_max = 1000,
         .key = quo_slice_of(key),
     };
@@ -318,9 +318,9 @@ TEST(what_all_promise_needs_no_proxy)
     struct quo_namespace ns = {.kind = QUO_KIND_CAS, .n = 3, .rs = 2, .ws = 2};
     const struct quo_heal_votes votes = {.newest = version_of(1000), .holders = 1};
 
-    assert_int_equal(quo_heal_judge(&ns, &votes), QUO_HEAL_SETTLE);
+    assert_int_equal(quo_heal_choose_action(&ns, &votes), QUO_HEAL_SETTLE);
     ns.rs = 3;
-    assert_int_equal(quo_heal_judge(&ns, &votes), QUO_HEAL_TAKE);
+    assert_int_equal(quo_heal_choose_action(&ns, &votes), QUO_HEAL_TAKE);
 }
 
 /* What a key that is whole again has promised since, no copy takes back. */
@@ -344,7 +344,7 @@ static enum quo_status says_to_movers(const struct world *w)
     uint8_t items[QUO_MOVING_BYTES_MAX];
     struct quo_msg_moving answer;
 
-    quo_server_moving(w->c.nodes[0].server, 0, items, &answer);
+    quo_server_build_moves_report(w->c.nodes[0].server, 0, items, &answer);
     return (enum quo_status)answer.status;
 }
 
@@ -377,13 +377,13 @@ TEST(what_is_emptied_is_whole)
                                               });
     struct quo_server *server = w.c.nodes[0].server;
     assert_int_equal(ask(&w, 0, NS_CAS, "key"), QUO_CORRUPT);
-    quo_holes_forget(server, PARTITION);
+    quo_holes_forget_partition(server, PARTITION);
     assert_int_equal(ask(&w, 0, NS_CAS, "key"), QUO_OK);
-    assert_true(quo_holes_in_partition(server, PARTITION - 1));
-    assert_true(quo_holes_in_partition(server, PARTITION + 1));
+    assert_true(quo_holes_has_any_in_partition(server, PARTITION - 1));
+    assert_true(quo_holes_has_any_in_partition(server, PARTITION + 1));
     assert_int_equal(NODE_STAT(&w.c, 0, holes_healed), 0);
-    quo_holes_forget(server, PARTITION - 1);
-    quo_holes_forget(server, PARTITION + 1);
+    quo_holes_forget_partition(server, PARTITION - 1);
+    quo_holes_forget_partition(server, PARTITION + 1);
     assert_int_equal(NODE_STAT(&w.c, 0, holes_healed), 1);
     cluster_stop(&w.c);
 }

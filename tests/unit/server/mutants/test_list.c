@@ -41,7 +41,7 @@ static void ask(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms,
 
     entry.epoch = epoch;
     for (uint16_t p = 0; p < PARTITIONS; p++)
-        digest = quo_entry_digest(digest, p, &entry);
+        digest = quo_entry_add_to_digest(digest, p, &entry);
     if (deleted_ms != 0) {
         quo_put_u64(out, 0);
         quo_put_u64(out + 8, deleted_ms);

@@ -133,8 +133,8 @@ static bool saved_trees_go_with_their_records(void)
     assert_null(leaver->tasks);
     quo_server_free(leaver->server);
     node_open(leaver);
-    const bool ret =
-        !quo_trees_ready(leaver->server, MOVED) || quo_trees_root(leaver->server, MOVED, 1) == 0;
+    const bool ret = !quo_trees_are_ready(leaver->server, MOVED) ||
+                     quo_trees_root_hash(leaver->server, MOVED, 1) == 0;
     cluster_stop(&c);
     return ret;
 }
@@ -149,7 +149,7 @@ static void hint_record(struct cluster *c, uint32_t keeper, uint64_t target, uin
         .partition = MOVED,
         .ns = ns,
         .kind = kind_of(quo_collection_base(ns)),
-        .entry = quo_slice(entry, quo_entry_size(&c->map->entries[MOVED])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&c->map->entries[MOVED])),
         .key = key,
         .record = record,
     };
@@ -219,7 +219,7 @@ static enum quo_status add_at(struct cluster *c, uint32_t node)
         .partition = MOVED,
         .ns = COUNTERS,
         .kind = QUO_KIND_CRDT,
-        .entry = quo_slice(entry, quo_entry_size(&c->map->entries[MOVED])),
+        .entry = quo_slice(entry, quo_entry_encoded_size(&c->map->entries[MOVED])),
         .by = 1,
         .opid_high = key_hash,
         .since = (node_wall_ms(&c->nodes[node].env) - proxy_behind_ms) << 16,

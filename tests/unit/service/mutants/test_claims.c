@@ -123,11 +123,11 @@ static void delete_entry(enum way way)
     struct quo_job *job;
     quo_ticket ticket;
 
-    assert_int_equal(way == BY_ID ? quo_service_entry(service, &by_id, on_written, &verdict, &job)
-                     : way == WHOLE
-                         ? quo_service_delete(service, &whole, on_deleted, &verdict, &job)
-                         : quo_service_submit(service, &record, on_written, &verdict, &ticket),
-                     QUO_OK);
+    assert_int_equal(
+        way == BY_ID ? quo_service_get_or_delete_entry(service, &by_id, on_written, &verdict, &job)
+        : way == WHOLE ? quo_service_delete_records(service, &whole, on_deleted, &verdict, &job)
+                       : quo_service_submit(service, &record, on_written, &verdict, &ticket),
+        QUO_OK);
     world_run(&w);
     assert_int_equal(verdict, QUO_VERDICT_WRITTEN);
     assert_int_equal(count_shown(), 0);
@@ -274,7 +274,8 @@ TEST(a_claim_that_spreads_after_the_delete_brings_nothing_back)
     enum quo_verdict verdict = QUO_VERDICT_TIMEOUT;
     struct quo_job *job;
     w.replicas[0].refusal = QUO_BUSY;
-    assert_int_equal(quo_service_entry(w.services[0].service, &request, on_written, &verdict, &job),
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[0].service, &request, on_written,
+                                                     &verdict, &job),
                      QUO_OK);
     world_run(&w);
     assert_int_equal(verdict, QUO_VERDICT_WRITTEN);

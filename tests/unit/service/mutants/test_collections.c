@@ -95,8 +95,9 @@ static void start_delete(struct meant *m)
 
     m->delete_at = now;
     m->was_alone = !is_trying(m) && !has_unknown(m) && w.count == 0;
-    assert_int_equal(quo_service_entry(w.services[world_draw(&w, CW_PROXIES)].service, &request,
-                                       on_deleted, &m->deletion, &m->deletion.job),
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[world_draw(&w, CW_PROXIES)].service,
+                                                     &request, on_deleted, &m->deletion,
+                                                     &m->deletion.job),
                      QUO_OK);
 }
 

@@ -528,7 +528,7 @@ static void fence_convoy(uint8_t id, uint64_t from_ms)
 
     quo_opid_make_atomic(&opid);
     const struct quo_request decide =
-        quo_convoy_request(&w.map.namespaces[0], quo_slice_of("b"), &opid, &part);
+        quo_convoy_make_step_request(&w.map.namespaces[0], quo_slice_of("b"), &opid, &part);
     world_do(&w, 0, &decide, &answer);
     assert_true(quo_convoy_is_decided(&answer.response));
 }
@@ -583,7 +583,8 @@ static void mark_key(int service, const char *key)
 {
     struct quo_service *its = w.services[service].service;
 
-    quo_convoys_mark(its, quo_name_of(its->name_seed, 1, quo_slice_of(key)).hash, QUO_RIVAL_PROXY);
+    quo_convoys_mark_contended(its, quo_name_of(its->name_seed, 1, quo_slice_of(key)).hash,
+                               QUO_RIVAL_PROXY);
 }
 
 TEST(contended_batches_and_writes_go_to_the_first_loop_of_the_first_proxy)

@@ -91,7 +91,7 @@ AROUND_EACH_TEST(setup, teardown);
 
 static bool holds(int node, int number)
 {
-    return quo_entry_has(&f.map.entries[partition_of(number)], f.map.nodes[node].replica);
+    return quo_entry_has_replica(&f.map.entries[partition_of(number)], f.map.nodes[node].replica);
 }
 
 static struct quo_entry entry_at(int node, uint16_t partition)
@@ -109,8 +109,8 @@ static bool has_the_same_entries(int node, const struct quo_msg_list *asked)
 
     for (uint32_t p = 0; p < PARTITIONS; p++) {
         const struct quo_entry entry = entry_at(node, (uint16_t)p);
-        if (quo_entry_holds(&entry, replica, 3))
-            digest = quo_entry_digest(digest, (uint16_t)p, &entry);
+        if (quo_entry_has_in_first_n(&entry, replica, 3))
+            digest = quo_entry_add_to_digest(digest, (uint16_t)p, &entry);
     }
     /* At the end stands how long the proxy waits. */
     assert_int_equal(asked->entries.len % 16, 4);
@@ -179,7 +179,7 @@ static void answer_list(const struct fake_frame *frame)
         page.status = QUO_WRONG_EPOCH;
     if (page.status == QUO_WRONG_EPOCH) {
         const struct quo_entry entry = entry_at(node, 0);
-        entries[0] = (uint8_t)(2 + quo_entry_size(&entry));
+        entries[0] = (uint8_t)(2 + quo_entry_encoded_size(&entry));
         quo_put_u16(entries + 1, 0);
         quo_entry_encode(&entry, entries + 3);
         page.entries = quo_slice(entries, 1u + entries[0]);
@@ -606,7 +606,8 @@ TEST(only_so_many_are_under_way)
     assert_int_equal(quo_service_list_sorted(f.service, &request, 0, count_answer, NULL, &job),
                      QUO_BUSY);
     assert_int_equal(
-        quo_service_list_wait(f.service, &request, 0, 60000, is_news, take, NULL, &ticket), QUO_OK);
+        quo_service_wait_for_listing(f.service, &request, 0, 60000, is_news, take, NULL, &ticket),
+        QUO_OK);
     assert_int_equal(got.calls, 0);
     serve();
     assert_int_equal(got.calls, QUO_SURVEYS_MAX);
@@ -626,9 +627,9 @@ static quo_ticket wait_for_keys(const char *prefix, quo_list_news_fn *news)
     quo_ticket ticket = 0;
 
     assert_int_equal(quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0), QUO_OK);
-    assert_int_equal(
-        quo_service_list_wait(f.service, &request, 0, 60000, news, count_answer, NULL, &ticket),
-        QUO_OK);
+    assert_int_equal(quo_service_wait_for_listing(f.service, &request, 0, 60000, news, count_answer,
+                                                  NULL, &ticket),
+                     QUO_OK);
     return ticket;
 }
 

@@ -75,7 +75,8 @@ static void delete_entry(int name, int entry)
         .consistency = cw_want(&w, QUO_LEVEL_STRONG, true),
     };
 
-    assert_int_equal(quo_service_entry(w.services[0].service, &request, keep_answer, &answer, &job),
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[0].service, &request, keep_answer,
+                                                     &answer, &job),
                      QUO_OK);
     run_until(&answer.calls);
     entries[name][entry].is_there = false;
@@ -151,7 +152,7 @@ static void list(enum quo_collection collection)
             w.services[1].service->liveness.peers[i].latency_us = (uint32_t)world_draw(&w, 1000);
         request.after = quo_slice(got.after, got.after_len);
         got.calls = 0;
-        assert_int_equal(quo_service_names(w.services[1].service, &request, take, NULL, &job),
+        assert_int_equal(quo_service_list_names(w.services[1].service, &request, take, NULL, &job),
                          QUO_OK);
         for (int i = 0; i < 500 && got.calls == 0; i++)
             world_pass(&w, 1);

@@ -19,7 +19,7 @@ static bool learns_entry(uint32_t needs_map)
     struct quo_entry entry = map.entries[0];
     entry.epoch = 9;
     entry.growth = (struct quo_growth){.ns = 2, .needs_map = needs_map, .from = 1, .to = 3};
-    quo_routes_learn(&routes, &liveness, 0, quo_entry_bytes(&entry, bytes));
+    quo_routes_learn(&routes, &liveness, 0, quo_entry_encode_to_slice(&entry, bytes));
     const bool has_learned = quo_entry_equal(quo_routes_entry(&routes, 0), &entry);
     quo_routes_free(&routes);
     return has_learned;

@@ -158,8 +158,8 @@ static void begin_attempt(struct attempt *attempt)
                                 .name = quo_opid_make(store.now_ms << 16, xorshift(&store.chance)),
                                 .skew_ms = (int64_t)pick_below(2000) - 1000};
     attempt->name.bytes[0] |= h.heeds_cutoffs ? QUO_ATTEMPT_HEEDS_CUTOFF : 0;
-    quo_atomic_start(&attempt->course, attempt->transfer->count, has_chance(20) ? 2 : 0,
-                     (store.now_ms - 1000) << 16, &effects);
+    quo_atomic_start_attempt(&attempt->course, attempt->transfer->count, has_chance(20) ? 2 : 0,
+                             (store.now_ms - 1000) << 16, &effects);
     take_effects(attempt, &effects);
 }
 
@@ -205,9 +205,9 @@ static void step_attempt(struct attempt *attempt)
     }
     attempt->steps[i] = attempt->steps[--attempt->pending];
     if (effect.step == QUO_ATOMIC_HOLD)
-        event = quo_atomic_held(&response);
+        event = quo_atomic_event_of_hold(&response);
     else if (effect.step == QUO_ATOMIC_DECIDE || effect.step == QUO_ATOMIC_REFUSE)
-        event = quo_atomic_decided(&response);
+        event = quo_atomic_event_of_decision(&response);
     else
         event = (struct quo_atomic_event){
             .result = response.verdict == QUO_VERDICT_WRITTEN ? QUO_ATOMIC_DONE : QUO_ATOMIC_OPEN};
@@ -227,7 +227,7 @@ static void begin_settler(unsigned key)
         return;
     memcpy(settler->bytes, record.intent.data, record.intent.len);
     record.intent.data = settler->bytes;
-    assert_true(quo_intent_of(&record, &settler->intent));
+    assert_true(quo_intent_decode(&record, &settler->intent));
     settler->is_live = true;
     settler->key = key;
     settler->part = (struct quo_part){
@@ -251,7 +251,7 @@ static void step_settler(struct settler *settler, enum fate fate)
     settler->is_live = change_key(key, &write, settler->part.from, 0, fate, &response) && decides;
     if (!settler->is_live)
         return;
-    const struct quo_atomic_event event = quo_atomic_decided(&response);
+    const struct quo_atomic_event event = quo_atomic_event_of_decision(&response);
     if (event.result == QUO_ATOMIC_DONE)
         settler->part = (struct quo_part){.type = QUO_PART_CARRY, .decided = event.at};
     else if (event.result == QUO_ATOMIC_CUT_OFF)

@@ -123,7 +123,8 @@ static quo_ticket wait_for_change(uint64_t known, uint32_t wait_ms)
     w.known = known;
     memset(&a, 0, sizeof a);
     assert_int_equal(
-        quo_service_wait(f.service, &request, wait_ms, is_news, keep_answer, &a, &ticket), QUO_OK);
+        quo_service_wait_for_key(f.service, &request, wait_ms, is_news, keep_answer, &a, &ticket),
+        QUO_OK);
     return ticket;
 }
 
@@ -280,7 +281,7 @@ TEST(waits_can_be_ended)
     w.held = 7;
     quo_ticket ticket = wait_for_change(7, WAIT_MS);
     pass(500);
-    quo_service_hurry(f.service, ticket);
+    quo_service_end_wait(f.service, ticket);
     pass(0);
     assert_int_equal(a.calls, 1);
 
@@ -307,15 +308,15 @@ TEST(so_many_wait_and_no_more)
     w.known = NOTHING;
     w.held = NOTHING;
     for (uint32_t i = 0; i < QUO_WAITS_MAX; i++) {
-        assert_int_equal(
-            quo_service_wait(f.service, &request, WAIT_MS, is_news, keep_answer, &a, &ticket),
-            QUO_OK);
+        assert_int_equal(quo_service_wait_for_key(f.service, &request, WAIT_MS, is_news,
+                                                  keep_answer, &a, &ticket),
+                         QUO_OK);
         take_frames();
         while (f.count > 0)
             free(f.frames[--f.count].body);
         f.first = 0;
     }
     assert_int_equal(
-        quo_service_wait(f.service, &request, WAIT_MS, is_news, keep_answer, &a, &ticket),
+        quo_service_wait_for_key(f.service, &request, WAIT_MS, is_news, keep_answer, &a, &ticket),
         QUO_BUSY);
 }
