@@ -24,17 +24,28 @@ void quo_version_format(struct quo_version v, char out[QUO_VERSION_TEXT + 1])
     out[QUO_VERSION_TEXT] = '\0';
 }
 
+/* Reverses format_half. The text is valid if formatting the result gives it back in lower case. */
+static bool parse_half(const char *text, uint64_t *ret)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101), chars = quo_get_u64((const uint8_t *)text);
+    const uint64_t letters = chars >> 6 & ones;
+    uint64_t x = (chars & 0xf * ones) + 9 * letters;
+    char again[8];
+
+    x = (x >> 4 | x) & UINT64_C(0x00ff00ff00ff00ff);
+    x = (x >> 8 | x) & UINT64_C(0x0000ffff0000ffff);
+    *ret = (uint32_t)(x >> 16 | x);
+    format_half((uint32_t)*ret, again);
+    return quo_get_u64((const uint8_t *)again) == (chars | letters << 5);
+}
+
 static bool parse_word(const char *text, uint64_t *ret)
 {
-    uint64_t word = 0;
+    uint64_t high, low;
 
-    for (size_t i = 0; i < QUO_VERSION_TEXT / 2; i++) {
-        const int value = quo_hex_digit(text[i]);
-        if (value < 0)
-            return false;
-        word = word << 4 | (uint64_t)value;
-    }
-    *ret = word;
+    if (!parse_half(text, &high) || !parse_half(text + 8, &low))
+        return false;
+    *ret = high << 32 | low;
     return true;
 }
 

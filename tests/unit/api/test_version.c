@@ -53,10 +53,11 @@ TEST(other_text_is_refused)
     assert_false(quo_version_parse(text, 33, &parsed));
     assert_false(quo_version_parse("", 0, &parsed));
     for (size_t at = 0; at < QUO_VERSION_TEXT; at++) {
-        static const char wrong[] = {'g', 'G', '/', ':', '@', '`', ' ', '\0', '-', (char)0xff};
-        for (size_t i = 0; i < sizeof wrong; i++) {
+        for (int wrong = 0; wrong <= UINT8_MAX; wrong++) {
+            if (quo_hex_digit(wrong) >= 0)
+                continue;
             char kept = text[at];
-            text[at] = wrong[i];
+            text[at] = (char)wrong;
             assert_false(quo_version_parse(text, QUO_VERSION_TEXT, &parsed));
             text[at] = kept;
         }
