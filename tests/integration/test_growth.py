@@ -12,7 +12,8 @@ from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
 KEYS, ACCOUNTS, CLIENTS = 300, 8, 2
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "n": 3, "timeout_ms": 10000},
               {"id": 2, "name": "likes", "kind": "crdt", "n": 3, "timeout_ms": 10000},
-              {"id": 3, "name": "odd", "kind": "lww", "n": 3, "rs": 1, "ws": 3}]
+              {"id": 3, "name": "odd", "kind": "lww", "n": 3, "rs": 1, "ws": 3},
+              {"id": 4, "name": "other", "kind": "lww", "n": 3, "timeout_ms": 10000}]
 
 
 class Growth(unittest.TestCase):
@@ -68,11 +69,29 @@ class Growth(unittest.TestCase):
     def grows(self, number):
         return any(f"+{number}," in entry for entry in self.map().get("entries", ()))
 
+    def grown_epochs(self):
+        """Returns the epochs of the entries in which the likes have all their replicas."""
+        return {int(entry.split(":")[0]) for entry in self.map().get("entries", ())
+                if "+2,0,5," in entry}
+
+    def check_snapshot_of_other_namespace(self):
+        """Its reads are stable even in partitions where the likes have more replicas."""
+        epochs = self.grown_epochs()
+        snapshot = self.client.request("POST", "/v1/snapshots?timeout=10s").json["id"]
+        answers = (self.client.get(f"other-{number}", f"snapshot={snapshot}", namespace="other")
+                   for number in range(KEYS))
+        self.assertTrue(any(answer.receipt["epoch"] in epochs and answer.receipt.get("stable")
+                            for answer in answers if answer.status == 200))
+
     def begin_and_cancel(self):
         """The plan fills the partitions that a dead node does not hold, and waits for the rest."""
+        for number in range(KEYS):
+            answer = self.client.put(f"other-{number}", b"", "level=all", namespace="other")
+            self.assertEqual(answer.status, 204, answer)
         self.cluster.nodes[6].kill()
         self.grow("is under way", "likes", "--no-wait")
-        wait_until(lambda: self.grows(2), 60, "a partition grows")
+        wait_until(self.grown_epochs, 60, "a partition has grown")
+        self.check_snapshot_of_other_namespace()
         number = str(self.map()["plan"]["id"])
         self.expect("is under way", "remove", "node-7", "--yes", status=1)
         self.expect("was stopped", "cancel", number)
@@ -106,7 +125,8 @@ class Growth(unittest.TestCase):
             self.begin_and_cancel()
             self.grow("Done: namespace likes has 5 replicas.", "likes")
         self.grow("Namespace bank is changed", "bank")
-        self.assertEqual(self.sizes(), {"bank": 5, "likes": 5, "odd": 3, "_cluster": 5})
+        self.assertEqual(self.sizes(), {"bank": 5, "likes": 5, "odd": 3, "other": 3,
+                                        "_cluster": 5})
         self.like(likes)
         self.assertEqual(self.count(self.client, "post", "level=all", "likes"), len(likes))
         self.lose_two_nodes()

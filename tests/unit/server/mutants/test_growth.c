@@ -93,6 +93,27 @@ static uint32_t count_records_after_two_attempts(bool is_down)
     return count;
 }
 
+/* The entry says that an earlier growth has ended in a map that this node does not have yet. */
+TEST(strays_stay_while_the_node_lacks_the_map_of_an_earlier_growth)
+{
+    struct cluster c;
+
+    start_cluster(&c, 3);
+    begin_growth(&c, NS_LWW);
+    client_put(&c, COMER, MOVED, NS_LWW, "stray", 1, quo_slice_of("v"));
+    cluster_run(&c, SECOND_US / 100);
+    set_growth(&c, QUO_ENTRY_NORMAL,
+               (struct quo_growth){.ns = NS_MIXED, .needs_map = c.map->epoch + 2, .to = NODES});
+    moves_tell_all(&c);
+    cluster_run(&c, MINUTE_US);
+    assert_int_equal(contents_of(&c.nodes[COMER]).records, 1);
+    c.map->epoch++;
+    moves_tell_all(&c);
+    cluster_run(&c, MINUTE_US);
+    assert_int_equal(contents_of(&c.nodes[COMER]).records, 0);
+    cluster_stop(&c);
+}
+
 TEST(only_the_strays_are_deleted)
 {
     assert_int_equal(count_records_after_two_attempts(false), 1);
