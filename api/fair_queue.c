@@ -157,7 +157,8 @@ static bool has_item_expired(void *now_us, const struct quo_fair_item *item)
 
 /* Requests mostly have the same timeout, and then those that have expired are at the front of their
  * lanes. Looking at all items each time would take a third of a flooded proxy's time. */
-static struct quo_fair_item *take_expired_fronts(struct quo_fair_queue *queue, uint64_t now_us)
+static struct quo_fair_item *take_expired_from_lane_heads(struct quo_fair_queue *queue,
+                                                          uint64_t now_us)
 {
     struct quo_fair_item *taken = NULL, *at;
 
@@ -181,7 +182,7 @@ struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64
         return NULL;
     queue->sweep_us = now_us + QUO_FAIR_SWEEP_US;
     if (now_us - queue->searched_us < (uint64_t)queue->count * SEARCH_US_PER_ITEM)
-        return take_expired_fronts(queue, now_us);
+        return take_expired_from_lane_heads(queue, now_us);
     queue->searched_us = now_us;
     return quo_fair_take_matching(queue, has_item_expired, &now_us);
 }

@@ -92,7 +92,7 @@ struct quo_fair_item *quo_fair_take_matching(struct quo_fair_queue *queue,
 #define QUO_FAIR_SWEEP_US 10000u
 struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64_t now_us);
 
-static inline uint64_t quo_fair_deadline(const struct quo_fair_queue *queue)
+static inline uint64_t quo_fair_next_expiry_check_us(const struct quo_fair_queue *queue)
 {
     return queue->count > 0 ? queue->sweep_us : UINT64_MAX;
 }

@@ -11,7 +11,7 @@ struct quo_period {
     uint64_t not_after_ms;  /* Versions are of this millisecond at the latest. */
 };
 
-static inline bool quo_period_is_given(struct quo_period period)
+static inline bool quo_period_has_any_bound(struct quo_period period)
 {
     return (period.not_before_ms | period.not_after_ms) != 0;
 }
@@ -22,7 +22,7 @@ static inline bool quo_period_is_over(struct quo_period period, uint64_t ms)
 }
 
 /* Returns the last hlc before the period, or 0 if it has no beginning. */
-static inline uint64_t quo_period_hlc_before(struct quo_period period)
+static inline uint64_t quo_period_last_hlc_before_start(struct quo_period period)
 {
     return period.not_before_ms != 0 ? period.not_before_ms << 16 | UINT16_MAX : 0;
 }

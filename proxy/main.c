@@ -37,7 +37,7 @@ static void read_map(const struct quo_program *program)
         if (strcmp(map->proxies[i].name, settings->name) == 0)
             common.own = i;
     }
-    if (quo_proxy_check_name_in_map(NULL, map, why, sizeof why) != NULL)
+    if (quo_proxy_check_own_name_in_map(NULL, map, why, sizeof why) != NULL)
         quo_program_fail_on_setting(program, "name", "%s", why);
 }
 
@@ -150,10 +150,10 @@ static void raise_descriptors(void)
     const uint64_t others =
         loops * (map->node_count + map->proxy_count + (uint64_t)OTHER_DESCRIPTORS) + guests;
     const uint64_t allowed = quo_program_raise_descriptors(
-        others + quo_places_count_needed_fds(settings->connections_max, loops) + loops);
+        others + quo_ports_count_needed_fds(settings->connections_max, loops) + loops);
 
-    common.places = quo_places_divide_fds(allowed > others ? allowed - others : 0,
-                                          settings->connections_max, loops);
+    common.places = quo_ports_budget_fds(allowed > others ? allowed - others : 0,
+                                         settings->connections_max, loops);
     if (common.places.connections < settings->connections_max)
         quo_log(QUO_LOG_WARN, "connections.lowered",
                 "connections_max=%" PRIu64 " wanted=%" PRIu64

@@ -8,8 +8,9 @@
 #include "quorate/kept_map.h"
 #include "quorate/program.h"
 
-struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, uint64_t replica,
-                                           const struct quo_node_arguments *arguments)
+struct quo_map_snapshot *
+quo_node_read_newest_cluster_map(const char *path, const char *data, uint64_t replica,
+                                 const struct quo_node_arguments *arguments)
 {
     char why[512];
     struct quo_map_snapshot *file = quo_program_read_map(path);

@@ -9,8 +9,9 @@
  * not the file. The caller must release it. Ends the program if there is no map file, if
  * --new-replicas was given with a map that is not newer, or if --check finds a file that the node
  * would not accept. */
-struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, uint64_t replica,
-                                           const struct quo_node_arguments *arguments);
+struct quo_map_snapshot *
+quo_node_read_newest_cluster_map(const char *path, const char *data, uint64_t replica,
+                                 const struct quo_node_arguments *arguments);
 
 /* Returns whether a plan has removed this node from the cluster, as recorded by the file REMOVED in
  * its data directory. Otherwise a node that is not in the map is waiting to be added. */

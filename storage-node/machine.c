@@ -20,8 +20,8 @@ static uint64_t setting_or_default(uint64_t setting, uint64_t fitting)
     return setting != QUO_CONFIG_AUTO ? setting : fitting;
 }
 
-struct quo_node_sizes quo_machine_choose_node_sizes(struct quo_machine machine,
-                                                    const struct quo_node_settings *settings)
+struct quo_node_sizes quo_machine_size_caches_and_threads(struct quo_machine machine,
+                                                          const struct quo_node_settings *settings)
 {
     const uint64_t memory = setting_or_default(settings->memory_bytes, machine.memory_bytes);
     const uint64_t spare = memory - QUO_MIN(memory, MEMORY_LEAST);

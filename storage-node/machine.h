@@ -14,7 +14,7 @@ struct quo_node_sizes {
     uint32_t reader_threads, compaction_threads;
 };
 
-struct quo_node_sizes quo_machine_choose_node_sizes(struct quo_machine machine,
-                                                    const struct quo_node_settings *settings);
+struct quo_node_sizes quo_machine_size_caches_and_threads(struct quo_machine machine,
+                                                          const struct quo_node_settings *settings);
 
 #endif

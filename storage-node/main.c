@@ -158,8 +158,8 @@ static void read_waiting_info(uint64_t replica)
 static struct quo_map_snapshot *read_map(const struct quo_node_arguments *arguments,
                                          const struct quo_identity *identity)
 {
-    struct quo_map_snapshot *snapshot =
-        quo_node_read_map(settings->map, settings->data, identity->replica, arguments);
+    struct quo_map_snapshot *snapshot = quo_node_read_newest_cluster_map(
+        settings->map, settings->data, identity->replica, arguments);
     const struct quo_map *map = &snapshot->map;
     int index;
 
@@ -203,8 +203,8 @@ static const char *check_running_node(const struct quo_map *map, bool new_replic
         return "settings and map are valid\n"
                "not checked: the store, and whether the map fits it, because the node is running "
                "and has kept no copy of its map; check again once it has stopped";
-    const enum quo_status status = quo_server_check_next_map(&kept->map, map, node.identity.replica,
-                                                             new_replicas, why, sizeof why);
+    const enum quo_status status = quo_server_check_map_against_map(
+        &kept->map, map, node.identity.replica, new_replicas, why, sizeof why);
     quo_map_snapshot_release(kept);
     if (status != QUO_OK)
         refuse_start(status, why);
@@ -229,7 +229,8 @@ static const char *check_store(const struct quo_map *map, bool new_replicas)
         return check_running_node(map, new_replicas);
     if (status != QUO_OK)
         quo_fail("%s", why);
-    status = quo_server_check_map(store, map, node.identity.replica, new_replicas, why, sizeof why);
+    status = quo_server_check_map_against_store(store, map, node.identity.replica, new_replicas,
+                                                why, sizeof why);
     store->ops->close(store);
     if (status != QUO_OK)
         refuse_start(status, why);
@@ -508,7 +509,7 @@ static void tell_of_slow_disk(uint64_t now_us)
 {
     if (now_us < node.disk_look_us)
         return;
-    const uint64_t slow_ms = quo_server_slow_commit_ms(node.server);
+    const uint64_t slow_ms = quo_server_commit_ms_if_slow(node.server);
     node.disk_look_us = now_us + (slow_ms > 0 ? 60 : 1) * UINT64_C(1000000);
     if (slow_ms > 0)
         quo_log(QUO_LOG_WARN, "storage.slow",
@@ -628,7 +629,7 @@ static void write_map(void)
 static bool needs_writing(const struct quo_map *newer)
 {
     return !node.keeps_map || newer->plan.accept_loss ||
-           !quo_map_is_plan_step(&node.snapshot->map, newer);
+           !quo_map_is_step_of_same_plan(&node.snapshot->map, newer);
 }
 
 static void follow_map(void *context, struct quo_map_snapshot *newer)
@@ -743,7 +744,7 @@ static void start(struct quo_node_arguments *arguments)
     if (node.map == NULL)
         quo_fail("out of memory");
     read_links(&arguments->common);
-    node.sizes = quo_machine_choose_node_sizes(quo_machine_read_limits(""), settings);
+    node.sizes = quo_machine_size_caches_and_threads(quo_machine_read_limits(""), settings);
     const uint32_t open_tables_max = raise_descriptors();
     node.loop = quo_loop_new();
     if (node.loop == NULL)

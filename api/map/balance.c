@@ -25,7 +25,7 @@ static bool is_node_emptier(const struct quo_node_load *a, const struct quo_node
 /* Returns the partition at position `at` of a permutation that depends on the seed; each step is a
  * bijection. In natural order, neighbouring nodes would share more partitions with each other than
  * with the rest. */
-static uint32_t shuffled_partition(const struct quo_balance *b, uint32_t at)
+static uint32_t partition_in_shuffled_order(const struct quo_balance *b, uint32_t at)
 {
     const uint32_t mask = b->partition_count - 1;
     const unsigned shift = (unsigned)__builtin_popcount(mask) / 2 + 1;
@@ -40,8 +40,8 @@ static uint32_t shuffled_partition(const struct quo_balance *b, uint32_t at)
 /* A node that already has a partition keeps its position in the list (quo_map_get_target_entry). So
  * with zones it must not be given another position: it could upset the spread of the first
  * replicas, which are all that the smaller namespaces use. */
-static bool node_may_take_place(const struct quo_balance *b, uint32_t partition, uint8_t place,
-                                uint32_t number)
+static bool may_node_fill_replica_position(const struct quo_balance *b, uint32_t partition,
+                                           uint8_t place, uint32_t number)
 {
     const struct quo_entry *entry = b->entries != NULL ? &b->entries[partition] : NULL;
 
@@ -65,7 +65,7 @@ static bool node_fits_zone_spread(const struct quo_balance *b, uint32_t partitio
     const struct quo_zone *from = zone_of(b, list[place]), *to = zone_of(b, number);
     uint8_t gives = 0, takes = 0;
 
-    if (!node_may_take_place(b, partition, place, number))
+    if (!may_node_fill_replica_position(b, partition, place, number))
         return false;
     if (QUO_MUTANT(ZONES_NOT_SPREAD))
         return true;
@@ -96,7 +96,7 @@ static void count_held_replicas(const struct quo_balance *b)
     }
 }
 
-static void shift_replica_count(const struct quo_balance *b, uint32_t from, uint32_t to)
+static void transfer_held_replica_count(const struct quo_balance *b, uint32_t from, uint32_t to)
 {
     load_of(b, from)->held--;
     zone_of(b, from)->held--;
@@ -104,20 +104,20 @@ static void shift_replica_count(const struct quo_balance *b, uint32_t from, uint
     zone_of(b, to)->held++;
 }
 
-static void replace_holder(const struct quo_balance *b, uint32_t partition, uint8_t place,
-                           uint32_t number)
+static void reassign_replica_to_node(const struct quo_balance *b, uint32_t partition, uint8_t place,
+                                     uint32_t number)
 {
-    shift_replica_count(b, b->holders[partition][place], number);
+    transfer_held_replica_count(b, b->holders[partition][place], number);
     b->holders[partition][place] = (uint16_t)number;
 }
 
-static void give_replicas_to_heirs(const struct quo_balance *b)
+static void give_replicas_to_successor_nodes(const struct quo_balance *b)
 {
     for (uint32_t i = 0; i < b->partition_count; i++) {
         for (uint8_t place = 0; place < b->spread.replicas; place++) {
             const struct quo_node_load *node = load_of(b, b->holders[i][place]);
             if (node->weight == 0 && node->heir != 0 && !node_holds_partition(b, i, node->heir))
-                replace_holder(b, i, place, node->heir);
+                reassign_replica_to_node(b, i, place, node->heir);
         }
     }
 }
@@ -144,30 +144,31 @@ static uint32_t find_emptiest_node(const struct quo_balance *b, uint32_t partiti
     return fitting != 0 ? fitting : emptiest;
 }
 
-static uint32_t count_zone_faults(const struct quo_balance *b, uint32_t partition)
+static uint32_t count_zone_spread_violations(const struct quo_balance *b, uint32_t partition)
 {
     uint16_t zones[QUO_REPLICAS_MAX];
 
     for (uint8_t i = 0; i < b->spread.replicas; i++)
         zones[i] = load_of(b, b->holders[partition][i])->zone;
-    return quo_spread_count_faults(&b->spread, zones);
+    return quo_spread_count_zone_violations(&b->spread, zones);
 }
 
 /* Returns how many faults the list would have with the node in this position. */
-static uint32_t zone_faults_with_node(const struct quo_balance *b, uint32_t partition,
-                                      uint8_t place, uint32_t number)
+static uint32_t count_zone_violations_with_node(const struct quo_balance *b, uint32_t partition,
+                                                uint8_t place, uint32_t number)
 {
     const uint16_t old = b->holders[partition][place];
 
     b->holders[partition][place] = (uint16_t)number;
-    const uint32_t faults = count_zone_faults(b, partition);
+    const uint32_t faults = count_zone_spread_violations(b, partition);
     b->holders[partition][place] = old;
     return faults;
 }
 
 /* Chooses the node for a new position in the list: the emptiest of the nodes that leave the list
  * with the fewest faults. */
-static uint32_t find_vacancy_filler(const struct quo_balance *b, uint32_t partition, uint8_t place)
+static uint32_t find_node_for_new_replica(const struct quo_balance *b, uint32_t partition,
+                                          uint8_t place)
 {
     const bool has_zones = quo_balance_has_zones(b) && !QUO_MUTANT(ZONES_NOT_SPREAD);
     uint32_t best = 0;
@@ -179,7 +180,7 @@ static uint32_t find_vacancy_filler(const struct quo_balance *b, uint32_t partit
         if (load_of(b, number)->weight == 0 || node_holds_partition(b, partition, number))
             continue;
         if (zone->faults == UINT8_MAX)
-            zone->faults = (uint8_t)zone_faults_with_node(b, partition, place, number);
+            zone->faults = (uint8_t)count_zone_violations_with_node(b, partition, place, number);
         if (best == 0 || zone->faults < zone_of(b, best)->faults ||
             (zone->faults == zone_of(b, best)->faults &&
              is_node_emptier(load_of(b, number), load_of(b, best))))
@@ -194,14 +195,15 @@ static void replace_leaving_nodes(const struct quo_balance *b, uint32_t partitio
     for (uint8_t place = 0; place < b->spread.replicas; place++) {
         const struct quo_node_load *node = load_of(b, b->holders[partition][place]);
         if (node->weight == 0)
-            replace_holder(b, partition, place,
-                           node->is_vacancy ? find_vacancy_filler(b, partition, place)
-                                            : find_emptiest_node(b, partition, place));
+            reassign_replica_to_node(b, partition, place,
+                                     node->is_vacancy
+                                         ? find_node_for_new_replica(b, partition, place)
+                                         : find_emptiest_node(b, partition, place));
     }
 }
 
 /* Gives the new positions in a partition's list to emptier nodes. Returns whether any changed. */
-static bool rebalance_new_positions(const struct quo_balance *b, uint32_t partition)
+static bool rebalance_partition_new_replicas(const struct quo_balance *b, uint32_t partition)
 {
     bool has_changed = false;
 
@@ -211,7 +213,7 @@ static bool rebalance_new_positions(const struct quo_balance *b, uint32_t partit
         struct quo_node_load with_it = *load_of(b, number);
         with_it.held++;
         if (is_node_fuller(from, &with_it) && node_fits_zone_spread(b, partition, place, number)) {
-            replace_holder(b, partition, place, number);
+            reassign_replica_to_node(b, partition, place, number);
             has_changed = true;
         }
     }
@@ -220,7 +222,7 @@ static bool rebalance_new_positions(const struct quo_balance *b, uint32_t partit
 
 /* Zones leave some partitions no choice of node. After those, a node that was the emptiest when it
  * was chosen may be the fullest, so the choices are made again. That moves no data. */
-static void even_out_new_positions(const struct quo_balance *b)
+static void rebalance_all_new_replicas(const struct quo_balance *b)
 {
     uint32_t staying = 0;
 
@@ -233,7 +235,7 @@ static void even_out_new_positions(const struct quo_balance *b)
     for (bool has_changed = true; has_changed;) {
         has_changed = false;
         for (uint32_t i = 0; i < b->partition_count; i++)
-            has_changed |= rebalance_new_positions(b, shuffled_partition(b, i));
+            has_changed |= rebalance_partition_new_replicas(b, partition_in_shuffled_order(b, i));
     }
 }
 
@@ -242,18 +244,19 @@ static void even_out_new_positions(const struct quo_balance *b)
 /* Returns the emptiest node that reduces the list's faults in this position, or 0 if none does. */
 static uint32_t find_node_for_spread(const struct quo_balance *b, uint32_t partition, uint8_t place)
 {
-    const uint32_t faults = count_zone_faults(b, partition);
+    const uint32_t faults = count_zone_spread_violations(b, partition);
     uint32_t best = 0;
 
     for (uint32_t i = 0; i < b->spread.zone_count; i++)
         b->spread.zones[i].faults = UINT8_MAX;
     for (uint32_t number = 1; number <= b->node_count; number++) {
         struct quo_zone *zone = zone_of(b, number);
-        if (load_of(b, number)->weight == 0 || !node_may_take_place(b, partition, place, number) ||
+        if (load_of(b, number)->weight == 0 ||
+            !may_node_fill_replica_position(b, partition, place, number) ||
             (best != 0 && !is_node_emptier(load_of(b, number), load_of(b, best))))
             continue;
         if (zone->faults == UINT8_MAX)
-            zone->faults = (uint8_t)zone_faults_with_node(b, partition, place, number);
+            zone->faults = (uint8_t)count_zone_violations_with_node(b, partition, place, number);
         if (zone->faults < faults)
             best = number;
     }
@@ -263,7 +266,7 @@ static uint32_t find_node_for_spread(const struct quo_balance *b, uint32_t parti
 /* Each move replaces the fullest node for which there is a better choice. */
 static void fix_zone_spread(const struct quo_balance *b, uint32_t partition)
 {
-    while (!QUO_MUTANT(ZONES_NOT_SPREAD) && count_zone_faults(b, partition) > 0) {
+    while (!QUO_MUTANT(ZONES_NOT_SPREAD) && count_zone_spread_violations(b, partition) > 0) {
         uint8_t place = b->spread.replicas;
         uint32_t to = 0;
         for (uint8_t i = 0; i < b->spread.replicas; i++) {
@@ -276,7 +279,7 @@ static void fix_zone_spread(const struct quo_balance *b, uint32_t partition)
         }
         if (to == 0)
             return;
-        replace_holder(b, partition, place, to);
+        reassign_replica_to_node(b, partition, place, to);
     }
 }
 
@@ -321,10 +324,10 @@ static struct quo_node_load *find_taking_node(const struct quo_balance *b,
     return taker;
 }
 
-static void count_planned_move(const struct quo_balance *b, struct quo_node_load *from,
-                               struct quo_node_load *to)
+static void record_planned_move(const struct quo_balance *b, struct quo_node_load *from,
+                                struct quo_node_load *to)
 {
-    shift_replica_count(b, (uint32_t)(from - b->nodes) + 1, (uint32_t)(to - b->nodes) + 1);
+    transfer_held_replica_count(b, (uint32_t)(from - b->nodes) + 1, (uint32_t)(to - b->nodes) + 1);
     if (from->takes > 0)
         from->takes--;
     else
@@ -354,9 +357,9 @@ static bool plan_next_move(const struct quo_balance *b)
     struct quo_node_load *taker =
         giver == NULL && richest != NULL ? find_taking_node(b, richest) : NULL;
     if (giver != NULL)
-        count_planned_move(b, giver, poorest);
+        record_planned_move(b, giver, poorest);
     else if (taker != NULL)
-        count_planned_move(b, richest, taker);
+        record_planned_move(b, richest, taker);
     return giver != NULL || taker != NULL;
 }
 
@@ -406,8 +409,8 @@ struct search {
     uint32_t left;               /* The number of nodes not found yet. */
 };
 
-static bool is_partition_in_chain(const struct quo_balance *b, const struct search *search,
-                                  uint32_t number, uint32_t partition)
+static bool is_partition_in_move_chain(const struct quo_balance *b, const struct search *search,
+                                       uint32_t number, uint32_t partition)
 {
     for (; number != search->giver; number = load_of(b, number)->chain.from) {
         if (load_of(b, number)->chain.partition == partition)
@@ -417,14 +420,15 @@ static bool is_partition_in_chain(const struct quo_balance *b, const struct sear
 }
 
 /* Adds to the search all nodes that can take a replica from this node. */
-static void extend_chain_search(const struct quo_balance *b, struct search *search, uint32_t from)
+static void extend_move_chain_search(const struct quo_balance *b, struct search *search,
+                                     uint32_t from)
 {
     for (uint32_t i = 0; i < b->partition_count && search->left > 0; i++) {
-        const uint32_t partition = shuffled_partition(b, i);
+        const uint32_t partition = partition_in_shuffled_order(b, i);
         uint8_t place = 0;
         while (place < b->spread.replicas && b->holders[partition][place] != from)
             place++;
-        if (place == b->spread.replicas || is_partition_in_chain(b, search, from, partition))
+        if (place == b->spread.replicas || is_partition_in_move_chain(b, search, from, partition))
             continue;
         for (uint32_t number = 1; number <= b->node_count; number++) {
             struct quo_node_load *node = load_of(b, number);
@@ -447,7 +451,7 @@ static void extend_chain_search(const struct quo_balance *b, struct search *sear
  * a replica of another partition. With at least as many zones as replicas such a chain always
  * exists: giving each partition the same fractions of the nodes would be a solution, so by the
  * integral flow theorem there is one in whole replicas. */
-static bool move_replica_by_chain(const struct quo_balance *b, uint32_t giver)
+static bool move_replica_via_other_nodes(const struct quo_balance *b, uint32_t giver)
 {
     struct search search = {.giver = giver, .last = giver};
 
@@ -458,7 +462,7 @@ static bool move_replica_by_chain(const struct quo_balance *b, uint32_t giver)
     load_of(b, giver)->chain.from = giver;
     search.left--;
     for (uint32_t at = giver; at != 0 && search.taker == 0; at = load_of(b, at)->chain.next)
-        extend_chain_search(b, &search, at);
+        extend_move_chain_search(b, &search, at);
     if (search.taker == 0)
         return false;
     load_of(b, giver)->gives--;
@@ -479,14 +483,14 @@ static void make_planned_moves(const struct quo_balance *b)
     while (has_moved && left > 0) {
         has_moved = false;
         for (uint32_t i = 0; i < b->partition_count && left > 0; i++) {
-            if (!move_one_replica(b, shuffled_partition(b, i), i))
+            if (!move_one_replica(b, partition_in_shuffled_order(b, i), i))
                 continue;
             has_moved = true;
             left--;
         }
     }
     for (uint32_t number = 1; number <= b->node_count; number++) {
-        while (load_of(b, number)->gives > 0 && move_replica_by_chain(b, number))
+        while (load_of(b, number)->gives > 0 && move_replica_via_other_nodes(b, number))
             continue;
     }
 }
@@ -498,9 +502,9 @@ static void fix_all_zone_spreads(struct quo_balance *balance)
     const struct quo_entry *entries = balance->entries;
 
     for (uint32_t i = 0; i < balance->partition_count; i++) {
-        fix_zone_spread(balance, shuffled_partition(balance, i));
+        fix_zone_spread(balance, partition_in_shuffled_order(balance, i));
         balance->entries = NULL;
-        fix_zone_spread(balance, shuffled_partition(balance, i));
+        fix_zone_spread(balance, partition_in_shuffled_order(balance, i));
         balance->entries = entries;
     }
 }
@@ -509,12 +513,12 @@ void quo_balance_replicas(struct quo_balance *balance, bool evenly)
 {
     QUO_REQUIRE(balance->spread.replicas >= 1 && balance->spread.replicas <= QUO_REPLICAS_MAX);
     count_held_replicas(balance);
-    give_replicas_to_heirs(balance);
-    quo_balance_set_shares(balance);
+    give_replicas_to_successor_nodes(balance);
+    quo_balance_compute_node_shares(balance);
     for (uint32_t i = 0; i < balance->partition_count; i++)
-        replace_leaving_nodes(balance, shuffled_partition(balance, i));
+        replace_leaving_nodes(balance, partition_in_shuffled_order(balance, i));
     if (!evenly) {
-        even_out_new_positions(balance);
+        rebalance_all_new_replicas(balance);
         return;
     }
     fix_all_zone_spreads(balance);

@@ -69,6 +69,6 @@ void quo_balance_replicas(struct quo_balance *balance, bool evenly);
 
 /* A step of quo_balance_replicas: sets `share`, `least` and `most` of each staying node. Requires
  * that `held` is up to date. */
-void quo_balance_set_shares(const struct quo_balance *balance);
+void quo_balance_compute_node_shares(const struct quo_balance *balance);
 
 #endif

@@ -8,7 +8,7 @@ enum { AT_NS = 0, AT_NEEDS_MAP = 4, AT_FROM = 8, AT_TO = 9, GROWTH_SIZE = 10 };
 _Static_assert(AT_REPLICAS + 2 * QUO_REPLICAS_MAX * 8 + GROWTH_SIZE == QUO_ENTRY_SIZE_MAX,
                "two full lists and a growth");
 
-static bool has_growth(const struct quo_entry *entry)
+static bool has_namespace_growth(const struct quo_entry *entry)
 {
     return (entry->growth.ns | entry->growth.needs_map) != 0;
 }
@@ -16,7 +16,8 @@ static bool has_growth(const struct quo_entry *entry)
 size_t quo_entry_encoded_size(const struct quo_entry *entry)
 {
     QUO_REQUIRE(entry->n <= QUO_REPLICAS_MAX && entry->n_next <= QUO_REPLICAS_MAX);
-    return AT_REPLICAS + 8u * entry->n + 8u * entry->n_next + (has_growth(entry) ? GROWTH_SIZE : 0);
+    return AT_REPLICAS + 8u * entry->n + 8u * entry->n_next +
+           (has_namespace_growth(entry) ? GROWTH_SIZE : 0);
 }
 
 void quo_entry_encode(const struct quo_entry *entry, uint8_t *out)
@@ -30,7 +31,7 @@ void quo_entry_encode(const struct quo_entry *entry, uint8_t *out)
         quo_put_u64(out, entry->replicas[i]);
     for (uint8_t i = 0; i < entry->n_next; i++, out += 8)
         quo_put_u64(out, entry->next[i]);
-    if (!has_growth(entry))
+    if (!has_namespace_growth(entry))
         return;
     quo_put_u32(out + AT_NS, entry->growth.ns);
     quo_put_u32(out + AT_NEEDS_MAP, entry->growth.needs_map);
@@ -38,7 +39,7 @@ void quo_entry_encode(const struct quo_entry *entry, uint8_t *out)
     out[AT_TO] = entry->growth.to;
 }
 
-bool quo_entry_is_growth_valid(const struct quo_entry *entry)
+bool quo_entry_is_namespace_growth_valid(const struct quo_entry *entry)
 {
     const struct quo_growth *growth = &entry->growth;
 
@@ -94,7 +95,7 @@ enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret)
         return QUO_MALFORMED;
     if (!decode_replica_list(bytes.data + AT_REPLICAS, entry.n, entry.replicas) ||
         !decode_replica_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next) ||
-        (has_growth(&entry) && !quo_entry_is_growth_valid(&entry)))
+        (has_namespace_growth(&entry) && !quo_entry_is_namespace_growth_valid(&entry)))
         return QUO_MALFORMED;
     *ret = entry;
     return QUO_OK;
@@ -130,13 +131,13 @@ bool quo_entry_has_replica(const struct quo_entry *entry, uint64_t replica)
            list_has_replica(entry->next, entry->n_next, replica);
 }
 
-bool quo_entry_has_in_first_n(const struct quo_entry *entry, uint64_t replica, uint8_t n)
+bool quo_entry_has_replica_in_first_n(const struct quo_entry *entry, uint64_t replica, uint8_t n)
 {
     return list_has_replica(entry->replicas, QUO_MIN(entry->n, n), replica) ||
            list_has_replica(entry->next, QUO_MIN(entry->n_next, n), replica);
 }
 
-bool quo_entry_is_growth_replica(const struct quo_entry *entry, uint64_t replica)
+bool quo_entry_is_new_in_namespace_growth(const struct quo_entry *entry, uint64_t replica)
 {
     const struct quo_growth *growth = &entry->growth;
 
@@ -144,7 +145,8 @@ bool quo_entry_is_growth_replica(const struct quo_entry *entry, uint64_t replica
            list_has_replica(entry->replicas + growth->from, growth->to - growth->from, replica);
 }
 
-uint8_t quo_entry_list_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX])
+uint8_t quo_entry_list_all_replicas(const struct quo_entry *entry,
+                                    uint64_t ret[QUO_ENTRY_MEMBERS_MAX])
 {
     uint8_t count = entry->n;
 

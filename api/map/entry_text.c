@@ -42,7 +42,7 @@ static bool read_node_list(struct quo_slice *text, uint64_t *ret, uint8_t *ret_c
     return true;
 }
 
-static bool read_growth(struct quo_slice *text, struct quo_growth *ret)
+static bool read_namespace_growth(struct quo_slice *text, struct quo_growth *ret)
 {
     uint64_t ns, from, to, needs_map;
 
@@ -70,9 +70,9 @@ bool quo_entry_parse(struct quo_slice text, struct quo_entry *ret)
         entry.state = QUO_ENTRY_GONE;
     if (entry.state != QUO_ENTRY_NORMAL && !read_node_list(&text, entry.next, &entry.n_next))
         return false;
-    if (skip_char(&text, '+') && !read_growth(&text, &entry.growth))
+    if (skip_char(&text, '+') && !read_namespace_growth(&text, &entry.growth))
         return false;
-    if (text.len != 0 || !quo_entry_is_growth_valid(&entry))
+    if (text.len != 0 || !quo_entry_is_namespace_growth_valid(&entry))
         return false;
     *ret = entry;
     return true;
@@ -131,8 +131,8 @@ void quo_entry_format(const struct quo_entry *entry, const struct quo_map *map,
     }
 }
 
-bool quo_map_format_target(const struct quo_map *map, uint32_t partition,
-                           char out[QUO_ENTRY_TEXT_MAX])
+bool quo_map_format_target_replicas(const struct quo_map *map, uint32_t partition,
+                                    char out[QUO_ENTRY_TEXT_MAX])
 {
     const struct quo_entry *entry = &map->entries[partition];
     struct quo_sentence text = quo_sentence(out, QUO_ENTRY_TEXT_MAX);
@@ -147,7 +147,7 @@ bool quo_map_format_target(const struct quo_map *map, uint32_t partition,
     return true;
 }
 
-bool quo_map_parse_target(struct quo_slice text, struct quo_map *map)
+bool quo_map_parse_target_replicas(struct quo_slice text, struct quo_map *map)
 {
     uint64_t partition, places[QUO_REPLICAS_MAX];
     uint8_t count;
@@ -160,7 +160,7 @@ bool quo_map_parse_target(struct quo_slice text, struct quo_map *map)
     return true;
 }
 
-bool quo_map_is_target_valid(const struct quo_map *map, uint32_t partition)
+bool quo_map_are_target_replicas_valid(const struct quo_map *map, uint32_t partition)
 {
     const uint16_t *numbers = map->wanted[partition];
     const uint8_t replicas = quo_map_planned_replicas(map);

@@ -24,12 +24,12 @@ void quo_entry_format(const struct quo_entry *entry, const struct quo_map *map,
 /* Writes a plan's target for a partition as in a map file: "17:0,1,3" gives the partition and the
  * indices of its nodes. Writes nothing and returns false if the partition is at its target and not
  * moving. Requires a map with a plan. */
-bool quo_map_format_target(const struct quo_map *map, uint32_t partition,
-                           char out[QUO_ENTRY_TEXT_MAX]);
+bool quo_map_format_target_replicas(const struct quo_map *map, uint32_t partition,
+                                    char out[QUO_ENTRY_TEXT_MAX]);
 /* Parses such a text into `wanted`. Returns false if it is malformed or repeats a partition. */
-bool quo_map_parse_target(struct quo_slice text, struct quo_map *map);
+bool quo_map_parse_target_replicas(struct quo_slice text, struct quo_map *map);
 /* Returns whether the partition's target has the planned number of distinct nodes, none of them
  * leaving. Requires a map whose entries name its nodes. */
-bool quo_map_is_target_valid(const struct quo_map *map, uint32_t partition);
+bool quo_map_are_target_replicas_valid(const struct quo_map *map, uint32_t partition);
 
 #endif

@@ -13,8 +13,8 @@ static enum quo_status write_refusal(char *why, size_t why_size, const char *con
 }
 #define REFUSE(...) write_refusal(why, why_size, (const char *const[]){__VA_ARGS__, NULL})
 
-static enum quo_status refuse_with_number(char *why, size_t why_size, const char *before,
-                                          uint64_t number, const char *after)
+static enum quo_status write_refusal_with_number(char *why, size_t why_size, const char *before,
+                                                 uint64_t number, const char *after)
 {
     struct quo_sentence sentence = quo_sentence(why, why_size);
     quo_sentence_text(&sentence, before);
@@ -30,18 +30,20 @@ static enum quo_status check_map_header(const struct quo_map *map, const struct 
         return REFUSE("cluster: the map is for a different cluster than the one in force; give "
                       "this process a map of its own cluster");
     if (newer->epoch < map->epoch)
-        return refuse_with_number(
+        return write_refusal_with_number(
             why, why_size, "epoch: the map is older than the one in force, ", map->epoch,
             ("; take the newest, GET /v1/cluster/map, change that one, and raise "
              "its epoch"));
     if (newer->epoch == map->epoch)
-        return refuse_with_number(why, why_size, "epoch: must be above that of the map in force, ",
-                                  map->epoch, "; raise it with each change");
+        return write_refusal_with_number(why, why_size,
+                                         "epoch: must be above that of the map in force, ",
+                                         map->epoch, "; raise it with each change");
     if (newer->partition_count != map->partition_count)
-        return refuse_with_number(why, why_size, "partitions: must stay ", map->partition_count,
-                                  ", their number is chosen once, with the cluster");
+        return write_refusal_with_number(why, why_size, "partitions: must stay ",
+                                         map->partition_count,
+                                         ", their number is chosen once, with the cluster");
     if (newer->replicas != map->replicas && !quo_map_has_entries(newer))
-        return refuse_with_number(
+        return write_refusal_with_number(
             why, why_size, "replicas: must stay ", map->replicas,
             ("; put it back, and have the cluster change their number: quorate "
              "replicas"));
@@ -59,8 +61,9 @@ static const struct quo_namespace *find_namespace(const struct quo_map *map, uin
 
 /* Returns whether plans have given the namespace these numbers. They leave a growth in every entry,
  * which a map that was edited by hand lacks. Only the last growth is named there. */
-static bool has_namespace_grown(const struct quo_map *map, const struct quo_map *newer,
-                                const struct quo_namespace *ns, const struct quo_namespace *next)
+static bool has_plan_raised_replica_count(const struct quo_map *map, const struct quo_map *newer,
+                                          const struct quo_namespace *ns,
+                                          const struct quo_namespace *next)
 {
     const struct quo_growth *growth = &newer->entries[0].growth;
     const bool is_named = growth->ns == ns->id && growth->from == 0 && growth->to == next->n;
@@ -101,8 +104,8 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
             return REFUSE("namespaces: ", next->name,
                           (" was removed, with its data; take the newest map, GET "
                            "/v1/cluster/map, and change that one"));
-        const struct quo_namespace expected =
-            quo_namespace_resized(ns, has_namespace_grown(map, newer, ns, next) ? next->n : ns->n);
+        const struct quo_namespace expected = quo_namespace_resized(
+            ns, has_plan_raised_replica_count(map, newer, ns, next) ? next->n : ns->n);
         const char *member = find_forbidden_change(&expected, next);
         if (member != NULL)
             return REFUSE("namespaces: ", member, " of ", ns->name,
@@ -267,7 +270,7 @@ void quo_map_adopt_newer(struct quo_map *map, const struct quo_map *newer)
     }
 }
 
-bool quo_map_is_plan_step(const struct quo_map *map, const struct quo_map *newer)
+bool quo_map_is_step_of_same_plan(const struct quo_map *map, const struct quo_map *newer)
 {
     const size_t from = offsetof(struct quo_map, node_count);
     const size_t to = offsetof(struct quo_map, entries_digest);

@@ -1,6 +1,6 @@
 #include "quorate/moving.h"
 
-void quo_moving_encode(const struct quo_moving *item, uint8_t *out)
+void quo_moving_encode_progress(const struct quo_moving *item, uint8_t *out)
 {
     quo_put_u16(out, item->partition);
     quo_put_u32(out + 2, item->epoch);
@@ -9,7 +9,7 @@ void quo_moving_encode(const struct quo_moving *item, uint8_t *out)
     quo_put_u64(out + 9, item->records);
 }
 
-bool quo_moving_decode_next(struct quo_slice items, size_t *at, struct quo_moving *ret)
+bool quo_moving_decode_next_progress(struct quo_slice items, size_t *at, struct quo_moving *ret)
 {
     /* The length is checked first, because an empty slice may have a NULL pointer. */
     if (items.len - *at < QUO_MOVING_SIZE)

@@ -35,7 +35,7 @@ bool quo_read_set_row_decode_next(struct quo_slice read_set, size_t *at,
 uint16_t quo_read_set_replica_bit(const struct quo_entry *entry, uint64_t replica)
 {
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_list_members(entry, members);
+    const uint8_t count = quo_entry_list_all_replicas(entry, members);
 
     for (uint8_t i = 0; i < count; i++) {
         if (members[i] == replica)
@@ -47,5 +47,5 @@ uint16_t quo_read_set_replica_bit(const struct quo_entry *entry, uint64_t replic
 bool quo_read_set_has_replica(const struct quo_read_set_row *row, uint64_t replica, uint8_t n)
 {
     return (row->counted & quo_read_set_replica_bit(&row->entry, replica)) != 0 &&
-           quo_entry_has_in_first_n(&row->entry, replica, n);
+           quo_entry_has_replica_in_first_n(&row->entry, replica, n);
 }

@@ -84,7 +84,7 @@ static uint64_t clamp_zone_shares(const struct quo_balance *b)
     return settled;
 }
 
-void quo_balance_set_shares(const struct quo_balance *b)
+void quo_balance_compute_node_shares(const struct quo_balance *b)
 {
     uint64_t left = (uint64_t)b->partition_count * b->spread.replicas, settled = 0;
 

@@ -13,8 +13,8 @@ uint32_t quo_map_assign_zone_numbers(const struct quo_map *map, uint16_t ret[QUO
     return count;
 }
 
-struct quo_spread quo_spread_for_replica_count(const struct quo_map *map, uint8_t replicas,
-                                               const uint16_t *numbers, struct quo_zone *zones)
+struct quo_spread quo_spread_make_zone_rules(const struct quo_map *map, uint8_t replicas,
+                                             const uint16_t *numbers, struct quo_zone *zones)
 {
     struct quo_spread spread = {
         .zones = zones, .replicas = replicas, .sizes = (uint8_t)(1u << replicas)};
@@ -62,7 +62,7 @@ void quo_spread_set_zone_bounds(struct quo_spread *spread)
         set_zone_replica_bounds(spread, n);
 }
 
-uint32_t quo_spread_count_faults(const struct quo_spread *spread, const uint16_t *zones)
+uint32_t quo_spread_count_zone_violations(const struct quo_spread *spread, const uint16_t *zones)
 {
     uint32_t faults = 0;
 
@@ -94,17 +94,17 @@ static bool is_spread_over_zones(const struct quo_map *map, const struct quo_spr
             return false;
         zones[i] = numbers[node];
     }
-    return quo_spread_count_faults(spread, zones) == 0;
+    return quo_spread_count_zone_violations(spread, zones) == 0;
 }
 
-uint32_t quo_map_count_not_spread(const struct quo_map *map)
+uint32_t quo_map_count_ill_spread_partitions(const struct quo_map *map)
 {
     uint16_t numbers[QUO_NODES_MAX];
     struct quo_zone zones[QUO_NODES_MAX];
     uint32_t count = 0;
 
     quo_map_assign_zone_numbers(map, numbers);
-    struct quo_spread spread = quo_spread_for_replica_count(map, map->replicas, numbers, zones);
+    struct quo_spread spread = quo_spread_make_zone_rules(map, map->replicas, numbers, zones);
     /* Replicas keep their list positions, so with few zones no plan can spread the first ones. */
     spread.sizes = (uint8_t)(1u << map->replicas);
     for (uint32_t i = 0; i < map->partition_count; i++)

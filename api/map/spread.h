@@ -32,17 +32,17 @@ uint32_t quo_map_assign_zone_numbers(const struct quo_map *map, uint16_t ret[QUO
 
 /* Returns the spread for this number of replicas, and fills in `zones`. The caller owns `zones`,
  * which needs one element per node. `numbers` comes from quo_map_assign_zone_numbers. */
-struct quo_spread quo_spread_for_replica_count(const struct quo_map *map, uint8_t replicas,
-                                               const uint16_t *numbers, struct quo_zone *zones);
+struct quo_spread quo_spread_make_zone_rules(const struct quo_map *map, uint8_t replicas,
+                                             const uint16_t *numbers, struct quo_zone *zones);
 
 /* Counts the partitions whose replicas are not spread as well as the map's zones allow. */
-uint32_t quo_map_count_not_spread(const struct quo_map *map);
+uint32_t quo_map_count_ill_spread_partitions(const struct quo_map *map);
 
 /* Sets `least` and `most` of all zones. Requires each zone's `nodes` and the rest of *spread. */
 void quo_spread_set_zone_bounds(struct quo_spread *spread);
 
 /* Returns how many replicas of a key are surplus in one zone or missing from another; 0 means the
  * best possible spread. `zones` has the number of each replica's zone. */
-uint32_t quo_spread_count_faults(const struct quo_spread *spread, const uint16_t *zones);
+uint32_t quo_spread_count_zone_violations(const struct quo_spread *spread, const uint16_t *zones);
 
 #endif

@@ -57,7 +57,7 @@ static void add_placeholder_nodes(struct quo_balance *balance, uint8_t count)
     }
 }
 
-void quo_map_compute_targets(struct quo_map *map, bool evenly)
+void quo_map_compute_target_replicas(struct quo_map *map, bool evenly)
 {
     const uint8_t replicas = quo_map_planned_replicas(map);
     struct quo_node_load nodes[QUO_NODES_MAX + QUO_REPLICAS_MAX] = {0};
@@ -73,7 +73,7 @@ void quo_map_compute_targets(struct quo_map *map, bool evenly)
 
     init_targets_from_entries(map);
     quo_map_assign_zone_numbers(map, numbers);
-    balance.spread = quo_spread_for_replica_count(map, replicas, numbers, zones);
+    balance.spread = quo_spread_make_zone_rules(map, replicas, numbers, zones);
     for (uint32_t i = 0; i < map->node_count; i++) {
         const struct quo_node_info *node = &map->nodes[i];
         nodes[i].replica = node->replica;

@@ -5,9 +5,9 @@
 /* Offsets in the value. */
 enum { AT_BY = 0, AT_DIGEST = 8, AT_EPOCH = 16, AT_MOMENT = 20 };
 
-bool quo_deferred_is_pending(uint32_t id, struct quo_slice key, struct quo_slice record)
+bool quo_deferred_add_is_pending(uint32_t id, struct quo_slice key, struct quo_slice record)
 {
-    const enum quo_deferred_type type = quo_deferred_type_of(id, key);
+    const enum quo_deferred_type type = quo_deferred_add_type_of_key(id, key);
     struct quo_version version;
     uint8_t flags;
 
@@ -16,8 +16,8 @@ bool quo_deferred_is_pending(uint32_t id, struct quo_slice key, struct quo_slice
            (flags & QUO_RECORD_TOMBSTONE) == 0;
 }
 
-struct quo_slice quo_deferred_encode_key(struct quo_slice name, const struct quo_opid *opid,
-                                         enum quo_deferred_type type, uint8_t *out)
+struct quo_slice quo_deferred_add_encode_key(struct quo_slice name, const struct quo_opid *opid,
+                                             enum quo_deferred_type type, uint8_t *out)
 {
     const size_t len = quo_collection_prefix(name, out);
 
@@ -27,7 +27,7 @@ struct quo_slice quo_deferred_encode_key(struct quo_slice name, const struct quo
     return quo_slice(out, len + QUO_DEFERRED_KEY_SUFFIX);
 }
 
-struct quo_opid quo_deferred_opid_of_key(struct quo_slice key)
+struct quo_opid quo_deferred_add_opid_of_key(struct quo_slice key)
 {
     struct quo_opid opid;
 
@@ -35,8 +35,8 @@ struct quo_opid quo_deferred_opid_of_key(struct quo_slice key)
     return opid;
 }
 
-struct quo_slice quo_deferred_encode(const struct quo_deferred_value *deferred,
-                                     uint8_t out[QUO_DEFERRED_VALUE_SIZE])
+struct quo_slice quo_deferred_add_encode_value(const struct quo_deferred_value *deferred,
+                                               uint8_t out[QUO_DEFERRED_VALUE_SIZE])
 {
     quo_put_u64(out + AT_BY, (uint64_t)deferred->by);
     quo_put_u64(out + AT_DIGEST, deferred->digest);
@@ -45,7 +45,8 @@ struct quo_slice quo_deferred_encode(const struct quo_deferred_value *deferred,
     return quo_slice(out, QUO_DEFERRED_VALUE_SIZE);
 }
 
-enum quo_status quo_deferred_decode(struct quo_slice value, struct quo_deferred_value *ret)
+enum quo_status quo_deferred_add_decode_value(struct quo_slice value,
+                                              struct quo_deferred_value *ret)
 {
     if (value.len != QUO_DEFERRED_VALUE_SIZE)
         return QUO_MALFORMED;

@@ -37,7 +37,7 @@ struct quo_deferred_value {
 };
 
 /* Returns the type of the record with this key, under any namespace id. */
-static inline enum quo_deferred_type quo_deferred_type_of(uint32_t id, struct quo_slice key)
+static inline enum quo_deferred_type quo_deferred_add_type_of_key(uint32_t id, struct quo_slice key)
 {
     if (quo_collection_of(id) != QUO_COLLECTION_COUNTER ||
         key.len != 2 + quo_collection_name(key).len + QUO_DEFERRED_KEY_SUFFIX ||
@@ -47,18 +47,19 @@ static inline enum quo_deferred_type quo_deferred_type_of(uint32_t id, struct qu
 }
 
 /* Returns whether the record, or its start, is an addition or a void that is not folded yet. */
-bool quo_deferred_is_pending(uint32_t id, struct quo_slice key, struct quo_slice record);
+bool quo_deferred_add_is_pending(uint32_t id, struct quo_slice key, struct quo_slice record);
 
 /* Writes a key to `out`, which has room for QUO_DEFERRED_KEY_MAX bytes, and returns it. */
-struct quo_slice quo_deferred_encode_key(struct quo_slice name, const struct quo_opid *opid,
-                                         enum quo_deferred_type type, uint8_t *out);
+struct quo_slice quo_deferred_add_encode_key(struct quo_slice name, const struct quo_opid *opid,
+                                             enum quo_deferred_type type, uint8_t *out);
 /* Requires a key that has a type. */
-struct quo_opid quo_deferred_opid_of_key(struct quo_slice key);
+struct quo_opid quo_deferred_add_opid_of_key(struct quo_slice key);
 
 /* Writes a value to `out`, and returns it. */
-struct quo_slice quo_deferred_encode(const struct quo_deferred_value *deferred,
-                                     uint8_t out[QUO_DEFERRED_VALUE_SIZE]);
+struct quo_slice quo_deferred_add_encode_value(const struct quo_deferred_value *deferred,
+                                               uint8_t out[QUO_DEFERRED_VALUE_SIZE]);
 /* Returns QUO_OK, or QUO_MALFORMED with *ret untouched. */
-enum quo_status quo_deferred_decode(struct quo_slice value, struct quo_deferred_value *ret);
+enum quo_status quo_deferred_add_decode_value(struct quo_slice value,
+                                              struct quo_deferred_value *ret);
 
 #endif

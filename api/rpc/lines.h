@@ -46,24 +46,24 @@ struct quo_line {
 
 /* [Y8] In a gap with FORGOT, byte n of the version's hlc says how many of some partition's first n
  * replicas had lost data at the same time. */
-static inline uint8_t quo_line_count_lost_replicas(uint64_t losses, uint8_t n)
+static inline uint8_t quo_change_line_lost_replica_count(uint64_t losses, uint8_t n)
 {
     return (uint8_t)(losses >> 8 * n);
 }
 
-static inline void quo_line_cursor_encode(uint8_t *out, struct quo_line_cursor cursor)
+static inline void quo_change_line_cursor_encode(uint8_t *out, struct quo_line_cursor cursor)
 {
     quo_put_u64(out, cursor.number);
     quo_put_u32(out + 8, cursor.boot);
 }
 
-static inline struct quo_line_cursor quo_line_cursor_decode(const uint8_t *bytes)
+static inline struct quo_line_cursor quo_change_line_cursor_decode(const uint8_t *bytes)
 {
     return (struct quo_line_cursor){quo_get_u64(bytes), quo_get_u32(bytes + 8)};
 }
 
 /* Writes the stored form, and returns its length. */
-static inline size_t quo_line_encode(const struct quo_line *line, uint8_t *out)
+static inline size_t quo_change_line_encode(const struct quo_line *line, uint8_t *out)
 {
     quo_put_u16(out, (uint16_t)line->key.len);
     out[2] = line->flags;
@@ -75,7 +75,8 @@ static inline size_t quo_line_encode(const struct quo_line *line, uint8_t *out)
 
 /* Reads the stored line at *at and moves past it. Returns false at the end, or if the bytes are
  * malformed. *ret borrows from them. */
-static inline bool quo_line_decode_next(struct quo_slice bytes, size_t *at, struct quo_line *ret)
+static inline bool quo_change_line_decode_next(struct quo_slice bytes, size_t *at,
+                                               struct quo_line *ret)
 {
     if (*at + QUO_LINE_HEAD > bytes.len)
         return false;
@@ -91,8 +92,8 @@ static inline bool quo_line_decode_next(struct quo_slice bytes, size_t *at, stru
 
 /* Returns whether a follower of the namespace and prefix wants to hear of the record. For a record
  * of a collection, the prefix applies to the collection's name. */
-static inline bool quo_changes_is_record_followed(uint32_t ns, struct quo_slice prefix,
-                                                  uint32_t record_ns, struct quo_slice key)
+static inline bool quo_changes_does_record_match_feed(uint32_t ns, struct quo_slice prefix,
+                                                      uint32_t record_ns, struct quo_slice key)
 {
     const struct quo_slice name = record_ns == ns ? key : quo_collection_name(key);
 

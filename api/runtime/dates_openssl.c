@@ -9,7 +9,7 @@
 #define DAY_S 86400
 #define REMIND_DAYS 30
 
-const char *quo_tls_validity_name(const X509 *certificate)
+const char *quo_tls_cert_validity_text(const X509 *certificate)
 {
     if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
         return "not-yet-valid";
@@ -77,14 +77,14 @@ static const char *quote_subject(const X509 *certificate, char out[600])
 
 void quo_tls_log_certificate(const char *file, const X509 *certificate, const X509 *first)
 {
-    const char *state = quo_tls_validity_name(certificate);
+    const char *state = quo_tls_cert_validity_text(certificate);
     char subject[600], path[300], ending[600], date[32];
     const time_t end = quo_tls_certificate_expiry(first);
     const bool is_other = X509_cmp(first, certificate) != 0;
     struct tm utc;
 
     if (strcmp(state, "valid") == 0)
-        state = quo_tls_validity_name(first);
+        state = quo_tls_cert_validity_text(first);
     gmtime_r(&end, &utc);
     strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", &utc);
     const bool is_valid = strcmp(state, "valid") == 0;

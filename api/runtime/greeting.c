@@ -30,7 +30,7 @@ struct guest {
     char why[200];
 };
 
-static struct guest *guest_of(struct quo_link *link)
+static struct guest *greeting_of_link(struct quo_link *link)
 {
     return QUO_CONTAINER_OF(link, struct guest, link);
 }
@@ -46,7 +46,7 @@ static void connect_to_next_address(struct guest *guest)
 
 static enum quo_status on_hello(struct quo_link *link, const struct quo_msg_hello *hello)
 {
-    struct guest *guest = guest_of(link);
+    struct guest *guest = greeting_of_link(link);
 
     if (hello->cluster != guest->cluster)
         snprintf(guest->why, sizeof guest->why,
@@ -63,7 +63,7 @@ static enum quo_status on_hello(struct quo_link *link, const struct quo_msg_hell
 static void on_link_up(struct quo_link *link)
 {
     const struct quo_msg_gauge message = {.count_max = QUO_GAUGE_COUNT};
-    struct guest *guest = guest_of(link);
+    struct guest *guest = greeting_of_link(link);
     uint8_t *body;
 
     if (quo_link_reserve(link, quo_msg_gauge_size(&message), &body) != QUO_OK) {
@@ -79,7 +79,7 @@ static void on_link_up(struct quo_link *link)
  * releases reply with another message, and are accepted. */
 static void on_gauges_reply(struct quo_link *link, const struct quo_frame *frame)
 {
-    struct guest *guest = guest_of(link);
+    struct guest *guest = greeting_of_link(link);
     struct quo_msg_gauges says;
 
     guest->is_over = true;
@@ -96,7 +96,7 @@ static void on_gauges_reply(struct quo_link *link, const struct quo_frame *frame
 
 static void on_link_end(struct quo_link *link, const struct quo_link_end *end, bool was_up)
 {
-    struct guest *guest = guest_of(link);
+    struct guest *guest = greeting_of_link(link);
     const bool may_be_plain = link->secure && !was_up && quo_member_tls_allows_plaintext(link->tls);
 
     if (guest->is_over)
@@ -169,7 +169,8 @@ static void on_greeting_tick(struct quo_timed *timed, uint64_t mono_us)
         report_and_end_greeting(guest);
 }
 
-bool quo_greet_node(const struct quo_greeting *greeting, quo_greeted_fn *done, void *context)
+bool quo_greet_node_for_id_and_gauges(const struct quo_greeting *greeting, quo_greeted_fn *done,
+                                      void *context)
 {
     static const struct quo_link_ops ops = {.on_hello = on_hello,
                                             .on_up = on_link_up,

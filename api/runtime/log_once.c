@@ -28,7 +28,7 @@ static uint64_t pack_log_slot(uint64_t words, const void *loop, uint64_t second)
            teller << SECOND_BITS | (second & SECOND_MASK);
 }
 
-static bool is_from_same_loop(uint64_t a, uint64_t b)
+static bool is_from_same_event_loop(uint64_t a, uint64_t b)
 {
     return ((a ^ b) >> SECOND_BITS & ((UINT64_C(1) << TELLER_BITS) - 1)) == 0;
 }
@@ -54,7 +54,7 @@ bool quo_log_once_is_repeated(struct quo_log_once *told, const void *loop, const
     uint64_t last = atomic_load(slot);
     do {
         const bool has_same_words = (news ^ last) >> (TELLER_BITS + SECOND_BITS) == 0;
-        if (last != 0 && has_same_words && !is_from_same_loop(news, last) &&
+        if (last != 0 && has_same_words && !is_from_same_event_loop(news, last) &&
             was_logged_recently(news, last))
             return true;
     } while (!atomic_compare_exchange_weak(slot, &last, news));

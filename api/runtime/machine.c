@@ -49,8 +49,8 @@ static uint64_t read_core_limit(const char *folder)
 
 /* The limit of each enclosing group counts too. A container may see only its own group, at the top
  * of the mount, and the walk ends there. */
-static uint64_t least_ancestor_limit(const char *root, const char *mount, const char *group,
-                                     uint64_t (*read_limit)(const char *folder))
+static uint64_t least_limit_in_cgroup_path(const char *root, const char *mount, const char *group,
+                                           uint64_t (*read_limit)(const char *folder))
 {
     char folder[PATH_MAX];
     const int top = snprintf(NULL, 0, "%s/sys/fs/cgroup/%s", root, mount);
@@ -90,7 +90,8 @@ static uint64_t read_cgroup_limit(const char *root, uint64_t (*read_limit)(const
         (void)strsep(&rest, ":");
         const char *controllers = strsep(&rest, ":"), *group = strsep(&rest, "\n");
         const uint64_t limit =
-            group != NULL ? least_ancestor_limit(root, controllers, group, read_limit) : NO_LIMIT;
+            group != NULL ? least_limit_in_cgroup_path(root, controllers, group, read_limit)
+                          : NO_LIMIT;
         least = QUO_MIN(least, limit);
     }
     fclose(file);

@@ -180,9 +180,9 @@ static void free_contexts(const struct contexts *contexts)
     X509_free(contexts->first.certificate);
 }
 
-static enum quo_status build_both_contexts(const struct quo_member_tls_options *options,
-                                           struct contexts *ret,
-                                           const struct quo_tls_complaint *complaint)
+static enum quo_status
+build_server_and_client_contexts(const struct quo_member_tls_options *options, struct contexts *ret,
+                                 const struct quo_tls_complaint *complaint)
 {
     struct contexts contexts = {0};
     enum quo_status status =
@@ -229,7 +229,7 @@ enum quo_status quo_member_tls_new(const struct quo_member_tls_options *options,
         snprintf(why, why_size, "out of memory");
         return QUO_NO_MEMORY;
     }
-    status = build_both_contexts(options, &contexts, &complaint);
+    status = build_server_and_client_contexts(options, &contexts, &complaint);
     if (status != QUO_OK) {
         free(tls);
         return status;
@@ -245,12 +245,13 @@ enum quo_status quo_member_tls_reload(struct quo_member_tls *tls, char *why, siz
 {
     const struct quo_tls_complaint complaint = {.text = why, .size = why_size};
     struct contexts contexts;
-    const enum quo_status status = build_both_contexts(&tls->options, &contexts, &complaint);
+    const enum quo_status status =
+        build_server_and_client_contexts(&tls->options, &contexts, &complaint);
     const char *state;
 
     if (status != QUO_OK)
         return status;
-    state = quo_tls_validity_name(SSL_CTX_get0_certificate(contexts.server));
+    state = quo_tls_cert_validity_text(SSL_CTX_get0_certificate(contexts.server));
     if (strcmp(state, "valid") != 0) {
         free_contexts(&contexts);
         quo_tls_complain(&complaint, "certificate", tls->options.certificate, state);

@@ -94,7 +94,7 @@ void quo_program_fail_on_setting(const struct quo_program *program, const char *
     for (size_t i = 0; i < program->key_count; i++) {
         if (strcmp(program->keys[i].name, name) != 0)
             continue;
-        quo_config_describe_source(&program->keys[i], program->config, source, sizeof source);
+        quo_config_describe_value_source(&program->keys[i], program->config, source, sizeof source);
         quo_fail("%s: %s", source, why);
     }
     QUO_UNREACHABLE();

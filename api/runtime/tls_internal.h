@@ -25,7 +25,7 @@ bool quo_tls_use_files(SSL_CTX *context, const char *certificate, const char *ke
                        const struct quo_tls_complaint *complaint);
 
 /* "valid", "not-yet-valid" or "expired". */
-const char *quo_tls_validity_name(const X509 *certificate);
+const char *quo_tls_cert_validity_text(const X509 *certificate);
 /* Returns the certificate's expiry, in seconds since 1970. */
 int64_t quo_tls_certificate_expiry(const X509 *certificate);
 /* Returns the earliest expiry in the chain, or INT64_MAX if the chain is empty or NULL. */

@@ -172,7 +172,7 @@ static void warn_of_ended(SSL_CTX *context, const char *path)
     for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
         const X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
 
-        if (authority != NULL && strcmp(quo_tls_validity_name(authority), "valid") != 0)
+        if (authority != NULL && strcmp(quo_tls_cert_validity_text(authority), "valid") != 0)
             quo_tls_log_certificate(path, authority, authority);
     }
 }

@@ -120,9 +120,9 @@ bool quo_entry_same_replicas(const struct quo_entry *a, const struct quo_entry *
 bool quo_entry_has_replica(const struct quo_entry *entry, uint64_t replica);
 /* Whether it is one of the first `n` of either list: those hold the keys of a namespace of so many
  * replicas. */
-bool quo_entry_has_in_first_n(const struct quo_entry *entry, uint64_t replica, uint8_t n);
+bool quo_entry_has_replica_in_first_n(const struct quo_entry *entry, uint64_t replica, uint8_t n);
 /* Returns whether the growth fits the entry's state and lists. */
-bool quo_entry_is_growth_valid(const struct quo_entry *entry);
+bool quo_entry_is_namespace_growth_valid(const struct quo_entry *entry);
 /* Returns how many replicas hold the namespace's keys under this entry. */
 static inline uint8_t quo_entry_count_holders(const struct quo_entry *entry,
                                               const struct quo_namespace *ns)
@@ -138,13 +138,14 @@ static inline uint8_t quo_entry_count_adders(const struct quo_entry *entry,
                : quo_entry_count_holders(entry, ns);
 }
 /* Returns whether this is one of the new replicas of a growth that has not ended. */
-bool quo_entry_is_growth_replica(const struct quo_entry *entry, uint64_t replica);
+bool quo_entry_is_new_in_namespace_growth(const struct quo_entry *entry, uint64_t replica);
 /* Returns a copy of the namespace with `n` replicas, and with majorities if that is a change. */
 struct quo_namespace quo_namespace_resized(const struct quo_namespace *ns, uint8_t n);
 /* The members of an entry: `replicas`, then those of `next` that are not among them. */
 #define QUO_ENTRY_MEMBERS_MAX (2u * QUO_REPLICAS_MAX)
 /* Writes their ids; returns how many. */
-uint8_t quo_entry_list_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX]);
+uint8_t quo_entry_list_all_replicas(const struct quo_entry *entry,
+                                    uint64_t ret[QUO_ENTRY_MEMBERS_MAX]);
 /* Whether the replica is asked and counted: a member that is not gone. */
 bool quo_entry_is_voter(const struct quo_entry *entry, uint64_t replica);
 /* Takes the entry of one more partition into a digest of several; 0 is that of none. */
@@ -253,7 +254,7 @@ enum quo_status quo_map_check(const struct quo_map *map, char *why, size_t why_s
  * highest weighted rendezvous score -weight / ln(h), h in (0,1) from XXH3 of (seat, partition)
  * (Thaler & Ravishankar 1998; weights as in Schindelhauer & Schomaker 2005). Deterministic on every
  * machine: the logarithm is computed in integers. For clusters that begin: what moves later is
- * decided by quo_map_compute_targets. Requires a map that passes quo_map_check. */
+ * decided by quo_map_compute_target_replicas. Requires a map that passes quo_map_check. */
 void quo_map_place(struct quo_map *map);
 
 /* Begins a plan: fills `wanted` from where partitions are. Who leaves is followed by the node that
@@ -264,7 +265,7 @@ void quo_map_place(struct quo_map *map);
  * one zone while another could have one, and for each node to have the share of its weight, within
  * 5 % or one partition. Every process makes the same of the same map. Requires a map that passes
  * quo_map_check, with entries that name its nodes. */
-void quo_map_compute_targets(struct quo_map *map, bool evenly);
+void quo_map_compute_target_replicas(struct quo_map *map, bool evenly);
 
 /* The replicas that a partition should have by the plan that is under way, in a NORMAL entry of
  * epoch 0: who holds it already keeps its position, who comes takes that of one who leaves, or one
@@ -320,7 +321,7 @@ void quo_map_adopt_newer(struct quo_map *map, const struct quo_map *newer);
 
 /* Whether `newer`, of the same cluster, is a step of the plan that `map` has, and changes entries
  * alone. Both were parsed into zeroed memory. */
-bool quo_map_is_plan_step(const struct quo_map *map, const struct quo_map *newer);
+bool quo_map_is_step_of_same_plan(const struct quo_map *map, const struct quo_map *newer);
 
 /* For a proxy, right afterwards. Partitions that move from replicas of which it knew none rest as
  * they did before, since nobody could say yet whether one has let in who comes. Those replicas tell

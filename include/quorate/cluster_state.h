@@ -58,7 +58,7 @@ struct quo_cluster_state {
     const char *service;
 };
 
-static inline bool quo_state_is_elsewhere(struct quo_cluster_state *state)
+static inline bool quo_state_do_peers_use_other_store(struct quo_cluster_state *state)
 {
     return state->ops->is_elsewhere != NULL && state->ops->is_elsewhere(state);
 }

@@ -47,8 +47,8 @@ enum quo_status quo_config_read(const struct quo_config_key *keys, size_t count,
 /* Where the value of a key comes from, as errors name it: "VARIABLE", "FILE: key", or the key
  * alone.
  */
-void quo_config_describe_source(const struct quo_config_key *key, const char *path, char *out,
-                                size_t size);
+void quo_config_describe_value_source(const struct quo_config_key *key, const char *path, char *out,
+                                      size_t size);
 
 /* Calls `found` for each environment variable that begins as those of the keys do and is none of
  * them, with the nearest one. Not for those that Kubernetes makes of its Services. */

@@ -30,6 +30,7 @@ typedef void quo_greeted_fn(void *context, const struct quo_greeted *greeted);
 
 /* Calls `done` exactly once, in a later turn of the loop and within seconds. Returns false when out
  * of memory, and then never calls it. */
-bool quo_greet_node(const struct quo_greeting *greeting, quo_greeted_fn *done, void *context);
+bool quo_greet_node_for_id_and_gauges(const struct quo_greeting *greeting, quo_greeted_fn *done,
+                                      void *context);
 
 #endif

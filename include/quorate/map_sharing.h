@@ -70,7 +70,7 @@ struct quo_map_sharing {
 
 /* Returns whether no node is known to have our newest map, which may then come from a file that the
  * nodes did not accept. */
-bool quo_map_sharing_is_unconfirmed(const struct quo_map_sharing *sharing);
+bool quo_map_sharing_is_ahead_of_nodes(const struct quo_map_sharing *sharing);
 
 /* Requires that `sharing` is zeroed. */
 void quo_map_sharing_open(struct quo_map_sharing *sharing,

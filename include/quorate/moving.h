@@ -21,8 +21,8 @@ struct quo_moving {
     uint32_t epoch; /* the epoch of the entry on disk */
     uint8_t stage;  /* enum quo_moving_stage */
     /* One bit for each replica that this node has not been found equal with under this entry, in
-     * the order of quo_entry_list_members. The node itself and replicas that are gone have no bit
-     * set. */
+     * the order of quo_entry_list_all_replicas. The node itself and replicas that are gone have no
+     * bit set. */
     uint16_t waits;
     uint64_t records; /* how many records the new replica has copied so far */
 };
@@ -30,9 +30,9 @@ struct quo_moving {
 #define QUO_MOVING_SIZE 17u
 
 /* Writes QUO_MOVING_SIZE bytes. */
-void quo_moving_encode(const struct quo_moving *item, uint8_t *out);
+void quo_moving_encode_progress(const struct quo_moving *item, uint8_t *out);
 /* Reads the item at *at, which starts at 0, and advances *at. Returns false and changes nothing at
  * the end, where *at equals items.len, or if the bytes are malformed. */
-bool quo_moving_decode_next(struct quo_slice items, size_t *at, struct quo_moving *ret);
+bool quo_moving_decode_next_progress(struct quo_slice items, size_t *at, struct quo_moving *ret);
 
 #endif

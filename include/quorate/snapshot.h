@@ -41,7 +41,7 @@ enum quo_snapshot_step {
 /* The read set's row for one partition. */
 struct quo_read_set_row {
     struct quo_entry entry; /* the partition's entry at the snapshot's moment */
-    uint16_t counted; /* a bit for each member that is read, in quo_entry_list_members order */
+    uint16_t counted; /* a bit for each member that is read, in quo_entry_list_all_replicas order */
 };
 #define QUO_READ_SET_ROW_MAX (3u + QUO_ENTRY_SIZE_MAX)
 

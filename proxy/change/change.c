@@ -17,7 +17,7 @@ void quo_changer_free(struct quo_changer *changer)
         return;
     free(changer->document);
     free(changer->intent);
-    quo_passage_end(&changer->passage);
+    quo_convoy_free_working_value(&changer->passage);
     free(changer);
 }
 
@@ -89,7 +89,7 @@ static bool is_of_this_request(const struct quo_changing *a, const struct quo_ri
         return true;
     if (entry->code == QUO_CHANGE_FENCED && part != NULL)
         return entry->at.hlc > part->from;
-    if (quo_changing_has_part_type(a, QUO_PART_REFUSE) && entry->code != part->code)
+    if (quo_changing_is_batch_step_type(a, QUO_PART_REFUSE) && entry->code != part->code)
         return false;
     return context->sent && quo_version_compare(entry->at, context->first) >= 0 &&
            !QUO_MUTANT(OWN_BALLOT_REPLAYED) &&
@@ -193,8 +193,8 @@ static bool sees_earlier_requests(const struct quo_changing *a)
 /* Whether it is the part of a write of several keys that decides for all. */
 static bool decides(const struct quo_changing *a)
 {
-    return quo_changing_has_part_type(a, QUO_PART_DECIDE) ||
-           quo_changing_has_part_type(a, QUO_PART_REFUSE);
+    return quo_changing_is_batch_step_type(a, QUO_PART_DECIDE) ||
+           quo_changing_is_batch_step_type(a, QUO_PART_REFUSE);
 }
 
 /* Whether it decides on a write of several keys, or asks what was decided. */
@@ -212,7 +212,7 @@ static bool has_to_recall(const struct quo_changing *a)
 
     if (a->context->notes.recall != QUO_RECALL_NOT_ASKED)
         return false;
-    if (seeks_decision(a) && !quo_part_would_see_decision(a))
+    if (seeks_decision(a) && !quo_part_would_see_batch_decision(a))
         return true;
     return quo_opid_is_keyed(&a->change->opid) &&
            quo_ring_has_notes(a->identity->ring, a->identity->keyed_from, &from) &&
@@ -318,7 +318,7 @@ static enum quo_decision resolve(const struct quo_changing *a, struct quo_record
     const struct quo_part *part = a->change->part;
     const bool is_shown =
         seeks_decision(a)
-            ? quo_part_would_see_decision(a)
+            ? quo_part_would_see_batch_decision(a)
             : quo_lineage_shows(a->identity, lineage_of(a), &a->change->opid, a->context->floor,
                                 a->change->since, a->context->retention_s);
     enum quo_change_code code = part != NULL ? part->code : QUO_CHANGE_FENCED;
@@ -331,7 +331,8 @@ static enum quo_decision resolve(const struct quo_changing *a, struct quo_record
     const enum quo_decision first = quo_changing_make_room(a);
     if (first != QUO_DECISION_WRITE)
         return first;
-    return code == QUO_CHANGE_CUT_OFF ? quo_part_ensure_cutoff(a, made) : fence(a, code, made);
+    return code == QUO_CHANGE_CUT_OFF ? quo_part_ensure_attempt_cutoff(a, made)
+                                      : fence(a, code, made);
 }
 
 static void forget_counter(const struct quo_changing *a)
@@ -353,21 +354,21 @@ static enum quo_decision decide(const struct quo_changing *a, struct quo_record 
         return resolve(a, made);
     if (!QUO_MUTANT(HIST_IGNORED) && (may_be_hidden(a) || may_be_fenced(a)))
         return quo_changing_admit_ignorance(a);
-    const bool sees_decision = !decides(a) || quo_part_would_see_decision(a);
+    const bool sees_decision = !decides(a) || quo_part_would_see_batch_decision(a);
     if (!QUO_MUTANT(HIST_IGNORED) && (!sees_earlier_requests(a) || !sees_decision))
         return a->context->sent ? quo_changing_admit_ignorance(a)
                                 : give_up(a, QUO_CHANGE_HISTORY_LOST);
     if (a->change->only_replays)
         return give_up(a, QUO_CHANGE_IS_NEW);
-    const bool holds = quo_changing_has_part_type(a, QUO_PART_HOLD);
+    const bool holds = quo_changing_is_batch_step_type(a, QUO_PART_HOLD);
     const enum quo_decision first = holds ? QUO_DECISION_WRITE : quo_changing_make_room(a);
     if (first != QUO_DECISION_WRITE)
         return first;
-    if (decides(a) && quo_part_is_cut_off(a))
-        return quo_part_ensure_cutoff(a, made);
+    if (decides(a) && quo_part_is_batch_attempt_cut_off(a))
+        return quo_part_ensure_attempt_cutoff(a, made);
 
     const bool is_found_again = quo_opid_is_keyed(&a->change->opid) && !holds;
-    const enum quo_change_code code = quo_changing_make_value(a, made);
+    const enum quo_change_code code = quo_changing_check_and_make_record(a, made);
     if (code == QUO_CHANGE_TOO_LARGE)
         forget_counter(a);
     if (code == QUO_CHANGE_NO_MEMORY)
@@ -395,20 +396,22 @@ static enum quo_decision apply(const struct quo_changing *a, struct quo_record *
     if (quo_part_is_of_convoy(a->change->part))
         return quo_convoy_apply_step(a, made);
     if (quo_convoy_blocks_change(a) && !find_entry(a, &entry))
-        return quo_part_must_not_wait(a->change->part) ? quo_changing_decline(a, QUO_CHANGE_HELD)
-                                                       : QUO_DECISION_HELD;
-    if (quo_changing_has_part_type(a, QUO_PART_CARRY) ||
-        quo_changing_has_part_type(a, QUO_PART_DROP))
+        return quo_part_must_not_wait_for_key(a->change->part)
+                   ? quo_changing_decline(a, QUO_CHANGE_HELD)
+                   : QUO_DECISION_HELD;
+    if (quo_changing_is_batch_step_type(a, QUO_PART_CARRY) ||
+        quo_changing_is_batch_step_type(a, QUO_PART_DROP))
         return quo_part_apply_or_drop_intent(a, made);
     if (find_entry(a, &entry))
         return quo_changing_replay(a, &entry);
     if (a->context->notes.recall == QUO_RECALL_FOUND)
         return quo_changing_replay(a, &a->context->notes.entry);
     if (quo_part_is_blocked_by_intent(a))
-        return quo_part_must_not_wait(a->change->part) ? quo_changing_decline(a, QUO_CHANGE_HELD)
-                                                       : QUO_DECISION_HELD;
+        return quo_part_must_not_wait_for_key(a->change->part)
+                   ? quo_changing_decline(a, QUO_CHANGE_HELD)
+                   : QUO_DECISION_HELD;
     if (quo_part_has_own_intent(a))
-        return quo_part_share_intent(a, made);
+        return quo_part_share_intent_among_attempts(a, made);
     if (has_to_recall(a))
         return QUO_DECISION_RECALL;
     return decide(a, made);

@@ -32,7 +32,8 @@ struct quo_changing {
 /* value.c */
 
 /* Makes the record that results from the change. Unless it returns DONE, the value is unchanged. */
-enum quo_change_code quo_changing_make_value(const struct quo_changing *a, struct quo_record *made);
+enum quo_change_code quo_changing_check_and_make_record(const struct quo_changing *a,
+                                                        struct quo_record *made);
 /* Returns the ttl for a value written at version `changed`. Requires a change with a ttl. */
 uint64_t quo_changing_ttl_ms(const struct quo_changing *a, struct quo_version changed);
 
@@ -69,7 +70,8 @@ bool quo_convoy_blocks_change(const struct quo_changing *a);
 enum quo_change_code quo_part_set_intent(const struct quo_changing *a,
                                          const struct quo_intent *intent, struct quo_record *made);
 
-static inline bool quo_changing_has_part_type(const struct quo_changing *a, enum quo_part_type type)
+static inline bool quo_changing_is_batch_step_type(const struct quo_changing *a,
+                                                   enum quo_part_type type)
 {
     return a->change->part != NULL && a->change->part->type == type;
 }
@@ -77,18 +79,20 @@ static inline bool quo_changing_has_part_type(const struct quo_changing *a, enum
 bool quo_part_is_blocked_by_intent(const struct quo_changing *a);
 /* For DECIDE, REFUSE, and a RESOLVE without a part. Returns whether a decision made since the first
  * intent was set would still be visible. */
-bool quo_part_would_see_decision(const struct quo_changing *a);
+bool quo_part_would_see_batch_decision(const struct quo_changing *a);
 /* For DECIDE. Returns whether one of the attempt's intents may have been removed. */
-bool quo_part_is_cut_off(const struct quo_changing *a);
+bool quo_part_is_batch_attempt_cut_off(const struct quo_changing *a);
 /* For DECIDE and REFUSE. Ensures that the ring has a cutoff, and puts its version in the result. */
-enum quo_decision quo_part_ensure_cutoff(const struct quo_changing *a, struct quo_record *made);
+enum quo_decision quo_part_ensure_attempt_cutoff(const struct quo_changing *a,
+                                                 struct quo_record *made);
 /* For HOLD. Turns the changed record into an intent on the unchanged one [X21]. */
 enum quo_decision quo_part_turn_change_into_intent(const struct quo_changing *a,
                                                    struct quo_record *made);
 /* For HOLD. The first returns whether the key already has this operation's intent; the second then
  * shares it with the attempt that set it. */
 bool quo_part_has_own_intent(const struct quo_changing *a);
-enum quo_decision quo_part_share_intent(const struct quo_changing *a, struct quo_record *made);
+enum quo_decision quo_part_share_intent_among_attempts(const struct quo_changing *a,
+                                                       struct quo_record *made);
 /* For CARRY and DROP. Carries out or removes the intent [X24]. */
 enum quo_decision quo_part_apply_or_drop_intent(const struct quo_changing *a,
                                                 struct quo_record *made);

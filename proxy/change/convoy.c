@@ -10,29 +10,29 @@
 
 /* ---- lines ---- */
 
-void quo_passage_begin(struct quo_passage *passage, const struct quo_record *held)
+void quo_convoy_init_working_value(struct quo_passage *passage, const struct quo_record *held)
 {
-    quo_passage_end(passage);
+    quo_convoy_free_working_value(passage);
     passage->record = *held;
     quo_record_release(&passage->record);
 }
 
-void quo_passage_end(struct quo_passage *passage)
+void quo_convoy_free_working_value(struct quo_passage *passage)
 {
     free(passage->document);
     passage->document = NULL;
 }
 
-static struct quo_version version_of_line(const struct quo_intent *intent, uint8_t place)
+static struct quo_version version_of_batch_line(const struct quo_intent *intent, uint8_t place)
 {
     return quo_version_in_bundle(intent->next.version, (uint32_t)intent->count - place);
 }
 
 /* The changer's buffers will serve the next line, so the passage takes the new value over. */
-static void move_value_to_passage(struct quo_passage *passage, struct quo_changer *changer,
-                                  const struct quo_record *made)
+static void take_over_as_working_value(struct quo_passage *passage, struct quo_changer *changer,
+                                       const struct quo_record *made)
 {
-    quo_passage_end(passage);
+    quo_convoy_free_working_value(passage);
     passage->document = changer->document;
     changer->document = NULL;
     passage->record = *made;
@@ -40,13 +40,13 @@ static void move_value_to_passage(struct quo_passage *passage, struct quo_change
         passage->record.value = quo_slice_copy((uint8_t *)passage->counter, made->value);
 }
 
-struct quo_change_result quo_passage_run_line(struct quo_passage *passage,
-                                              struct quo_changer *changer,
-                                              const struct quo_intent *intent,
-                                              const struct quo_intent_line *line, uint8_t place,
-                                              bool applies)
+struct quo_change_result quo_convoy_evaluate_batch_line(struct quo_passage *passage,
+                                                        struct quo_changer *changer,
+                                                        const struct quo_intent *intent,
+                                                        const struct quo_intent_line *line,
+                                                        uint8_t place, bool applies)
 {
-    const struct quo_change_context context = {.ballot = version_of_line(intent, place),
+    const struct quo_change_context context = {.ballot = version_of_batch_line(intent, place),
                                                .now_ms = intent->begun_ms,
                                                .value_max = intent->value_max,
                                                .ttl_s = intent->ttl_s};
@@ -62,45 +62,45 @@ struct quo_change_result quo_passage_run_line(struct quo_passage *passage,
     struct quo_record made = found;
     free(changer->document);
     changer->document = NULL;
-    result.code = quo_changing_make_value(&a, &made);
+    result.code = quo_changing_check_and_make_record(&a, &made);
     result.has_counter = result.code == QUO_CHANGE_DONE || result.code == QUO_CHANGE_BOUND;
     result.counter = result.has_counter ? result.counter : 0;
     if (result.code != QUO_CHANGE_DONE)
         return result;
     result.changed = context.ballot;
     if (applies && write.type != QUO_CHANGE_CHECK)
-        move_value_to_passage(passage, changer, &made);
+        take_over_as_working_value(passage, changer, &made);
     return result;
 }
 
-static bool is_line_of_members(uint64_t members, const struct quo_intent_line *line)
+static bool is_line_from_given_batches(uint64_t members, const struct quo_intent_line *line)
 {
     return (members >> line->member & 1) != 0;
 }
 
-bool quo_passage_apply_lines(struct quo_passage *passage, struct quo_changer *changer,
-                             const struct quo_intent *intent, struct quo_verdicts verdicts)
+bool quo_convoy_apply_committed_lines(struct quo_passage *passage, struct quo_changer *changer,
+                                      const struct quo_intent *intent, struct quo_verdicts verdicts)
 {
     struct quo_intent_line line;
     size_t at = 0;
 
     for (uint8_t place = 0; place < intent->count; place++) {
         at = quo_intent_line_decode(intent, at, &line);
-        if (is_line_of_members(verdicts.applied, &line) &&
-            quo_passage_run_line(passage, changer, intent, &line, place, true).code ==
+        if (is_line_from_given_batches(verdicts.applied, &line) &&
+            quo_convoy_evaluate_batch_line(passage, changer, intent, &line, place, true).code ==
                 QUO_CHANGE_NO_MEMORY)
             return false;
     }
     return true;
 }
 
-bool quo_convoy_has_line_of_members(const struct quo_intent *intent, uint64_t members)
+bool quo_convoy_has_line_from_batches(const struct quo_intent *intent, uint64_t members)
 {
     struct quo_intent_line line;
 
     for (size_t at = 0; at < intent->lines.len;) {
         at = quo_intent_line_decode(intent, at, &line);
-        if (is_line_of_members(members, &line))
+        if (is_line_from_given_batches(members, &line))
             return true;
     }
     return false;
@@ -139,14 +139,15 @@ bool quo_convoy_blocks_change(const struct quo_changing *a)
 
 /* The masks are stored inverted. So the entry of an operator who states that the convoy took
  * effect, which has neither, applies every line whose conditions hold. */
-struct quo_verdicts quo_verdicts_from_ring_entry(const struct quo_ring_entry *entry)
+struct quo_verdicts quo_convoy_verdicts_from_dedup_entry(const struct quo_ring_entry *entry)
 {
     if (entry->code != QUO_CHANGE_DONE)
         return (struct quo_verdicts){0, 0};
     return (struct quo_verdicts){~entry->digest, ~(uint64_t)entry->result};
 }
 
-static struct quo_ring_entry make_decision_entry(const struct quo_changing *a, bool is_empty)
+static struct quo_ring_entry make_decision_dedup_ring_entry(const struct quo_changing *a,
+                                                            bool is_empty)
 {
     const struct quo_verdicts *verdicts = &a->change->part->verdicts;
     struct quo_ring_entry entry = {a->change->opid, a->context->ballot, QUO_CHANGE_FENCED, 0, 0};
@@ -162,7 +163,7 @@ static struct quo_ring_entry make_decision_entry(const struct quo_changing *a, b
 /* ---- steps ---- */
 
 /* Drops the entries that are too old, or noted, as any new entry would. */
-static void prune_ring(const struct quo_changing *a, struct quo_record *made)
+static void prune_dedup_ring(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_change_context context = *a->context;
     struct quo_changing noted = *a;
@@ -176,7 +177,8 @@ static void prune_ring(const struct quo_changing *a, struct quo_record *made)
 
 /* A convoy whose proposer's clock was wrong would fix wrong ends for its values, or need a decision
  * in the future. Its lines also need versions between the record's and the ballot. */
-static bool intent_fits_ballot(const struct quo_changing *a, const struct quo_intent *intent)
+static bool do_intent_times_fit_ballot(const struct quo_changing *a,
+                                       const struct quo_intent *intent)
 {
     const struct quo_version ballot = a->context->ballot;
     const size_t count = quo_ring_count(a->identity->ring);
@@ -198,7 +200,7 @@ static enum quo_decision set_intent_on_key(const struct quo_changing *a, struct 
     struct quo_record tidied = *made;
 
     if (((made->flags & QUO_RECORD_INTENT) != 0 && !QUO_MUTANT(HOLD_REPLACES)) ||
-        !intent_fits_ballot(a, &intent))
+        !do_intent_times_fit_ballot(a, &intent))
         return quo_changing_decline(a, QUO_CHANGE_HELD);
     if (made->value.len + quo_intent_size(&intent) > QUO_VALUE_MAX)
         return quo_changing_decline(a, QUO_CHANGE_TOO_LARGE);
@@ -208,7 +210,7 @@ static enum quo_decision set_intent_on_key(const struct quo_changing *a, struct 
         const enum quo_decision first = quo_changing_make_room(a);
         if (first != QUO_DECISION_WRITE)
             return first;
-        prune_ring(a, &tidied);
+        prune_dedup_ring(a, &tidied);
         if (quo_ring_room(tidied.ring) < room)
             return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
     }
@@ -233,16 +235,16 @@ static enum quo_change_code apply_intent_lines(const struct quo_changing *a,
 
     if (QUO_MUTANT(ETAG_OF_CARRY))
         intent.next.version = quo_version_in_bundle(a->context->ballot, 1);
-    quo_passage_begin(passage, made);
+    quo_convoy_init_working_value(passage, made);
     for (uint8_t place = 0; place < intent.count; place++) {
         at = quo_intent_line_decode(&intent, at, &line);
-        if (!is_line_of_members(verdicts.judged, &line))
+        if (!is_line_from_given_batches(verdicts.judged, &line))
             continue;
         const bool applies =
-            is_line_of_members(verdicts.applied, &line) || QUO_MUTANT(CARRY_ALL_LINES);
+            is_line_from_given_batches(verdicts.applied, &line) || QUO_MUTANT(CARRY_ALL_LINES);
         const struct quo_change_result result =
-            quo_passage_run_line(passage, a->changer, &intent, &line, place, applies);
-        const struct quo_ring_entry entry = {line.write.opid, version_of_line(&intent, place),
+            quo_convoy_evaluate_batch_line(passage, a->changer, &intent, &line, place, applies);
+        const struct quo_ring_entry entry = {line.write.opid, version_of_batch_line(&intent, place),
                                              result.code, line.write.digest, result.counter};
         if (result.code == QUO_CHANGE_NO_MEMORY)
             return result.code;
@@ -257,7 +259,7 @@ static enum quo_change_code apply_intent_lines(const struct quo_changing *a,
     return QUO_CHANGE_DONE;
 }
 
-static bool find_decision(const struct quo_changing *a, struct quo_ring_entry *ret)
+static bool find_recorded_convoy_decision(const struct quo_changing *a, struct quo_ring_entry *ret)
 {
     if (a->context->notes.recall == QUO_RECALL_FOUND) {
         *ret = a->context->notes.entry;
@@ -268,24 +270,25 @@ static bool find_decision(const struct quo_changing *a, struct quo_ring_entry *r
 
 /* A convoy takes effect only while the deciding key has its intent, and the same write carries that
  * out. So an empty decision needs no history while the intent is there. `own` is NULL otherwise. */
-static enum quo_decision decide_convoy(const struct quo_changing *a, const struct quo_intent *own,
-                                       struct quo_record *made)
+static enum quo_decision commit_or_abort_batch_convoy(const struct quo_changing *a,
+                                                      const struct quo_intent *own,
+                                                      struct quo_record *made)
 {
     const bool wants_empty = a->change->part->code != QUO_CHANGE_DONE;
-    const bool is_shown = quo_part_would_see_decision(a) || QUO_MUTANT(DECISION_UNRECALLED);
+    const bool is_shown = quo_part_would_see_batch_decision(a) || QUO_MUTANT(DECISION_UNRECALLED);
     struct quo_ring_entry entry;
-    const bool is_found = find_decision(a, &entry);
+    const bool is_found = find_recorded_convoy_decision(a, &entry);
 
     if (!is_found && !is_shown && a->context->notes.recall == QUO_RECALL_NOT_ASKED)
         return QUO_DECISION_RECALL;
     if (!is_found && !is_shown && own == NULL)
         return quo_changing_admit_ignorance(a);
     if (!is_found)
-        entry = make_decision_entry(a, wants_empty || !is_shown || own == NULL);
+        entry = make_decision_dedup_ring_entry(a, wants_empty || !is_shown || own == NULL);
     if (is_found && !wants_empty && QUO_MUTANT(DECISION_REPLACED))
-        entry = make_decision_entry(a, false);
+        entry = make_decision_dedup_ring_entry(a, false);
     a->result->code = entry.code == QUO_CHANGE_DONE ? QUO_CHANGE_DONE : QUO_CHANGE_FENCED;
-    a->result->verdicts = quo_verdicts_from_ring_entry(&entry);
+    a->result->verdicts = quo_convoy_verdicts_from_dedup_entry(&entry);
     if (own == NULL && is_found)
         return QUO_DECISION_FOUND;
     const enum quo_decision first = own == NULL ? quo_changing_make_room(a) : QUO_DECISION_WRITE;
@@ -301,8 +304,9 @@ static enum quo_decision decide_convoy(const struct quo_changing *a, const struc
 }
 
 /* Without its intent, the step only drops what the convoy has noted. `own` is then NULL. */
-static enum quo_decision apply_decision(const struct quo_changing *a, const struct quo_intent *own,
-                                        struct quo_record *made)
+static enum quo_decision apply_convoy_decision_to_key(const struct quo_changing *a,
+                                                      const struct quo_intent *own,
+                                                      struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
     const enum quo_change_code code =
@@ -313,20 +317,21 @@ static enum quo_decision apply_decision(const struct quo_changing *a, const stru
     const bool drops = quo_version_compare(part->noted, made->keyed_from) > 0 &&
                        (made->flags & QUO_RECORD_INTENT) == 0;
     if (drops)
-        prune_ring(a, made);
+        prune_dedup_ring(a, made);
     return own != NULL || drops ? QUO_DECISION_WRITE : QUO_DECISION_KEEP;
 }
 
 enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_intent intent;
-    const bool is_carry = quo_changing_has_part_type(a, QUO_PART_CONVOY_CARRY);
+    const bool is_carry = quo_changing_is_batch_step_type(a, QUO_PART_CONVOY_CARRY);
     const bool is_own = quo_intent_decode(made, &intent) && intent.is_convoy &&
                         (quo_opid_equal(&intent.opid, &a->change->opid) ||
                          (is_carry && QUO_MUTANT(CARRY_ANY_INTENT)));
 
     a->result->code = QUO_CHANGE_DONE;
-    if (quo_changing_has_part_type(a, QUO_PART_CONVOY_HOLD))
+    if (quo_changing_is_batch_step_type(a, QUO_PART_CONVOY_HOLD))
         return is_own ? QUO_DECISION_FOUND : set_intent_on_key(a, made);
-    return (is_carry ? apply_decision : decide_convoy)(a, is_own ? &intent : NULL, made);
+    return (is_carry ? apply_convoy_decision_to_key
+                     : commit_or_abort_batch_convoy)(a, is_own ? &intent : NULL, made);
 }

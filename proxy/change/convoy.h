@@ -17,25 +17,26 @@ struct quo_passage {
 };
 
 /* Begins with the value of a held record. Requires a passage that is zero or was used before. */
-void quo_passage_begin(struct quo_passage *passage, const struct quo_record *held);
-void quo_passage_end(struct quo_passage *passage);
+void quo_convoy_init_working_value(struct quo_passage *passage, const struct quo_record *held);
+void quo_convoy_free_working_value(struct quo_passage *passage);
 
 /* Judges the line at `place` of the intent, from 0. With `applies`, a line whose conditions hold
  * changes the value. The result's code may be NO_MEMORY. */
-struct quo_change_result quo_passage_run_line(struct quo_passage *passage,
-                                              struct quo_changer *changer,
-                                              const struct quo_intent *intent,
-                                              const struct quo_intent_line *line, uint8_t place,
-                                              bool applies);
+struct quo_change_result quo_convoy_evaluate_batch_line(struct quo_passage *passage,
+                                                        struct quo_changer *changer,
+                                                        const struct quo_intent *intent,
+                                                        const struct quo_intent_line *line,
+                                                        uint8_t place, bool applies);
 
 /* Applies the lines of all applied members. Returns false when out of memory. */
-bool quo_passage_apply_lines(struct quo_passage *passage, struct quo_changer *changer,
-                             const struct quo_intent *intent, struct quo_verdicts verdicts);
+bool quo_convoy_apply_committed_lines(struct quo_passage *passage, struct quo_changer *changer,
+                                      const struct quo_intent *intent,
+                                      struct quo_verdicts verdicts);
 
 /* Reads a convoy's decision from its entry or note. */
-struct quo_verdicts quo_verdicts_from_ring_entry(const struct quo_ring_entry *entry);
+struct quo_verdicts quo_convoy_verdicts_from_dedup_entry(const struct quo_ring_entry *entry);
 
 /* Returns whether the intent has a line of one of these members, given as bits. */
-bool quo_convoy_has_line_of_members(const struct quo_intent *intent, uint64_t members);
+bool quo_convoy_has_line_from_batches(const struct quo_intent *intent, uint64_t members);
 
 #endif

@@ -198,7 +198,7 @@ bool quo_intent_decode(const struct quo_record *record, struct quo_intent *ret)
     if (key_len == 0 || key_len > QUO_KEY_MAX || bytes.len < at_next ||
         quo_record_decode(quo_slice(bytes.data + at_next, bytes.len - at_next), &intent.next) !=
             QUO_OK ||
-        (quo_intent_is_check(&intent) && intent.next.flags != QUO_RECORD_TOMBSTONE))
+        (quo_intent_is_condition_only(&intent) && intent.next.flags != QUO_RECORD_TOMBSTONE))
         return false;
     memcpy(intent.opid.bytes, bytes.data + AT_OPID, sizeof intent.opid.bytes);
     memcpy(intent.attempt.bytes, bytes.data + AT_ATTEMPT, sizeof intent.attempt.bytes);
@@ -226,5 +226,5 @@ bool quo_intent_is_committed(const struct quo_intent *intent, const struct quo_r
 {
     return decision->code == QUO_CHANGE_DONE &&
            (decision->digest == 0 || decision->digest == intent->digest) &&
-           quo_part_is_set_before_commit(intent->next.version, decision->at);
+           quo_part_is_intent_before_commit(intent->next.version, decision->at);
 }

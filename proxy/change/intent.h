@@ -30,7 +30,8 @@
 struct quo_intent {
     struct quo_opid opid; /* The convoy's or batch's id; satisfies quo_opid_is_atomic. */
     /* The attempt that set the intent, and may remove it before a decision. If all bits but the
-     * first are zero, several attempts share it. For that bit, see quo_intent_heeds_cutoff. */
+     * first are zero, several attempts share it. For that bit, see
+     * quo_intent_supports_attempt_cutoff. */
     struct quo_opid attempt;
     uint64_t digest;
     uint32_t ns;          /* The namespace of `key`. */
@@ -67,12 +68,12 @@ size_t quo_intent_line_decode(const struct quo_intent *intent, size_t at,
 
 /* Whether all attempts that rely on it know of cutoffs. Older releases clear the bit when they
  * share an intent. */
-static inline bool quo_intent_heeds_cutoff(const struct quo_intent *intent)
+static inline bool quo_intent_supports_attempt_cutoff(const struct quo_intent *intent)
 {
     return (intent->attempt.bytes[0] & QUO_ATTEMPT_HEEDS_CUTOFF) != 0;
 }
 
-static inline bool quo_intent_is_check(const struct quo_intent *intent)
+static inline bool quo_intent_is_condition_only(const struct quo_intent *intent)
 {
     return !intent->is_convoy && (intent->next.flags & QUO_RECORD_BLIND) == 0;
 }

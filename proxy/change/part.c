@@ -8,7 +8,7 @@ bool quo_part_has_own_intent(const struct quo_changing *a)
 {
     struct quo_intent intent;
 
-    return quo_changing_has_part_type(a, QUO_PART_HOLD) &&
+    return quo_changing_is_batch_step_type(a, QUO_PART_HOLD) &&
            quo_intent_decode_if_opid(a->identity, &a->change->opid, &intent);
 }
 
@@ -28,7 +28,7 @@ bool quo_part_is_blocked_by_intent(const struct quo_changing *a)
 
 /* The decision's entry can have left the ring only as a note, and notes are looked up. When a
  * client resolves the operation, the operation's id gives the time at which it was submitted. */
-bool quo_part_would_see_decision(const struct quo_changing *a)
+bool quo_part_would_see_batch_decision(const struct quo_changing *a)
 {
     const struct quo_change_context *context = a->context;
     const uint64_t from = a->change->part != NULL ? a->change->part->from : a->change->since;
@@ -39,7 +39,7 @@ bool quo_part_would_see_decision(const struct quo_changing *a)
            (context->notes.recall == QUO_RECALL_NOTHING || a->identity->keyed_from.hlc < from);
 }
 
-static bool find_cutoff_in_ring(const struct quo_changing *a, struct quo_ring_entry *ret)
+static bool find_cutoff_in_dedup_ring(const struct quo_changing *a, struct quo_ring_entry *ret)
 {
     return quo_ring_find(a->identity->ring, &QUO_OPID_CUTOFF, ret) &&
            ret->at.hlc > a->change->part->from;
@@ -47,19 +47,20 @@ static bool find_cutoff_in_ring(const struct quo_changing *a, struct quo_ring_en
 
 /* A cutoff leaves the ring after QUO_RING_FENCE_MS. An attempt older than that could have missed
  * one, so it counts as cut off. */
-bool quo_part_is_cut_off(const struct quo_changing *a)
+bool quo_part_is_batch_attempt_cut_off(const struct quo_changing *a)
 {
     const uint64_t from_ms = quo_version_ms((struct quo_version){.hlc = a->change->part->from});
     struct quo_ring_entry cutoff;
 
-    return (find_cutoff_in_ring(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
+    return (find_cutoff_in_dedup_ring(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
            quo_version_ms(a->context->ballot) > from_ms + QUO_RING_FENCE_MS;
 }
 
-enum quo_decision quo_part_ensure_cutoff(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_part_ensure_attempt_cutoff(const struct quo_changing *a,
+                                                 struct quo_record *made)
 {
     struct quo_ring_entry cutoff = {.opid = QUO_OPID_CUTOFF, .code = QUO_CHANGE_FENCED};
-    const bool is_there = find_cutoff_in_ring(a, &cutoff);
+    const bool is_there = find_cutoff_in_dedup_ring(a, &cutoff);
 
     if (!is_there)
         cutoff.at = a->context->ballot;
@@ -92,7 +93,8 @@ enum quo_change_code quo_part_set_intent(const struct quo_changing *a,
 /* Another attempt, perhaps through another proxy, has already set this intent. From now on both may
  * rely on it, and neither may remove it [X25]. If that attempt has lost its first intent, the value
  * gets the same expiry as the other values of this attempt. */
-enum quo_decision quo_part_share_intent(const struct quo_changing *a, struct quo_record *made)
+enum quo_decision quo_part_share_intent_among_attempts(const struct quo_changing *a,
+                                                       struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
     struct quo_intent intent;
@@ -168,7 +170,7 @@ static enum quo_decision carry_out_intent(const struct quo_changing *a,
 
     if (first != QUO_DECISION_WRITE)
         return first;
-    if (quo_intent_is_check(intent))
+    if (quo_intent_is_condition_only(intent))
         quo_record_release(made);
     else
         apply_intent_value(a, &intent->next, made);
@@ -201,8 +203,8 @@ static bool may_drop_intent(const struct quo_write *change, const struct quo_int
     /* A proxy that settles has an attempt of all zeros, which must not match a shared intent. */
     if (quo_opid_equal(&intent->attempt, &part->attempt))
         return !quo_opid_equal(&part->attempt, &(struct quo_opid){{0}});
-    return intent->next.version.hlc < part->decided.hlc && quo_intent_heeds_cutoff(intent) &&
-           intent->digest == change->digest;
+    return intent->next.version.hlc < part->decided.hlc &&
+           quo_intent_supports_attempt_cutoff(intent) && intent->digest == change->digest;
 }
 
 /* The intent has already been carried out. Its result is in the ring or in a note, or else is
@@ -237,7 +239,7 @@ enum quo_decision quo_part_apply_or_drop_intent(const struct quo_changing *a,
     if (part->type == QUO_PART_DROP)
         return has_intent && may_drop_intent(a->change, &intent) ? drop_intent(made)
                                                                  : QUO_DECISION_KEEP;
-    if (has_intent && quo_part_is_set_before_commit(intent.next.version, part->decided))
+    if (has_intent && quo_part_is_intent_before_commit(intent.next.version, part->decided))
         return carry_out_intent(a, &intent, made);
     const enum quo_decision found = replay_applied_intent(a);
     return has_intent && found != QUO_DECISION_RECALL ? drop_intent(made) : found;

@@ -67,14 +67,14 @@ static inline bool quo_part_is_of_convoy(const struct quo_part *part)
 }
 
 /* Returns whether this is an intent that must not wait for its key. `part` may be NULL. */
-static inline bool quo_part_must_not_wait(const struct quo_part *part)
+static inline bool quo_part_must_not_wait_for_key(const struct quo_part *part)
 {
     return part != NULL && part->type == QUO_PART_HOLD && part->code == QUO_CHANGE_HELD;
 }
 
 /* Returns whether a step on this key is a batch's own decision, rather than that of a settler. */
-static inline bool quo_part_is_own_decision(const struct quo_part *part, uint32_t ns,
-                                            struct quo_slice key)
+static inline bool quo_part_is_batch_deciding_itself(const struct quo_part *part, uint32_t ns,
+                                                     struct quo_slice key)
 {
     return (part->type == QUO_PART_DECIDE || part->type == QUO_PART_REFUSE) && part->ns == ns &&
            quo_slice_equal(part->key, key);
@@ -82,7 +82,8 @@ static inline bool quo_part_is_own_decision(const struct quo_part *part, uint32_
 
 /* Returns whether an intent of version `set` must be carried out, for a batch that took effect at
  * `decided`. A later intent comes from a request repeated after the batch ended, and is removed. */
-static inline bool quo_part_is_set_before_commit(struct quo_version set, struct quo_version decided)
+static inline bool quo_part_is_intent_before_commit(struct quo_version set,
+                                                    struct quo_version decided)
 {
     return decided.hlc > set.hlc || QUO_MUTANT(HELD_ANEW);
 }

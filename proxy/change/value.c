@@ -118,7 +118,8 @@ static enum quo_change_code change_value(const struct quo_changing *a, struct qu
     QUO_UNREACHABLE();
 }
 
-enum quo_change_code quo_changing_make_value(const struct quo_changing *a, struct quo_record *made)
+enum quo_change_code quo_changing_check_and_make_record(const struct quo_changing *a,
+                                                        struct quo_record *made)
 {
     enum quo_change_code code = QUO_CHANGE_CONDITION;
 

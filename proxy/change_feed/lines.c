@@ -3,14 +3,14 @@
 #include "proxy/collections/rules/set.h"
 #include "quorate/testpoints.h"
 
-bool quo_sent_line_decode_next(struct quo_slice lines, size_t *at, struct quo_line *ret,
-                               struct quo_line_cursor *ret_cursor)
+bool quo_change_line_decode_next_sent(struct quo_slice lines, size_t *at, struct quo_line *ret,
+                                      struct quo_line_cursor *ret_cursor)
 {
     size_t next = *at + QUO_CURSOR_SIZE;
 
-    if (!quo_line_decode_next(lines, &next, ret))
+    if (!quo_change_line_decode_next(lines, &next, ret))
         return false;
-    *ret_cursor = quo_line_cursor_decode(lines.data + *at);
+    *ret_cursor = quo_change_line_cursor_decode(lines.data + *at);
     *at = next;
     return true;
 }
@@ -30,7 +30,7 @@ static bool parse_timeline_entry_id(const struct quo_line *line, struct quo_chan
     return true;
 }
 
-bool quo_line_parse_changed_item(const struct quo_line *line, struct quo_changed *ret)
+bool quo_change_line_parse_item(const struct quo_line *line, struct quo_changed *ret)
 {
     const enum quo_collection collection = (enum quo_collection)quo_collection_of(line->ns);
     struct quo_version dot;
@@ -52,8 +52,9 @@ bool quo_changed_is_same_item(const struct quo_changed *a, const struct quo_chan
            quo_slice_equal(a->element, b->element) && quo_slice_equal(a->name, b->name);
 }
 
-enum quo_line_verdict quo_line_judge_by_read(const struct quo_line *line, struct quo_version shown,
-                                             bool is_node_covered)
+enum quo_line_verdict quo_change_line_check_against_read(const struct quo_line *line,
+                                                         struct quo_version shown,
+                                                         bool is_node_covered)
 {
     const int order = quo_version_compare(shown, line->version);
 

@@ -5,12 +5,12 @@
 #include "proxy/change_feed/changes.h"
 
 /* Reads the sent line at *at and moves past it. Returns false at the end, or if it is malformed. */
-bool quo_sent_line_decode_next(struct quo_slice lines, size_t *at, struct quo_line *ret,
-                               struct quo_line_cursor *ret_cursor);
+bool quo_change_line_decode_next_sent(struct quo_slice lines, size_t *at, struct quo_line *ret,
+                                      struct quo_line_cursor *ret_cursor);
 
 /* Sets what the line names: the members of *ret up to `entry`. Returns false if it names nothing
  * that a client can read, like the line that ends a node's answer. */
-bool quo_line_parse_changed_item(const struct quo_line *line, struct quo_changed *ret);
+bool quo_change_line_parse_item(const struct quo_line *line, struct quo_changed *ret);
 bool quo_changed_is_same_item(const struct quo_changed *a, const struct quo_changed *b);
 
 enum quo_line_verdict {
@@ -22,7 +22,8 @@ enum quo_line_verdict {
 /* [Y4] Judges a line by a strong read that began after the line was received, and that has shown
  * this version. `is_node_covered` says that the line's node took part, or is no longer a replica.
  */
-enum quo_line_verdict quo_line_judge_by_read(const struct quo_line *line, struct quo_version shown,
-                                             bool is_node_covered);
+enum quo_line_verdict quo_change_line_check_against_read(const struct quo_line *line,
+                                                         struct quo_version shown,
+                                                         bool is_node_covered);
 
 #endif

@@ -46,12 +46,12 @@ static void finish_page(struct quo_changes_page *page, struct quo_changes_answer
 }
 
 /* Counts, for the partition that has the fewest, the replicas whose lists the last round read. */
-static struct quo_receipt make_page_receipt(const struct quo_changes_page *page)
+static struct quo_receipt make_page_quorum_receipt(const struct quo_changes_page *page)
 {
     const bool *has_answered = page->has_answered;
     struct quo_receipt receipt = {.epoch = page->job.map->epoch};
     const uint8_t least =
-        quo_cover_min_replicas(page->job.service, page->request.ns, 1, has_answered);
+        quo_cover_min_partition_replicas(page->job.service, page->request.ns, 1, has_answered);
     for (uint32_t i = 0; receipt.replies < least; i++) {
         if (!has_answered[i])
             continue;
@@ -64,7 +64,7 @@ static struct quo_receipt make_page_receipt(const struct quo_changes_page *page)
 static void answer_with_items(struct quo_changes_page *page, uint32_t count, bool is_complete)
 {
     finish_page(page, &(struct quo_changes_answer){.verdict = QUO_VERDICT_FOUND,
-                                                   .receipt = make_page_receipt(page),
+                                                   .receipt = make_page_quorum_receipt(page),
                                                    .items = page->items,
                                                    .count = count,
                                                    .position = &page->position,
@@ -105,7 +105,7 @@ static bool needs_all_nodes(const struct quo_changes_page *page)
 }
 
 /* Returns the first node that is needed and is not one of these, or node_count. */
-static uint32_t find_missing_node(const struct quo_changes_page *page, const bool *nodes)
+static uint32_t find_missing_required_node(const struct quo_changes_page *page, const bool *nodes)
 {
     uint32_t node = 0;
 
@@ -121,7 +121,7 @@ static uint64_t sum_partition_epochs(const struct quo_job *job)
     uint64_t sum = 0;
 
     for (uint32_t p = 0; p < job->map->partition_count; p++)
-        sum += quo_service_get_partition_entry(job->service, (uint16_t)p)->epoch;
+        sum += quo_service_get_map_entry(job->service, (uint16_t)p)->epoch;
     return sum;
 }
 
@@ -132,13 +132,13 @@ static bool are_nodes_enough(const struct quo_changes_page *page, const bool *no
 {
     const struct quo_namespace *ns = page->request.ns;
 
-    if (needs_all_nodes(page) && find_missing_node(page, nodes) < page->node_count)
+    if (needs_all_nodes(page) && find_missing_required_node(page, nodes) < page->node_count)
         return false;
     if (needs_all_nodes(page) && quo_changes_is_snapshot_tail(page))
         return true;
     return page->epochs == sum_partition_epochs(&page->job) &&
-           quo_cover_min_replicas(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
-                                  nodes) > 0;
+           quo_cover_min_partition_replicas(page->job.service, ns,
+                                            QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs, nodes) > 0;
 }
 
 /* [Y10] Returns how many partitions lack a read quorum among these nodes, if a follower can go on
@@ -148,13 +148,14 @@ static uint32_t count_skipped_partitions(const struct quo_changes_page *page, co
     if (page->request.mode != QUO_CHANGES_FOLLOW || quo_changes_is_snapshot_tail(page))
         return 0;
     const uint32_t lacking =
-        quo_cover_count_without_quorum(page->job.service, page->request.ns, nodes);
+        quo_cover_count_quorumless_partitions(page->job.service, page->request.ns, nodes);
     return lacking < page->job.map->partition_count ? lacking : 0;
 }
 
 /* Prepares the failure that explains why `nodes` are not enough. With `have_answered` they are the
  * nodes that answered, and otherwise those that can be reached. */
-static void note_too_few_nodes(struct quo_changes_page *page, const bool *nodes, bool have_answered)
+static void prepare_too_few_nodes_failure(struct quo_changes_page *page, const bool *nodes,
+                                          bool have_answered)
 {
     const struct quo_namespace *ns = page->request.ns;
     struct quo_changes_answer *failure = &page->failure;
@@ -168,22 +169,22 @@ static void note_too_few_nodes(struct quo_changes_page *page, const bool *nodes,
         *failure = (struct quo_changes_answer){
             .verdict = QUO_VERDICT_REFUSED, .refusal = status, .node = i};
     }
-    const uint32_t missing = find_missing_node(page, nodes);
+    const uint32_t missing = find_missing_required_node(page, nodes);
     if (failure->refusal == QUO_OK && needs_all_nodes(page) && missing < page->node_count)
         *failure = (struct quo_changes_answer){
             .verdict = QUO_VERDICT_REFUSED, .refusal = QUO_UNAVAILABLE, .node = missing};
-    else if (quo_cover_min_replicas(page->job.service, ns, ns->rs, nodes) == 0)
+    else if (quo_cover_min_partition_replicas(page->job.service, ns, ns->rs, nodes) == 0)
         quo_cover_describe_shortage(page->job.service, ns, ns->rs, nodes, have_answered,
                                     &failure->receipt);
 }
 
 /* ---- between rounds ---- */
 
-static void start_round(struct quo_changes_page *page);
+static void start_node_query_round(struct quo_changes_page *page);
 
 static void start_round_after_sleep(struct quo_sleeper *sleeper)
 {
-    start_round(QUO_CONTAINER_OF(sleeper, struct quo_changes_page, job.sleeper));
+    start_node_query_round(QUO_CONTAINER_OF(sleeper, struct quo_changes_page, job.sleeper));
 }
 
 /* No round starts in the last third of the time, so that it can finish. */
@@ -200,7 +201,7 @@ static void retry_round_or_give_up(struct quo_changes_page *page, bool pauses)
     else if (pauses)
         quo_job_sleep(&page->job, quo_mono_us(page->job.env) + pause_us, start_round_after_sleep);
     else
-        start_round(page);
+        start_node_query_round(page);
 }
 
 void quo_changes_on_records_read(struct quo_changes_page *page)
@@ -239,22 +240,23 @@ static bool lines_are_valid(const struct quo_changes_request *request, struct qu
     struct quo_line_cursor cursor;
     struct quo_line line;
 
-    for (size_t at = 0; quo_sent_line_decode_next(lines, &at, &line, &cursor);) {
+    for (size_t at = 0; quo_change_line_decode_next_sent(lines, &at, &line, &cursor);) {
         if (line.key.len == 0)
             return at == lines.len && line.ns == 0;
-        if (!quo_changes_is_record_followed(request->ns->id, request->prefix, line.ns, line.key) ||
+        if (!quo_changes_does_record_match_feed(request->ns->id, request->prefix, line.ns,
+                                                line.key) ||
             !quo_collection_fits(line.ns, request->ns->kind))
             break;
     }
     return false;
 }
 
-static bool has_void_cursor(struct quo_slice lines)
+static bool has_node_forgotten_cursor(struct quo_slice lines)
 {
     struct quo_line_cursor cursor;
     struct quo_line line;
 
-    return quo_sent_line_decode_next(lines, &(size_t){0}, &line, &cursor) &&
+    return quo_change_line_decode_next_sent(lines, &(size_t){0}, &line, &cursor) &&
            (line.flags & QUO_LINE_FORGOT) != 0;
 }
 
@@ -273,12 +275,12 @@ static size_t store_node_answer(struct quo_changes_page *page,
         return 0;
     source->status = (enum quo_status)message.status;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_cover_reconcile_entries(page->job.service, page->request.ns, answer->node,
-                                    message.entries);
+        quo_cover_reconcile_map_entries(page->job.service, page->request.ns, answer->node,
+                                        message.entries);
     if (message.status != QUO_OK)
         return 0;
     source->more = message.more != 0;
-    source->is_unexplained = has_void_cursor(message.items);
+    source->is_unexplained = has_node_forgotten_cursor(message.items);
     source->lines = quo_slice_copy(out, message.items);
     page->now_ms = QUO_MIN(page->now_ms, message.now_ms);
     return message.items.len;
@@ -305,7 +307,7 @@ static bool store_node_answers(struct quo_changes_page *page,
 
 /* [Y9] Ends the position if a write quorum has gone back in time unnoticed. While silent nodes may
  * complete such a quorum, the void cursors stay as they are, since they are the only evidence. */
-static void reject_void_cursor_quorum(struct quo_changes_page *page)
+static void reject_if_quorum_forgot_cursor(struct quo_changes_page *page)
 {
     const struct quo_namespace *ns = page->request.ns;
     bool is_void[QUO_NODES_MAX] = {false}, may_be_void[QUO_NODES_MAX] = {false}, has_any = false;
@@ -342,7 +344,8 @@ static uint32_t find_refusing_node(const struct quo_changes_page *page)
                    find_node_with_status(page, QUO_CHANGES_OFF));
 }
 
-static void on_node_lines(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_change_lines_from_nodes(void *context, const struct quo_survey_answer *answers,
+                                       uint32_t count)
 {
     struct quo_changes_page *page = context;
     bool *has_answered = page->has_answered, will_answer[QUO_NODES_MAX] = {false};
@@ -351,7 +354,7 @@ static void on_node_lines(void *context, const struct quo_survey_answer *answers
         refuse_page(page, QUO_NO_MEMORY, 0);
         return;
     }
-    reject_void_cursor_quorum(page);
+    reject_if_quorum_forgot_cursor(page);
     for (uint32_t i = 0; i < page->node_count; i++) {
         has_answered[i] = page->sources[i].status == QUO_OK;
         will_answer[i] = has_answered[i] || page->sources[i].status == QUO_WRONG_EPOCH;
@@ -367,7 +370,7 @@ static void on_node_lines(void *context, const struct quo_survey_answer *answers
         quo_changes_read_records(page);
     } else {
         if (!is_left_out)
-            note_too_few_nodes(page, has_answered, true);
+            prepare_too_few_nodes_failure(page, has_answered, true);
         page->lacking = count_skipped_partitions(page, will_answer);
         if (page->lacking > 0)
             quo_changes_read_records(page);
@@ -391,7 +394,7 @@ static bool can_skip_late_nodes(void *context, const struct quo_survey_answer *a
         nodes[answers[i].node] = answers[i].is_there &&
                                  quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
                                  message.status == QUO_OK;
-        if (nodes[answers[i].node] && has_void_cursor(message.items))
+        if (nodes[answers[i].node] && has_node_forgotten_cursor(message.items))
             return false;
     }
     if (page->lacking > 0)
@@ -399,7 +402,8 @@ static bool can_skip_late_nodes(void *context, const struct quo_survey_answer *a
     return page->request.mode == QUO_CHANGES_FOLLOW && are_nodes_enough(page, nodes);
 }
 
-static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_asked)
+static enum quo_status ask_nodes_for_change_lines(struct quo_changes_page *page,
+                                                  const bool *is_asked)
 {
     struct quo_service *service = page->job.service;
     const struct quo_changes_request *request = &page->request;
@@ -416,7 +420,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
                                            .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2,
                                            .can_spare = can_skip_late_nodes};
 
-    quo_cover_digest_entries(service, request->ns, digests);
+    quo_cover_digest_map_entries(service, request->ns, digests);
     for (uint32_t i = 0; i < page->node_count; i++) {
         const uint64_t replica = page->job.map->nodes[i].replica;
         if (!is_asked[i])
@@ -424,7 +428,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
         nodes[question.node_count++] = i;
         quo_put_u64(out, replica);
         quo_put_u64(out + 8, digests[i]);
-        quo_line_cursor_encode(out + 16, quo_position_get_cursor(&page->position, replica));
+        quo_change_line_cursor_encode(out + 16, quo_position_get_cursor(&page->position, replica));
         out += QUO_CHANGES_NODE_SIZE;
     }
     const struct quo_msg_changes message = {
@@ -439,7 +443,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
         .prefix = request->prefix,
     };
     quo_receipt_count(&page->rounds, 1);
-    return quo_survey_changes(service, question, &message, on_node_lines, page, NULL);
+    return quo_survey_changes(service, question, &message, on_change_lines_from_nodes, page, NULL);
 }
 
 static void on_snapshot_opened(void *context, const struct quo_survey_answer *answers,
@@ -450,7 +454,7 @@ static void on_snapshot_opened(void *context, const struct quo_survey_answer *an
         quo_snapshot_learn_read_set(page->job.service, page->request.snapshot, answers, count);
 
     if (status == QUO_OK)
-        start_round(page);
+        start_node_query_round(page);
     else
         finish_page(page, &(struct quo_changes_answer){
                               .verdict = quo_snapshot_verdict_of_status(status),
@@ -460,8 +464,8 @@ static void on_snapshot_opened(void *context, const struct quo_survey_answer *an
 /* Marks the nodes whose lists are read: all, or those of the read set. Fails as
  * quo_snapshot_make_read_plan.
  */
-static enum quo_status choose_nodes(struct quo_changes_page *page,
-                                    const struct quo_read_set_row *read_set)
+static enum quo_status choose_nodes_to_ask(struct quo_changes_page *page,
+                                           const struct quo_read_set_row *read_set)
 {
     const struct quo_map *map = page->job.map;
     struct quo_plan plan;
@@ -483,7 +487,7 @@ static enum quo_status choose_nodes(struct quo_changes_page *page,
     return QUO_OK;
 }
 
-static enum quo_status ask_nodes_if_enough(struct quo_changes_page *page)
+static enum quo_status ask_for_change_lines_or_fail(struct quo_changes_page *page)
 {
     bool is_asked[QUO_NODES_MAX] = {false};
 
@@ -499,16 +503,16 @@ static enum quo_status ask_nodes_if_enough(struct quo_changes_page *page)
     page->epochs = sum_partition_epochs(&page->job);
     page->lacking = 0;
     if (are_nodes_enough(page, is_asked))
-        return ask_nodes(page, is_asked);
-    note_too_few_nodes(page, is_asked, false);
+        return ask_nodes_for_change_lines(page, is_asked);
+    prepare_too_few_nodes_failure(page, is_asked, false);
     page->lacking = count_skipped_partitions(page, is_asked);
     if (page->lacking > 0)
-        return ask_nodes(page, is_asked);
+        return ask_nodes_for_change_lines(page, is_asked);
     answer_empty_or_fail(page);
     return QUO_OK;
 }
 
-static void start_round(struct quo_changes_page *page)
+static void start_node_query_round(struct quo_changes_page *page)
 {
     struct quo_service *service = page->job.service;
     const bool is_tail = quo_changes_is_snapshot_tail(page);
@@ -520,15 +524,15 @@ static void start_round(struct quo_changes_page *page)
         status = quo_snapshot_request_read_set(service, page->request.snapshot,
                                                quo_job_left_ms(&page->job), on_snapshot_opened,
                                                page, NULL);
-    else if ((status = choose_nodes(page, read_set)) == QUO_OK)
-        status = ask_nodes_if_enough(page);
+    else if ((status = choose_nodes_to_ask(page, read_set)) == QUO_OK)
+        status = ask_for_change_lines_or_fail(page);
     if (status != QUO_OK)
         refuse_page(page, status, 0);
 }
 
 /* A client that follows changes waits a little after a complete page. Otherwise its reads would
  * take almost half of the writes a second that a busy key can have. */
-static void start_first_round(struct quo_changes_page *page)
+static void start_first_node_query_round(struct quo_changes_page *page)
 {
     const uint64_t now_ms = quo_wall_ms(page->job.env),
                    due_ms = page->position.complete_ms + PACE_MS;
@@ -539,7 +543,7 @@ static void start_first_round(struct quo_changes_page *page)
                       quo_mono_us(page->job.env) + QUO_MIN(due_ms - now_ms, most_ms) * 1000,
                       start_round_after_sleep);
     else
-        start_round(page);
+        start_node_query_round(page);
 }
 
 enum quo_status quo_service_list_changes(struct quo_service *service,
@@ -569,6 +573,6 @@ enum quo_status quo_service_list_changes(struct quo_service *service,
     quo_job_begin(job, ret_job);
     if (page->records == NULL || page->slots == NULL || page->items == NULL)
         return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    start_first_round(page);
+    start_first_node_query_round(page);
     return quo_job_begun(ret_job, QUO_OK);
 }

@@ -13,8 +13,8 @@
 
 /* Returns the record's slot, which is 0 if the table lacks it. Lines of one claim name different
  * entries, so they count as different records. */
-static uint16_t *find_record_slot(const struct quo_changes_page *page, const struct quo_line *line,
-                                  const struct quo_changed *item)
+static uint16_t *find_record_hash_slot(const struct quo_changes_page *page,
+                                       const struct quo_line *line, const struct quo_changed *item)
 {
     const uint32_t count = 2 * page->request.limit;
     uint64_t at = quo_job_hash(&page->job, line->ns, line->key) % count;
@@ -34,8 +34,8 @@ static struct quo_changes_record *find_record_of_line(const struct quo_changes_p
 {
     struct quo_changed item;
 
-    return quo_line_parse_changed_item(line, &item)
-               ? &page->records[*find_record_slot(page, line, &item) - 1]
+    return quo_change_line_parse_item(line, &item)
+               ? &page->records[*find_record_hash_slot(page, line, &item) - 1]
                : NULL;
 }
 
@@ -50,17 +50,18 @@ static bool line_lacks_quorum(const struct quo_changes_page *page, const struct 
 
 /* Takes the source's next line. Returns false if there is none, if it is left out, or if there is
  * no room for its record. */
-static bool queue_next_line(struct quo_changes_page *page, struct quo_changes_source *source)
+static bool queue_record_of_next_change_line(struct quo_changes_page *page,
+                                             struct quo_changes_source *source)
 {
     struct quo_line_cursor cursor;
     struct quo_changed item;
     struct quo_line line;
     size_t at = source->taken;
 
-    if (!quo_sent_line_decode_next(source->lines, &at, &line, &cursor))
+    if (!quo_change_line_decode_next_sent(source->lines, &at, &line, &cursor))
         return false;
     uint16_t *slot =
-        quo_line_parse_changed_item(&line, &item) ? find_record_slot(page, &line, &item) : NULL;
+        quo_change_line_parse_item(&line, &item) ? find_record_hash_slot(page, &line, &item) : NULL;
     if (slot != NULL && *slot == 0) {
         if (page->record_count == page->request.limit || line_lacks_quorum(page, &line))
             return false;
@@ -91,11 +92,11 @@ void quo_changes_free_records(struct quo_changes_page *page)
 
 /* ---- moving the cursors past the changes that were read [Y4] ---- */
 
-static const struct quo_entry *find_partition_entry(const struct quo_changes_record *record)
+static const struct quo_entry *find_map_entry_of_record(const struct quo_changes_record *record)
 {
     const struct quo_job *job = &record->page->job;
 
-    return quo_service_get_partition_entry(
+    return quo_service_get_map_entry(
         job->service, quo_map_partition(job->map, record->line.ns, record->line.key));
 }
 
@@ -104,15 +105,15 @@ static enum quo_line_verdict may_cursor_pass_line(const struct quo_changes_recor
                                                   const struct quo_line *line, uint32_t node)
 {
     const uint64_t replica = record->page->job.map->nodes[node].replica;
-    const struct quo_entry *entry = find_partition_entry(record);
+    const struct quo_entry *entry = find_map_entry_of_record(record);
     bool is_covered =
-        !quo_entry_has_in_first_n(entry, replica,
-                                  quo_entry_count_holders(entry, record->page->request.ns)) ||
+        !quo_entry_has_replica_in_first_n(
+            entry, replica, quo_entry_count_holders(entry, record->page->request.ns)) ||
         !quo_entry_is_voter(entry, replica);
 
     for (uint8_t i = 0; i < record->answered_count; i++)
         is_covered |= record->answered[i] == replica;
-    return quo_line_judge_by_read(line, record->item.version, is_covered);
+    return quo_change_line_check_against_read(line, record->item.version, is_covered);
 }
 
 bool quo_changes_advance_cursor(struct quo_changes_page *page, uint32_t node)
@@ -123,7 +124,7 @@ bool quo_changes_advance_cursor(struct quo_changes_page *page, uint32_t node)
     size_t end = 0;
 
     for (size_t at = 0;
-         at < source->taken && quo_sent_line_decode_next(source->lines, &at, &line, &cursor);
+         at < source->taken && quo_change_line_decode_next_sent(source->lines, &at, &line, &cursor);
          end = at) {
         struct quo_changes_record *record = find_record_of_line(page, &line);
         if (record != NULL && !quo_changes_is_snapshot_tail(page) &&
@@ -228,7 +229,7 @@ static uint8_t count_reachable_replicas(const struct quo_changes_record *record)
     struct quo_plan plan;
     uint8_t count = page->request.ns->n;
 
-    quo_plan_init(&plan, find_partition_entry(record), page->request.ns);
+    quo_plan_init(&plan, find_map_entry_of_record(record), page->request.ns);
     for (uint8_t i = 0; i < plan.count; i++) {
         const int node = quo_liveness_find(page->job.liveness, plan.replica[i]);
         if (node >= 0 && (uint32_t)node < page->node_count && page->sources[node].status == QUO_OK)
@@ -277,8 +278,8 @@ static void mark_stale_for_reread(struct quo_changes_page *page)
 
     for (uint32_t node = 0; node < page->node_count; node++) {
         const struct quo_changes_source *source = &page->sources[node];
-        for (size_t at = 0;
-             at < source->taken && quo_sent_line_decode_next(source->lines, &at, &line, &cursor);) {
+        for (size_t at = 0; at < source->taken &&
+                            quo_change_line_decode_next_sent(source->lines, &at, &line, &cursor);) {
             struct quo_changes_record *record = find_record_of_line(page, &line);
             if (record != NULL)
                 record->is_due = record->is_read &&
@@ -333,8 +334,8 @@ void quo_changes_read_records(struct quo_changes_page *page)
         has_taken = false;
         /* Each round begins at another node, or a small limit would leave the last ones out. */
         for (uint32_t i = 0; i < page->node_count; i++)
-            has_taken |=
-                queue_next_line(page, &page->sources[(page->first_node + i) % page->node_count]);
+            has_taken |= queue_record_of_next_change_line(
+                page, &page->sources[(page->first_node + i) % page->node_count]);
     }
     page->next_read = 0;
     page->reads_all = false;

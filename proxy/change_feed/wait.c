@@ -66,5 +66,5 @@ enum quo_status quo_service_wait_for_changes(struct quo_service *service,
         w->position = *request->since;
     w->request.since = &w->position;
     w->wait.name = w->request.prefix = quo_slice_copy(w->prefix, request->prefix);
-    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+    return quo_wait_begin_long_poll(&w->wait, wait_ms, ret_ticket);
 }

@@ -7,7 +7,7 @@
 #define TIMEOUT_MS 1000u
 #define ROUNDS_MAX 64u
 
-static void ask_nodes_for_moves(struct quo_inquiry *inquiry);
+static void ask_nodes_for_move_progress(struct quo_inquiry *inquiry);
 
 static void finish_inquiry(struct quo_inquiry *inquiry)
 {
@@ -28,7 +28,8 @@ static void append_move_reports(struct quo_inquiry_node *node, struct quo_slice 
 
 /* Hints */
 
-static void on_debt_replies(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_repair_debt_replies(void *context, const struct quo_survey_answer *answers,
+                                   uint32_t count)
 {
     struct quo_inquiry *inquiry = context;
 
@@ -42,7 +43,7 @@ static void on_debt_replies(void *context, const struct quo_survey_answer *answe
     finish_inquiry(inquiry);
 }
 
-static void ask_leaving_nodes_for_debt(struct quo_inquiry *inquiry)
+static void ask_leaving_nodes_for_repair_debt(struct quo_inquiry *inquiry)
 {
     const struct quo_map *map = inquiry->map;
     const struct quo_msg_debt message = {0};
@@ -55,7 +56,7 @@ static void ask_leaving_nodes_for_debt(struct quo_inquiry *inquiry)
             nodes[question.node_count++] = i;
     }
     if (question.node_count == 0 ||
-        quo_survey_debt(inquiry->service, question, &message, on_debt_replies, inquiry,
+        quo_survey_debt(inquiry->service, question, &message, on_repair_debt_replies, inquiry,
                         &inquiry->ticket) != QUO_OK)
         finish_inquiry(inquiry);
 }
@@ -86,13 +87,13 @@ static void on_move_reports(void *context, const struct quo_survey_answer *answe
     }
     inquiry->from = next;
     if (next != 0 && ++inquiry->rounds < ROUNDS_MAX)
-        ask_nodes_for_moves(inquiry);
+        ask_nodes_for_move_progress(inquiry);
     else
-        ask_leaving_nodes_for_debt(inquiry);
+        ask_leaving_nodes_for_repair_debt(inquiry);
 }
 
 /* Some nodes may repeat items from the previous page, which does no harm. */
-static void ask_nodes_for_moves(struct quo_inquiry *inquiry)
+static void ask_nodes_for_move_progress(struct quo_inquiry *inquiry)
 {
     const struct quo_msg_moves message = {.from = inquiry->from};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MOVING,
@@ -113,7 +114,7 @@ void quo_inquiry_ask_about_moves(struct quo_inquiry *inquiry, struct quo_service
     inquiry->done = done;
     inquiry->context = context;
     inquiry->from = inquiry->rounds = 0;
-    ask_nodes_for_moves(inquiry);
+    ask_nodes_for_move_progress(inquiry);
 }
 
 void quo_inquiry_free(struct quo_inquiry *inquiry)

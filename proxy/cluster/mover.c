@@ -91,7 +91,7 @@ static bool decide_next_map(void *context, const struct quo_map *map, struct quo
     QUO_UNREACHABLE();
 }
 
-static void on_map_step_done(void *context, enum quo_update_result result, uint32_t epoch)
+static void on_map_update_done(void *context, enum quo_update_result result, uint32_t epoch)
 {
     struct quo_mover *mover = context;
 
@@ -101,7 +101,7 @@ static void on_map_step_done(void *context, enum quo_update_result result, uint3
     pause_mover(mover, result == QUO_UPDATE_DONE ? STEP_US : WAIT_US);
 }
 
-static void on_nodes_reported(void *context)
+static void on_move_progress_reported(void *context)
 {
     struct quo_mover *mover = context;
     const uint64_t now_us = monotonic_us(mover);
@@ -113,13 +113,13 @@ static void on_nodes_reported(void *context)
     if (now_us - mover->began_us < SETTLE_US)
         pause_mover(mover, WAIT_US);
     else
-        quo_update_begin(mover->updates, decide_next_map, on_map_step_done, mover);
+        quo_update_begin(mover->updates, decide_next_map, on_map_update_done, mover);
 }
 
 static void ask_nodes_for_progress(struct quo_mover *mover)
 {
     quo_inquiry_ask_about_moves(&mover->inquiry, mover->updates->service, mover->updates->map,
-                                on_nodes_reported, mover);
+                                on_move_progress_reported, mover);
 }
 
 /* Choosing the proxy that drives the plan */
@@ -143,7 +143,7 @@ static void become_active_mover(struct quo_mover *mover, uint64_t now_us)
 
 /* The counter that shows which mover is active cannot be read. Its partition may itself be waiting
  * for a move, while the map can still be changed. So after a while every proxy acts as a mover. */
-static void drive_without_lease(struct quo_mover *mover, uint64_t now_us)
+static void run_mover_without_lease(struct quo_mover *mover, uint64_t now_us)
 {
     if (mover->away_us == 0)
         mover->away_us = now_us;
@@ -163,7 +163,7 @@ static void on_lease_renewed(void *context, const struct quo_state_answer *answe
     const uint64_t now_us = monotonic_us(mover);
 
     if (answer->result == QUO_STATE_AWAY || answer->result == QUO_STATE_UNKNOWN) {
-        drive_without_lease(mover, now_us);
+        run_mover_without_lease(mover, now_us);
         return;
     }
     mover->away_us = 0;
@@ -192,7 +192,7 @@ static void on_lease_read(void *context, const struct quo_state_answer *answer)
     const uint64_t now_us = monotonic_us(mover);
 
     if (answer->result != QUO_STATE_DONE) {
-        drive_without_lease(mover, now_us);
+        run_mover_without_lease(mover, now_us);
         return;
     }
     mover->away_us = 0;
@@ -209,7 +209,7 @@ static void on_lease_read(void *context, const struct quo_state_answer *answer)
 
 /* During a plan that accepts a loss, the cluster's state may be unavailable, so no mover can be
  * chosen through it. Then every proxy drives. */
-static void drive_plan_or_check_lease(struct quo_mover *mover, uint64_t mono_us)
+static void run_plan_or_check_lease(struct quo_mover *mover, uint64_t mono_us)
 {
     struct quo_cluster_state *state = mover->updates->state;
 
@@ -257,12 +257,12 @@ static bool map_needs_mover(const struct quo_map *map)
     return false;
 }
 
-uint64_t quo_mover_deadline(const struct quo_mover *mover)
+uint64_t quo_mover_next_run_us(const struct quo_mover *mover)
 {
     return mover->is_busy ? UINT64_MAX : mover->next_us;
 }
 
-void quo_mover_expire(struct quo_mover *mover, uint64_t mono_us)
+void quo_mover_run_if_due(struct quo_mover *mover, uint64_t mono_us)
 {
     const struct quo_map *map = mover->updates->map;
 
@@ -272,10 +272,10 @@ void quo_mover_expire(struct quo_mover *mover, uint64_t mono_us)
     if (mover->id == 0)
         mover->id = quo_random(mover->updates->env) | 1;
     if (map_needs_mover(map)) {
-        drive_plan_or_check_lease(mover, mono_us);
+        run_plan_or_check_lease(mover, mono_us);
     } else if (mover->drives) {
         write_mover_lease(mover, NOBODY, on_lease_released);
-    } else if (quo_updates_is_map_in_state(mover->updates) &&
+    } else if (quo_updates_is_map_in_state_store(mover->updates) &&
                mono_us - mover->looked_us >= KEPT_US) {
         mover->looked_us = mono_us;
         quo_update_begin(mover->updates, quo_update_decide_no_change, on_stored_map_checked, mover);

@@ -38,8 +38,8 @@ struct quo_mover {
     struct quo_move_reports reports;
 };
 
-/* Returns when quo_mover_expire must next be called (monotonic us), or UINT64_MAX for never. */
-uint64_t quo_mover_deadline(const struct quo_mover *mover);
-void quo_mover_expire(struct quo_mover *mover, uint64_t mono_us);
+/* Returns when quo_mover_run_if_due must next be called (monotonic us), or UINT64_MAX for never. */
+uint64_t quo_mover_next_run_us(const struct quo_mover *mover);
+void quo_mover_run_if_due(struct quo_mover *mover, uint64_t mono_us);
 
 #endif

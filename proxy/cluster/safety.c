@@ -8,7 +8,7 @@
 #define TIMEOUT_MS 1000u
 
 /* Namespaces with the same quorums are equally safe, so only the first is asked about. */
-static bool is_first_with_its_quorums(const struct quo_map *map, uint32_t at)
+static bool is_first_ns_with_these_quorums(const struct quo_map *map, uint32_t at)
 {
     for (uint32_t i = 0; i < at; i++) {
         if (map->namespaces[i].n == map->namespaces[at].n &&
@@ -18,15 +18,16 @@ static bool is_first_with_its_quorums(const struct quo_map *map, uint32_t at)
     return true;
 }
 
-static void on_replica_ages(void *context, const struct quo_survey_answer *answers, uint32_t count);
+static void on_replica_staleness(void *context, const struct quo_survey_answer *answers,
+                                 uint32_t count);
 
 /* Returns whether a reply is awaited. No request is needed if enough replicas are up, or none. */
-static bool ask_replica_ages(struct quo_safety *safety)
+static bool ask_replica_staleness(struct quo_safety *safety)
 {
     const struct quo_map *map = safety->map;
     const struct quo_namespace *ns = &map->namespaces[safety->ns];
     const struct quo_entry *held =
-        quo_service_get_partition_entry(safety->service, (uint16_t)safety->partition);
+        quo_service_get_map_entry(safety->service, (uint16_t)safety->partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     uint32_t nodes[QUO_REPLICAS_MAX];
@@ -48,8 +49,8 @@ static bool ask_replica_ages(struct quo_safety *safety)
         return false;
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].counts = true;
-    if (quo_survey_fresh(safety->service, question, &message, on_replica_ages, safety, &ticket) ==
-        QUO_OK)
+    if (quo_survey_fresh(safety->service, question, &message, on_replica_staleness, safety,
+                         &ticket) == QUO_OK)
         return ticket != 0;
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].age_ms = QUO_SAFETY_UNKNOWN;
@@ -58,8 +59,7 @@ static bool ask_replica_ages(struct quo_safety *safety)
 
 static bool are_all_replicas_down(const struct quo_safety *safety, uint32_t partition)
 {
-    const struct quo_entry *held =
-        quo_service_get_partition_entry(safety->service, (uint16_t)partition);
+    const struct quo_entry *held = quo_service_get_map_entry(safety->service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
 
     for (uint8_t i = 0; i < held->n; i++) {
@@ -76,7 +76,8 @@ static void check_next_partitions(struct quo_safety *safety)
 
     while (safety->partition < map->partition_count) {
         safety->is_asking = true;
-        const bool waits = is_first_with_its_quorums(map, safety->ns) && ask_replica_ages(safety);
+        const bool waits =
+            is_first_ns_with_these_quorums(map, safety->ns) && ask_replica_staleness(safety);
         safety->is_asking = false;
         if (++safety->ns == map->namespace_count) {
             safety->ns = 0;
@@ -88,7 +89,8 @@ static void check_next_partitions(struct quo_safety *safety)
     safety->done(safety->context);
 }
 
-static void on_replica_ages(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_replica_staleness(void *context, const struct quo_survey_answer *answers,
+                                 uint32_t count)
 {
     struct quo_safety *safety = context;
 

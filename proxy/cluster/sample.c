@@ -5,7 +5,7 @@
 #define TIMEOUT_MS 3000u
 #define LEAST_S 2u /* The time for all processes to learn of the plan, and of its end. */
 
-static void finish_one_request(struct quo_sample *sample)
+static void count_down_size_requests(struct quo_sample *sample)
 {
     if (--sample->waiting == 0)
         sample->done(sample->context);
@@ -22,14 +22,14 @@ static void on_size_reply(void *context, const struct quo_survey_answer *answers
         sample->count++;
         sample->bytes += digested.bytes;
     }
-    finish_one_request(sample);
+    count_down_size_requests(sample);
 }
 
 /* Asks the first replica that is reachable. */
 static void ask_partition_size(struct quo_sample *sample, struct quo_service *service,
                                const struct quo_map *map, uint32_t partition)
 {
-    const struct quo_entry *held = quo_service_get_partition_entry(service, (uint16_t)partition);
+    const struct quo_entry *held = quo_service_get_map_entry(service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(service);
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_digest message = {
@@ -50,7 +50,7 @@ static void ask_partition_size(struct quo_sample *sample, struct quo_service *se
         node = (uint32_t)at;
         sample->waiting++;
         if (quo_survey_digest(service, question, &message, on_size_reply, sample, NULL) != QUO_OK)
-            finish_one_request(sample);
+            count_down_size_requests(sample);
         return;
     }
 }
@@ -82,7 +82,7 @@ void quo_sample_ask_partition_sizes(struct quo_sample *sample, struct quo_servic
         if (partition < from + stride)
             ask_partition_size(sample, service, map, partition);
     }
-    finish_one_request(sample);
+    count_down_size_requests(sample);
 }
 
 void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nodes,

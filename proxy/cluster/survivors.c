@@ -122,7 +122,7 @@ static bool is_node_leaving_or_lost(const struct quo_map *newest, const struct q
 }
 
 /* Finds the node that decides [G2]. All proxies find the same one, in this map and later ones. */
-static bool find_deciding_node(struct survivors_call *call)
+static bool find_map_arbiter_node(struct survivors_call *call)
 {
     const struct quo_map *own = call->survivors->map;
     struct quo_map_snapshot *next;
@@ -143,9 +143,9 @@ static bool find_deciding_node(struct survivors_call *call)
     return judge >= 0 && own->nodes[judge].port != 0;
 }
 
-static void store_map_on_deciding_node(struct quo_cluster_state *state, enum quo_state_key key,
-                                       struct quo_version version, struct quo_slice bytes,
-                                       quo_state_fn *done, void *context)
+static void store_map_on_arbiter_node(struct quo_cluster_state *state, enum quo_state_key key,
+                                      struct quo_version version, struct quo_slice bytes,
+                                      quo_state_fn *done, void *context)
 {
     struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
     struct survivors_call *call = calloc(1, sizeof *call);
@@ -162,7 +162,7 @@ static void store_map_on_deciding_node(struct quo_cluster_state *state, enum quo
     memcpy(text, bytes.data, bytes.len);
     *call = (struct survivors_call){
         .survivors = survivors, .done = done, .context = context, .text = text, .len = bytes.len};
-    if (!find_deciding_node(call) ||
+    if (!find_map_arbiter_node(call) ||
         request_or_send_map(call, &call->judge, 1, call->epoch, quo_slice(text, bytes.len),
                             on_map_delivered) != QUO_OK)
         fail_call(call, QUO_STATE_AWAY);
@@ -172,7 +172,7 @@ void quo_survivors_init(struct quo_survivors *survivors, struct quo_service *ser
                         const struct quo_map *map, struct quo_map_snapshot *const *newest)
 {
     static const struct quo_cluster_state_ops ops = {.get = get_newest_map_from_nodes,
-                                                     .cas = store_map_on_deciding_node};
+                                                     .cas = store_map_on_arbiter_node};
 
     survivors->state.ops = &ops;
     survivors->service = service;

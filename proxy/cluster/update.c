@@ -105,7 +105,7 @@ static void publish_map_and_finish(struct quo_update *update, enum quo_update_re
 /* The first change of a cluster */
 
 /* Every proxy derives the same map from the same predecessor, so this needs no consensus. */
-static void add_cluster_namespace(struct quo_map *map)
+static void add_cluster_state_namespace(struct quo_map *map)
 {
     const uint8_t quorum = (uint8_t)(map->replicas / 2 + 1);
     struct quo_namespace ns = {
@@ -147,7 +147,7 @@ static void on_first_map_published(void *context, const struct quo_survey_answer
     schedule_retry(update, quo_mono_us(update->updates->env));
 }
 
-static void publish_cluster_namespace(struct quo_update *update)
+static void publish_map_with_state_namespace(struct quo_update *update)
 {
     const struct quo_map *newest = &(*update->updates->newest)->map;
     struct quo_map *next = quo_map_new();
@@ -158,7 +158,7 @@ static void publish_cluster_namespace(struct quo_update *update)
         return;
     }
     quo_map_copy(next, newest);
-    add_cluster_namespace(next);
+    add_cluster_state_namespace(next);
     update->epoch = ++next->epoch;
     quo_map_write(next, &update->text);
     quo_map_free(next);
@@ -167,7 +167,7 @@ static void publish_cluster_namespace(struct quo_update *update)
         finish_update(update, QUO_UPDATE_AWAY);
 }
 
-uint64_t quo_updates_deadline(const struct quo_updates *updates)
+uint64_t quo_updates_next_retry_us(const struct quo_updates *updates)
 {
     uint64_t deadline = UINT64_MAX;
 
@@ -177,14 +177,14 @@ uint64_t quo_updates_deadline(const struct quo_updates *updates)
     return deadline;
 }
 
-void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us)
+void quo_updates_retry_waiting(struct quo_updates *updates, uint64_t mono_us)
 {
     struct quo_update *update = updates->waiting;
 
     updates->waiting = NULL;
     while (update != NULL) {
         struct quo_update *next = update->next_waiting;
-        if (quo_updates_is_map_in_state(updates))
+        if (quo_updates_is_map_in_state_store(updates))
             read_stored_map(update);
         else if (++update->looks == LOOK_MAX)
             fail_update(update);
@@ -218,7 +218,7 @@ static struct quo_cluster_state *choose_state_store(const struct quo_updates *up
 }
 
 /* Returns false if another store decides this map's successor, and then restarts with that one. */
-static bool keep_or_switch_store(struct quo_update *update, const struct quo_map *map)
+static bool keep_state_store_or_restart(struct quo_update *update, const struct quo_map *map)
 {
     struct quo_cluster_state *state =
         choose_state_store(update->updates, map->plan.accept_loss || update->is_alone);
@@ -235,10 +235,10 @@ static bool keep_or_switch_store(struct quo_update *update, const struct quo_map
 
 /* Skips EPOCH_GAP epochs in the first map made without the cluster's state. No partition has moved
  * under this map yet, so only the plan's id needs the new epoch too. */
-static void skip_epochs_after_loss(struct quo_map *next)
+static void skip_epochs_after_state_loss(struct quo_map *next)
 {
     if (quo_map_cluster_namespace(next) == NULL && next->namespace_count < QUO_NAMESPACES_MAX)
-        add_cluster_namespace(next);
+        add_cluster_state_namespace(next);
     next->epoch += QUO_MIN(EPOCH_GAP, UINT32_MAX - next->epoch);
     next->plan.id = next->epoch;
 }
@@ -252,7 +252,7 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
     const struct quo_map *own = &(*updates->newest)->map;
     const struct quo_map *map = kept != NULL && kept->epoch >= own->epoch ? kept : own;
 
-    if (!keep_or_switch_store(update, map))
+    if (!keep_state_store_or_restart(update, map))
         return;
     update->epoch = map->epoch;
     if (update->decide == NULL) {
@@ -274,7 +274,7 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
         return;
     }
     if (update->is_alone)
-        skip_epochs_after_loss(next);
+        skip_epochs_after_state_loss(next);
     quo_plan_record_removed_nodes(map, next, quo_wall_ms(updates->env));
     quo_text_free(&update->text);
     update->text = (struct quo_text){0};
@@ -340,7 +340,7 @@ static void read_stored_map(struct quo_update *update)
     update->state->ops->get(update->state, QUO_STATE_MAP, on_stored_map_read, update);
 }
 
-bool quo_updates_is_map_in_state(const struct quo_updates *updates)
+bool quo_updates_is_map_in_state_store(const struct quo_updates *updates)
 {
     return updates->state->service != NULL || quo_map_cluster_namespace(updates->map) != NULL;
 }
@@ -365,10 +365,10 @@ static void begin_map_update(struct quo_updates *updates, bool is_alone,
         .context = context,
     };
     updates->running = update;
-    if (is_alone || quo_updates_is_map_in_state(updates))
+    if (is_alone || quo_updates_is_map_in_state_store(updates))
         read_stored_map(update);
     else
-        publish_cluster_namespace(update);
+        publish_map_with_state_namespace(update);
 }
 
 bool quo_update_decide_no_change(void *context, const struct quo_map *map, struct quo_map *next)

@@ -54,7 +54,7 @@ void quo_update_send_map_to_nodes(struct quo_updates *updates, quo_updated_fn *d
 
 /* Returns whether the state holds the newest map. Without an external service, that is so only
  * after the first change. */
-bool quo_updates_is_map_in_state(const struct quo_updates *updates);
+bool quo_updates_is_map_in_state_store(const struct quo_updates *updates);
 
 /* Like quo_update_begin, but bypasses the state, which has lost its quorum. This starts a plan with
  * accept_loss. Requires `survivors`. */
@@ -65,8 +65,9 @@ void quo_update_begin_without_quorum(struct quo_updates *updates, quo_update_dec
  */
 void quo_updates_free(struct quo_updates *updates);
 
-/* Returns when quo_updates_expire must next be called (monotonic us), or UINT64_MAX for never. */
-uint64_t quo_updates_deadline(const struct quo_updates *updates);
-void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us);
+/* Returns when quo_updates_retry_waiting must next be called (monotonic us), or UINT64_MAX for
+ * never. */
+uint64_t quo_updates_next_retry_us(const struct quo_updates *updates);
+void quo_updates_retry_waiting(struct quo_updates *updates, uint64_t mono_us);
 
 #endif

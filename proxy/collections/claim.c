@@ -26,8 +26,8 @@ bool quo_claim_from_response(const struct quo_response *response, struct quo_cla
 
 /* Closing */
 
-static void submit_closing_write(struct quo_claim_closing *c, struct quo_request *request,
-                                 quo_answer_fn *answer)
+static void submit_claim_closing_write(struct quo_claim_closing *c, struct quo_request *request,
+                                       quo_answer_fn *answer)
 {
     struct quo_response refused = {0};
     quo_ticket ticket;
@@ -79,7 +79,7 @@ static void on_tombstone_written(void *context, const struct quo_response *respo
         .write.value = quo_slice(value, sizeof value),
         .write.ttl_ms = QUO_MUTANT(CLAIM_KEPT_FOREVER) ? 0 : c->ns->retention_s * UINT64_C(1000),
     };
-    submit_closing_write(c, &request, on_claim_written);
+    submit_claim_closing_write(c, &request, on_claim_written);
 }
 
 static void write_tombstone(struct quo_claim_closing *c)
@@ -103,7 +103,7 @@ static void write_tombstone(struct quo_claim_closing *c)
         on_tombstone_written(c, &(struct quo_response){.verdict = QUO_VERDICT_WRITTEN,
                                                        .receipt.version = id.version});
     else
-        submit_closing_write(c, &request, on_tombstone_written);
+        submit_claim_closing_write(c, &request, on_tombstone_written);
 }
 
 void quo_claim_close(struct quo_claim_closing *c)
@@ -124,7 +124,7 @@ void quo_claim_close(struct quo_claim_closing *c)
         .version = quo_dot_removal(c->claim.version, now_ms),
         .key = quo_slice(key, quo_claim_key(c->name, &c->opid, key)),
     };
-    submit_closing_write(c, &request, on_claim_written);
+    submit_claim_closing_write(c, &request, on_claim_written);
 }
 
 /* Leftovers */
@@ -137,9 +137,9 @@ struct leftover {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
 };
 
-static void release_leftover_job(struct quo_job *job)
+static void release_leftover_deletion_job(struct quo_job *job)
 {
-    quo_scan_count_repair(job->service, false);
+    quo_scan_adjust_running_repairs(job->service, false);
 }
 
 static void on_leftover_deleted(void *context, const struct quo_response *response)
@@ -173,7 +173,7 @@ static void delete_entry_if_unclaimed(void *context, const struct quo_response *
     struct quo_claim claim;
 
     (void)quo_claim_from_response(response, &claim);
-    const struct quo_version shown = quo_claim_visible_version(&claim);
+    const struct quo_version shown = quo_claim_visible_entry_version(&claim);
     /* The entry stays if the read failed or the claim names it. It also stays while the claim is
      * above the seal: the claimed entry may then be missing, and readers show this one instead. */
     if ((response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) ||
@@ -206,8 +206,8 @@ void quo_delete_leftover_entry(struct quo_service *service, const struct quo_nam
         quo_job_new(service, sizeof(struct leftover), 0, QUO_TIMEOUT_DEFAULT_MS, &job) != QUO_OK)
         return;
     struct leftover *l = QUO_CONTAINER_OF(job, struct leftover, job);
-    job->release = release_leftover_job;
-    quo_scan_count_repair(service, true);
+    job->release = release_leftover_deletion_job;
+    quo_scan_adjust_running_repairs(service, true);
     l->ns = ns;
     l->version = id->version;
     l->sealed = sealed;

@@ -18,7 +18,7 @@ struct quo_claim {
 bool quo_claim_from_response(const struct quo_response *response, struct quo_claim *ret);
 
 /* Returns the version of the entry that readers may show, or none if they must show no entry. */
-static inline struct quo_version quo_claim_visible_version(const struct quo_claim *claim)
+static inline struct quo_version quo_claim_visible_entry_version(const struct quo_claim *claim)
 {
     return claim->is_closed ? QUO_VERSION_NONE : claim->entry;
 }

@@ -60,8 +60,8 @@ static void submit_step(struct deferring *d, struct quo_request request, quo_ans
 }
 
 /* Reads, writes or deletes one of the operation's deferred records. */
-static void submit_record_step(struct deferring *d, enum quo_request_type type,
-                               enum quo_deferred_type of, quo_answer_fn *answer)
+static void submit_deferred_record_request(struct deferring *d, enum quo_request_type type,
+                                           enum quo_deferred_type of, quo_answer_fn *answer)
 {
     uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
     struct quo_request request = d->addition;
@@ -69,8 +69,8 @@ static void submit_record_step(struct deferring *d, enum quo_request_type type,
 
     request.type = type;
     request.key =
-        quo_deferred_encode_key(quo_collection_name(request.key), &request.write.opid, of, key);
-    request.write = (struct quo_write){.value = quo_deferred_encode(&d->value, value)};
+        quo_deferred_add_encode_key(quo_collection_name(request.key), &request.write.opid, of, key);
+    request.write = (struct quo_write){.value = quo_deferred_add_encode_value(&d->value, value)};
     want->w = want->dw = QUO_MAX(want->w, d->ws);
     want->sloppy = false;
     want->fallback = 0;
@@ -78,12 +78,12 @@ static void submit_record_step(struct deferring *d, enum quo_request_type type,
 }
 
 /* Returns the replica that the key belongs to, and notes it in the value. */
-static uint64_t choose_owner_replica(struct deferring *d)
+static uint64_t choose_slot_owner_replica(struct deferring *d)
 {
     const struct quo_request *of = &d->addition;
     const uint32_t id = quo_collection_ns(of->ns->id, QUO_COLLECTION_COUNTER);
     const struct quo_entry *entry =
-        quo_service_get_partition_entry(d->job.service, quo_map_partition(d->job.map, id, of->key));
+        quo_service_get_map_entry(d->job.service, quo_map_partition(d->job.map, id, of->key));
 
     d->value.epoch = entry->epoch;
     d->value.at.node = quo_slot_choose(quo_get_u64(of->write.opid.bytes), entry->replicas,
@@ -91,7 +91,7 @@ static uint64_t choose_owner_replica(struct deferring *d)
     return d->value.at.node;
 }
 
-static void look_up_addition(struct deferring *d, quo_sum_fn *answer)
+static void look_up_addition_in_counter(struct deferring *d, quo_sum_fn *answer)
 {
     const struct quo_namespace *ns = d->addition.ns;
     const struct quo_sum_request request = {
@@ -101,7 +101,7 @@ static void look_up_addition(struct deferring *d, quo_sum_fn *answer)
                         .n = ns->n,
                         .r = ns->rs,
                         .timeout_ms = quo_job_left_ms(&d->job)},
-        .owner = choose_owner_replica(d),
+        .owner = choose_slot_owner_replica(d),
         .opid = d->addition.write.opid,
     };
     struct quo_job *job;
@@ -140,7 +140,7 @@ static struct deferring *create_deferral_job(struct quo_service *service,
 
 /* Deferring [Q4] */
 
-static void on_addition_stored(void *context, const struct quo_response *response)
+static void on_deferred_addition_stored(void *context, const struct quo_response *response)
 {
     struct deferring *d = context;
 
@@ -166,7 +166,7 @@ static bool may_defer_addition(const struct deferring *d, const struct quo_sough
 }
 
 /* A replica of an older release would neither fold the record nor keep its keys for it. */
-static bool owner_has_old_release(const struct deferring *d)
+static bool is_slot_owner_release_too_old(const struct deferring *d)
 {
     const int node = quo_liveness_find(d->job.liveness, d->value.at.node);
 
@@ -181,7 +181,7 @@ static void on_addition_looked_up(void *context, const struct quo_sum_answer *fo
     struct deferring *d = context;
     const struct quo_sought *sought = found->sought;
 
-    if (!is_successful_read(found->response) || owner_has_old_release(d)) {
+    if (!is_successful_read(found->response) || is_slot_owner_release_too_old(d)) {
         submit_step(d, d->addition, finish_deferral_job);
         return;
     }
@@ -202,17 +202,18 @@ static void on_addition_looked_up(void *context, const struct quo_sum_answer *fo
         d->value.at.hlc = sought->noted.hlc;
         d->value.epoch = is_in_slot ? 0 : d->value.epoch;
         d->addition.above = QUO_MAX(d->addition.above, found->newest);
-        submit_record_step(d, QUO_REQUEST_PUT, QUO_DEFERRED_ADDITION, on_addition_stored);
+        submit_deferred_record_request(d, QUO_REQUEST_PUT, QUO_DEFERRED_ADDITION,
+                                       on_deferred_addition_stored);
     }
 }
 
-bool quo_request_can_be_deferred(const struct quo_request *request)
+bool quo_request_is_deferrable_addition(const struct quo_request *request)
 {
     const struct quo_write *write = &request->write;
 
     return request->collection == QUO_COLLECTION_COUNTER && request->type == QUO_REQUEST_ADD &&
            write->has_opid && !write->only_replays && write->by >= -AMOUNT_MAX &&
-           write->by <= AMOUNT_MAX && !quo_period_is_given(request->consistency.period) &&
+           write->by <= AMOUNT_MAX && !quo_period_has_any_bound(request->consistency.period) &&
            QUO_MAX(request->consistency.w, QUO_MAX(request->ns->rs, request->ns->ws)) <
                request->ns->n &&
            !QUO_MUTANT(NEVER_DEFERRED);
@@ -238,55 +239,56 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
     d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
     d->first_us = first->elapsed_us;
     quo_job_begin(&d->job, ret_job);
-    look_up_addition(d, on_addition_looked_up);
+    look_up_addition_in_counter(d, on_addition_looked_up);
     return quo_job_begun(ret_job, QUO_OK) == QUO_OK;
 }
 
 /* Folding [Q7] */
 
-static void delete_record_if_folded(void *context, const struct quo_response *response)
+static void delete_deferred_record_if_folded(void *context, const struct quo_response *response)
 {
     struct deferring *d = context;
 
     if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED ||
         is_successful_read(response))
-        submit_record_step(d, QUO_REQUEST_DELETE, d->type, finish_deferral_job);
+        submit_deferred_record_request(d, QUO_REQUEST_DELETE, d->type, finish_deferral_job);
     else
         finish_deferral_job(d, response);
 }
 
-static void on_void_looked_up(void *context, const struct quo_sum_answer *found)
+static void on_voided_addition_looked_up(void *context, const struct quo_sum_answer *found)
 {
     struct deferring *d = context;
 
     if (!is_successful_read(found->response) || quo_version_is_none(found->sought->entry.at)) {
         finish_deferral_job(d, found->response);
     } else if (found->sought->entry.result == 0 || QUO_MUTANT(VOID_NOT_CORRECTED)) {
-        delete_record_if_folded(d, found->response);
+        delete_deferred_record_if_folded(d, found->response);
     } else {
         QUO_PROBE(VOID_CORRECTED);
         d->value.by = found->sought->entry.result;
         d->value.at = found->sought->entry.at;
         d->addition.above = QUO_MAX(d->addition.above, found->newest);
-        submit_record_step(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION, delete_record_if_folded);
+        submit_deferred_record_request(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION,
+                                       delete_deferred_record_if_folded);
     }
 }
 
-static void on_void_added(void *context, const struct quo_response *response)
+static void on_void_recorded_in_counter_slot(void *context, const struct quo_response *response)
 {
     if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED)
-        look_up_addition(context, on_void_looked_up);
+        look_up_addition_in_counter(context, on_voided_addition_looked_up);
     else
         finish_deferral_job(context, response);
 }
 
-static void on_record_to_fold(void *context, const struct quo_response *response)
+static void on_deferred_record_read(void *context, const struct quo_response *response)
 {
     struct deferring *d = context;
     struct quo_request addition = d->addition;
 
     if (response->verdict != QUO_VERDICT_FOUND ||
-        quo_deferred_decode(response->record.value, &d->value) != QUO_OK) {
+        quo_deferred_add_decode_value(response->record.value, &d->value) != QUO_OK) {
         finish_deferral_job(d, response);
         return;
     }
@@ -294,15 +296,16 @@ static void on_record_to_fold(void *context, const struct quo_response *response
     addition.write.digest = d->value.digest;
     /* For a void, the slot stores only the key, so that a repetition does not count. */
     if (d->type == QUO_DEFERRED_VOID)
-        addition.raises_slot = choose_owner_replica(d);
+        addition.raises_slot = choose_slot_owner_replica(d);
     else
         addition.write.by = d->value.by;
     submit_step(d, addition,
-                d->type == QUO_DEFERRED_VOID ? on_void_added : delete_record_if_folded);
+                d->type == QUO_DEFERRED_VOID ? on_void_recorded_in_counter_slot
+                                             : delete_deferred_record_if_folded);
 }
 
-bool quo_service_fold_deferred(struct quo_service *service, const struct quo_namespace *ns,
-                               struct quo_slice key, quo_answer_fn *answer, void *context)
+bool quo_service_fold_deferred_addition(struct quo_service *service, const struct quo_namespace *ns,
+                                        struct quo_slice key, quo_answer_fn *answer, void *context)
 {
     const struct quo_request addition = {
         .type = QUO_REQUEST_ADD,
@@ -310,7 +313,7 @@ bool quo_service_fold_deferred(struct quo_service *service, const struct quo_nam
         .collection = QUO_COLLECTION_COUNTER,
         .key = quo_slice(key.data, key.len - QUO_DEFERRED_KEY_SUFFIX),
         .consistency = {.level = QUO_LEVEL_ALL, .n = ns->n, .r = ns->n, .w = ns->n, .dw = ns->n},
-        .write = {.has_opid = true, .opid = quo_deferred_opid_of_key(key)},
+        .write = {.has_opid = true, .opid = quo_deferred_add_opid_of_key(key)},
     };
     const enum quo_deferred_type type = (enum quo_deferred_type)key.data[key.len - 1];
 
@@ -322,6 +325,6 @@ bool quo_service_fold_deferred(struct quo_service *service, const struct quo_nam
     if (d == NULL)
         return false;
     d->type = type;
-    submit_record_step(d, QUO_REQUEST_GET, type, on_record_to_fold);
+    submit_deferred_record_request(d, QUO_REQUEST_GET, type, on_deferred_record_read);
     return true;
 }

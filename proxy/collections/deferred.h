@@ -7,7 +7,7 @@
 
 /* Returns whether the request is an addition that can be deferred. If so, the caller submits it
  * with `may_be_deferred`, and passes the response to quo_service_try_defer_addition. */
-bool quo_request_can_be_deferred(const struct quo_request *request);
+bool quo_request_is_deferrable_addition(const struct quo_request *request);
 
 /* If `first`, the response to `request`, says that the key's replica was silent or busy, starts a
  * job and returns true. `answer` then gets the response that replaces `first`, as from
@@ -16,6 +16,6 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
                                     const struct quo_response *first, quo_answer_fn *answer,
                                     void *context, struct quo_job **ret_job);
 
-quo_fold_fn quo_service_fold_deferred;
+quo_fold_fn quo_service_fold_deferred_addition;
 
 #endif

@@ -87,7 +87,7 @@ static enum quo_status submit_timeline_request(struct entry *e, struct quo_reque
 }
 
 /* A delete of the wrong entry would delete nothing, so it sees what a quorum does at least. */
-static struct quo_consistency lookup_consistency(const struct entry *e)
+static struct quo_consistency choose_consistency_for_lookup(const struct entry *e)
 {
     struct quo_consistency want = e->want;
     const bool is_all = want.level == QUO_LEVEL_ALL;
@@ -103,7 +103,7 @@ static struct quo_consistency lookup_consistency(const struct entry *e)
 
 /* The id names a moment that is still to come, and a delete would have to be above it. That there
  * is such an entry is possible only if clocks disagree; as a rule somebody has made the id up. */
-static void on_future_entry_read(void *context, const struct quo_response *response)
+static void on_future_dated_entry_read(void *context, const struct quo_response *response)
 {
     struct quo_response ret = *response;
 
@@ -115,13 +115,13 @@ static void on_future_entry_read(void *context, const struct quo_response *respo
     answer_and_end_job(context, &ret);
 }
 
-static enum quo_status look_up_entry(struct entry *e, quo_answer_fn *answer)
+static enum quo_status look_up_timeline_entry(struct entry *e, quo_answer_fn *answer)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request request = {
         .type = QUO_REQUEST_GET,
         .key = quo_slice(key, quo_entry_key(quo_slice(e->name, e->name_len), &e->id, key)),
-        .consistency = lookup_consistency(e),
+        .consistency = choose_consistency_for_lookup(e),
     };
 
     return submit_timeline_request(e, &request, answer);
@@ -139,7 +139,9 @@ static enum quo_status read_or_delete_entry(struct entry *e)
     };
 
     const enum quo_status status = submit_timeline_request(e, &request, close_claim_or_answer);
-    return status == QUO_SKEW && e->is_delete ? look_up_entry(e, on_future_entry_read) : status;
+    return status == QUO_SKEW && e->is_delete
+               ? look_up_timeline_entry(e, on_future_dated_entry_read)
+               : status;
 }
 
 static void refuse_request(struct entry *e, enum quo_status status)
@@ -164,7 +166,7 @@ static bool check_lookup_response(struct entry *e, const struct quo_response *re
     return true;
 }
 
-static void access_entry_or_refuse(struct entry *e)
+static void read_or_delete_entry_or_refuse(struct entry *e)
 {
     const enum quo_status status = read_or_delete_entry(e);
 
@@ -190,7 +192,7 @@ static void on_unclaimed_entry_read(void *context, const struct quo_response *re
     } else if (check_lookup_response(e, response)) {
         if (is_claimed && !is_restored)
             e->id.version = e->claimed;
-        access_entry_or_refuse(e);
+        read_or_delete_entry_or_refuse(e);
     }
 }
 
@@ -202,14 +204,14 @@ static void on_claim_read(void *context, const struct quo_response *response)
     if (!check_lookup_response(e, response))
         return;
     (void)quo_claim_from_response(response, claim);
-    e->claimed = e->is_delete ? claim->entry : quo_claim_visible_version(claim);
+    e->claimed = e->is_delete ? claim->entry : quo_claim_visible_entry_version(claim);
     e->must_close = !claim->is_closed || !response->receipt.stable;
     if (quo_version_equal(e->claimed, e->id.version) ||
         (e->is_delete && quo_version_is_none(e->claimed))) {
-        access_entry_or_refuse(e);
+        read_or_delete_entry_or_refuse(e);
         return;
     }
-    const enum quo_status status = look_up_entry(e, on_unclaimed_entry_read);
+    const enum quo_status status = look_up_timeline_entry(e, on_unclaimed_entry_read);
     if (status != QUO_OK)
         refuse_request(e, status);
 }
@@ -221,7 +223,7 @@ static enum quo_status read_claim(struct entry *e)
     struct quo_request request = {
         .type = QUO_REQUEST_GET,
         .key = quo_slice(key, quo_claim_key(name, &e->id.opid, key)),
-        .consistency = lookup_consistency(e),
+        .consistency = choose_consistency_for_lookup(e),
     };
 
     return submit_timeline_request(e, &request, on_claim_read);

@@ -303,7 +303,7 @@ static void on_claim(void *context, const struct quo_response *response)
     struct quo_claim claim;
 
     (void)quo_claim_from_response(response, &claim);
-    candidate->claimed = quo_claim_visible_version(&claim);
+    candidate->claimed = quo_claim_visible_entry_version(&claim);
     end_asking(candidate->page, response);
 }
 

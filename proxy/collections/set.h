@@ -62,10 +62,10 @@ typedef bool quo_set_news_fn(void *context, const struct quo_set_list *list);
 
 /* Likewise, but answers as quo_service_wait_for_key does: when that is news, or when the time is
  * over. */
-enum quo_status quo_service_wait_for_set(struct quo_service *service,
-                                         const struct quo_set_list_request *request,
-                                         uint32_t wait_ms, quo_set_news_fn *is_news,
-                                         quo_set_list_fn *answer, void *context,
-                                         quo_ticket *ret_ticket);
+enum quo_status quo_service_long_poll_set(struct quo_service *service,
+                                          const struct quo_set_list_request *request,
+                                          uint32_t wait_ms, quo_set_news_fn *is_news,
+                                          quo_set_list_fn *answer, void *context,
+                                          quo_ticket *ret_ticket);
 
 #endif

@@ -47,7 +47,7 @@ struct summing {
     uint8_t prefix[QUO_DEFERRED_KEY_MAX], after[QUO_DEFERRED_KEY_MAX];
 };
 
-static void release_summing(struct quo_job *job)
+static void free_sum_job_arrays(struct quo_job *job)
 {
     struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
 
@@ -68,7 +68,7 @@ static void finish_summing(struct summing *s, enum quo_verdict verdict, enum quo
 }
 
 /* Returns NULL if the scan has shown nothing of this replica. */
-static struct share *find_share(const struct summing *s, uint64_t replica)
+static struct share *find_replica_share(const struct summing *s, uint64_t replica)
 {
     for (uint32_t i = 0; i < s->share_count; i++)
         if (s->shares[i].replica == replica)
@@ -79,9 +79,9 @@ static struct share *find_share(const struct summing *s, uint64_t replica)
 /* Adding up */
 
 /* [Q6] Extends a mark by a deleted addition that its slot has, and that it does not cover. */
-static void extend_mark(struct summing *s, struct quo_version at, int64_t by)
+static void add_voided_amount_to_delete_mark(struct summing *s, struct quo_version at, int64_t by)
 {
-    struct share *share = find_share(s, at.node);
+    struct share *share = find_replica_share(s, at.node);
 
     if (share != NULL && at.hlc > share->mark.keyed_from.hlc && at.hlc <= share->last.hlc &&
         !QUO_MUTANT(VOID_NOT_SUBTRACTED))
@@ -94,9 +94,9 @@ static bool add_deferral_to_sum(struct summing *s, const struct deferral *d)
     const bool is_in_slot = !quo_version_is_none(d->entry.at);
 
     if ((d->types & HAS(VOID)) != 0 && is_in_slot)
-        extend_mark(s, d->entry.at, d->entry.result);
+        add_voided_amount_to_delete_mark(s, d->entry.at, d->entry.result);
     else if ((d->types & HAS(CORRECTION)) != 0)
-        extend_mark(s, d->correction.at, d->correction.by);
+        add_voided_amount_to_delete_mark(s, d->correction.at, d->correction.by);
     if ((d->types & (HAS(ADDITION) | HAS(VOID))) != HAS(ADDITION) || d->is_in_doubt ||
         (is_in_slot && !QUO_MUTANT(DEFERRED_COUNTS_ALWAYS)))
         return false;
@@ -105,7 +105,7 @@ static bool add_deferral_to_sum(struct summing *s, const struct deferral *d)
     return true;
 }
 
-static bool add_share_to_sum(struct summing *s, const struct share *share)
+static bool add_replica_share_to_sum(struct summing *s, const struct share *share)
 {
     /* A slot that was made only to remember a deleted addition's key needs no mark of its own. */
     const bool has_mark = (share->has_mark || s->has_marks) && !QUO_MUTANT(MARK_IGNORED);
@@ -123,13 +123,13 @@ static bool add_share_to_sum(struct summing *s, const struct share *share)
 
 static void add_up_and_answer(struct summing *s)
 {
-    const struct share *owner = s->owner != 0 ? find_share(s, s->owner) : NULL;
+    const struct share *owner = s->owner != 0 ? find_replica_share(s, s->owner) : NULL;
     bool exists = false;
 
     for (uint32_t i = 0; i < s->deferral_count; i++)
         exists |= add_deferral_to_sum(s, &s->deferrals[i]);
     for (uint32_t i = 0; i < s->share_count; i++)
-        exists |= add_share_to_sum(s, &s->shares[i]);
+        exists |= add_replica_share_to_sum(s, &s->shares[i]);
     if (s->owner != 0) {
         s->sought.is_deferred = (s->deferrals->types & (HAS(ADDITION) | HAS(VOID))) != 0;
         s->sought.digest = s->deferrals->value.digest;
@@ -145,9 +145,9 @@ static void add_up_and_answer(struct summing *s)
 /* Looking in notes */
 
 /* [Q5] Returns whether a slot may have moved the operation to a note since it was deferred. */
-static bool may_have_note(const struct summing *s, const struct deferral *d)
+static bool may_have_idempotency_note(const struct summing *s, const struct deferral *d)
 {
-    const struct share *owner = find_share(s, d->value.at.node);
+    const struct share *owner = find_replica_share(s, d->value.at.node);
 
     if (!s->has_notes || !quo_version_is_none(d->entry.at) || QUO_MUTANT(DEFERRED_NOTE_NOT_SOUGHT))
         return false;
@@ -162,17 +162,17 @@ static bool is_below_read_quorum(const struct summing *s)
     return s->want.r < (s->want.n == s->ns->n ? s->ns->rs : s->want.n / 2 + 1);
 }
 
-static void look_up_notes(struct summing *s);
+static void look_up_dedup_notes_then_sum(struct summing *s);
 
-static void on_note_read(void *context, const struct quo_response *response)
+static void on_idempotency_note_read(void *context, const struct quo_response *response)
 {
     struct deferral *d = context;
     struct summing *s = d->summing;
     struct quo_ring_entry note;
 
     if (response->verdict == QUO_VERDICT_FOUND &&
-        quo_note_decode(&response->record, &d->entry.opid, &note) == QUO_OK) {
-        const struct share *share = find_share(s, note.at.node);
+        quo_dedup_note_decode_record(&response->record, &d->entry.opid, &note) == QUO_OK) {
+        const struct share *share = find_replica_share(s, note.at.node);
         /* The copy of the slot that was read may be older than the operation. */
         if (s->owner != 0 || (share != NULL && note.at.hlc <= share->noted.hlc))
             d->entry = note;
@@ -188,10 +188,10 @@ static void on_note_read(void *context, const struct quo_response *response)
     }
     s->pending--;
     if (!s->is_asking)
-        look_up_notes(s);
+        look_up_dedup_notes_then_sum(s);
 }
 
-static void look_up_note(struct summing *s, struct deferral *d)
+static void look_up_idempotency_note(struct summing *s, struct deferral *d)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE];
     struct quo_request request = {
@@ -203,28 +203,29 @@ static void look_up_note(struct summing *s, struct deferral *d)
     };
     quo_ticket ticket;
 
-    quo_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
-                        quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
+    quo_dedup_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
+                              quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
     request.consistency.timeout_ms = quo_job_left_ms(&s->job);
     s->pending++;
     const enum quo_status status =
-        quo_service_submit(s->job.service, &request, on_note_read, d, &ticket);
+        quo_service_submit(s->job.service, &request, on_idempotency_note_read, d, &ticket);
     if (status != QUO_OK)
-        on_note_read(d, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+        on_idempotency_note_read(
+            d, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
 }
 
 /* A failed lookup leaves its verdict in the response. Below a read quorum a note may be missed, so
  * the addition is left out instead: such a read may lack additions anyway. */
-static void look_up_notes(struct summing *s)
+static void look_up_dedup_notes_then_sum(struct summing *s)
 {
     s->is_asking = true;
     while (s->next < s->deferral_count && s->pending < LOOKUPS_AT_ONCE &&
            s->response.verdict == 0) {
         struct deferral *d = &s->deferrals[s->next++];
-        if (may_have_note(s, d) && is_below_read_quorum(s))
+        if (may_have_idempotency_note(s, d) && is_below_read_quorum(s))
             d->is_in_doubt = true;
-        else if (may_have_note(s, d))
-            look_up_note(s, d);
+        else if (may_have_idempotency_note(s, d))
+            look_up_idempotency_note(s, d);
     }
     s->is_asking = false;
     if (s->pending == 0 && s->response.verdict != 0)
@@ -252,9 +253,9 @@ static struct deferral *append_deferral(struct summing *s, const struct quo_opid
     return &s->deferrals[s->deferral_count++];
 }
 
-static enum quo_status collect_deferred(struct summing *s, const struct quo_scan_item *item)
+static enum quo_status collect_deferred_record(struct summing *s, const struct quo_scan_item *item)
 {
-    const struct quo_opid opid = quo_deferred_opid_of_key(item->key);
+    const struct quo_opid opid = quo_deferred_add_opid_of_key(item->key);
     const uint8_t type = item->key.data[item->key.len - 1];
     struct deferral *d = s->deferral_count > 0 ? &s->deferrals[s->deferral_count - 1] : NULL;
     struct quo_record record;
@@ -268,24 +269,24 @@ static enum quo_status collect_deferred(struct summing *s, const struct quo_scan
     if (d == NULL)
         return QUO_NO_MEMORY;
     if (type > QUO_DEFERRED_CORRECTION || quo_record_decode(item->record, &record) != QUO_OK ||
-        quo_deferred_decode(record.value,
-                            type == QUO_DEFERRED_CORRECTION ? &d->correction : &d->value) != QUO_OK)
+        quo_deferred_add_decode_value(
+            record.value, type == QUO_DEFERRED_CORRECTION ? &d->correction : &d->value) != QUO_OK)
         return QUO_CORRUPT;
     d->types |= 1u << type;
     return QUO_OK;
 }
 
-static int compare_deferral(const void *opid, const void *deferral)
+static int compare_opid_to_deferral(const void *opid, const void *deferral)
 {
     return memcmp(opid, &((const struct deferral *)deferral)->entry.opid, sizeof(struct quo_opid));
 }
 
-static void find_deferrals_in_ring(struct summing *s, struct quo_slice ring)
+static void find_deferrals_in_dedup_ring(struct summing *s, struct quo_slice ring)
 {
     for (size_t i = 0; s->deferral_count > 0 && i < quo_ring_count(ring); i++) {
         const struct quo_ring_entry entry = quo_ring_at(ring, i);
-        struct deferral *d =
-            bsearch(&entry.opid, s->deferrals, s->deferral_count, sizeof *d, compare_deferral);
+        struct deferral *d = bsearch(&entry.opid, s->deferrals, s->deferral_count, sizeof *d,
+                                     compare_opid_to_deferral);
         /* After a move, a second slot may remember the key of a void, without its amount. */
         if (d != NULL && d->entry.result == 0)
             d->entry = entry;
@@ -293,7 +294,7 @@ static void find_deferrals_in_ring(struct summing *s, struct quo_slice ring)
 }
 
 /* Returns NULL when out of memory. */
-static struct share *append_share(struct summing *s, uint64_t replica)
+static struct share *append_replica_share(struct summing *s, uint64_t replica)
 {
     if (s->shares == NULL || s->share_count % SHARES_AT_ONCE == 0) {
         struct share *all =
@@ -309,7 +310,8 @@ static struct share *append_share(struct summing *s, uint64_t replica)
 }
 
 /* Returns QUO_CORRUPT if the record is neither a slot nor a mark. */
-static enum quo_status collect_slot_or_mark(struct summing *s, const struct quo_scan_item *item)
+static enum quo_status collect_slot_or_delete_mark(struct summing *s,
+                                                   const struct quo_scan_item *item)
 {
     const size_t suffix = item->key.len - s->prefix_len;
     struct quo_slot slot;
@@ -318,8 +320,8 @@ static enum quo_status collect_slot_or_mark(struct summing *s, const struct quo_
         quo_slot_of_record(item->record, &slot) != QUO_OK)
         return QUO_CORRUPT;
     const uint64_t replica = quo_get_u64(item->key.data + item->key.len - QUO_SLOT_KEY_SUFFIX);
-    struct share *share = find_share(s, replica);
-    if (share == NULL && (share = append_share(s, replica)) == NULL)
+    struct share *share = find_replica_share(s, replica);
+    if (share == NULL && (share = append_replica_share(s, replica)) == NULL)
         return QUO_NO_MEMORY;
     if (suffix == QUO_MARK_KEY_SUFFIX) {
         share->has_mark = s->has_marks = true;
@@ -332,7 +334,7 @@ static enum quo_status collect_slot_or_mark(struct summing *s, const struct quo_
         share->noted = quo_slot_noted(&slot);
         share->last = quo_slot_last(&slot);
         s->has_notes |= !quo_version_is_none(share->noted);
-        find_deferrals_in_ring(s, slot.ring);
+        find_deferrals_in_dedup_ring(s, slot.ring);
     }
     return QUO_OK;
 }
@@ -344,7 +346,8 @@ static enum quo_status collect_page_records(struct summing *s, const struct quo_
     for (uint32_t i = 0; i < page->count && status == QUO_OK; i++) {
         const struct quo_scan_item *item = &page->items[i];
         const bool is_deferred = item->key.len == s->prefix_len + QUO_DEFERRED_KEY_SUFFIX;
-        status = is_deferred ? collect_deferred(s, item) : collect_slot_or_mark(s, item);
+        status =
+            is_deferred ? collect_deferred_record(s, item) : collect_slot_or_delete_mark(s, item);
         s->found.newest = QUO_MAX(s->found.newest, item->version.hlc);
     }
     return status;
@@ -375,7 +378,7 @@ static void on_scan_page(void *context, const struct quo_scan_answer *page)
         memset(s->after + s->prefix_len + QUO_DEFERRED_AT_OPID, UINT8_MAX, sizeof(struct quo_opid));
         status = scan_next_page(s);
     } else if (status == QUO_OK) {
-        look_up_notes(s);
+        look_up_dedup_notes_then_sum(s);
     }
     if (status != QUO_OK)
         finish_summing(s, QUO_VERDICT_REFUSED, status);
@@ -410,7 +413,7 @@ enum quo_status quo_service_sum_counter(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
-    job->release = release_summing;
+    job->release = free_sum_job_arrays;
     s->answer = answer;
     s->context = context;
     s->ns = request->ns;
@@ -420,7 +423,7 @@ enum quo_status quo_service_sum_counter(struct quo_service *service,
     s->partition = quo_map_partition(job->map, id, quo_slice(s->prefix, s->prefix_len));
     quo_job_begin(job, ret_job);
     if (s->owner != 0) {
-        quo_deferred_encode_key(request->name, &request->opid, QUO_DEFERRED_NONE, s->prefix);
+        quo_deferred_add_encode_key(request->name, &request->opid, QUO_DEFERRED_NONE, s->prefix);
         s->scope_len += QUO_DEFERRED_AT_OPID + 1;
         if (append_deferral(s, &request->opid) == NULL)
             return quo_job_begun(ret_job, QUO_NO_MEMORY);

@@ -46,10 +46,10 @@ typedef bool quo_sum_news_fn(void *context, const struct quo_sum_answer *answer)
 
 /* Like quo_service_sum_counter, but waits as quo_service_wait_for_key does: it answers when
  * `is_news` returns true, or after `wait_ms`. */
-enum quo_status quo_service_wait_for_counter(struct quo_service *service,
-                                             const struct quo_sum_request *request,
-                                             uint32_t wait_ms, quo_sum_news_fn *is_news,
-                                             quo_sum_fn *answer, void *context,
-                                             quo_ticket *ret_ticket);
+enum quo_status quo_service_long_poll_counter(struct quo_service *service,
+                                              const struct quo_sum_request *request,
+                                              uint32_t wait_ms, quo_sum_news_fn *is_news,
+                                              quo_sum_fn *answer, void *context,
+                                              quo_ticket *ret_ticket);
 
 #endif

@@ -81,11 +81,11 @@ typedef bool quo_page_news_fn(void *context, const struct quo_page_answer *page)
 
 /* Likewise, but answers as quo_service_wait_for_key does: when that is news, or when the time is
  * over. */
-enum quo_status quo_service_wait_for_timeline(struct quo_service *service,
-                                              const struct quo_page_request *request,
-                                              uint32_t wait_ms, quo_page_news_fn *is_news,
-                                              quo_page_fn *answer, void *context,
-                                              quo_ticket *ret_ticket);
+enum quo_status quo_service_long_poll_timeline(struct quo_service *service,
+                                               const struct quo_page_request *request,
+                                               uint32_t wait_ms, quo_page_news_fn *is_news,
+                                               quo_page_fn *answer, void *context,
+                                               quo_ticket *ret_ticket);
 
 /* One entry */
 

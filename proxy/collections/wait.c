@@ -51,11 +51,11 @@ static enum quo_status read_timeline_page(struct quo_wait *wait, struct quo_begu
     return quo_service_page(wait->service, &w->request, on_timeline_page_read, w, &ret->job);
 }
 
-enum quo_status quo_service_wait_for_timeline(struct quo_service *service,
-                                              const struct quo_page_request *request,
-                                              uint32_t wait_ms, quo_page_news_fn *is_news,
-                                              quo_page_fn *answer, void *context,
-                                              quo_ticket *ret_ticket)
+enum quo_status quo_service_long_poll_timeline(struct quo_service *service,
+                                               const struct quo_page_request *request,
+                                               uint32_t wait_ms, quo_page_news_fn *is_news,
+                                               quo_page_fn *answer, void *context,
+                                               quo_ticket *ret_ticket)
 {
     struct page_wait *w = malloc(sizeof *w + 2 + request->name.len);
 
@@ -67,7 +67,7 @@ enum quo_status quo_service_wait_for_timeline(struct quo_service *service,
         .is_news = is_news,
         .answer = answer};
     watch_collection(&w->wait, request->ns, QUO_COLLECTION_TIMELINE, &w->request.name, w->prefix);
-    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+    return quo_wait_begin_long_poll(&w->wait, wait_ms, ret_ticket);
 }
 
 /* Sets */
@@ -99,11 +99,11 @@ static enum quo_status read_set(struct quo_wait *wait, struct quo_begun *ret)
     return quo_service_set_list(wait->service, &w->request, on_set_read, w, &ret->job);
 }
 
-enum quo_status quo_service_wait_for_set(struct quo_service *service,
-                                         const struct quo_set_list_request *request,
-                                         uint32_t wait_ms, quo_set_news_fn *is_news,
-                                         quo_set_list_fn *answer, void *context,
-                                         quo_ticket *ret_ticket)
+enum quo_status quo_service_long_poll_set(struct quo_service *service,
+                                          const struct quo_set_list_request *request,
+                                          uint32_t wait_ms, quo_set_news_fn *is_news,
+                                          quo_set_list_fn *answer, void *context,
+                                          quo_ticket *ret_ticket)
 {
     const size_t prefix_len = 2 + request->name.len;
     struct set_wait *w = malloc(sizeof *w + prefix_len + request->element.len + request->after.len);
@@ -117,7 +117,7 @@ enum quo_status quo_service_wait_for_set(struct quo_service *service,
     watch_collection(&w->wait, request->ns, QUO_COLLECTION_SET, &w->request.name, w->bytes);
     w->request.element = quo_slice_copy(w->bytes + prefix_len, request->element);
     w->request.after = quo_slice_copy(w->bytes + prefix_len + request->element.len, request->after);
-    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+    return quo_wait_begin_long_poll(&w->wait, wait_ms, ret_ticket);
 }
 
 /* Counters */
@@ -150,11 +150,11 @@ static enum quo_status read_counter_sum(struct quo_wait *wait, struct quo_begun 
     return quo_service_sum_counter(wait->service, &w->request, on_counter_read, w, &ret->job);
 }
 
-enum quo_status quo_service_wait_for_counter(struct quo_service *service,
-                                             const struct quo_sum_request *request,
-                                             uint32_t wait_ms, quo_sum_news_fn *is_news,
-                                             quo_sum_fn *answer, void *context,
-                                             quo_ticket *ret_ticket)
+enum quo_status quo_service_long_poll_counter(struct quo_service *service,
+                                              const struct quo_sum_request *request,
+                                              uint32_t wait_ms, quo_sum_news_fn *is_news,
+                                              quo_sum_fn *answer, void *context,
+                                              quo_ticket *ret_ticket)
 {
     struct sum_wait *w = malloc(sizeof *w + 2 + request->name.len);
 
@@ -166,5 +166,5 @@ enum quo_status quo_service_wait_for_counter(struct quo_service *service,
         .is_news = is_news,
         .answer = answer};
     watch_collection(&w->wait, request->ns, QUO_COLLECTION_COUNTER, &w->request.name, w->prefix);
-    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+    return quo_wait_begin_long_poll(&w->wait, wait_ms, ret_ticket);
 }

@@ -52,8 +52,8 @@ static void drop_all_intents(struct quo_atomic *several, struct quo_atomic_effec
 
 /* Removes the intents from key `first` on, unless another attempt shares them [X25]. Those that the
  * `cutoff` has made useless are removed even then. */
-static void drop_own_intents(struct quo_atomic *several, uint8_t first, struct quo_version cutoff,
-                             struct quo_atomic_effects *effects)
+static void drop_unshared_intents(struct quo_atomic *several, uint8_t first,
+                                  struct quo_version cutoff, struct quo_atomic_effects *effects)
 {
     for (uint8_t key = first; key < last_key_index(several); key++)
         if (may_have_intent(several, key))
@@ -65,7 +65,7 @@ static void abort_and_drop_intents(struct quo_atomic *several, uint8_t key,
                                    struct quo_atomic_effects *effects)
 {
     answer_client(several, QUO_ATOMIC_UNDONE, key, effects);
-    drop_own_intents(several, 0, QUO_VERSION_NONE, effects);
+    drop_unshared_intents(several, 0, QUO_VERSION_NONE, effects);
 }
 
 static void record_refusal_at_key(struct quo_atomic *several, uint8_t key,
@@ -78,8 +78,8 @@ static void record_refusal_at_key(struct quo_atomic *several, uint8_t key,
     effect->from = effect->above = several->from;
 }
 
-static void decide_refusal(struct quo_atomic *several, uint8_t code, uint8_t line,
-                           struct quo_atomic_effects *effects)
+static void begin_refusing_batch(struct quo_atomic *several, uint8_t code, uint8_t line,
+                                 struct quo_atomic_effects *effects)
 {
     several->phase = QUO_ATOMIC_REFUSING;
     several->code = code;
@@ -87,7 +87,7 @@ static void decide_refusal(struct quo_atomic *several, uint8_t code, uint8_t lin
     record_refusal_at_key(several, last_key_index(several), effects);
 }
 
-static void decide_at_last_key(struct quo_atomic *several, struct quo_atomic_effects *effects)
+static void decide_batch_at_last_key(struct quo_atomic *several, struct quo_atomic_effects *effects)
 {
     struct quo_atomic_effect *effect =
         add_effect(several, QUO_ATOMIC_DECIDE, last_key_index(several), effects);
@@ -115,12 +115,13 @@ static void set_intents(struct quo_atomic *several, bool is_single,
     }
 }
 
-static void release_later_keys(struct quo_atomic *several, struct quo_atomic_effects *effects)
+static void give_way_by_releasing_later_keys(struct quo_atomic *several,
+                                             struct quo_atomic_effects *effects)
 {
     several->phase = QUO_ATOMIC_GIVING_WAY;
     several->gave_way++;
     if (!QUO_MUTANT(LATER_KEYS_KEPT))
-        drop_own_intents(several, several->held + 1, QUO_VERSION_NONE, effects);
+        drop_unshared_intents(several, several->held + 1, QUO_VERSION_NONE, effects);
     if (several->waiting == 0)
         set_intents(several, true, effects);
 }
@@ -172,19 +173,19 @@ static void on_intent_result(struct quo_atomic *several, const struct quo_atomic
     case QUO_ATOMIC_HELD:
         if (several->held == last_key_index(several) ||
             (QUO_MUTANT(DROPPED_INTENT_COUNTED) && several->gave_way > 0))
-            decide_at_last_key(several, effects);
+            decide_batch_at_last_key(several, effects);
         else
             set_intents(several, several->gave_way >= GIVE_WAY_MAX, effects);
         break;
     case QUO_ATOMIC_TAKEN:
-        release_later_keys(several, effects);
+        give_way_by_releasing_later_keys(several, effects);
         break;
     case QUO_ATOMIC_DONE:
         several->is_lost = true;
-        decide_refusal(several, QUO_CHANGE_FENCED, 0, effects);
+        begin_refusing_batch(several, QUO_CHANGE_FENCED, 0, effects);
         break;
     case QUO_ATOMIC_FAILED:
-        decide_refusal(several, obstacle->code, obstacle->line, effects);
+        begin_refusing_batch(several, obstacle->code, obstacle->line, effects);
         break;
     case QUO_ATOMIC_OPEN:
     case QUO_ATOMIC_MAYBE:
@@ -210,7 +211,8 @@ static void on_batch_committed(struct quo_atomic *several, struct quo_version at
         apply_intent_of_key(several, key, effects);
 }
 
-static void answer_refusal(struct quo_atomic *several, struct quo_atomic_effects *effects)
+static void answer_client_with_refusal(struct quo_atomic *several,
+                                       struct quo_atomic_effects *effects)
 {
     struct quo_atomic_effect *effect =
         answer_client(several, several->is_lost ? QUO_ATOMIC_LOST : QUO_ATOMIC_REFUSED,
@@ -232,7 +234,7 @@ static void on_batch_refused(struct quo_atomic *several, const struct quo_atomic
         several->phase = QUO_ATOMIC_REMEMBERING;
         record_refusal_at_key(several, several->held, effects);
     } else {
-        answer_refusal(several, effects);
+        answer_client_with_refusal(several, effects);
     }
     drop_all_intents(several, effects);
 }
@@ -243,7 +245,7 @@ static void on_attempt_cut_off(struct quo_atomic *several, struct quo_version at
     QUO_PROBE(BATCH_CUT_OFF);
     several->phase = QUO_ATOMIC_TIDYING;
     several->cutoff = at;
-    drop_own_intents(several, 0, at, effects);
+    drop_unshared_intents(several, 0, at, effects);
 }
 
 static void on_decision_result(struct quo_atomic *several, const struct quo_atomic_event *event,
@@ -297,8 +299,8 @@ bool quo_atomic_is_too_late_to_start(uint64_t waited_us, uint64_t left_us, uint6
     return left_us < QUO_MIN(waited_us, PHASES_NEEDED * phase_us) && !QUO_MUTANT(LATE_BATCH_BEGUN);
 }
 
-void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *event,
-                     struct quo_atomic_effects *effects)
+void quo_atomic_handle_event(struct quo_atomic *several, const struct quo_atomic_event *event,
+                             struct quo_atomic_effects *effects)
 {
     QUO_REQUIRE(several->waiting > 0);
     several->waiting--;
@@ -316,7 +318,7 @@ void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *
         break;
     case QUO_ATOMIC_REMEMBERING:
         if (event->key == several->held)
-            answer_refusal(several, effects);
+            answer_client_with_refusal(several, effects);
         break;
     case QUO_ATOMIC_CARRYING:
         on_intent_applied(several, event, effects);

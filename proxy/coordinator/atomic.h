@@ -120,8 +120,8 @@ void quo_atomic_start_attempt(struct quo_atomic *several, uint8_t count, uint8_t
  * would make those behind it late too. `phase_us` is a typical phase of consensus. */
 bool quo_atomic_is_too_late_to_start(uint64_t waited_us, uint64_t left_us, uint64_t phase_us);
 /* Requires that `event` is the result of a step in progress. */
-void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *event,
-                     struct quo_atomic_effects *effects);
+void quo_atomic_handle_event(struct quo_atomic *several, const struct quo_atomic_event *event,
+                             struct quo_atomic_effects *effects);
 static inline bool quo_atomic_is_over(const struct quo_atomic *several)
 {
     return several->waiting == 0;

@@ -20,8 +20,8 @@ void quo_distance_record_round_trip(struct quo_distance *distance, uint64_t us)
     distance->least_us = QUO_MIN(sample, distance->least_us + distance->least_us / RISE_PARTS + 1);
 }
 
-void quo_distance_fill_plan(struct quo_plan *plan, const struct quo_distance *distances,
-                            quo_members local)
+void quo_distance_set_plan_latency_hints(struct quo_plan *plan,
+                                         const struct quo_distance *distances, quo_members local)
 {
     uint32_t local_us = 0, farthest_us = 0;
     uint8_t nearest = QUO_MEMBER_NONE, close = 0;

@@ -18,7 +18,7 @@ void quo_distance_record_round_trip(struct quo_distance *distance, uint64_t us);
 
 /* Sets `early` and `far_us` of a plan that has been ordered. `distances` is indexed by member,
  * and `local` has the reachable members in the proxy's zone. */
-void quo_distance_fill_plan(struct quo_plan *plan, const struct quo_distance *distances,
-                            quo_members local);
+void quo_distance_set_plan_latency_hints(struct quo_plan *plan,
+                                         const struct quo_distance *distances, quo_members local);
 
 #endif

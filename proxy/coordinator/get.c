@@ -61,12 +61,12 @@ static bool may_prove(struct quo_get *get)
     for (uint8_t i = 0; i < plan->count; i++) {
         const uint8_t member = plan->order[i];
         if (!quo_members_has(plan->prompt, member) ||
-            !quo_get_is_within_stale_bound(get, proofs->member_us[member]))
+            !quo_get_is_time_within_stale_bound(get, proofs->member_us[member]))
             continue;
         memmove(plan->order + first + 1, plan->order + first, i - first);
         plan->order[first++] = member;
     }
-    return first > 0 || quo_get_is_within_stale_bound(get, proofs->key_us);
+    return first > 0 || quo_get_is_time_within_stale_bound(get, proofs->key_us);
 }
 
 /* Replies that this read needs. */
@@ -240,7 +240,7 @@ static void begin_write_back(struct quo_get *get, struct quo_effects *effects)
 {
     QUO_PROBE(READ_WRITE_BACK);
     quo_tally_init(&get->held, get->plan.sets, get->options.want.w);
-    get->held.yes = quo_get_durable_holders(get);
+    get->held.yes = quo_get_durable_holders_of_newest(get);
     get->written_back = quo_tally_lacking(&get->held);
     get->phase = QUO_GET_WRITE_BACK;
     get->refused_until = 0;
@@ -340,7 +340,7 @@ static void widen(struct quo_get *get, uint64_t now_us, struct quo_effects *effe
  * then everybody is asked. */
 static void decide_in_hurry(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
 {
-    const enum quo_level level = quo_get_proven_level(get);
+    const enum quo_level level = quo_get_proven_consistency_level(get);
 
     if (level == 0) {
         if (quo_query_rest(&get->query, &get->plan, effects) > 0)
@@ -505,7 +505,7 @@ static void hurry(struct quo_get *get, uint64_t now_us, struct quo_effects *effe
         return;
     }
     /* What is being written back was found, with its bytes, by a read quorum. */
-    get->reached = quo_get_proven_level(get);
+    get->reached = quo_get_proven_consistency_level(get);
     if (get->reached != 0)
         answer_kept(get, effects);
     else

@@ -10,14 +10,14 @@
 #include "proxy/coordinator/get.h"
 
 /* Whether a proof of that moment is good enough for the bound; 0: there is none. */
-bool quo_get_is_within_stale_bound(const struct quo_get *get, uint64_t moment_us);
+bool quo_get_is_time_within_stale_bound(const struct quo_get *get, uint64_t moment_us);
 /* The latest moment before which no write was completed that the newest of the replies misses. */
 uint64_t quo_get_proven_fresh_at_us(const struct quo_get *get);
 /* Whether the bound can be kept with what the replies show. */
 bool quo_get_meets_stale_bound(const struct quo_get *get);
 
 /* Replicas that are known to have the newest version on disk; whether so many of each set are. */
-quo_members quo_get_durable_holders(const struct quo_get *get);
+quo_members quo_get_durable_holders_of_newest(const struct quo_get *get);
 bool quo_get_has_durable_quorum(const struct quo_get *get, uint8_t need);
 /* Whether the newest version need not be written back before it is shown. */
 bool quo_get_may_skip_write_back(const struct quo_get *get);
@@ -27,7 +27,7 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get);
 
 /* Of a read that may fall back: the strongest level that the replies prove without a write-back, if
  * the caller takes it; else 0. */
-enum quo_level quo_get_proven_level(const struct quo_get *get);
+enum quo_level quo_get_proven_consistency_level(const struct quo_get *get);
 
 /* Sends the record kept to every member of `written_back`: by STORE what a blind write made, by ACC
  * what a read-modify-write made. */

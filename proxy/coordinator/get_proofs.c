@@ -2,7 +2,7 @@
 #include "proxy/coordinator/get_internal.h"
 #include "quorate/testpoints.h"
 
-bool quo_get_is_within_stale_bound(const struct quo_get *get, uint64_t moment_us)
+bool quo_get_is_time_within_stale_bound(const struct quo_get *get, uint64_t moment_us)
 {
     const uint64_t bound_us = get->options.want.stale_ms * UINT64_C(1000);
 
@@ -36,11 +36,11 @@ uint64_t quo_get_proven_fresh_at_us(const struct quo_get *get)
 
 bool quo_get_meets_stale_bound(const struct quo_get *get)
 {
-    return quo_get_is_within_stale_bound(get, quo_get_proven_fresh_at_us(get)) ||
+    return quo_get_is_time_within_stale_bound(get, quo_get_proven_fresh_at_us(get)) ||
            QUO_MUTANT(BOUND_NOT_PROVEN);
 }
 
-quo_members quo_get_durable_holders(const struct quo_get *get)
+quo_members quo_get_durable_holders_of_newest(const struct quo_get *get)
 {
     quo_members holders = quo_query_holders(&get->query, get->query.newest);
 
@@ -49,7 +49,8 @@ quo_members quo_get_durable_holders(const struct quo_get *get)
 
 bool quo_get_has_durable_quorum(const struct quo_get *get, uint8_t need)
 {
-    return quo_tally_would_win(get->plan.sets, quo_get_durable_holders(get), need) == QUO_VOTE_WON;
+    return quo_tally_would_win(get->plan.sets, quo_get_durable_holders_of_newest(get), need) ==
+           QUO_VOTE_WON;
 }
 
 /* Returns how many replies must have the same version to make a write-back unnecessary. Rs are not
@@ -82,7 +83,7 @@ static struct quo_version newest_change_version(const struct quo_get *get)
 }
 
 /* Returns whether the home's reply, with the others, covers all that the session has seen. */
-static bool home_reply_covers_session(const struct quo_get *get)
+static bool home_replica_covers_session(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
     const quo_members heard = QUO_MUTANT(HOME_UNHEARD) ? get->plan.home : get->query.replies.yes;
@@ -101,7 +102,7 @@ static bool have_all_replied(const struct quo_get *get)
 
 /* Returns whether the version that the session has seen has ended in a delete that was collected.
  * A gate alone does not prove that its replica ever had the version, so enough must lack it. */
-static bool was_seen_version_collected(const struct quo_get *get)
+static bool was_seen_version_removed_by_gc(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
 
@@ -120,8 +121,8 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
         return true;
     if (!quo_version_is_none(fresh->least))
         return quo_version_compare(newest_change_version(get), fresh->least) >= 0 ||
-               was_seen_version_collected(get);
-    if (low == 0 || newest.hlc > low || home_reply_covers_session(get))
+               was_seen_version_removed_by_gc(get);
+    if (low == 0 || newest.hlc > low || home_replica_covers_session(get))
         return true;
     /* A version that is not on a write quorum may be on any single replica. */
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)
@@ -135,13 +136,14 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
  * version, or nothing. */
 static bool do_enough_replicas_agree(const struct quo_get *get, uint8_t need)
 {
-    const quo_members shown = quo_version_is_none(get->query.newest) ? get->query.replies.yes
-                                                                     : quo_get_durable_holders(get);
+    const quo_members shown = quo_version_is_none(get->query.newest)
+                                  ? get->query.replies.yes
+                                  : quo_get_durable_holders_of_newest(get);
 
     return quo_tally_would_win(get->plan.sets, shown, need) == QUO_VOTE_WON;
 }
 
-static bool replies_prove_level(const struct quo_get *get, enum quo_level level)
+static bool replies_prove_consistency_level(const struct quo_get *get, enum quo_level level)
 {
     const struct quo_consistency *want = &get->options.want;
 
@@ -166,14 +168,14 @@ static bool replies_prove_level(const struct quo_get *get, enum quo_level level)
     QUO_UNREACHABLE();
 }
 
-enum quo_level quo_get_proven_level(const struct quo_get *get)
+enum quo_level quo_get_proven_consistency_level(const struct quo_get *get)
 {
     const struct quo_consistency *want = &get->options.want;
 
     if (get->query.replies.yes == 0)
         return 0;
     for (int level = (int)want->level; level >= (int)want->fallback; level--) {
-        if (replies_prove_level(get, (enum quo_level)level))
+        if (replies_prove_consistency_level(get, (enum quo_level)level))
             return (enum quo_level)level;
     }
     return 0;

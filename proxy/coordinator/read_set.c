@@ -39,7 +39,7 @@ bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums qu
 
 /* Outside a move the epoch may differ: a replica that has only missed a higher epoch would adopt it
  * and answer with the same data. */
-static bool are_entries_equivalent(const struct quo_entry *a, const struct quo_entry *b)
+static bool are_map_entries_equivalent(const struct quo_entry *a, const struct quo_entry *b)
 {
     return quo_entry_equal(a, b) ||
            (a->n_next == 0 && b->n_next == 0 && quo_entry_same_replicas(a, b) &&
@@ -47,12 +47,12 @@ static bool are_entries_equivalent(const struct quo_entry *a, const struct quo_e
             a->growth.to == b->growth.to);
 }
 
-void quo_read_set_merge_row(struct quo_read_set_row *row, const struct quo_read_set_row *own,
-                            quo_quorums quorums)
+void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
+                                      const struct quo_read_set_row *own, quo_quorums quorums)
 {
     if (own->counted == 0)
         return;
-    if (!are_entries_equivalent(&row->entry, &own->entry)) {
+    if (!are_map_entries_equivalent(&row->entry, &own->entry)) {
         if (own->entry.epoch > row->entry.epoch)
             *row = *own;
     } else {

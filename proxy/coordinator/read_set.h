@@ -17,7 +17,7 @@ bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums qu
 
 /* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest
  * entry count, and no more are added once they satisfy all `quorums` [I3]. */
-void quo_read_set_merge_row(struct quo_read_set_row *row, const struct quo_read_set_row *own,
-                            quo_quorums quorums);
+void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
+                                      const struct quo_read_set_row *own, quo_quorums quorums);
 
 #endif

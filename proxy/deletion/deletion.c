@@ -97,7 +97,7 @@ static bool is_half_timeout_gone(const struct deletion *d)
 
 static void delete_next_targets(struct deletion *d);
 
-static void end_target(struct deletion *d)
+static void finish_target_and_delete_next(struct deletion *d)
 {
     d->pending--;
     if (!d->is_beginning)
@@ -121,10 +121,10 @@ static void submit_step(struct doomed_record *target, struct quo_request *reques
     if (status == QUO_OK)
         return;
     fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
-    end_target(d);
+    finish_target_and_delete_next(d);
 }
 
-static void write_tombstone_or_mark(struct doomed_record *target);
+static void write_tombstone_or_counter_mark(struct doomed_record *target);
 
 static void on_target_deleted(void *context, const struct quo_response *response)
 {
@@ -138,15 +138,15 @@ static void on_target_deleted(void *context, const struct quo_response *response
     } else if (response->refusal == QUO_NACK && !quo_version_is_none(target->version)) {
         /* The replicas refuse a version this old, so retry with one from the clock. */
         target->version = QUO_VERSION_NONE;
-        write_tombstone_or_mark(target);
+        write_tombstone_or_counter_mark(target);
         return;
     } else {
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
     }
-    end_target(d);
+    finish_target_and_delete_next(d);
 }
 
-static void write_tombstone_or_mark(struct doomed_record *target)
+static void write_tombstone_or_counter_mark(struct doomed_record *target)
 {
     const struct deletion *d = target->deletion;
     uint8_t key[2 + QUO_COLLECTION_NAME_MAX + QUO_MARK_KEY_SUFFIX], value[QUO_SLOT_HEADER];
@@ -172,7 +172,7 @@ static void write_tombstone_or_mark(struct doomed_record *target)
 }
 
 /* The strong read has put the slot on a write quorum, so a mark may now subtract it. */
-static void on_slot_read(void *context, const struct quo_response *response)
+static void on_counter_slot_read(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
@@ -199,25 +199,25 @@ static void on_slot_read(void *context, const struct quo_response *response)
             target->counts =
                 (slot.added | slot.taken) != 0 || d->request.consistency.period.not_before_ms == 0;
         }
-        write_tombstone_or_mark(target);
+        write_tombstone_or_counter_mark(target);
         return;
     }
-    end_target(d);
+    finish_target_and_delete_next(d);
 }
 
 /* The step that has to precede the tombstone has ended. */
-static void on_target_prepared(void *context, const struct quo_response *response)
+static void on_target_ready_for_tombstone(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict == QUO_VERDICT_WRITTEN) {
-        write_tombstone_or_mark(target);
+        write_tombstone_or_counter_mark(target);
         return;
     }
     fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-    end_target(d);
+    finish_target_and_delete_next(d);
 }
 
 /* The claim is closed before its entry is deleted. If the deletion is interrupted and repeated, it
@@ -231,13 +231,13 @@ static void on_claim_read(void *context, const struct quo_response *response)
 
     if (response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) {
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-        end_target(d);
+        finish_target_and_delete_next(d);
         return;
     }
     (void)quo_claim_from_response(response, &claim);
     if (!quo_entry_key_parse(target->key, &id) ||
-        !quo_version_equal(quo_claim_visible_version(&claim), id.version)) {
-        write_tombstone_or_mark(target);
+        !quo_version_equal(quo_claim_visible_entry_version(&claim), id.version)) {
+        write_tombstone_or_counter_mark(target);
         return;
     }
     target->closing = (struct quo_claim_closing){
@@ -247,7 +247,7 @@ static void on_claim_read(void *context, const struct quo_response *response)
         .want = &d->request.consistency,
         .opid = id.opid,
         .claim = claim,
-        .answer = on_target_prepared,
+        .answer = on_target_ready_for_tombstone,
         .context = target,
     };
     quo_claim_close(&target->closing);
@@ -256,17 +256,17 @@ static void on_claim_read(void *context, const struct quo_response *response)
 /* [Q6] A tombstone alone would not do, because the silent replica may have the addition too. */
 static void void_deferred_addition(struct doomed_record *target)
 {
-    const struct quo_opid opid = quo_deferred_opid_of_key(target->key);
+    const struct quo_opid opid = quo_deferred_add_opid_of_key(target->key);
     uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
     struct quo_request request = {
         .type = QUO_REQUEST_PUT,
-        .key =
-            quo_deferred_encode_key(target->deletion->request.name, &opid, QUO_DEFERRED_VOID, key),
-        .write.value = quo_deferred_encode(&target->deferred, value),
+        .key = quo_deferred_add_encode_key(target->deletion->request.name, &opid, QUO_DEFERRED_VOID,
+                                           key),
+        .write.value = quo_deferred_add_encode_value(&target->deferred, value),
         .is_for_delete = true,
     };
 
-    submit_step(target, &request, on_target_prepared);
+    submit_step(target, &request, on_target_ready_for_tombstone);
 }
 
 static void begin_deleting_target(struct doomed_record *target)
@@ -279,13 +279,13 @@ static void begin_deleting_target(struct doomed_record *target)
     if (target->is_deferred) {
         void_deferred_addition(target);
     } else if (of->collection == QUO_COLLECTION_COUNTER && target->counts) {
-        submit_step(target, &read, on_slot_read);
+        submit_step(target, &read, on_counter_slot_read);
     } else if (of->collection == QUO_COLLECTION_TIMELINE && quo_entry_key_parse(target->key, &id) &&
                id.is_keyed) {
         read.key = quo_slice(key, quo_claim_key(of->name, &id.opid, key));
         submit_step(target, &read, on_claim_read);
     } else {
-        write_tombstone_or_mark(target);
+        write_tombstone_or_counter_mark(target);
     }
 }
 
@@ -345,7 +345,7 @@ static struct doomed_record *add_target(struct deletion *d, struct quo_slice key
 }
 
 /* Deletes the page's targets. A page with only deleted records has none, so the search goes on. */
-static void delete_or_search_on(struct deletion *d, bool more, struct quo_slice upto)
+static void delete_targets_or_search_further(struct deletion *d, bool more, struct quo_slice upto)
 {
     d->more = more;
     if (!more || d->count > 0 || has_failed(d) || is_half_timeout_gone(d)) {
@@ -379,7 +379,8 @@ static void add_record_targets(struct deletion *d, const struct quo_scan_answer 
 
 /* Makes a target of each deferred addition. Returns the key of the page's last deferred record, or
  * an empty one. */
-static struct quo_slice add_deferred_targets(struct deletion *d, const struct quo_scan_answer *page)
+static struct quo_slice add_deferred_addition_targets(struct deletion *d,
+                                                      const struct quo_scan_answer *page)
 {
     const uint32_t id = quo_collection_ns(d->request.ns->id, QUO_COLLECTION_COUNTER);
     struct quo_slice last = {NULL, 0};
@@ -387,10 +388,10 @@ static struct quo_slice add_deferred_targets(struct deletion *d, const struct qu
     struct quo_record record;
 
     for (const struct quo_scan_item *item = page->items; item < page->items + page->count; item++) {
-        const enum quo_deferred_type type = quo_deferred_type_of(id, item->key);
+        const enum quo_deferred_type type = quo_deferred_add_type_of_key(id, item->key);
         last = type != QUO_DEFERRED_NONE ? item->key : last;
         if (type != QUO_DEFERRED_ADDITION || quo_record_decode(item->record, &record) != QUO_OK ||
-            quo_deferred_decode(record.value, &deferred) != QUO_OK ||
+            quo_deferred_add_decode_value(record.value, &deferred) != QUO_OK ||
             QUO_MUTANT(DEFERRED_NOT_DELETED))
             continue;
         /* An empty mark for replica 0 tells readers of the deletion, even if there is no slot. */
@@ -406,7 +407,7 @@ static struct quo_slice add_deferred_targets(struct deletion *d, const struct qu
 
 /* Makes a target of each slot of a counter, unless a mark on enough replicas already deletes it. A
  * mark that too few replicas show is written again unchanged. */
-static void add_slot_targets(struct deletion *d, const struct quo_scan_answer *page)
+static void add_counter_slot_targets(struct deletion *d, const struct quo_scan_answer *page)
 {
     const size_t len = 2 + d->request.name.len + QUO_SLOT_KEY_SUFFIX;
     const bool is_sure = (page->receipt.stable && page->receipt.acks >= d->request.consistency.w) ||
@@ -446,12 +447,12 @@ static void on_scan_page(void *context, const struct quo_scan_answer *page)
         bytes += page->items[i].key.len;
     if (allocate_targets(d, page->count + has_spare, bytes)) {
         if (is_counter)
-            last = add_deferred_targets(d, page);
+            last = add_deferred_addition_targets(d, page);
         /* Slots are left to the next page unless this one has them all, with their marks. */
         if (last.len == 0 || !page->more)
-            (is_counter ? add_slot_targets : add_record_targets)(d, page);
+            (is_counter ? add_counter_slot_targets : add_record_targets)(d, page);
     }
-    delete_or_search_on(d, page->more, last.len > 0 ? last : page->upto);
+    delete_targets_or_search_further(d, page->more, last.len > 0 ? last : page->upto);
 }
 
 static void on_keys_listed(void *context, const struct quo_list_answer *list)
@@ -467,7 +468,7 @@ static void on_keys_listed(void *context, const struct quo_list_answer *list)
         for (uint32_t i = 0; i < list->count; i++)
             add_target(d, list->keys[i].key)->counts = !list->keys[i].is_deleted;
     }
-    delete_or_search_on(d, list->more, list->after);
+    delete_targets_or_search_further(d, list->more, list->after);
 }
 
 static void on_single_key_read(void *context, const struct quo_response *response)
@@ -528,7 +529,8 @@ static enum quo_status scan_records(struct deletion *d, const struct quo_consist
     return quo_service_scan(d->job.service, &request, on_scan_page, d);
 }
 
-static enum quo_status begin_search(struct deletion *d, const struct quo_consistency *want)
+static enum quo_status submit_search_for_targets(struct deletion *d,
+                                                 const struct quo_consistency *want)
 {
     const struct quo_deletion_request *of = &d->request;
     struct quo_service *service = d->job.service;
@@ -574,7 +576,7 @@ static void find_targets(struct deletion *d)
         .r = QUO_MUTANT(DELETION_SEES_ONE) ? 1 : QUO_MAX(d->request.ns->rs, writes->w),
         .timeout_ms = quo_job_left_ms(&d->job),
     };
-    const enum quo_status status = begin_search(d, &want);
+    const enum quo_status status = submit_search_for_targets(d, &want);
 
     if (status == QUO_OK)
         return;
@@ -584,7 +586,7 @@ static void find_targets(struct deletion *d)
 
 /* Raising slots */
 
-static void end_slot_raise(struct deletion *d)
+static void count_down_counter_slot_raises(struct deletion *d)
 {
     if (--d->pending > 0)
         return;
@@ -594,17 +596,18 @@ static void end_slot_raise(struct deletion *d)
         find_targets(d);
 }
 
-static void on_slot_raised(void *context, const struct quo_response *response)
+static void on_counter_slot_version_raised(void *context, const struct quo_response *response)
 {
     struct deletion *d = context;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict != QUO_VERDICT_WRITTEN)
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-    end_slot_raise(d);
+    count_down_counter_slot_raises(d);
 }
 
-static void raise_slot_version(struct deletion *d, struct quo_slice prefix, uint64_t replica)
+static void raise_counter_slot_version(struct deletion *d, struct quo_slice prefix,
+                                       uint64_t replica)
 {
     struct quo_request request = {
         .type = QUO_REQUEST_ADD,
@@ -620,7 +623,7 @@ static void raise_slot_version(struct deletion *d, struct quo_slice prefix, uint
     request.consistency.strong = false;
     d->pending++;
     const enum quo_status status =
-        quo_service_submit(d->job.service, &request, on_slot_raised, d, &ticket);
+        quo_service_submit(d->job.service, &request, on_counter_slot_version_raised, d, &ticket);
     if (status == QUO_OK)
         return;
     fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
@@ -629,13 +632,13 @@ static void raise_slot_version(struct deletion *d, struct quo_slice prefix, uint
 
 /* [W8] Afterwards no slot takes an addition of an earlier period, and a write quorum has all that
  * they took before. Replicas that are down come first, so that nothing is written in vain. */
-static void raise_slot_versions(struct deletion *d)
+static void raise_counter_slot_versions(struct deletion *d)
 {
     const uint32_t id = quo_collection_ns(d->request.ns->id, QUO_COLLECTION_COUNTER);
     uint8_t bytes[2 + QUO_COLLECTION_NAME_MAX];
     const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(d->request.name, bytes));
     const struct quo_entry entry =
-        *quo_service_get_partition_entry(d->job.service, quo_map_partition(d->job.map, id, prefix));
+        *quo_service_get_map_entry(d->job.service, quo_map_partition(d->job.map, id, prefix));
 
     d->pending++;
     for (int is_up = 0; is_up <= 1; is_up++) {
@@ -643,10 +646,10 @@ static void raise_slot_versions(struct deletion *d)
              i++) {
             const int node = quo_liveness_find(d->job.liveness, entry.replicas[i]);
             if ((node >= 0 && d->job.liveness->peers[node].up) == is_up)
-                raise_slot_version(d, prefix, entry.replicas[i]);
+                raise_counter_slot_version(d, prefix, entry.replicas[i]);
         }
     }
-    end_slot_raise(d);
+    count_down_counter_slot_raises(d);
 }
 
 enum quo_status quo_service_delete_records(struct quo_service *service,
@@ -683,7 +686,7 @@ enum quo_status quo_service_delete_records(struct quo_service *service,
     quo_job_begin(job, ret_job);
     if (request->collection == QUO_COLLECTION_COUNTER && asked->period.not_before_ms != 0 &&
         !QUO_MUTANT(SLOTS_NOT_RAISED))
-        raise_slot_versions(d);
+        raise_counter_slot_versions(d);
     else
         find_targets(d);
     return quo_job_begun(ret_job, QUO_OK);

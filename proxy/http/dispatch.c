@@ -21,8 +21,8 @@ extern const struct quo_handler quo_deletion_handler;
 
 static const struct quo_handler *route_handler(const struct quo_parsed *parsed)
 {
-    return quo_route_deletes_many(parsed->route, parsed->method) ? &quo_deletion_handler
-                                                                 : handlers[parsed->route];
+    return quo_route_is_bulk_delete(parsed->route, parsed->method) ? &quo_deletion_handler
+                                                                   : handlers[parsed->route];
 }
 
 #define WRITES (QUO_METHOD_PUT | QUO_METHOD_PATCH | QUO_METHOD_DELETE)
@@ -63,7 +63,7 @@ static const struct {
 };
 
 /* Returns a hint at the request that was probably meant, with a leading space, or "". */
-static const char *find_method_hint(enum quo_route route, uint32_t method)
+static const char *find_wrong_method_hint(enum quo_route route, uint32_t method)
 {
     for (size_t i = 0; i < QUO_COUNT(advice); i++) {
         if (advice[i].route == route && (advice[i].methods & method) != 0)
@@ -92,7 +92,7 @@ static bool refuse_method(const struct quo_parsed *parsed, struct quo_problem *p
     quo_methods_format(parsed->allowed, list);
     quo_problem_set(problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "%s is not one of %s.%s",
                     QUO_QUOTE(parsed->request->method), list,
-                    find_method_hint(parsed->route, parsed->method));
+                    find_wrong_method_hint(parsed->route, parsed->method));
     problem->allowed = parsed->allowed;
     return false;
 }
@@ -123,7 +123,7 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
         return refuse_method(ret, problem);
     if (ret->method == QUO_METHOD_OPTIONS)
         return true;
-    if (quo_method_is_write(ret->method) && !quo_cross_site_check(request, problem))
+    if (quo_method_is_write(ret->method) && !quo_request_check_csrf(request, problem))
         return false;
     if (route_handler(ret)->parse != NULL)
         return route_handler(ret)->parse(ret, problem);
@@ -138,17 +138,17 @@ static bool parse_and_authorize(struct quo_http_exchange *exchange,
     const struct quo_http *http = exchange->http;
     const bool is_understood =
         quo_request_parse(request, http->options.map, ret, problem) &&
-        quo_request_resolve_times(ret, quo_service_now_ms(http->options.service), problem);
+        quo_request_resolve_expiry_and_age(ret, quo_service_now_ms(http->options.service), problem);
 
     if (quo_http_may_log_requests(http) && !exchange->reads_lines &&
         (!is_understood || !quo_route_reads_query(ret->route)))
         quo_http_omit_query_from_log(exchange);
     if (http->access != NULL && (is_understood || problem->type != QUO_PROBLEM_HEADERS_TOO_LARGE) &&
         !quo_access_check_request(exchange, request, is_understood ? ret : NULL, problem)) {
-        quo_http_traffic_note_request(exchange, ret, false);
+        quo_http_traffic_record_request(exchange, ret, false);
         return false;
     }
-    quo_http_traffic_note_request(exchange, ret, is_understood);
+    quo_http_traffic_record_request(exchange, ret, is_understood);
     if (!is_understood)
         quo_http_blame_unconfirmed_map(http, problem);
     return is_understood &&
@@ -171,14 +171,14 @@ static bool is_range_scan(const struct quo_parsed *parsed)
 
 /* Estimates the work of a data request before it begins (api/protocol/overload.md). A set's
  * elements are not counted, because its body has not been parsed; each has a few bytes of it. */
-static uint32_t estimate_cost(const struct quo_parsed *parsed)
+static uint32_t estimate_admission_cost(const struct quo_parsed *parsed)
 {
     const uint32_t bytes = (uint32_t)parsed->request->body.len;
     uint32_t cost =
         bytes + (is_range_scan(parsed) ? QUO_COST_SCAN + parsed->limit * QUO_COST_SCANNED_KEY
                                        : QUO_COST_REQUEST);
 
-    if (quo_route_deletes_many(parsed->route, parsed->method))
+    if (quo_route_is_bulk_delete(parsed->route, parsed->method))
         cost += QUO_JOB_WINDOW * QUO_COST_REQUEST;
     else if (parsed->route == QUO_ROUTE_SET_ADD || parsed->route == QUO_ROUTE_SET_REMOVE)
         cost += QUO_MIN(bytes / 16, QUO_JOB_WINDOW) * QUO_COST_REQUEST;
@@ -193,7 +193,7 @@ static bool admit_or_queue(struct quo_http_exchange *exchange, struct quo_parsed
 
     if (timeout_ms == 0)
         return true;
-    if (!quo_admission_admit_or_queue(exchange, parsed->ns, estimate_cost(parsed),
+    if (!quo_admission_admit_or_queue(exchange, parsed->ns, estimate_admission_cost(parsed),
                                       &want->timeout_ms))
         return false;
     if (want->within_ms != 0)
@@ -224,7 +224,7 @@ static void serve_request(struct quo_http_exchange *exchange,
     }
 }
 
-struct quo_http *quo_http_new(const struct quo_http_options *options)
+struct quo_http *quo_http_new_server(const struct quo_http_options *options)
 {
     static const struct quo_http_ops ops = {parse_and_authorize, serve_request};
 

@@ -1,4 +1,5 @@
-/* Requests are passed to the handlers of their routes by a server from quo_http_new (server.h). */
+/* Requests are passed to the handlers of their routes by a server from quo_http_new_server
+ * (server.h). */
 #ifndef QUORATE_HTTP_DISPATCH_H
 #define QUORATE_HTTP_DISPATCH_H
 

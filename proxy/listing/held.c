@@ -52,9 +52,9 @@ static void fill_listed_key(struct held_key *one, struct quo_record record)
     one->key->record = quo_slice(bytes, size);
 }
 
-static void read_held_keys(struct held *h);
+static void read_keys_with_intents(struct held *h);
 
-static void on_held_key_read(void *context, const struct quo_response *response)
+static void on_key_with_intent_read(void *context, const struct quo_response *response)
 {
     struct held_key *one = context;
     struct held *h = one->held;
@@ -68,7 +68,7 @@ static void on_held_key_read(void *context, const struct quo_response *response)
     }
     h->pending--;
     if (!h->is_asking)
-        read_held_keys(h);
+        read_keys_with_intents(h);
 }
 
 /* A key that is still marked as held was read as absent, so it is left out. */
@@ -87,7 +87,7 @@ static void drop_absent_and_answer(struct held *h)
     quo_job_end(&h->job);
 }
 
-static void read_held_keys(struct held *h)
+static void read_keys_with_intents(struct held *h)
 {
     struct quo_list_ending *ending = &h->ending;
     struct quo_request request = {
@@ -103,7 +103,7 @@ static void read_held_keys(struct held *h)
         request.consistency.timeout_ms = quo_job_left_ms(ending->job);
         h->pending++;
         const enum quo_status status =
-            quo_service_submit(h->job.service, &request, on_held_key_read, one, &ticket);
+            quo_service_submit(h->job.service, &request, on_key_with_intent_read, one, &ticket);
         if (status != QUO_OK) {
             h->pending--;
             mark_list_refused(ending, status);
@@ -121,7 +121,7 @@ static bool is_short_value_missing(const struct quo_list_ending *ending,
     return key->record.len == 0 && key->value_len + QUO_RECORD_OVERHEAD_MAX <= ending->value_max;
 }
 
-void quo_list_resolve_held_and_answer(const struct quo_list_ending *ending)
+void quo_list_read_intent_keys_and_answer(const struct quo_list_ending *ending)
 {
     struct quo_job *job = NULL;
     uint32_t count = 0;
@@ -148,5 +148,5 @@ void quo_list_resolve_held_and_answer(const struct quo_list_ending *ending)
         if (ending->keys[i].is_held)
             h->keys[h->count++] = (struct held_key){.held = h, .key = &ending->keys[i]};
     }
-    read_held_keys(h);
+    read_keys_with_intents(h);
 }

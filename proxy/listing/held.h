@@ -17,6 +17,6 @@ struct quo_list_ending {
 };
 
 /* Answers, now or later, and ends the listing's job. */
-void quo_list_resolve_held_and_answer(const struct quo_list_ending *ending);
+void quo_list_read_intent_keys_and_answer(const struct quo_list_ending *ending);
 
 #endif

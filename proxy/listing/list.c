@@ -81,7 +81,7 @@ static void finish(struct list *l)
         .after = quo_slice(l->after, l->after_len),
     };
 
-    quo_list_resolve_held_and_answer(&(struct quo_list_ending){
+    quo_list_read_intent_keys_and_answer(&(struct quo_list_ending){
         &l->job, l->ns, &l->want, l->value_max, l->keys, answer, l->answer, l->context});
 }
 

@@ -71,10 +71,10 @@ typedef bool quo_list_news_fn(void *context, const struct quo_list_answer *list)
 
 /* Like quo_service_list_sorted, but waits as quo_service_wait_for_key does: it answers when
  * `is_news` returns true, or after `wait_ms`. */
-enum quo_status quo_service_wait_for_listing(struct quo_service *service,
-                                             const struct quo_list_request *request,
-                                             uint32_t value_max, uint32_t wait_ms,
-                                             quo_list_news_fn *is_news, quo_list_fn *answer,
-                                             void *context, quo_ticket *ret_ticket);
+enum quo_status quo_service_wait_for_list_change(struct quo_service *service,
+                                                 const struct quo_list_request *request,
+                                                 uint32_t value_max, uint32_t wait_ms,
+                                                 quo_list_news_fn *is_news, quo_list_fn *answer,
+                                                 void *context, quo_ticket *ret_ticket);
 
 #endif

@@ -106,16 +106,17 @@ static bool may_be_counter(const struct quo_listed_key *key, bool *ret_is_open)
                             quo_counter_parse(record.value, &value));
 }
 
-static bool is_record_in_doubt(const struct names *n, const struct quo_listed_key *key)
+static bool is_name_existence_in_doubt(const struct names *n, const struct quo_listed_key *key)
 {
     if (n->request.collection == QUO_COLLECTION_COUNTER)
         return key->value_len >= QUO_MARK_KEY_SUFFIX;
     return n->request.collection == QUO_COLLECTION_TIMELINE && key->value_len > QUO_ENTRY_TAIL;
 }
 
-static void add_candidate(struct names *n, const struct quo_listed_key *key, uint8_t **out)
+static void add_candidate_name(struct names *n, const struct quo_listed_key *key, uint8_t **out)
 {
-    bool is_open = (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || is_record_in_doubt(n, key);
+    bool is_open =
+        (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || is_name_existence_in_doubt(n, key);
 
     if (lists_plain_keys(n) && !may_be_counter(key, &is_open))
         return;
@@ -128,7 +129,7 @@ static void add_candidate(struct names *n, const struct quo_listed_key *key, uin
 }
 
 /* Returns false when out of memory. */
-static bool collect_candidates(struct names *n, const struct quo_list_answer *list)
+static bool collect_candidate_names(struct names *n, const struct quo_list_answer *list)
 {
     size_t size = 0;
 
@@ -139,7 +140,7 @@ static bool collect_candidates(struct names *n, const struct quo_list_answer *li
         return false;
     n->candidate_count = n->next = 0;
     for (uint32_t i = 0; i < list->count; i++)
-        add_candidate(n, &list->keys[i], &out);
+        add_candidate_name(n, &list->keys[i], &out);
     n->newest = quo_version_max(n->newest, list->newest);
     n->is_last_page = !list->more;
     n->upto_len = quo_slice_copy(n->upto, list->after).len;
@@ -148,7 +149,7 @@ static bool collect_candidates(struct names *n, const struct quo_list_answer *li
 
 /* Checking names whose existence is uncertain */
 
-static void check_next_candidates(struct names *n);
+static void check_next_names_exist(struct names *n);
 
 static void on_name_checked(void *context, const struct quo_presence *found)
 {
@@ -161,7 +162,7 @@ static void on_name_checked(void *context, const struct quo_presence *found)
         quo_job_beside(&n->looks, &found->receipt);
     n->pending--;
     if (!n->is_asking)
-        check_next_candidates(n);
+        check_next_names_exist(n);
 }
 
 static void check_name_exists(struct name_candidate *candidate)
@@ -177,8 +178,8 @@ static void check_name_exists(struct name_candidate *candidate)
 
     request.consistency.timeout_ms = quo_job_left_ms(&n->job);
     n->pending++;
-    const enum quo_status status =
-        quo_service_check_presence(n->job.service, &request, on_name_checked, candidate, &job);
+    const enum quo_status status = quo_service_check_collection_exists(
+        n->job.service, &request, on_name_checked, candidate, &job);
     if (status != QUO_OK) {
         n->pending--;
         candidate->verdict = QUO_VERDICT_REFUSED;
@@ -188,7 +189,7 @@ static void check_name_exists(struct name_candidate *candidate)
 
 static void add_names_and_continue(struct names *n);
 
-static void check_next_candidates(struct names *n)
+static void check_next_names_exist(struct names *n)
 {
     n->is_asking = true;
     while (n->next < n->candidate_count && n->pending < QUO_LIST_WINDOW) {
@@ -252,11 +253,11 @@ static void on_listing_page(void *context, const struct quo_list_answer *answer)
     if (answer->verdict != QUO_VERDICT_FOUND) {
         n->more = true;
         finish_names_job(n, answer->verdict, answer->refusal);
-    } else if (!collect_candidates(n, answer)) {
+    } else if (!collect_candidate_names(n, answer)) {
         n->more = true;
         finish_names_job(n, QUO_VERDICT_REFUSED, QUO_BUSY);
     } else {
-        check_next_candidates(n);
+        check_next_names_exist(n);
     }
 }
 
@@ -273,9 +274,10 @@ static enum quo_status list_next_page(struct names *n)
                                    &job);
 }
 
-enum quo_status quo_service_list_names(struct quo_service *service,
-                                       const struct quo_list_request *request, quo_list_fn *answer,
-                                       void *context, struct quo_job **ret_job)
+enum quo_status quo_service_list_collection_names(struct quo_service *service,
+                                                  const struct quo_list_request *request,
+                                                  quo_list_fn *answer, void *context,
+                                                  struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof(struct names),

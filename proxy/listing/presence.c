@@ -143,10 +143,10 @@ static enum quo_status read_next_page(struct presence *p)
     return quo_service_scan(p->job.service, &request, on_set_scan_page, p);
 }
 
-enum quo_status quo_service_check_presence(struct quo_service *service,
-                                           const struct quo_presence_request *request,
-                                           quo_presence_fn *answer, void *context,
-                                           struct quo_job **ret_job)
+enum quo_status quo_service_check_collection_exists(struct quo_service *service,
+                                                    const struct quo_presence_request *request,
+                                                    quo_presence_fn *answer, void *context,
+                                                    struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status =

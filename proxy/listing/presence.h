@@ -19,9 +19,9 @@ struct quo_presence {
 typedef void quo_presence_fn(void *context, const struct quo_presence *answer);
 
 /* Starts a job, under the same contract as quo_service_submit. */
-enum quo_status quo_service_check_presence(struct quo_service *service,
-                                           const struct quo_presence_request *request,
-                                           quo_presence_fn *answer, void *context,
-                                           struct quo_job **ret_job);
+enum quo_status quo_service_check_collection_exists(struct quo_service *service,
+                                                    const struct quo_presence_request *request,
+                                                    quo_presence_fn *answer, void *context,
+                                                    struct quo_job **ret_job);
 
 #endif

@@ -49,7 +49,7 @@ static void finish_listing(struct quo_sorted_list *l, enum quo_verdict verdict,
         .after = quo_slice(l->now.after, l->now.after_len),
     };
 
-    quo_list_resolve_held_and_answer(&(struct quo_list_ending){
+    quo_list_read_intent_keys_and_answer(&(struct quo_list_ending){
         &l->job, l->ns, &l->want, l->value_max, l->keys, answer, l->answer, l->context});
 }
 
@@ -94,7 +94,7 @@ static bool fall_back_to_eventual(struct quo_sorted_list *l)
 static void on_node_pages(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
 /* Returns how much longer a listing with a fallback may try for the requested level. */
-static uint32_t ms_until_fallback(const struct quo_sorted_list *l)
+static uint32_t ms_until_eventual_fallback(const struct quo_sorted_list *l)
 {
     const uint64_t gone_ms = quo_job_elapsed_us(&l->job) / 1000;
 
@@ -107,7 +107,7 @@ static uint32_t round_timeout_ms(const struct quo_sorted_list *l)
     const uint32_t left_ms = quo_job_left_ms(&l->job), half_ms = (left_ms + 1) / 2;
 
     if (l->want.fallback != 0)
-        return QUO_MIN(ms_until_fallback(l), half_ms);
+        return QUO_MIN(ms_until_eventual_fallback(l), half_ms);
     /* Half of the time is saved if other nodes may have to be asked, or a deletion follows. */
     return l->is_wide && l->acks == 0 ? left_ms : half_ms;
 }
@@ -153,7 +153,7 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
     uint32_t nodes[QUO_NODES_MAX], count = 0;
 
     l->more = true; /* This holds if the round fails. */
-    if (quo_sorted_is_snapshot(l)) {
+    if (quo_sorted_is_snapshot_read(l)) {
         l->read_set = quo_snapshot_find_read_set(l->job.service, l->want.snapshot);
         if (l->read_set == NULL)
             return quo_snapshot_request_read_set(l->job.service, l->want.snapshot,
@@ -190,9 +190,9 @@ static void begin_next_round(struct quo_sorted_list *l)
 /* Rounds */
 
 /* Returns the last usable answer that arrived before `turn`, or NULL if there is none. */
-static const struct quo_survey_answer *find_previous_answer(const struct quo_sorted_list *l,
-                                                            const struct quo_survey_answer *answers,
-                                                            uint32_t count, uint32_t turn)
+static const struct quo_survey_answer *
+find_last_answer_before(const struct quo_sorted_list *l, const struct quo_survey_answer *answers,
+                        uint32_t count, uint32_t turn)
 {
     const struct quo_survey_answer *last = NULL;
 
@@ -214,7 +214,7 @@ static void list_nodes_in_receipt(struct quo_sorted_list *l,
     uint8_t left = receipt->replies, missing = 0;
 
     for (uint32_t turn = UINT32_MAX;
-         left > 0 && (last = find_previous_answer(l, answers, count, turn)) != NULL;
+         left > 0 && (last = find_last_answer_before(l, answers, count, turn)) != NULL;
          turn = last->turn) {
         receipt->peer[--left] = (uint16_t)last->node;
         receipt->answered[left] = l->job.map->nodes[last->node].replica;
@@ -238,11 +238,11 @@ static bool tally_round_answers(struct quo_sorted_list *l, const struct quo_surv
 
     for (uint32_t i = 0; i < l->job.map->node_count; i++)
         there += nodes[i] = l->pages[i].is_there;
-    const uint8_t least =
-        !quo_sorted_is_snapshot(l)
-            ? quo_cover_min_replicas(l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes)
-        : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
-                         : 0;
+    const uint8_t least = !quo_sorted_is_snapshot_read(l)
+                              ? quo_cover_min_partition_replicas(
+                                    l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes)
+                          : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
+                                           : 0;
     quo_receipt_count(&receipt->round_trips, 1);
     if (least > 0)
         receipt->replies = least;
@@ -410,7 +410,7 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
     struct quo_sorted_list *l = context;
     bool nodes[QUO_NODES_MAX] = {false};
 
-    if (quo_sorted_is_snapshot(l) &&
+    if (quo_sorted_is_snapshot_read(l) &&
         (l->read_set = quo_snapshot_find_read_set(l->job.service, l->want.snapshot)) == NULL) {
         begin_next_round(l);
         return;
@@ -425,7 +425,8 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
     for (uint32_t i = 0; i < count; i++)
         quo_sorted_store_node_page(l, &answers[i]);
     bool is_enough = tally_round_answers(l, answers, count, nodes);
-    if (!is_enough && (l->is_wide || ms_until_fallback(l) == 0) && fall_back_to_eventual(l)) {
+    if (!is_enough && (l->is_wide || ms_until_eventual_fallback(l) == 0) &&
+        fall_back_to_eventual(l)) {
         l->now.receipt.round_trips--; /* The round was already counted. */
         is_enough = tally_round_answers(l, answers, count, nodes);
     }
@@ -466,7 +467,7 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
     l->want = request->consistency;
     l->limit = request->limit;
     l->value_max = value_max;
-    l->is_wide = quo_sorted_is_snapshot(l);
+    l->is_wide = quo_sorted_is_snapshot_read(l);
     l->acks = request->acks;
     l->is_first_try = l->acks > 0;
     l->shows_deleted = l->collection != QUO_COLLECTION_NONE || l->is_first_try;

@@ -64,7 +64,7 @@ struct quo_sorted_list {
     uint8_t prefix[QUO_KEY_MAX];
 };
 
-static inline bool quo_sorted_is_snapshot(const struct quo_sorted_list *l)
+static inline bool quo_sorted_is_snapshot_read(const struct quo_sorted_list *l)
 {
     return !quo_version_is_none(l->want.snapshot);
 }

@@ -8,7 +8,7 @@ static void load_next_page_item(struct quo_sorted_page *page)
     page->has_item = quo_scan_item_next(page->items, &page->at, &page->item);
 }
 
-static struct quo_slice last_key(struct quo_slice items)
+static struct quo_slice last_key_of_page(struct quo_slice items)
 {
     struct quo_scan_item item = {.key = {.len = 0}};
     size_t at = 0;
@@ -28,7 +28,7 @@ void quo_sorted_store_node_page(struct quo_sorted_list *l, const struct quo_surv
         return;
     l->has_new_entries |= message.status == QUO_WRONG_EPOCH;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_cover_reconcile_entries(l->job.service, l->ns, answer->node, message.entries);
+        quo_cover_reconcile_map_entries(l->job.service, l->ns, answer->node, message.entries);
     else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
         l->refusal = (enum quo_status)message.status;
     if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
@@ -40,7 +40,7 @@ void quo_sorted_store_node_page(struct quo_sorted_list *l, const struct quo_surv
     page->more = message.more != 0;
     load_next_page_item(page);
     if (page->more)
-        page->last = last_key(message.items);
+        page->last = last_key_of_page(message.items);
 }
 
 /* Returns the last key that all pages cover, or an empty slice if they all reach the end. */
@@ -104,7 +104,7 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
     if (l->read_set == NULL ||
         quo_snapshot_make_read_plan(service, ret->partition, &l->read_set[ret->partition], l->ns,
                                     &ret->plan) != QUO_OK)
-        quo_plan_init(&ret->plan, quo_service_get_partition_entry(service, ret->partition), l->ns);
+        quo_plan_init(&ret->plan, quo_service_get_map_entry(service, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
         const int node = quo_liveness_find(l->job.liveness, ret->plan.replica[i]);
@@ -126,7 +126,7 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
 }
 
 /* The page's receipt may claim only what is true of every key in it. */
-static void limit_receipt_to_holders(struct quo_sorted_list *l, const struct shown *shown)
+static void limit_receipt_acks_to_holders(struct quo_sorted_list *l, const struct shown *shown)
 {
     struct quo_receipt *receipt = &l->now.receipt;
 
@@ -169,7 +169,7 @@ static bool is_delete_underreplicated(const struct quo_sorted_list *l, const str
 static void repair_key(struct quo_sorted_list *l, const struct shown *shown, struct quo_slice key)
 {
     if (l->collection != QUO_COLLECTION_NONE || shown->holders == shown->there ||
-        quo_sorted_is_snapshot(l))
+        quo_sorted_is_snapshot_read(l))
         return;
     quo_count(&l->job.stats->scan_differences, 1);
     quo_scan_repair_key(l->job.service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
@@ -206,7 +206,7 @@ static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
         if (!is_live && !is_open && !is_delete_underreplicated(l, &shown, &item))
             continue;
         if (!is_open)
-            limit_receipt_to_holders(l, &shown);
+            limit_receipt_acks_to_holders(l, &shown);
         repair_key(l, &shown, item.key);
         struct quo_listed_key *key = &l->keys[l->now.count++];
         *key = (struct quo_listed_key){

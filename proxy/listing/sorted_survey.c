@@ -18,12 +18,12 @@ static uint16_t keys_to_ask_per_node(const struct quo_sorted_list *l)
 }
 
 /* Writes each node's own part of the `entries` field: its id and a digest of its entries. */
-static void write_entry_digests(const struct quo_sorted_list *l, const uint32_t *nodes,
-                                uint32_t count, uint8_t *out)
+static void write_map_entry_digests(const struct quo_sorted_list *l, const uint32_t *nodes,
+                                    uint32_t count, uint8_t *out)
 {
     uint64_t digests[QUO_NODES_MAX];
 
-    quo_cover_digest_entries(l->job.service, l->ns, digests);
+    quo_cover_digest_map_entries(l->job.service, l->ns, digests);
     for (uint32_t i = 0; i < count; i++, out += DIGEST_SIZE) {
         quo_put_u64(out, l->job.map->nodes[nodes[i]].replica);
         quo_put_u64(out + 8, digests[nodes[i]]);
@@ -83,7 +83,8 @@ static bool answers_cover_partitions(void *context, const struct quo_survey_answ
         nodes[answers[i].node] = answers[i].is_there &&
                                  quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
                                  message.status == QUO_OK;
-    return quo_cover_min_replicas(l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes) > 0;
+    return quo_cover_min_partition_replicas(l->job.service, l->ns, quo_sorted_replicas_needed(l),
+                                            nodes) > 0;
 }
 
 enum quo_status quo_sorted_request_pages(struct quo_sorted_list *l, const uint32_t *nodes,
@@ -96,7 +97,7 @@ enum quo_status quo_sorted_request_pages(struct quo_sorted_list *l, const uint32
         quo_slice(field, sizeof field - (l->shows_deleted ? DIGEST_SIZE : 0));
     size_t len;
 
-    write_entry_digests(l, nodes, count, digests);
+    write_map_entry_digests(l, nodes, count, digests);
     /* After the node's own digest comes the time by which it may leave out deleted keys. The
      * timeout is sent too, so that nodes stop when the proxy no longer waits. */
     quo_put_u64(field + DIGEST_SIZE + 8, quo_scan_now_ms(l->job.service, &l->want));
@@ -117,10 +118,11 @@ enum quo_status quo_sorted_request_pages(struct quo_sorted_list *l, const uint32
         .own_from_end = len - DIGEST_AT,
         .timeout_ms = timeout_ms,
         /* A snapshot needs all its nodes, and a deletion wants to see what each one lacks. */
-        .can_spare = quo_sorted_is_snapshot(l) || l->acks > 0 ? NULL : answers_cover_partitions,
+        .can_spare =
+            quo_sorted_is_snapshot_read(l) || l->acks > 0 ? NULL : answers_cover_partitions,
     };
     const enum quo_status status =
-        quo_sorted_is_snapshot(l)
+        quo_sorted_is_snapshot_read(l)
             ? quo_snapshot_start_survey_as_of(l->job.service, l->want.snapshot, &question,
                                               on_survey, l, NULL)
             : quo_service_start_survey(l->job.service, &question, on_survey, l, NULL);

@@ -14,7 +14,7 @@ struct list_wait {
     uint8_t bytes[]; /* prefix and `after` */
 };
 
-static uint64_t earliest_expiry_ms(const struct quo_list_answer *list)
+static uint64_t earliest_key_expiry_ms(const struct quo_list_answer *list)
 {
     uint64_t expires_ms = UINT64_MAX;
 
@@ -32,9 +32,9 @@ static void answer_or_keep_waiting(void *context, const struct quo_list_answer *
         return;
     }
     const bool has_seen = list->verdict == QUO_VERDICT_FOUND;
-    if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
-                                    has_seen && w->is_news(w->wait.context, list),
-                                    quo_wait_ms_until_expiry(&w->wait, earliest_expiry_ms(list))))
+    if (!quo_wait_end_or_reschedule(
+            &w->wait, has_seen, has_seen && w->is_news(w->wait.context, list),
+            quo_wait_ms_until_expiry(&w->wait, earliest_key_expiry_ms(list))))
         return;
     w->answer(w->wait.context, list);
     free(w);
@@ -53,11 +53,11 @@ static void leave_shared_listing(struct quo_wait *wait)
     quo_listener_cancel(&QUO_CONTAINER_OF(wait, struct list_wait, wait)->listener);
 }
 
-enum quo_status quo_service_wait_for_listing(struct quo_service *service,
-                                             const struct quo_list_request *request,
-                                             uint32_t value_max, uint32_t wait_ms,
-                                             quo_list_news_fn *news, quo_list_fn *answer,
-                                             void *context, quo_ticket *ret_ticket)
+enum quo_status quo_service_wait_for_list_change(struct quo_service *service,
+                                                 const struct quo_list_request *request,
+                                                 uint32_t value_max, uint32_t wait_ms,
+                                                 quo_list_news_fn *news, quo_list_fn *answer,
+                                                 void *context, quo_ticket *ret_ticket)
 {
     struct list_wait *w = malloc(sizeof *w + request->prefix.len + request->after.len);
 
@@ -80,5 +80,5 @@ enum quo_status quo_service_wait_for_listing(struct quo_service *service,
     };
     w->wait.name = w->request.prefix = quo_slice_copy(w->bytes, request->prefix);
     w->request.after = quo_slice_copy(w->bytes + request->prefix.len, request->after);
-    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+    return quo_wait_begin_long_poll(&w->wait, wait_ms, ret_ticket);
 }

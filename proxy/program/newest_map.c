@@ -29,8 +29,8 @@ struct quo_map_snapshot *quo_proxy_read_map(const struct quo_program *program)
     return kept;
 }
 
-const char *quo_proxy_check_name_in_map(void *context, const struct quo_map *map, char *out,
-                                        size_t size)
+const char *quo_proxy_check_own_name_in_map(void *context, const struct quo_map *map, char *out,
+                                            size_t size)
 {
     (void)context;
     if (settings->name[0] == '\0')

@@ -17,8 +17,8 @@ struct quo_map_snapshot *quo_proxy_read_map(const struct quo_program *program);
 
 /* Returns NULL, or a message in `out` if the map lacks the proxy in the setting `name`. So a reload
  * refuses a map file with which the proxy would not start. A callback for map_keeper.h. */
-const char *quo_proxy_check_name_in_map(void *context, const struct quo_map *map, char *out,
-                                        size_t size);
+const char *quo_proxy_check_own_name_in_map(void *context, const struct quo_map *map, char *out,
+                                            size_t size);
 
 /* Saves the newest map that the nodes use, unless it is saved already, and waits for the disk. A
  * file that only this proxy has read is not saved: if wrong, it would outlive its correction. */

@@ -9,12 +9,12 @@
 
 #define BESIDE_MAX (QUO_HTTP_EXTRA_MAX + QUO_HTTP_LINGERING_MAX)
 
-uint64_t quo_places_count_needed_fds(uint64_t connections, uint32_t loops)
+uint64_t quo_ports_count_needed_fds(uint64_t connections, uint32_t loops)
 {
     return connections + (uint64_t)loops * BESIDE_MAX;
 }
 
-struct quo_places quo_places_divide_fds(uint64_t descriptors, uint64_t connections, uint32_t loops)
+struct quo_places quo_ports_budget_fds(uint64_t descriptors, uint64_t connections, uint32_t loops)
 {
     const uint64_t of_loop = QUO_MAX(descriptors / loops, 3);
     const uint64_t wanted = (connections + loops - 1) / loops;
@@ -75,7 +75,8 @@ static uint16_t listen_for_proxies(struct quo_proxy_common *common)
     return port;
 }
 
-static void warn_of_open_port(const char *event, const char *host, uint16_t port, const char *text)
+static void warn_of_unprotected_port(const char *event, const char *host, uint16_t port,
+                                     const char *text)
 {
     char quoted[320];
 
@@ -97,18 +98,21 @@ static void check_for_unprotected_ports(struct quo_proxy_common *common,
     open->cluster_open = quo_listeners_are_public(&common->peers_listeners[0]) &&
                          (common->links == NULL || quo_member_tls_allows_plaintext(common->links));
     if (open->access_open)
-        warn_of_open_port("access.open", plain ? settings->listen_host : tls_listen_host(),
-                          plain ? ports->plain : ports->secure,
-                          "why=\"anybody who reaches this port can read and write everything\" "
-                          "do=\"set access, or block the port with a firewall\"");
+        warn_of_unprotected_port(
+            "access.open", plain ? settings->listen_host : tls_listen_host(),
+            plain ? ports->plain : ports->secure,
+            "why=\"anybody who reaches this port can read and write everything\" "
+            "do=\"set access, or block the port with a firewall\"");
     if (open->access_readable)
-        warn_of_open_port("access.readable", settings->listen_host, ports->plain,
-                          "why=\"clients send tokens over plain HTTP, where others can read them\" "
-                          "do=\"serve HTTPS only, or block the port with a firewall\"");
+        warn_of_unprotected_port(
+            "access.readable", settings->listen_host, ports->plain,
+            "why=\"clients send tokens over plain HTTP, where others can read them\" "
+            "do=\"serve HTTPS only, or block the port with a firewall\"");
     if (open->cluster_open)
-        warn_of_open_port("cluster.open", peers_listen_host(common), ports->peers,
-                          "why=\"anybody who reaches this port can read and change everything\" "
-                          "do=\"set cluster.tls to only, or let only proxies reach the port\"");
+        warn_of_unprotected_port(
+            "cluster.open", peers_listen_host(common), ports->peers,
+            "why=\"anybody who reaches this port can read and change everything\" "
+            "do=\"set cluster.tls to only, or let only proxies reach the port\"");
 }
 
 void quo_proxy_check_listen_hosts(const struct quo_program *program,

@@ -17,10 +17,10 @@ struct quo_places {
 };
 
 /* Returns how many descriptors all loops may need for this number of connections. */
-uint64_t quo_places_count_needed_fds(uint64_t connections, uint32_t loops);
+uint64_t quo_ports_count_needed_fds(uint64_t connections, uint32_t loops);
 /* Divides up `descriptors`, and lowers `connections` only if there are too few. Each loop always
  * gets at least one place of every kind. */
-struct quo_places quo_places_divide_fds(uint64_t descriptors, uint64_t connections, uint32_t loops);
+struct quo_places quo_ports_budget_fds(uint64_t descriptors, uint64_t connections, uint32_t loops);
 
 /* Listening for clients and other proxies. Threads: start-up only. */
 

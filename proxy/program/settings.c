@@ -112,8 +112,8 @@ struct quo_access *quo_proxy_read_access_file(const struct quo_program *program,
 
 static struct quo_proxy_settings *const settings = &quo_proxy_settings;
 
-static void refuse_without_etcd(const struct quo_program *program, const char *name,
-                                const char *value)
+static void refuse_setting_without_etcd(const struct quo_program *program, const char *name,
+                                        const char *value)
 {
     if (value[0] != '\0')
         quo_program_fail_on_setting(program, name, "has no effect without etcd.endpoints");
@@ -159,11 +159,11 @@ struct quo_etcd *quo_proxy_open_etcd(const struct quo_program *program, uint64_t
     char why[WHY_MAX];
 
     if (options.endpoints[0] == '\0') {
-        refuse_without_etcd(program, "etcd.user", options.user);
-        refuse_without_etcd(program, "etcd.password_file", options.password_file);
-        refuse_without_etcd(program, "etcd.authority", options.authority);
-        refuse_without_etcd(program, "etcd.certificate", options.certificate);
-        refuse_without_etcd(program, "etcd.key", options.key);
+        refuse_setting_without_etcd(program, "etcd.user", options.user);
+        refuse_setting_without_etcd(program, "etcd.password_file", options.password_file);
+        refuse_setting_without_etcd(program, "etcd.authority", options.authority);
+        refuse_setting_without_etcd(program, "etcd.certificate", options.certificate);
+        refuse_setting_without_etcd(program, "etcd.key", options.key);
         return NULL;
     }
     require_both_settings_or_none(program, "etcd.user", options.user, "etcd.password_file",

@@ -74,7 +74,7 @@ static struct quo_mover mover;       /* Used only by the first loop. */
 static struct quo_map_keeper keeper; /* The first loop learns of new maps for all. */
 static struct quo_log_once told;     /* Suppresses duplicate log lines about unreachable peers. */
 
-static void count_progress(uint32_t *counter)
+static void increment_progress_and_wake(uint32_t *counter)
 {
     pthread_mutex_lock(&progress.mutex);
     ++*counter;
@@ -83,7 +83,7 @@ static void count_progress(uint32_t *counter)
 }
 
 /* A loop calls this when its work for the stage is done or has failed. */
-static void report_stage_done(bool well)
+static void report_startup_stage_done(bool well)
 {
     pthread_mutex_lock(&progress.mutex);
     progress.arrived++;
@@ -93,7 +93,7 @@ static void report_stage_done(bool well)
 }
 
 /* Called by a loop. */
-static void await_stage(enum startup_stage stage)
+static void await_startup_stage(enum startup_stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
     while (progress.stage != stage)
@@ -102,7 +102,7 @@ static void await_stage(enum startup_stage stage)
 }
 
 /* Called by the main thread. */
-static void await_stage_done(void)
+static void await_startup_stage_done(void)
 {
     bool failed;
 
@@ -116,7 +116,7 @@ static void await_stage_done(void)
 }
 
 /* Called by the main thread. */
-static void enter_stage(enum startup_stage stage)
+static void enter_startup_stage(enum startup_stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
     progress.arrived = 0;
@@ -125,7 +125,7 @@ static void enter_stage(enum startup_stage stage)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-static void end_lanes_turn(struct quo_turn_hook *hook)
+static void flush_cross_loop_messages(struct quo_turn_hook *hook)
 {
     quo_lanes_end_turn(lanes, (uint32_t)(QUO_CONTAINER_OF(hook, struct worker, turn) - workers));
 }
@@ -135,7 +135,7 @@ static uint64_t service_deadline(struct quo_timed *timed)
     return quo_service_deadline(QUO_CONTAINER_OF(timed, struct worker, service_timer)->service);
 }
 
-static void service_expire(struct quo_timed *timed, uint64_t mono_us)
+static void on_service_deadline(struct quo_timed *timed, uint64_t mono_us)
 {
     quo_service_expire(QUO_CONTAINER_OF(timed, struct worker, service_timer)->service, mono_us);
 }
@@ -159,7 +159,7 @@ static void check_drain_progress(struct quo_timed *timed, uint64_t mono_us)
     if (!is_drained(worker))
         return;
     worker->drain_check_us = UINT64_MAX;
-    count_progress(&progress.drained);
+    increment_progress_and_wake(&progress.drained);
 }
 
 static void begin_draining(struct quo_task *task)
@@ -211,7 +211,7 @@ static bool build_http(struct worker *worker)
         .slow_us = settings->slow_request * 1000,
     };
 
-    worker->http = quo_http_new(&options);
+    worker->http = quo_http_new_server(&options);
     return worker->http != NULL;
 }
 
@@ -247,7 +247,7 @@ static bool build_proxy_peers(struct worker *worker)
     return true;
 }
 
-static bool build_seats(struct worker *worker, uint32_t index)
+static bool build_proposer_seats(struct worker *worker, uint32_t index)
 {
     struct quo_seats_options options = {.loops = common->sources.loops};
 
@@ -259,7 +259,7 @@ static bool build_seats(struct worker *worker, uint32_t index)
         options.acceptor = quo_acceptor_transport(worker->acceptor);
     if (lanes != NULL) {
         options.lanes = quo_lanes_transport(lanes, index);
-        worker->turn.run = end_lanes_turn;
+        worker->turn.run = flush_cross_loop_messages;
         quo_loop_add_turn_hook(worker->loop, &worker->turn);
     }
     if (options.lanes == NULL && options.proxies == NULL && options.acceptor == NULL)
@@ -284,7 +284,7 @@ static bool build_service(struct worker *worker, uint32_t index)
         .node_clocks = &common->node_clocks,
         .zone = settings->zone,
         .asks_behind = true,
-        .fold = quo_service_fold_deferred,
+        .fold = quo_service_fold_deferred_addition,
         .seats = {.loops = common->sources.loops, .loop = index, .proxy = common->own},
         .audit = {.report = quo_audit_log_finding, .context = &worker->audit_log},
     };
@@ -304,43 +304,43 @@ static bool build_service(struct worker *worker, uint32_t index)
     if (worker->service == NULL)
         return false;
     worker->service_timer.deadline = service_deadline;
-    worker->service_timer.expire = service_expire;
+    worker->service_timer.expire = on_service_deadline;
     quo_loop_add_timed(worker->loop, &worker->service_timer);
     return true;
 }
 
-static uint64_t updates_deadline(struct quo_timed *timed)
+static uint64_t map_updates_deadline(struct quo_timed *timed)
 {
     struct worker *worker = QUO_CONTAINER_OF(timed, struct worker, updates_timer);
 
-    return QUO_MIN(quo_updates_deadline(&worker->updates),
-                   quo_updates_deadline(&worker->nodes_updates));
+    return QUO_MIN(quo_updates_next_retry_us(&worker->updates),
+                   quo_updates_next_retry_us(&worker->nodes_updates));
 }
 
-static void updates_expire(struct quo_timed *timed, uint64_t mono_us)
+static void on_map_updates_deadline(struct quo_timed *timed, uint64_t mono_us)
 {
     struct worker *worker = QUO_CONTAINER_OF(timed, struct worker, updates_timer);
 
-    quo_updates_expire(&worker->updates, mono_us);
-    quo_updates_expire(&worker->nodes_updates, mono_us);
+    quo_updates_retry_waiting(&worker->updates, mono_us);
+    quo_updates_retry_waiting(&worker->nodes_updates, mono_us);
 }
 
 static uint64_t mover_deadline(struct quo_timed *timed)
 {
     (void)timed;
-    return quo_mover_deadline(&mover);
+    return quo_mover_next_run_us(&mover);
 }
 
-static void mover_expire(struct quo_timed *timed, uint64_t mono_us)
+static void on_mover_deadline(struct quo_timed *timed, uint64_t mono_us)
 {
     (void)timed;
-    quo_mover_expire(&mover, mono_us);
+    quo_mover_run_if_due(&mover, mono_us);
 }
 
 /* Each loop can change the cluster map; the first one also carries out plans. */
 static void build_map_updates(struct worker *worker)
 {
-    static struct quo_timed mover_timer = {.deadline = mover_deadline, .expire = mover_expire};
+    static struct quo_timed mover_timer = {.deadline = mover_deadline, .expire = on_mover_deadline};
     static _Atomic uint64_t elsewhere_until_ms;
 
     quo_embedded_state_init(&worker->embedded_state, quo_loop_env(worker->loop), worker->service,
@@ -360,8 +360,8 @@ static void build_map_updates(struct worker *worker)
     };
     worker->nodes_updates = worker->updates;
     worker->nodes_updates.state = &worker->embedded_state.state;
-    worker->updates_timer.deadline = updates_deadline;
-    worker->updates_timer.expire = updates_expire;
+    worker->updates_timer.deadline = map_updates_deadline;
+    worker->updates_timer.expire = on_map_updates_deadline;
     quo_loop_add_timed(worker->loop, &worker->updates_timer);
     if (worker != &workers[0])
         return;
@@ -370,7 +370,7 @@ static void build_map_updates(struct worker *worker)
 }
 
 /* Runs between two events of this loop. Only the list of proxies stays as it was at startup. */
-static void follow_map(struct worker *worker, struct quo_map_snapshot *newer)
+static void switch_worker_to_newer_map(struct worker *worker, struct quo_map_snapshot *newer)
 {
     quo_map_snapshot_adopt_newer(worker->map, &worker->snapshot, newer);
     quo_map_defer_unconfirmed_moves(worker->map);
@@ -387,27 +387,27 @@ static void adopt_map_from_inbox(struct quo_task *task)
     struct worker *worker = QUO_CONTAINER_OF(task, struct worker, maps.task);
     struct quo_map_snapshot *newer = quo_map_inbox_take(&worker->maps);
 
-    follow_map(worker, newer);
+    switch_worker_to_newer_map(worker, newer);
     quo_map_snapshot_release(newer);
 }
 
 /* Runs on the first loop, which adopts the map at once, because the next is checked against it. */
-static void hand_out_map(void *context, struct quo_map_snapshot *newer)
+static void hand_out_map_to_workers(void *context, struct quo_map_snapshot *newer)
 {
     (void)context;
     pthread_mutex_lock(&progress.mutex);
     quo_map_snapshot_release(newest_map);
     newest_map = quo_map_snapshot_acquire(newer);
     pthread_mutex_unlock(&progress.mutex);
-    follow_map(&workers[0], newer);
+    switch_worker_to_newer_map(&workers[0], newer);
     for (uint32_t i = 1; i < common->sources.loops; i++)
         quo_map_inbox_post(&workers[i].maps, quo_map_snapshot_acquire(newer));
 }
 
-static void on_map_file_judged(void *context)
+static void on_map_file_checked(void *context)
 {
     (void)context;
-    count_progress(&progress.judged);
+    increment_progress_and_wake(&progress.judged);
 }
 
 /* Called when the nodes are known to have the first loop's map. */
@@ -442,9 +442,9 @@ static void open_map_keeper(void)
         .nodes = quo_peers_transport(worker->nodes),
         .map = worker->map,
         .newest = &worker->snapshot,
-        .follow = hand_out_map,
-        .object = quo_proxy_check_name_in_map,
-        .on_file_judged = on_map_file_judged,
+        .follow = hand_out_map_to_workers,
+        .object = quo_proxy_check_own_name_in_map,
+        .on_file_judged = on_map_file_checked,
         .on_shared = on_nodes_have_map,
         .on_current = on_map_known_current,
     };
@@ -462,7 +462,7 @@ static bool build_worker(struct worker *worker)
     worker->maps.mailbox = quo_loop_mailbox(worker->loop);
     if (worker->map == NULL)
         return false;
-    if (!build_seats(worker, index) || !build_service(worker, index))
+    if (!build_proposer_seats(worker, index) || !build_service(worker, index))
         return false;
     build_map_updates(worker);
     if (!build_http(worker))
@@ -487,15 +487,15 @@ static void *run_worker(void *context)
     struct worker *worker = context;
 
     worker->loop = quo_loop_new();
-    report_stage_done(worker->loop != NULL);
-    await_stage(STAGE_PARTS);
-    report_stage_done(build_worker(worker));
-    await_stage(STAGE_SERVE);
+    report_startup_stage_done(worker->loop != NULL);
+    await_startup_stage(STAGE_PARTS);
+    report_startup_stage_done(build_worker(worker));
+    await_startup_stage(STAGE_SERVE);
     quo_loop_run(worker->loop);
     return NULL;
 }
 
-static void make_lanes(void)
+static void create_cross_loop_channels(void)
 {
     struct quo_mailbox *mailboxes[QUO_LOOPS_MAX];
 
@@ -517,18 +517,18 @@ void quo_workers_start(struct quo_proxy_common *of_all)
         if (pthread_create(&workers[i].thread, NULL, run_worker, &workers[i]) != 0)
             quo_fail("cannot start a thread");
     }
-    await_stage_done();
-    make_lanes();
-    enter_stage(STAGE_PARTS);
-    await_stage_done();
-    enter_stage(STAGE_SERVE);
+    await_startup_stage_done();
+    create_cross_loop_channels();
+    enter_startup_stage(STAGE_PARTS);
+    await_startup_stage_done();
+    enter_startup_stage(STAGE_SERVE);
 }
 
 static void adopt_access_rules(struct quo_task *task)
 {
     quo_http_set_access_table(QUO_CONTAINER_OF(task, struct worker, take_access)->http,
                               common->access);
-    count_progress(&progress.judging);
+    increment_progress_and_wake(&progress.judging);
 }
 
 void quo_workers_set_access_rules(struct quo_access *access)

@@ -53,8 +53,9 @@ static enum quo_decision meet_intent(struct quo_service *service, struct quo_op 
     quo_settle_on_intent_found(service, op, record);
     if (quo_version_is_none(before) || quo_version_equal(before, op->held))
         return QUO_DECISION_HELD;
-    quo_convoys_mark_if_rival_intent(service, op->name.hash, record);
-    return quo_proposer_follows_convoys(service, op) ? QUO_DECISION_ELSEWHERE : QUO_DECISION_HELD;
+    quo_convoys_mark_contended_by_intent(service, op->name.hash, record);
+    return quo_proposer_should_go_to_convoy_seat(service, op) ? QUO_DECISION_ELSEWHERE
+                                                              : QUO_DECISION_HELD;
 }
 
 enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *op,

@@ -20,18 +20,18 @@ enum quo_asker {
     QUO_ASKER_MAP = 7,     /* map_sharing.h, which takes the answers */
 };
 
-static inline uint64_t quo_asker_make_id(enum quo_asker asker, uint64_t number)
+static inline uint64_t quo_asker_make_request_id(enum quo_asker asker, uint64_t number)
 {
     return (uint64_t)asker << QUO_ASKER_SHIFT | number;
 }
 
-static inline enum quo_asker quo_asker_of_id(uint64_t id)
+static inline enum quo_asker quo_asker_of_request_id(uint64_t id)
 {
     return (enum quo_asker)(id >> QUO_ASKER_SHIFT);
 }
 
 /* Returns the id without the asker's bits. */
-static inline uint64_t quo_asker_number_of_id(uint64_t id)
+static inline uint64_t quo_asker_strip_from_request_id(uint64_t id)
 {
     return id & ((UINT64_C(1) << QUO_ASKER_SHIFT) - 1);
 }

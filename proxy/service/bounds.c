@@ -41,7 +41,7 @@ static void ask(struct quo_service *service, const struct quo_op *op, const stru
     };
 
     if (quo_send_fresh(service->transport, plan->peer[member],
-                       quo_asker_make_id(QUO_ASKER_BOUNDS, now_us), &message) != QUO_OK)
+                       quo_asker_make_request_id(QUO_ASKER_BOUNDS, now_us), &message) != QUO_OK)
         return;
     quo_count(&service->stats.fresh_asked, 1);
 }
@@ -153,10 +153,11 @@ static int place_of(const struct quo_entry *entry, uint64_t replica)
 
 void quo_bounds_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
-    const uint64_t asked_us = quo_asker_number_of_id(frame->id); /* when it left */
+    const uint64_t asked_us = quo_asker_strip_from_request_id(frame->id); /* when it left */
     struct quo_msg_freshness message;
 
-    if (quo_asker_of_id(frame->id) != QUO_ASKER_BOUNDS || asked_us > quo_mono_us(service->env) ||
+    if (quo_asker_of_request_id(frame->id) != QUO_ASKER_BOUNDS ||
+        asked_us > quo_mono_us(service->env) ||
         quo_msg_freshness_decode(frame->body, &message) != QUO_OK || message.status != QUO_OK ||
         message.age_ms == UINT32_MAX || message.partition >= service->map->partition_count)
         return;

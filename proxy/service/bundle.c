@@ -25,14 +25,14 @@ static bool has_idempotency_key(const struct quo_op *op)
  * Another proxy may be running this write too, if it has an Idempotency-Key. Returns the earliest
  * ballot that proxy can have used, or none.
  */
-static struct quo_version lowest_foreign_ballot(const struct quo_op *write)
+static struct quo_version lowest_ballot_of_other_proxy(const struct quo_op *write)
 {
     return has_idempotency_key(write) ? write->origin.first : QUO_VERSION_NONE;
 }
 
 struct quo_version quo_bundle_first_ballot_of(const struct quo_op *write)
 {
-    return write->bundled.sent && quo_version_is_none(lowest_foreign_ballot(write))
+    return write->bundled.sent && quo_version_is_none(lowest_ballot_of_other_proxy(write))
                ? write->bundled.first
                : write->origin.first;
 }
@@ -164,7 +164,7 @@ static struct quo_change_context make_write_context(const struct deciding *d,
 
     context.ballot = quo_version_in_bundle(d->context.ballot,
                                            (uint32_t)bundle->bundle.count - bundle->bundle.decided);
-    context.first = lowest_foreign_ballot(write);
+    context.first = lowest_ballot_of_other_proxy(write);
     if (quo_version_is_none(context.first))
         context.first = context.ballot;
     context.sent = false;
@@ -177,7 +177,7 @@ static struct quo_change_context make_write_context(const struct deciding *d,
 }
 
 /* Returns WRITE once decided, RECALL if it needs notes first, UNPROVABLE if it must run alone. */
-static enum quo_decision decide_write(struct deciding *d, struct quo_op *write)
+static enum quo_decision evaluate_one_write(struct deciding *d, struct quo_op *write)
 {
     const struct quo_change_context context = make_write_context(d, write);
     struct quo_record made;
@@ -206,7 +206,7 @@ static enum quo_decision decide_write(struct deciding *d, struct quo_op *write)
 
 /* Decides the writes in order of arrival [Z3], up to the first that cannot be decided here [Z6].
  * Returns false if notes must be looked up first. */
-static bool decide_writes(struct deciding *d)
+static bool evaluate_writes_in_order(struct deciding *d)
 {
     const uint32_t noted = QUO_MUTANT(BUNDLE_IGNORES_NOTE) ? 0 : d->context.notes.found;
     struct quo_op *bundle = d->bundle, *write = bundle->turn.first;
@@ -216,7 +216,7 @@ static bool decide_writes(struct deciding *d)
          write = write->turn.next) {
         const bool is_noted = has_idempotency_key(write) && (noted >> keyed++ & 1) != 0;
         const enum quo_decision decision =
-            is_noted ? QUO_DECISION_UNPROVABLE : decide_write(d, write);
+            is_noted ? QUO_DECISION_UNPROVABLE : evaluate_one_write(d, write);
         if (decision == QUO_DECISION_RECALL)
             return false;
         if (decision == QUO_DECISION_UNPROVABLE) {
@@ -246,7 +246,7 @@ static bool make_final_record(struct deciding *d, struct quo_record *ret)
 /* Finds out what became of the bundle's earlier ballots. Returns FOUND if the results that we still
  * have took effect, and WRITE if no ballot did. Returns UNPROVABLE if that cannot be told, or if
  * the results of the successful ballot are gone. */
-static enum quo_decision check_earlier_ballots(struct deciding *d)
+static enum quo_decision find_outcome_of_earlier_ballots(struct deciding *d)
 {
     struct quo_op *bundle = d->bundle;
     struct quo_record unused;
@@ -278,10 +278,10 @@ static bool has_room_for_versions(const struct deciding *d)
 }
 
 /* Decides all writes of the bundle on the record found. *ret is set only if it returns WRITE. */
-static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *ret)
+static enum quo_decision evaluate_bundle_on_record(struct deciding *d, struct quo_record *ret)
 {
     struct quo_op *bundle = d->bundle;
-    enum quo_decision decision = check_earlier_ballots(d);
+    enum quo_decision decision = find_outcome_of_earlier_ballots(d);
 
     if (decision == QUO_DECISION_WRITE && bundle->bundle.keyed > 0 && d->found != NULL)
         decision = quo_change_make_room(d->found->ring, &d->context.notes, d->context.keyed_max);
@@ -291,7 +291,7 @@ static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *re
     bundle->bundle.tried = QUO_VERSION_NONE;
     if (!has_room_for_versions(d))
         return QUO_DECISION_UNPROVABLE;
-    if (!decide_writes(d))
+    if (!evaluate_writes_in_order(d))
         return QUO_DECISION_RECALL;
     if (!d->has_changed)
         return bundle->bundle.decided > 0 ? QUO_DECISION_KEEP : QUO_DECISION_UNPROVABLE;
@@ -318,7 +318,7 @@ enum quo_decision quo_bundle_apply_writes(struct quo_service *service, struct qu
         QUO_INVARIANT(quo_record_decode(base, &found) == QUO_OK);
         d.base = d.found = &found;
     }
-    const enum quo_decision decision = decide_bundle(&d, &made);
+    const enum quo_decision decision = evaluate_bundle_on_record(&d, &made);
     if (decision != QUO_DECISION_WRITE)
         quo_change_identity(d.found, effect->version, &made);
     return quo_apply_keep(service, bundle, &made) ? decision : QUO_DECISION_UNPROVABLE;

@@ -22,8 +22,8 @@ static void count_change(struct quo_service *service, const struct quo_op *op,
         quo_count(&stats->preemptions, op->coordinator.rmw.preempted);
     /* The rival is unknown, so the key's next batches go one step towards the first proposer. */
     if (op->is_started && op->coordinator.rmw.preempted > 0 && quo_op_is_of_convoy(op))
-        quo_convoys_mark_contended(service, op->name.hash,
-                                   service->seats.loop == 0 ? QUO_RIVAL_PROXY : QUO_RIVAL_LOOP);
+        quo_convoys_mark_key_contended(service, op->name.hash,
+                                       service->seats.loop == 0 ? QUO_RIVAL_PROXY : QUO_RIVAL_LOOP);
 }
 
 /* Whether the answer has a weaker level than the one asked for, which the requester takes. */
@@ -261,8 +261,9 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     op->is_answered = true;
     if (op->origin.is_set)
         quo_handed_answer(service, op, &response, record);
-    else if (answer != NULL && (response.record.intent.len == 0 ||
-                                !quo_reading_try_follow_intent(service, op, answer, &response)))
+    else if (answer != NULL &&
+             (response.record.intent.len == 0 ||
+              !quo_reading_try_look_up_intent_outcome(service, op, answer, &response)))
         answer(op->context, &response);
 }
 

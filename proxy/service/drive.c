@@ -83,7 +83,7 @@ void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan
         distances[i] = service->liveness.peers[plan->peer[i]].distance;
         local |= service->liveness.near[plan->peer[i]] ? QUO_MEMBER(i) : 0;
     }
-    quo_distance_fill_plan(plan, distances, local & plan->up);
+    quo_distance_set_plan_latency_hints(plan, distances, local & plan->up);
     if (plan->early != 0 &&
         !quo_send_takes_early(service, plan->peer[quo_members_at(plan->early, 0)]))
         plan->early = 0;
@@ -285,8 +285,9 @@ static void apply(struct quo_service *service, struct quo_op *op, const struct q
      * started with it would take that entry for its own, and not be marked as replayed. */
     if (op->is_consensus && (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op)))
         quo_warm_drop(&service->warm, &op->name);
-    agenda->notes =
-        agenda->decision == QUO_DECISION_NOTE ? quo_notes_count_to_store(service, op) : (uint16_t)0;
+    agenda->notes = agenda->decision == QUO_DECISION_NOTE
+                        ? quo_notes_count_dedup_notes_due(service, op)
+                        : (uint16_t)0;
     if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL ||
         effect->is_early)
         return;

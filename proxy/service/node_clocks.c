@@ -25,8 +25,8 @@ bool quo_node_clocks_get_offset(const struct quo_node_clocks *clocks, uint32_t n
     return true;
 }
 
-uint64_t quo_node_clocks_base_if_behind(const struct quo_node_clocks *clocks, uint32_t count,
-                                        uint64_t wall_ms, uint64_t mono_us)
+uint64_t quo_node_clocks_base_ms_if_we_lag(const struct quo_node_clocks *clocks, uint32_t count,
+                                           uint64_t wall_ms, uint64_t mono_us)
 {
     uint32_t heard = 0, ahead = 0;
     int64_t least_ms = INT64_MAX;

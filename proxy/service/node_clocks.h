@@ -28,7 +28,7 @@ bool quo_node_clocks_get_offset(const struct quo_node_clocks *clocks, uint32_t n
 /* Finds a clock to use if ours, which reads wall_ms at mono_us, is behind. It is behind if more
  * than half of the known clocks of the first `count` nodes are over QUO_SKEW_MAX_MS ahead. Returns
  * what the earliest of those read when our monotonic clock read 0, or 0 if ours is not behind. */
-uint64_t quo_node_clocks_base_if_behind(const struct quo_node_clocks *clocks, uint32_t count,
-                                        uint64_t wall_ms, uint64_t mono_us);
+uint64_t quo_node_clocks_base_ms_if_we_lag(const struct quo_node_clocks *clocks, uint32_t count,
+                                           uint64_t wall_ms, uint64_t mono_us);
 
 #endif

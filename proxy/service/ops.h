@@ -196,7 +196,7 @@ static inline struct quo_version quo_op_above(const struct quo_op *op)
 /* [W6] Whether the write has a period, which neither a bundle nor another proposer would heed. */
 static inline bool quo_op_has_period(const struct quo_op *op)
 {
-    return quo_period_is_given(op->want.period) && !QUO_MUTANT(LATE_WRITE_HANDED_ON);
+    return quo_period_has_any_bound(op->want.period) && !QUO_MUTANT(LATE_WRITE_HANDED_ON);
 }
 
 /* Whether this addition to a slot has to be sent as SLOT_UNTIL. */

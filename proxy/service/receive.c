@@ -24,7 +24,7 @@ static void compare_clocks(struct quo_service *service, uint64_t peer, uint64_t 
 
     quo_node_clocks_record_time(service->node_clocks, peer, node_ms, mono_us);
     if (node_ms > wall_ms + QUO_SKEW_MAX_MS || service->nodes_zero_ms != 0)
-        service->nodes_zero_ms = quo_node_clocks_base_if_behind(
+        service->nodes_zero_ms = quo_node_clocks_base_ms_if_we_lag(
             service->node_clocks, service->map->node_count, wall_ms, mono_us);
 }
 
@@ -114,7 +114,7 @@ static void on_reply(struct quo_service *service, struct quo_op *op, uint64_t pe
     if (reply->status == QUO_WRONG_EPOCH)
         event->newer = learn_epoch(service, op, reply, &plan);
     if (quo_coordinator_is_noting(&op->coordinator))
-        event->note = quo_notes_find_ring_index(service, op, reply->version);
+        event->note = quo_notes_find_dedup_ring_index(service, op, reply->version);
     observe_latency(service, op, event->member, event->round, reply);
     observe_promise(service, op, peer, event);
     observe_phase(service, op, event->round);
@@ -154,7 +154,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         return;
     }
     if (frame->type == QUO_MESSAGE_CONGESTED) {
-        quo_windows_on_frame(service, peer, frame);
+        quo_windows_on_congestion_warning(service, peer, frame);
         return;
     }
     if (frame->type == QUO_MESSAGE_FRESHNESS)
@@ -175,7 +175,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     }
     /* A node that knows no WATCH refuses it. */
     if (frame->type != QUO_MESSAGE_REPLY || quo_waits_is_wait_ticket(frame->id) ||
-        quo_asker_of_id(frame->id) == QUO_ASKER_COVER)
+        quo_asker_of_request_id(frame->id) == QUO_ASKER_COVER)
         return;
     struct quo_op *op = quo_ops_find(&service->ops, frame->id, &event.round);
     if (op == NULL || !op->is_started) {
@@ -296,7 +296,7 @@ static void on_seat_down(void *receiver, uint64_t peer)
         return;
     service->seat_up[peer] = false;
     quo_forward_on_down(service, peer);
-    quo_convoys_on_seat_down(service, peer);
+    quo_convoys_on_proposer_seat_down(service, peer);
 }
 
 const struct quo_transport_events quo_receive_seat_events = {

@@ -192,9 +192,9 @@ bool quo_send(struct quo_service *service, struct quo_op *op, const struct quo_e
     case QUO_EFFECT_SLOT:
         return send_slot(service, op, effect);
     case QUO_EFFECT_RECALL:
-        return quo_notes_send_recall(service, op, effect);
+        return quo_notes_send_dedup_recall(service, op, effect);
     case QUO_EFFECT_NOTE:
-        return quo_notes_send_to_store(service, op, effect);
+        return quo_notes_store_dedup_notes(service, op, effect);
     case QUO_EFFECT_STORE:
         /* Without memory the record was not kept. */
         return record.len > 0 && send_store(service, op, effect, record);

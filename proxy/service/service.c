@@ -118,10 +118,10 @@ void quo_service_abandon(struct quo_service *service, quo_ticket ticket)
     uint16_t round;
 
     if (quo_waits_is_wait_ticket(ticket)) {
-        quo_waits_abandon(service, ticket);
+        quo_waits_abandon_by_ticket(service, ticket);
         return;
     }
-    if (quo_asker_of_id(ticket) == QUO_ASKER_SURVEY) {
+    if (quo_asker_of_request_id(ticket) == QUO_ASKER_SURVEY) {
         quo_service_abandon_survey(service, ticket);
         return;
     }
@@ -143,8 +143,8 @@ uint64_t quo_service_deadline(const struct quo_service *service)
     deadline = QUO_MIN(deadline, quo_surveys_deadline(service));
     deadline = QUO_MIN(deadline, quo_waits_deadline(service));
     deadline = QUO_MIN(deadline, quo_sleep_deadline(&service->sleepers));
-    deadline = QUO_MIN(deadline, quo_behind_deadline(service));
-    deadline = QUO_MIN(deadline, quo_audit_deadline(service));
+    deadline = QUO_MIN(deadline, quo_behind_next_poll_deadline(service));
+    deadline = QUO_MIN(deadline, quo_audit_next_send_deadline(service));
     return QUO_MIN(deadline, quo_scans_deadline(service));
 }
 

@@ -218,9 +218,9 @@ enum quo_status quo_service_wait_for_key(struct quo_service *service,
                                          quo_news_fn *is_news, quo_answer_fn *answer, void *context,
                                          quo_ticket *ret_ticket);
 /* Ends a wait: it is answered with what one more read finds. Does nothing to other tickets. */
-void quo_service_end_wait(struct quo_service *service, quo_ticket ticket);
+void quo_service_expire_wait(struct quo_service *service, quo_ticket ticket);
 /* Ends all that are under way likewise. */
-void quo_service_end_waits(struct quo_service *service);
+void quo_service_expire_all_waits(struct quo_service *service);
 
 /* The requester is gone: `answer` will not be called. The operation itself goes on to its end. */
 void quo_service_abandon(struct quo_service *service, quo_ticket ticket);

@@ -154,7 +154,7 @@ static bool may_forward(const struct quo_service *service, const struct quo_op *
     /* A contended hold gives up in the same way, so that its batches can be forwarded [X9]. */
     if (quo_op_is_of_convoy(op))
         return op->several.type == QUO_PART_CONVOY_HOLD && service->seats.transport != NULL &&
-               quo_proposer_convoy_seat(service, QUO_RIVAL_PROXY) != UINT32_MAX;
+               quo_proposer_seat_for_convoys(service, QUO_RIVAL_PROXY) != UINT32_MAX;
     if (op->bundle.count == 0)
         return quo_proposer_may_forward(service, op);
     return plan->far_us != 0 && quo_proposer_may_forward(service, op->turn.first) &&
@@ -168,7 +168,7 @@ static void init_rmw(struct quo_service *service, struct quo_op *op, const struc
         .want = op->want,
         .now_us = op->started_us,
         .round_trip_us = quo_hedge_typical_us(&service->phases),
-        .patience_us = quo_settle_patience_us(service),
+        .patience_us = quo_settle_intent_grace_us(service),
         .seed = quo_random(service->env),
         .seen = quo_op_above(op),
         .dated = quo_opid_is_keyed(&op->write.opid) || op->bundle.keyed > 0,
@@ -217,13 +217,13 @@ static uint64_t held_until_us(struct quo_service *service, const struct quo_op *
         return 0;
     const uint64_t held_us = quo_convoys_key_held_since_us(service, &op->name);
     if (held_us != 0)
-        return held_us + quo_settle_patience_us(service);
+        return held_us + quo_settle_intent_grace_us(service);
     if (op->type == QUO_REQUEST_RESOLVE)
         return 0;
     const struct quo_slice record = quo_warm_record(&service->warm, &op->name, &since_us);
     const bool is_held = record.len > 0 && quo_record_peek(record, &version, &flags) == QUO_OK &&
                          (flags & QUO_RECORD_INTENT) != 0;
-    return is_held ? since_us + quo_settle_patience_us(service) : 0;
+    return is_held ? since_us + quo_settle_intent_grace_us(service) : 0;
 }
 
 /* Until when it waits for its turn: to its end, or until something weaker will do. */
@@ -259,7 +259,7 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
  * waiting for another batch [X27]. Returns whether it was refused for that. */
 static bool give_way(struct quo_service *service, struct quo_op *op)
 {
-    if (!quo_part_must_not_wait(op->write.part) ||
+    if (!quo_part_must_not_wait_for_key(op->write.part) ||
         (!quo_queue_is_busy(&service->queue, &op->name) &&
          held_until_us(service, op) <= quo_mono_us(service->env)))
         return false;

@@ -47,7 +47,7 @@ struct quo_service {
     uint64_t heard_ms; /* a clock that replicas go by, ... */
     uint64_t heard_us; /* ...and when it read that; 0: none was heard */
     struct quo_node_clocks *node_clocks;
-    uint64_t nodes_zero_ms; /* of quo_node_clocks_base_if_behind, when a node was heard last */
+    uint64_t nodes_zero_ms; /* of quo_node_clocks_base_ms_if_we_lag, when a node was heard last */
 
     struct quo_changer *changer;
     uint32_t keyed_max; /* as in struct quo_change_context */

@@ -192,7 +192,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->fresh = request->fresh;
     op->above = request->above;
     if (!quo_op_is_read(op) && !QUO_MUTANT(EARLY_WRITE_STORED))
-        op->above = QUO_MAX(op->above, quo_period_hlc_before(op->want.period));
+        op->above = QUO_MAX(op->above, quo_period_last_hlc_before_start(op->want.period));
     op->raises_slot = request->raises_slot;
     op->may_be_deferred = request->may_be_deferred;
     op->shows_intent = request->shows_intent;
@@ -204,7 +204,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;
     op->decides =
-        op->is_part && quo_part_is_own_decision(request->write.part, op->ns, request->key);
+        op->is_part && quo_part_is_batch_deciding_itself(request->write.part, op->ns, request->key);
     op->is_urgent = op->is_part && !op->decides && request->type == QUO_REQUEST_RESOLVE &&
                     request->write.part->type != QUO_PART_CONVOY_HOLD;
     op->uses_reserve &= !op->is_part || !request->write.part->brings_data;

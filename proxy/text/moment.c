@@ -27,7 +27,7 @@ static void put_padded_digits(char *out, uint32_t value, size_t digits)
     }
 }
 
-void quo_moment_format(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
+void quo_moment_format_rfc3339(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
 {
     ms = QUO_MIN(ms, QUO_MOMENT_MAX_MS);
     const uint32_t in_day = (uint32_t)(ms % DAY_MS);
@@ -105,7 +105,7 @@ static bool parse_utc_offset(struct quo_slice text, int64_t *ret_ms)
     return false;
 }
 
-bool quo_moment_parse(struct quo_slice text, uint64_t *ret_ms)
+bool quo_moment_parse_rfc3339(struct quo_slice text, uint64_t *ret_ms)
 {
     static const char form[] = "0000-00-00T00:00:00";
     uint32_t fraction_ms;

@@ -9,12 +9,12 @@
 #define QUO_MOMENT_MAX_MS UINT64_C(253402300799999)
 
 /* Writes QUO_MOMENT_SIZE bytes and a NUL. `ms` counts from 1970, capped at QUO_MOMENT_MAX_MS. */
-void quo_moment_format(uint64_t ms, char out[QUO_MOMENT_SIZE + 1]);
+void quo_moment_format_rfc3339(uint64_t ms, char out[QUO_MOMENT_SIZE + 1]);
 
 /* Parses a timestamp with any fraction of a second or none, and in any zone, as most languages
  * write it: 2026-12-18T20:00:09.828123+01:00. A space counts as a plus, because a query string
  * turns one into the other. Returns false, with *ret_ms untouched, for invalid times such as the
  * 30th of February, and for times before 1970. */
-bool quo_moment_parse(struct quo_slice text, uint64_t *ret_ms);
+bool quo_moment_parse_rfc3339(struct quo_slice text, uint64_t *ret_ms);
 
 #endif

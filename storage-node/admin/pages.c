@@ -10,7 +10,7 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
 {
     const char *failure = options->engine_failure(options->context);
     const int own = quo_map_node(options->map, options->replica);
-    const uint64_t slow_ms = quo_server_slow_commit_ms(options->server);
+    const uint64_t slow_ms = quo_server_commit_ms_if_slow(options->server);
     struct quo_server_voting voting;
     struct quo_text clause = {0};
 
@@ -122,12 +122,31 @@ static void add_all_hints(struct quo_text *text, const struct quo_server *server
 #undef QUO_HINTS
 }
 
+static void add_repair_gauges(struct quo_text *text, const struct quo_server *server)
+{
+    add_gauge(text, "quorate_node_unequal_seconds",
+              "Longest time since a partition was last found equal with another replica, or "
+              "since the node started.",
+              quo_server_unequal_us(server) / 1000000);
+    add_gauge(text, "quorate_node_pairs_differing",
+              "Pairs of partition and replica that differed when last compared, or have not "
+              "been compared since both nodes came up.",
+              quo_server_differing(server));
+    add_gauge(text, "quorate_node_partitions_behind",
+              "Partitions in which the node may still lack writes from its downtime. Proxies "
+              "prefer other replicas there.",
+              quo_server_count_partitions_behind(server));
+    add_gauge(text, "quorate_node_partitions_deferring",
+              "Partitions in which additions to counters wait for their replica.",
+              quo_server_count_deferring_partitions(server));
+    add_gauge(text, "quorate_node_tombstones",
+              "Tombstones, and values with an expiry time, on this node.",
+              quo_server_count_tombstones(server));
+}
+
 void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text *text)
 {
     static const char refused[] = "quorate_node_answers_total";
-    static const char unequal[] = "quorate_node_unequal_seconds";
-    static const char differing[] = "quorate_node_pairs_differing";
-    static const char tombstones[] = "quorate_node_tombstones";
     static const char commit[] = "quorate_node_commit_seconds";
     const struct quo_server_stats *server = quo_server_stats(options->server);
     const struct quo_net_stats *net = options->net;
@@ -149,29 +168,12 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
     quo_metric_head(text, commit, "histogram",
                     "Time from the start of a commit to its completion.");
     quo_metric_histogram(text, commit, "", &commits, 1);
-    quo_metric_head(text, unequal, "gauge",
-                    "Longest time since a partition was last found equal with another replica, or "
-                    "since the node started.");
-    quo_metric_value(text, unequal, "", quo_server_unequal_us(options->server) / 1000000);
-    quo_metric_head(text, differing, "gauge",
-                    "Pairs of partition and replica that differed when last compared, or have not "
-                    "been compared since both nodes came up.");
-    quo_metric_value(text, differing, "", quo_server_differing(options->server));
-    add_gauge(text, "quorate_node_partitions_behind",
-              "Partitions in which the node may still lack writes from its downtime. Proxies "
-              "prefer other replicas there.",
-              quo_server_count_partitions_behind(options->server));
-    add_gauge(text, "quorate_node_partitions_deferring",
-              "Partitions in which additions to counters wait for their replica.",
-              quo_server_count_deferring(options->server));
-    quo_metric_head(text, tombstones, "gauge",
-                    "Tombstones, and values with an expiry time, on this node.");
-    quo_metric_value(text, tombstones, "", quo_server_count_tombstones(options->server));
+    add_repair_gauges(text, options->server);
     add_gauge(text, "quorate_node_snapshots", "Snapshots that this node keeps.",
               quo_counted(&server->snapshots));
     add_gauge(text, "quorate_node_disk_slow",
               "Whether commits have taken over 250 ms each for five seconds.",
-              quo_server_slow_commit_ms(options->server) > 0);
+              quo_server_commit_ms_if_slow(options->server) > 0);
     add_gauge(text, "quorate_node_changes_reach_seconds",
               "How far the list of changes reaches back: the age of its oldest line.",
               quo_server_oldest_change_age_ms(options->server) / 1000);

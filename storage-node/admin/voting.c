@@ -17,7 +17,7 @@ static void describe_catch_up(struct quo_text *text, const struct quo_server_vot
                               const struct quo_map *map)
 {
     quo_text_add(text, "does not vote in %" PRIu32 " partitions: %s; ", voting->partitions,
-                 quo_loss_text(voting->loss));
+                 quo_data_loss_reason_text(voting->loss));
     if (voting->missing != 0)
         quo_text_add(text, "it waits for %s, with which it has to compare its data",
                      node_name(map, voting->missing));
@@ -85,7 +85,7 @@ void quo_voting_log_changes(struct quo_voting_log *log, const struct quo_server 
                 "partitions=%" PRIu32 " why=\"%s: this node may lack acknowledged writes; it votes "
                 "again when it has caught up with all other replicas\""
                 " do=\"start all other nodes, and keep them running until then\"",
-                voting.partitions, quo_loss_text(voting.loss));
+                voting.partitions, quo_data_loss_reason_text(voting.loss));
     if (voting.missing != log->missing && voting.missing != 0)
         quo_log(QUO_LOG_WARN, "voting.waits",
                 "for=%s partitions=%" PRIu32 " do=\"start that node\"",
@@ -106,7 +106,7 @@ void quo_voting_write_metrics(const struct quo_server *server, struct quo_text *
                     "Partitions in which the node does not count toward quorums, because it may "
                     "have lost acknowledged writes.");
     for (int loss = QUO_LOSS_NONE + 1; loss < QUO_LOSS_COUNT; loss++) {
-        snprintf(label, sizeof label, "why=\"%s\"", quo_loss_text((enum quo_loss)loss));
+        snprintf(label, sizeof label, "why=\"%s\"", quo_data_loss_reason_text((enum quo_loss)loss));
         quo_metric_value(text, metric, label,
                          voting.loss == (enum quo_loss)loss ? voting.partitions : 0);
     }

@@ -47,7 +47,7 @@ static void adjust_rate_if_due(struct quo_pace *pace, uint64_t now_us)
     pace->spent = pace->worst_us = 0;
 }
 
-uint64_t quo_pace_wait_us(struct quo_pace *pace, uint64_t now_us)
+uint64_t quo_pace_compute_delay_us(struct quo_pace *pace, uint64_t now_us)
 {
     const uint64_t passed_us = QUO_MIN(now_us - pace->budget_us, 60 * SECOND_US);
     adjust_rate_if_due(pace, now_us);

@@ -31,7 +31,7 @@ struct quo_pace {
 /* Requires a rate above 0. */
 void quo_pace_init(struct quo_pace *pace, uint64_t rate_max, uint64_t now_us);
 /* Returns how long to wait before repairing more, or 0 to continue now. */
-uint64_t quo_pace_wait_us(struct quo_pace *pace, uint64_t now_us);
+uint64_t quo_pace_compute_delay_us(struct quo_pace *pace, uint64_t now_us);
 void quo_pace_spend_bytes(struct quo_pace *pace, size_t bytes);
 /* Records how long a client's request waited for the disk. */
 void quo_pace_record_latency(struct quo_pace *pace, uint64_t latency_us, uint64_t now_us);

@@ -50,8 +50,8 @@ void quo_ask_expect_one_answer_fewer(struct quo_server *server, struct quo_quest
         quo_ask_end_question(server, question);
 }
 
-void quo_ask_adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
-                                  struct quo_slice bytes)
+void quo_ask_adopt_map_entry_if_newer(struct quo_server *server, uint32_t partition,
+                                      struct quo_slice bytes)
 {
     struct quo_entry entry;
     if (quo_entry_decode(bytes, &entry) == QUO_OK &&

@@ -62,8 +62,8 @@ struct quo_question *quo_ask_find_question(const struct quo_server *server, uint
 uint64_t quo_ask_new_frame_id(struct quo_server *server, enum quo_mesh_part part);
 
 /* Adopts the entry that another node has named, if it is newer. */
-void quo_ask_adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
-                                  struct quo_slice entry);
+void quo_ask_adopt_map_entry_if_newer(struct quo_server *server, uint32_t partition,
+                                      struct quo_slice entry);
 
 extern const struct quo_transport_events quo_mesh_events;
 /* Passes an answer to the question with this id, if that is still under way. */

@@ -24,7 +24,7 @@ uint32_t quo_server_differing(const struct quo_server *server);
 uint32_t quo_server_count_partitions_behind(const struct quo_server *server);
 
 /* Returns how many milliseconds commits take if the disk has been slow lately, and otherwise 0. */
-uint64_t quo_server_slow_commit_ms(const struct quo_server *server);
+uint64_t quo_server_commit_ms_if_slow(const struct quo_server *server);
 
 /* The hints stored for one other node, and totals since this node started. */
 struct quo_server_hints {
@@ -73,6 +73,6 @@ uint64_t quo_server_oldest_change_age_ms(const struct quo_server *server);
 uint64_t quo_server_count_tombstones(const struct quo_server *server);
 
 /* Returns in how many partitions this node may hold additions that wait for their replica. */
-uint32_t quo_server_count_deferring(const struct quo_server *server);
+uint32_t quo_server_count_deferring_partitions(const struct quo_server *server);
 
 #endif

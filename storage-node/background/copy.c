@@ -194,7 +194,7 @@ static void store_peer_key_list(struct quo_copy_side *side, const struct quo_msg
 {
     struct quo_copy *copy = side->copy;
     if (page->status == QUO_WRONG_EPOCH)
-        quo_ask_adopt_entry_if_newer(copy->server, copy->partition, page->entry);
+        quo_ask_adopt_map_entry_if_newer(copy->server, copy->partition, page->entry);
     if (page->status != QUO_OK || !is_valid_key_page(copy, page) ||
         (side->keys = malloc(page->keys.len + 1)) == NULL)
         return;

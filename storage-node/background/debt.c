@@ -27,7 +27,7 @@ static uint64_t count_stored_hints(const struct quo_server *server)
 
 /* Samples the remaining work about once a second, or less often with many partitions. It never
  * wakes the loop for this. */
-static void sample_remaining_work(struct quo_server *server)
+static void sample_repair_debt(struct quo_server *server)
 {
     struct quo_background *background = server->background;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -72,8 +72,8 @@ static struct quo_slice encode_hint_totals(const struct quo_server *server, uint
 }
 
 /* `hints` must have room for QUO_NODES_MAX * TARGET_SIZE bytes. */
-static void fill_debt_reply(const struct quo_server *server, uint8_t hints[],
-                            struct quo_msg_debts *ret)
+static void fill_repair_debt_reply(const struct quo_server *server, uint8_t hints[],
+                                   struct quo_msg_debts *ret)
 {
     struct quo_pairs_sum sum = quo_pairs_sum(server);
     ret->hints = encode_hint_totals(server, hints);
@@ -88,8 +88,8 @@ static void fill_debt_reply(const struct quo_server *server, uint8_t hints[],
     ret->tombstones = quo_server_count_tombstones(server);
 }
 
-static void handle_debt_request(struct quo_server *server, uint64_t peer, uint64_t id,
-                                struct quo_slice body)
+static void handle_repair_debt_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                       struct quo_slice body)
 {
     struct quo_msg_debts answer = {.now_ms = quo_wall_ms(server->env)};
     struct quo_msg_debt asked;
@@ -101,7 +101,7 @@ static void handle_debt_request(struct quo_server *server, uint64_t peer, uint64
     } else {
         answer.status = QUO_OK;
         answer.ahead_ms = answer.now_ms - asked.now_ms;
-        fill_debt_reply(server, hints, &answer);
+        fill_repair_debt_reply(server, hints, &answer);
     }
     quo_send_debts(server->transport, peer, id, &answer);
 }
@@ -153,7 +153,7 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     ret[QUO_GAUGE_NOT_VOTING] = voting.partitions;
     ret[QUO_GAUGE_OLDEST_PEER] = quo_server_oldest_peer(server);
     ret[QUO_GAUGE_BEHIND] = quo_server_count_partitions_behind(server);
-    ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_slow_commit_ms(server);
+    ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_commit_ms_if_slow(server);
     ret[QUO_GAUGE_COPIED] =
         server->stats.mends_pushed + server->stats.mends_pulled + server->stats.trees_rebuilt;
     ret[QUO_GAUGE_DAMAGED] = 0;
@@ -187,7 +187,7 @@ static void handle_gauge_request(struct quo_server *server, uint64_t peer, uint6
 }
 
 static const struct quo_message_handler messages[] = {
-    {QUO_MESSAGE_DEBT, handle_debt_request},
+    {QUO_MESSAGE_DEBT, handle_repair_debt_request},
     {QUO_MESSAGE_GAUGE, handle_gauge_request},
     {QUO_MESSAGE_TRAFFIC, quo_traffic_reports_handle_request},
     {0, NULL},
@@ -197,5 +197,5 @@ const struct quo_node_task quo_debt_task = {
     .messages = messages,
     .free = quo_traffic_reports_free,
     .on_disk = quo_slow_disk_record_commit,
-    .turn = sample_remaining_work,
+    .turn = sample_repair_debt,
 };

@@ -36,7 +36,7 @@ struct quo_deferrals {
 
 /* Flags */
 
-static struct quo_slice make_flag_key(uint32_t partition, uint8_t out[KEY_LEN])
+static struct quo_slice make_pending_flag_key(uint32_t partition, uint8_t out[KEY_LEN])
 {
     memcpy(out, PREFIX, PREFIX_LEN);
     quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
@@ -61,7 +61,7 @@ static void set_and_store_pending_flag(struct quo_group *group,
     uint8_t key[KEY_LEN], value[8];
     flag->sequence = group->sequence;
     quo_put_u64(value, flag->oldest_ms);
-    quo_group_put(group, QUO_FAMILY_META, make_flag_key(request->partition, key),
+    quo_group_put(group, QUO_FAMILY_META, make_pending_flag_key(request->partition, key),
                   quo_slice(value, sizeof value));
 }
 
@@ -73,7 +73,7 @@ static void clear_pending_flag(struct quo_server *server, struct quo_deferrals *
         group = quo_group_gather(server, KEY_LEN);
     if (group == NULL)
         return;
-    quo_group_delete(group, QUO_FAMILY_META, make_flag_key(d->partition, key));
+    quo_group_delete(group, QUO_FAMILY_META, make_pending_flag_key(d->partition, key));
     d->flags[d->partition] = (struct deferred_flag){.lowered_us = quo_mono_us(server->env)};
     d->raised--;
 }
@@ -88,21 +88,21 @@ static bool load_stored_flag(void *context, struct quo_slice key, struct quo_sli
     return true;
 }
 
-uint32_t quo_server_count_deferring(const struct quo_server *server)
+uint32_t quo_server_count_deferring_partitions(const struct quo_server *server)
 {
     return server->background->deferrals->raised;
 }
 
 /* Keys and notes that are kept while a flag is up */
 
-uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition)
+uint64_t quo_deferred_add_oldest_ms(const struct quo_server *server, uint32_t partition)
 {
     const uint64_t ms = server->background->deferrals->flags[partition].oldest_ms;
     return ms != 0 ? ms : UINT64_MAX;
 }
 
 /* A read that has met the last record may go on until its deadline. */
-uint64_t quo_deferred_all_done_at_us(const struct quo_server *server, uint32_t partition)
+uint64_t quo_deferred_add_all_done_at_us(const struct quo_server *server, uint32_t partition)
 {
     const struct deferred_flag *flag = &server->background->deferrals->flags[partition];
     const uint64_t grace_ms = server->background->collector->grace_ms;
@@ -113,8 +113,8 @@ uint64_t quo_deferred_all_done_at_us(const struct quo_server *server, uint32_t p
 }
 
 /* [Q8] The retention runs only up to the moment at which no replica had a deferred record. */
-static void extend_key_retention(const struct quo_server *server,
-                                 const struct quo_data_request *request, uint32_t *ret_s)
+static void extend_idempotency_retention(const struct quo_server *server,
+                                         const struct quo_data_request *request, uint32_t *ret_s)
 {
     const struct quo_entry *entry = &request->entry;
     if (server->mesh == NULL || QUO_MUTANT(DEFERRED_KEY_AGES))
@@ -125,7 +125,7 @@ static void extend_key_retention(const struct quo_server *server,
         if (entry->replicas[i] != server->replica)
             equal_us = QUO_MIN(
                 equal_us, quo_exchanges_equal_us(server, request->partition, entry->replicas[i]));
-    const bool is_known = equal_us > quo_deferred_all_done_at_us(server, request->partition);
+    const bool is_known = equal_us > quo_deferred_add_all_done_at_us(server, request->partition);
     *ret_s = is_known ? (uint32_t)((now_us - equal_us) / 1000000) : UINT32_MAX / 2;
 }
 
@@ -134,7 +134,7 @@ static void check_deferring_allowed(const struct quo_server *server,
                                     const struct quo_data_request *request, bool *ret)
 {
     *ret = server->mesh != NULL &&
-           !quo_keyed_may_have_former_owner(server, request->partition, request->ns);
+           !quo_keyed_may_have_former_slot_owner(server, request->partition, request->ns);
 }
 
 /* Passes */
@@ -147,20 +147,22 @@ static void ignore_fold_answer(struct quo_server *server, struct quo_question *q
 }
 
 /* Returns whether it has asked a proxy, with this question. */
-static bool ask_proxy_to_fold(struct quo_server *server, const struct quo_range_entry *record,
-                              struct quo_question *question)
+static bool ask_proxy_to_fold_addition(struct quo_server *server,
+                                       const struct quo_range_entry *record,
+                                       struct quo_question *question)
 {
     struct quo_deferrals *d = server->background->deferrals;
     const struct quo_entry *entry = &server->partitions[d->partition].entry;
     const uint32_t id = quo_get_u32(record->key.data + 2);
     const struct quo_namespace *ns = quo_request_namespace(server, id);
     const struct quo_slice key = quo_user_key(record->key);
-    if (!quo_deferred_is_pending(id, key, record->value) || ns == NULL ||
+    if (!quo_deferred_add_is_pending(id, key, record->value) || ns == NULL ||
         quo_namespace_is_removed(ns) ||
-        !quo_entry_has_in_first_n(entry, server->replica, quo_entry_count_holders(entry, ns)))
+        !quo_entry_has_replica_in_first_n(entry, server->replica,
+                                          quo_entry_count_holders(entry, ns)))
         return false;
     d->has_found = true;
-    const struct quo_opid opid = quo_deferred_opid_of_key(key);
+    const struct quo_opid opid = quo_deferred_add_opid_of_key(key);
     const uint8_t adders = QUO_MIN(entry->n, quo_entry_count_adders(entry, ns));
     return quo_slot_choose(quo_get_u64(opid.bytes), entry->replicas, adders) == server->replica &&
            !QUO_MUTANT(DEFERRED_NOT_FOLDED) &&
@@ -176,7 +178,7 @@ static void on_counters_page_read(struct quo_load *load)
     size_t at = 0, asked = 0;
     while (is_read && asked < QUO_MENDS_MAX && quo_range_next(&d->range, &at, &record))
         if (record.key.len > QUO_STORAGE_KEY_PREFIX && record.key.len <= QUO_STORAGE_KEY_MAX)
-            asked += ask_proxy_to_fold(server, &record, &d->questions[asked]);
+            asked += ask_proxy_to_fold_addition(server, &record, &d->questions[asked]);
     d->has_found |= !is_read;
     d->range.lo.len = 0;
     if (is_read && (d->range.more || at < d->range.len) && record.key.len < sizeof d->lo) {
@@ -264,9 +266,9 @@ static void advance_fold_pass(struct quo_server *server)
     }
 }
 
-static enum quo_status open_deferrals(struct quo_server *server,
-                                      const struct quo_server_options *options, char *why,
-                                      size_t why_size)
+static enum quo_status load_deferral_state(struct quo_server *server,
+                                           const struct quo_server_options *options, char *why,
+                                           size_t why_size)
 {
     (void)options;
     server->background->deferrals = calloc(
@@ -298,12 +300,12 @@ static bool is_task_idle(const struct quo_server *server)
 }
 
 const struct quo_node_task quo_deferred_task = {
-    .open = open_deferrals,
+    .open = load_deferral_state,
     .free = free_deferrals,
     .turn = advance_fold_pass,
     .deadline = next_deadline,
     .idle = is_task_idle,
     .allow_deferring = check_deferring_allowed,
     .on_deferred = set_and_store_pending_flag,
-    .keep_keys = extend_key_retention,
+    .keep_keys = extend_idempotency_retention,
 };

@@ -79,10 +79,10 @@ void quo_usage_adjust_for_record(struct quo_server *server, const struct quo_ran
 /* deferred.c */
 extern const struct quo_node_task quo_deferred_task;
 /* Returns the time of the partition's oldest pending deferred record; UINT64_MAX if it has none. */
-uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition);
+uint64_t quo_deferred_add_oldest_ms(const struct quo_server *server, uint32_t partition);
 /* [Q8] Returns the moment after which a comparison that finds the partition equal allows keys to be
  * forgotten; UINT64_MAX while it has pending deferred records. Requires a mesh. */
-uint64_t quo_deferred_all_done_at_us(const struct quo_server *server, uint32_t partition);
+uint64_t quo_deferred_add_all_done_at_us(const struct quo_server *server, uint32_t partition);
 
 /* debt.c, slot_notes.c, gc/removed.c */
 extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;

@@ -36,8 +36,8 @@ struct quo_slot_noting {
     uint8_t record_bytes[QUO_SLOT_RECORD_MAX];
 };
 
-static void record_step_reply(struct quo_server *server, struct quo_question *question,
-                              const struct quo_peer_answer *answer)
+static void record_replica_reply(struct quo_server *server, struct quo_question *question,
+                                 const struct quo_peer_answer *answer)
 {
     struct side *side = QUO_CONTAINER_OF(question, struct side, question);
     struct quo_slot_noting *noting = side->noting;
@@ -64,11 +64,11 @@ static void reset_replies_for_step(struct quo_server *server, struct quo_slot_no
     }
 }
 
-static void request_local_slot(struct quo_server *server, struct quo_slot_noting *noting)
+static void request_local_counter_slot(struct quo_server *server, struct quo_slot_noting *noting)
 {
     reset_replies_for_step(server, noting, ASK);
     const uint64_t id = quo_ask_begin_question(server, &noting->sides[0].question, QUO_MESH_NOTES,
-                                               record_step_reply, ANSWER_US);
+                                               record_replica_reply, ANSWER_US);
     struct quo_data_request request =
         quo_write_own(server, id, QUO_OP_SLOT, &noting->entry, noting->key);
     request.addition = (struct quo_replica_addition){.is_upkeep = true, .noted = noting->noted};
@@ -76,8 +76,8 @@ static void request_local_slot(struct quo_server *server, struct quo_slot_noting
 }
 
 /* Stores the record on the side's replica, and makes its question wait for one more reply. */
-static void store_on_replica(struct quo_server *server, struct side *side, struct quo_slice key,
-                             struct quo_slice record)
+static void store_record_on_replica(struct quo_server *server, struct side *side,
+                                    struct quo_slice key, struct quo_slice record)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX], flags;
     struct quo_data_request request =
@@ -103,19 +103,20 @@ static void store_on_replica(struct quo_server *server, struct side *side, struc
         side->has_failed = true;
 }
 
-static void copy_slot_to_peers(struct quo_server *server, struct quo_slot_noting *noting)
+static void copy_counter_slot_to_peers(struct quo_server *server, struct quo_slot_noting *noting)
 {
     reset_replies_for_step(server, noting, COPY);
     for (struct side *side = noting->sides + 1; side < noting->sides + noting->side_count; side++) {
-        quo_ask_begin_question(server, &side->question, QUO_MESH_NOTES, record_step_reply,
+        quo_ask_begin_question(server, &side->question, QUO_MESH_NOTES, record_replica_reply,
                                ANSWER_US);
-        store_on_replica(server, side, noting->key, noting->record);
+        store_record_on_replica(server, side, noting->key, noting->record);
         quo_ask_expect_one_answer_fewer(server, &side->question);
     }
 }
 
 /* Stores the slot's older keys as notes [Q2]. Returns false if the slot is already short enough. */
-static bool store_older_keys_as_notes(struct quo_server *server, struct quo_slot_noting *noting)
+static bool store_old_opids_as_dedup_notes(struct quo_server *server,
+                                           struct quo_slot_noting *noting)
 {
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
     struct quo_ring_entry entry;
@@ -132,14 +133,14 @@ static bool store_older_keys_as_notes(struct quo_server *server, struct quo_slot
         return true;
     const uint8_t count = QUO_MUTANT(SLOT_NOTED_ALONE) ? 1 : noting->side_count;
     for (struct side *side = noting->sides; side < noting->sides + count; side++) {
-        quo_ask_begin_question(server, &side->question, QUO_MESH_NOTES, record_step_reply,
+        quo_ask_begin_question(server, &side->question, QUO_MESH_NOTES, record_replica_reply,
                                ANSWER_US);
         for (size_t at = 0;
              !side->has_failed &&
              quo_ring_next_note(slot.ring, noting->noted, QUO_VERSION_NONE, 0, &at, &entry);) {
-            quo_note_encode(&entry, note);
-            store_on_replica(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
-                             quo_slice(note, sizeof note));
+            quo_dedup_note_encode_record(&entry, note);
+            store_record_on_replica(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
+                                    quo_slice(note, sizeof note));
         }
         quo_ask_expect_one_answer_fewer(server, &side->question);
     }
@@ -147,7 +148,7 @@ static bool store_older_keys_as_notes(struct quo_server *server, struct quo_slot
 }
 
 /* Advances through the steps whose replies have arrived. Returns false when the work is over. */
-static bool advance_shortening(struct quo_server *server, struct quo_slot_noting *noting)
+static bool advance_dedup_ring_trim(struct quo_server *server, struct quo_slot_noting *noting)
 {
     while (noting->step != PAUSE) {
         uint8_t done = 0, failed = 0;
@@ -161,10 +162,10 @@ static bool advance_shortening(struct quo_server *server, struct quo_slot_noting
         } else if (noting->sides[0].question.waits > 0 || done < noting->need) {
             return true;
         } else if (noting->step == ASK) {
-            copy_slot_to_peers(server, noting);
+            copy_counter_slot_to_peers(server, noting);
         } else if (noting->step != COPY) {
-            request_local_slot(server, noting);
-        } else if (!store_older_keys_as_notes(server, noting)) {
+            request_local_counter_slot(server, noting);
+        } else if (!store_old_opids_as_dedup_notes(server, noting)) {
             return false;
         }
     }
@@ -183,22 +184,23 @@ static bool find_reachable_replicas(struct quo_server *server,
     const uint8_t holders = quo_entry_count_holders(entry, request->ns);
     uint8_t count = 1, all = 1;
     replicas[0] = server->replica;
-    for (uint8_t i = quo_entry_list_members(entry, members); i-- > 0;) {
+    for (uint8_t i = quo_entry_list_all_replicas(entry, members); i-- > 0;) {
         if (members[i] == server->replica || !quo_entry_is_voter(entry, members[i]) ||
-            !quo_entry_has_in_first_n(entry, members[i], holders))
+            !quo_entry_has_replica_in_first_n(entry, members[i], holders))
             continue;
         all++;
         if (server->mesh != NULL && quo_exchanges_is_up(server, members[i], &since_us))
             replicas[count++] = members[i];
     }
-    const bool needs_all = entry->state != QUO_ENTRY_NORMAL || holders != request->ns->n ||
-                           quo_keyed_may_have_former_owner(server, request->partition, request->ns);
+    const bool needs_all =
+        entry->state != QUO_ENTRY_NORMAL || holders != request->ns->n ||
+        quo_keyed_may_have_former_slot_owner(server, request->partition, request->ns);
     *ret_count = count;
     *ret_need = needs_all ? all : request->ns->ws;
     return count >= *ret_need;
 }
 
-static bool schedule_slot_shortening(struct quo_server *server,
+static bool schedule_dedup_ring_trim(struct quo_server *server,
                                      const struct quo_data_request *request)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
@@ -227,11 +229,11 @@ static bool schedule_slot_shortening(struct quo_server *server,
     return true;
 }
 
-static void advance_or_cancel_jobs(struct quo_server *server, bool all)
+static void advance_or_cancel_ring_trims(struct quo_server *server, bool all)
 {
     for (struct quo_slot_noting **at = &server->background->notings; *at != NULL;) {
         struct quo_slot_noting *noting = *at;
-        if (!all && advance_shortening(server, noting)) {
+        if (!all && advance_dedup_ring_trim(server, noting)) {
             at = &noting->next;
             continue;
         }
@@ -241,18 +243,18 @@ static void advance_or_cancel_jobs(struct quo_server *server, bool all)
     }
 }
 
-static void advance_shortening_jobs(struct quo_server *server)
+static void advance_dedup_ring_trims(struct quo_server *server)
 {
-    advance_or_cancel_jobs(server, quo_tasks_must_stop(server));
+    advance_or_cancel_ring_trims(server, quo_tasks_must_stop(server));
 }
 
-static void free_shortening_jobs(struct quo_server *server)
+static void free_dedup_ring_trims(struct quo_server *server)
 {
-    advance_or_cancel_jobs(server, true);
+    advance_or_cancel_ring_trims(server, true);
 }
 
 /* The task needs no deadline: each reply causes a turn, and so does the next addition after a
  * pause. */
-const struct quo_node_task quo_slot_notes_task = {.free = free_shortening_jobs,
-                                                  .turn = advance_shortening_jobs,
-                                                  .shorten_slot = schedule_slot_shortening};
+const struct quo_node_task quo_slot_notes_task = {.free = free_dedup_ring_trims,
+                                                  .turn = advance_dedup_ring_trims,
+                                                  .shorten_slot = schedule_dedup_ring_trim};

@@ -32,7 +32,7 @@ void quo_slow_disk_record_commit(struct quo_group *group)
     count_slow_commit(&server->background->slow_disk, group->started_us, quo_mono_us(server->env));
 }
 
-uint64_t quo_server_slow_commit_ms(const struct quo_server *server)
+uint64_t quo_server_commit_ms_if_slow(const struct quo_server *server)
 {
     struct quo_slow_disk disk = server->background->slow_disk;
     const uint64_t now_us = quo_mono_us(server->env), last_us = disk.took_us;

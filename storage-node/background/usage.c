@@ -47,7 +47,7 @@ struct quo_usage {
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1];
 };
 
-static uint32_t find_count_position(const struct quo_usage *usage, uint32_t ns, uint64_t free_ms)
+static uint32_t find_usage_count_index(const struct quo_usage *usage, uint32_t ns, uint64_t free_ms)
 {
     uint32_t low = 0, high = usage->count;
 
@@ -65,7 +65,7 @@ static uint32_t find_count_position(const struct quo_usage *usage, uint32_t ns, 
 /* Notes do not count, because clients cannot delete them. */
 static void add_usage_bytes(struct quo_usage *usage, uint32_t id, uint64_t free_ms, int64_t bytes)
 {
-    const uint32_t ns = quo_collection_base(id), at = find_count_position(usage, ns, free_ms);
+    const uint32_t ns = quo_collection_base(id), at = find_usage_count_index(usage, ns, free_ms);
     struct count *one = &usage->of[at];
 
     if (bytes == 0 || free_ms <= usage->passed_ms || quo_collection_of(id) == QUO_COLLECTION_NOTES)
@@ -83,7 +83,7 @@ static void add_usage_bytes(struct quo_usage *usage, uint32_t id, uint64_t free_
 static void drop_expired_counts(struct quo_usage *usage, uint64_t now_ms)
 {
     usage->passed_ms = QUO_MAX(usage->passed_ms, now_ms);
-    const uint32_t gone = find_count_position(usage, 0, usage->passed_ms + 1);
+    const uint32_t gone = find_usage_count_index(usage, 0, usage->passed_ms + 1);
     usage->count -= gone;
     memmove(usage->of, usage->of + gone, usage->count * sizeof *usage->of);
 }
@@ -93,13 +93,13 @@ void quo_usage_adjust_for_record(struct quo_server *server, const struct quo_ran
 {
     if (server->background->usage == NULL || entry->key.len < QUO_STORAGE_KEY_PREFIX)
         return;
-    const struct quo_share share = quo_share_of_record(entry->key, entry->value);
+    const struct quo_share share = quo_record_tree_and_usage_share(entry->key, entry->value);
     if (share.bytes > 0)
         add_usage_bytes(server->background->usage, quo_get_u32(entry->key.data + 2), share.free_ms,
                         sign * (int64_t)(entry->key.len + entry->value_len));
 }
 
-static void count_group_bytes(const struct quo_group *group, int64_t sign)
+static void apply_group_to_usage(const struct quo_group *group, int64_t sign)
 {
     struct quo_usage *usage = group->server->background->usage;
 
@@ -137,13 +137,13 @@ static void save_counts(struct quo_group *group)
     usage->unsaved = 0;
 }
 
-static void count_group_and_maybe_save(struct quo_group *group)
+static void add_group_usage_and_maybe_save(struct quo_group *group)
 {
     struct quo_usage *usage = group->server->background->usage;
 
     if (usage == NULL)
         return;
-    count_group_bytes(group, 1);
+    apply_group_to_usage(group, 1);
     usage->sequence = group->sequence;
     const uint64_t due = QUO_MAX(UNSAVED_BYTES_MAX, 16 * SAVED_ITEM_SIZE * usage->count);
     if (usage->is_known && usage->unsaved >= (group->server->draining ? 1 : due))
@@ -157,13 +157,13 @@ static bool is_emptying_partition(const struct quo_server *server)
 
 /* The records of a partition that is given away were subtracted before their group was lost, and
  * nobody remembers them, so the store has to be counted again. */
-static void uncount_failed_group(struct quo_group *group)
+static void undo_failed_group_usage(struct quo_group *group)
 {
     struct quo_usage *usage = group->server->background->usage;
 
     if (usage == NULL || usage->sequence != group->sequence)
         return;
-    count_group_bytes(group, -1);
+    apply_group_to_usage(group, -1);
     usage->unsaved = UNSAVED_MUCH;
     usage->is_known &= !is_emptying_partition(group->server);
 }
@@ -186,7 +186,7 @@ static bool load_counts(void *context, struct quo_slice key, struct quo_slice va
 
 /* Counting a store */
 
-static void count_scanned_page(struct quo_load *load)
+static void add_scanned_page_to_usage(struct quo_load *load)
 {
     struct quo_server *server = load->context;
     struct quo_usage *usage = server->background->usage;
@@ -225,7 +225,7 @@ static void start_recount_page_read(struct quo_server *server, struct quo_usage 
     if (usage->snapshot == NULL)
         return;
     usage->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = count_scanned_page, .context = server},
+        .load = {.family = QUO_FAMILY_DATA, .done = add_scanned_page_to_usage, .context = server},
         .snapshot = usage->snapshot,
         .lo = quo_slice(usage->lo, usage->lo_len),
         .hi = quo_slice(end, sizeof end),
@@ -322,8 +322,8 @@ static uint32_t count_gained_partitions(const struct quo_server *server,
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         count += entry->growth.ns == ns->id &&
-                 !quo_entry_has_in_first_n(entry, server->replica, ns->n) &&
-                 quo_entry_has_in_first_n(entry, server->replica, entry->growth.to);
+                 !quo_entry_has_replica_in_first_n(entry, server->replica, ns->n) &&
+                 quo_entry_has_replica_in_first_n(entry, server->replica, entry->growth.to);
     }
     return count;
 }
@@ -368,8 +368,8 @@ const struct quo_node_task quo_usage_task = {
     .messages = messages,
     .open = load_usage_state,
     .free = free_usage,
-    .commit = count_group_and_maybe_save,
-    .lost = uncount_failed_group,
+    .commit = add_group_usage_and_maybe_save,
+    .lost = undo_failed_group_usage,
     .turn = recount_or_save_if_due,
     .deadline = next_recount_us,
     .idle = has_no_read_running,

@@ -11,7 +11,7 @@ static bool seen_boot_includes(struct quo_boot seen, struct quo_boot boot)
     return boot.number <= seen.number && (all || boot.random == seen.random);
 }
 
-bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot)
+bool quo_boots_has_seen(const struct quo_boots *boots, struct quo_boot boot)
 {
     for (uint32_t i = boots->count; i-- > 0;)
         if (seen_boot_includes(boots->at[i], boot))
@@ -75,7 +75,7 @@ enum quo_status quo_boots_decode(struct quo_slice bytes, struct quo_boots *ret)
     return QUO_OK;
 }
 
-const char *quo_loss_text(enum quo_loss loss)
+const char *quo_data_loss_reason_text(enum quo_loss loss)
 {
     switch (loss) {
     case QUO_LOSS_NONE:
@@ -100,10 +100,10 @@ const char *quo_loss_text(enum quo_loss loss)
 
 /* The mark is created before a store's first boot, and names each boot soon after its start. So
  * after a crash it may be behind the store, but it is never ahead. */
-enum quo_loss quo_boots_detect_loss(const struct quo_mark *mark, const struct quo_boots *stored,
-                                    bool has_epochs)
+enum quo_loss quo_boots_detect_data_loss(const struct quo_mark *mark,
+                                         const struct quo_boots *stored, bool has_epochs)
 {
-    if (mark->is_there && !quo_boots_has(stored, mark->boot))
+    if (mark->is_there && !quo_boots_has_seen(stored, mark->boot))
         return has_epochs ? QUO_LOSS_REPLACED : QUO_LOSS_EMPTIED;
     bool has_served = has_epochs || stored->count > 0;
     if (mark->is_there && mark->is_copy && has_served)

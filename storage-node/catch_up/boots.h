@@ -48,7 +48,7 @@ struct quo_boots {
 /* Returns the last boot, or none. */
 struct quo_boot quo_boots_last(const struct quo_boots *boots);
 /* Returns whether the store has seen this boot up to this number. Returns true for none. */
-bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot);
+bool quo_boots_has_seen(const struct quo_boots *boots, struct quo_boot boot);
 /* Raises the running boot's number and returns the boot. A peer that learns the new number can then
  * recognise an older copy of the store. */
 struct quo_boot quo_boots_increment_number(struct quo_boots *boots, struct quo_boot boot);
@@ -83,12 +83,12 @@ enum quo_loss {
     QUO_LOSS_COUNT
 };
 /* Returns a clause that explains the loss to an operator. */
-const char *quo_loss_text(enum quo_loss loss);
+const char *quo_data_loss_reason_text(enum quo_loss loss);
 
 /* Detects a loss at start-up, from the data directory alone. `has_epochs` means that the store has
  * served before; it is the only sign of that from releases that did not number boots. */
-enum quo_loss quo_boots_detect_loss(const struct quo_mark *mark, const struct quo_boots *stored,
-                                    bool has_epochs);
+enum quo_loss quo_boots_detect_data_loss(const struct quo_mark *mark,
+                                         const struct quo_boots *stored, bool has_epochs);
 
 /* How far a partition that does not vote has come: the replicas that it has caught up with, under
  * one epoch. All zero at first. */

@@ -13,7 +13,7 @@
 
 /* A start must not fail because `--check` happens to read the store. A shared lock is granted
  * exactly if no other node holds the store. Returns false with errno. */
-static bool lock_waiting_for_readers(int directory)
+static bool lock_exclusive_after_readers(int directory)
 {
     for (int waited_ms = 0; flock(directory, LOCK_EX | LOCK_NB) != 0; waited_ms += LOCK_AGAIN_MS) {
         if (errno != EWOULDBLOCK || waited_ms >= READERS_WAIT_MS ||
@@ -48,7 +48,7 @@ enum quo_status quo_directory_create_and_lock(const char *path, int *ret_directo
     *ret_directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (*ret_directory < 0)
         goto failed;
-    if (!lock_waiting_for_readers(*ret_directory)) {
+    if (!lock_exclusive_after_readers(*ret_directory)) {
         if (errno != EWOULDBLOCK)
             goto failed;
         snprintf(why, why_size, "another process uses %s", path);

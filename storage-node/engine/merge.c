@@ -50,7 +50,7 @@ bool quo_merge_is_key_in_run(const struct quo_merge *merge, struct quo_slice hea
            (hi.len == 0 || quo_key_compare(strip_prefix(merge, key), hi) < 0);
 }
 
-size_t quo_merge_key_after_gap(struct quo_merge *merge, struct quo_slice key, uint8_t *out)
+size_t quo_merge_key_after_skip_range(struct quo_merge *merge, struct quo_slice key, uint8_t *out)
 {
     const struct quo_range_filter *filter = merge->range->filter;
     const uint32_t head_len = merge->range->head_len;
@@ -206,7 +206,7 @@ bool quo_merge_offer_entry(struct quo_merge *merge, struct quo_slice key, struct
     return is_wanted;
 }
 
-bool quo_merge_look_up_filter_keys(struct quo_merge *merge,
+bool quo_merge_look_up_listed_keys(struct quo_merge *merge,
                                    bool (*find)(void *context, struct quo_slice key,
                                                 struct quo_slice *ret),
                                    void *context)
@@ -231,7 +231,7 @@ struct quo_slice quo_merge_get_cutoff_key(const struct quo_merge *merge)
     return strip_prefix(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len));
 }
 
-bool quo_merge_cut_if_full(struct quo_merge *merge)
+bool quo_merge_set_cutoff_if_full(struct quo_merge *merge)
 {
     if (merge->is_cut || !is_result_full(merge))
         return false;
@@ -239,7 +239,7 @@ bool quo_merge_cut_if_full(struct quo_merge *merge)
     return true;
 }
 
-void quo_merge_end_run_with_stand_in(struct quo_merge *merge, struct quo_slice key)
+void quo_merge_end_run_with_placeholder(struct quo_merge *merge, struct quo_slice key)
 {
     if (quo_merge_refuse_key_if_full(merge, key) ||
         !copy_to_heap(merge, key, merge->range->filter->stand_in))

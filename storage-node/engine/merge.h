@@ -24,7 +24,7 @@ struct quo_merge {
 bool quo_merge_begin(struct quo_merge *merge, struct quo_range *range);
 /* Looks up the filter's keys with `find`, which returns false if one is absent. Call this before
  * reading any run. Returns whether the runs still have to be read. */
-bool quo_merge_look_up_filter_keys(struct quo_merge *merge,
+bool quo_merge_look_up_listed_keys(struct quo_merge *merge,
                                    bool (*find)(void *context, struct quo_slice key,
                                                 struct quo_slice *ret),
                                    void *context);
@@ -38,7 +38,7 @@ bool quo_merge_is_key_in_run(const struct quo_merge *merge, struct quo_slice hea
                              struct quo_slice key);
 /* If this key of the run is in the filter's gap, writes the key at which the run continues,
  * as quo_merge_begin_run does, and returns its length. Otherwise returns 0. */
-size_t quo_merge_key_after_gap(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
+size_t quo_merge_key_after_skip_range(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
 /* Returns whether the range has no room for this key or any greater one, and if so sets `more`. */
 bool quo_merge_refuse_key_if_full(struct quo_merge *merge, struct quo_slice key);
 /* Offers an entry of the run. Returns false if the rest of the run is not needed. */
@@ -47,10 +47,10 @@ bool quo_merge_offer_entry(struct quo_merge *merge, struct quo_slice key, struct
 struct quo_slice quo_merge_get_cutoff_key(const struct quo_merge *merge);
 /* If the range is full, cuts it at its greatest key, so that no run is read beyond that. Returns
  * whether this call cut it. */
-bool quo_merge_cut_if_full(struct quo_merge *merge);
+bool quo_merge_set_cutoff_if_full(struct quo_merge *merge);
 /* Ends the run with the filter's stand-in at this key. The run must have no more entries below
  * it. */
-void quo_merge_end_run_with_stand_in(struct quo_merge *merge, struct quo_slice key);
+void quo_merge_end_run_with_placeholder(struct quo_merge *merge, struct quo_slice key);
 /* Puts what was found into the range, in order. */
 void quo_merge_end(struct quo_merge *merge);
 

@@ -45,7 +45,7 @@ struct name_entry {
 };
 
 /* Returns false at the end of the run. */
-static bool parse_at_cursor(const struct name_reader *r, struct name_entry *ret)
+static bool parse_collection_key_at_cursor(const struct name_reader *r, struct name_entry *ret)
 {
     const struct quo_slice head = r->head;
 
@@ -59,7 +59,7 @@ static bool parse_at_cursor(const struct name_reader *r, struct name_entry *ret)
     return true;
 }
 
-static bool has_valid_name(const struct name_entry *place)
+static bool has_valid_collection_name(const struct name_entry *place)
 {
     return place->name.len > 0 && place->name.len <= QUO_COLLECTION_NAME_MAX &&
            quo_get_u16(place->key.data) == place->name.len;
@@ -73,7 +73,7 @@ static bool find_live_record(const struct name_reader *r, struct quo_slice name,
     const struct quo_range_names *names = r->merge->range->names;
     uint32_t looks = 0;
 
-    while (parse_at_cursor(r, place) && has_valid_name(place) &&
+    while (parse_collection_key_at_cursor(r, place) && has_valid_collection_name(place) &&
            quo_key_compare(place->name, name) == 0) {
         const uint8_t mark = place->tail.len > 0 ? place->tail.data[0] : 0;
         if (names->mark != 0 && mark > names->mark)
@@ -116,14 +116,14 @@ static void collect_name_and_advance(struct name_reader *r, struct quo_slice fou
         return;
     }
     /* Most names have few records, so try one step first, which is cheaper than a seek. */
-    if (parse_at_cursor(r, &place) && quo_key_compare(place.name, name) == 0)
+    if (parse_collection_key_at_cursor(r, &place) && quo_key_compare(place.name, name) == 0)
         r->cursor->next(r->cursor->context);
-    if (parse_at_cursor(r, &place) && quo_key_compare(place.name, name) == 0)
+    if (parse_collection_key_at_cursor(r, &place) && quo_key_compare(place.name, name) == 0)
         seek_past_name_prefix(r, name.len, name);
 }
 
-void quo_names_read_into_merge(struct quo_merge *merge, uint32_t run,
-                               const struct quo_cursor *cursor)
+void quo_names_merge_collection_names(struct quo_merge *merge, uint32_t run,
+                                      const struct quo_cursor *cursor)
 {
     struct name_reader r = {
         .merge = merge, .cursor = cursor, .head = quo_merge_run_prefix(merge, run)};
@@ -133,9 +133,9 @@ void quo_names_read_into_merge(struct quo_merge *merge, uint32_t run,
     QUO_REQUIRE(r.head.len <= QUO_STORAGE_KEY_PREFIX);
     memcpy(r.at, r.head.data, r.head.len);
     cursor->seek(cursor->context, r.head);
-    while (merge->range->load.status == QUO_OK && parse_at_cursor(&r, &place)) {
+    while (merge->range->load.status == QUO_OK && parse_collection_key_at_cursor(&r, &place)) {
         const size_t length = place.name.len;
-        if (!has_valid_name(&place))
+        if (!has_valid_collection_name(&place))
             cursor->next(cursor->context);
         else if (quo_key_compare(place.name, lo) < 0 && lo.len <= length)
             seek_to_name_of_length(&r, length, lo);

@@ -17,7 +17,7 @@ struct quo_cursor {
 
 /* Adds the run's names that the range asks for to the merge. Each name costs one seek plus the
  * records examined, however many it has. Each distinct length of names costs a seek too. */
-void quo_names_read_into_merge(struct quo_merge *merge, uint32_t run,
-                               const struct quo_cursor *cursor);
+void quo_names_merge_collection_names(struct quo_merge *merge, uint32_t run,
+                                      const struct quo_cursor *cursor);
 
 #endif

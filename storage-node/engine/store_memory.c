@@ -144,7 +144,7 @@ static void read_run(struct quo_ordered *family, struct quo_merge *merge, uint32
     while (pair != NULL &&
            quo_merge_is_key_in_run(merge, quo_merge_run_prefix(merge, run), quo_pair_key(pair))) {
         const struct quo_shared *value = quo_pair_value(pair);
-        const size_t len = quo_merge_key_after_gap(merge, quo_pair_key(pair), from);
+        const size_t len = quo_merge_key_after_skip_range(merge, quo_pair_key(pair), from);
         if (len > 0)
             pair = quo_ordered_seek(family, quo_slice(from, len));
         else if (quo_merge_offer_entry(merge, quo_pair_key(pair),
@@ -163,10 +163,10 @@ static void read_merged(struct quo_ordered *family, struct quo_range *range)
 
     if (!quo_merge_begin(&merge, range))
         return;
-    const bool needs_runs = quo_merge_look_up_filter_keys(&merge, place_find, &place);
+    const bool needs_runs = quo_merge_look_up_listed_keys(&merge, place_find, &place);
     for (uint32_t run = 0; needs_runs && run < range->head_count; run++) {
         if (range->names != NULL)
-            quo_names_read_into_merge(&merge, run, &cursor);
+            quo_names_merge_collection_names(&merge, run, &cursor);
         else
             read_run(family, &merge, run);
     }

@@ -2,7 +2,7 @@
 
 #include "quorate/testpoints.h"
 
-static bool list_has(const uint64_t *list, uint8_t count, uint64_t replica)
+static bool list_has_replica(const uint64_t *list, uint8_t count, uint64_t replica)
 {
     for (uint8_t i = 0; i < count; i++)
         if (list[i] == replica)
@@ -12,11 +12,13 @@ static bool list_has(const uint64_t *list, uint8_t count, uint64_t replica)
 
 bool quo_replica_is_joining(const struct quo_entry *entry, uint64_t self)
 {
-    return list_has(entry->next, entry->n_next, self) && !list_has(entry->replicas, entry->n, self);
+    return list_has_replica(entry->next, entry->n_next, self) &&
+           !list_has_replica(entry->replicas, entry->n, self);
 }
 
 /* Returns whether this is still the same move, with the leaving replica now marked as gone. */
-static bool is_same_move_marked_gone(const struct quo_entry *previous, const struct quo_entry *next)
+static bool is_same_move_with_leaver_gone(const struct quo_entry *previous,
+                                          const struct quo_entry *next)
 {
     return previous->state == QUO_ENTRY_JOINT && next->state == QUO_ENTRY_GONE &&
            previous->n == next->n && previous->n_next == next->n_next &&
@@ -27,24 +29,24 @@ static bool is_same_move_marked_gone(const struct quo_entry *previous, const str
 bool quo_replica_must_start_empty(const struct quo_entry *previous, const struct quo_entry *next,
                                   uint64_t self)
 {
-    return quo_replica_is_joining(next, self) && !is_same_move_marked_gone(previous, next) &&
+    return quo_replica_is_joining(next, self) && !is_same_move_with_leaver_gone(previous, next) &&
            !QUO_MUTANT(JOINS_WITH_LEFTOVERS);
 }
 
 bool quo_replica_must_fill(const struct quo_entry *entry, uint64_t self)
 {
     return quo_replica_is_joining(entry, self) ||
-           (entry->state == QUO_ENTRY_JOINT && quo_entry_is_growth_replica(entry, self));
+           (entry->state == QUO_ENTRY_JOINT && quo_entry_is_new_in_namespace_growth(entry, self));
 }
 
 bool quo_replica_is_growth_undone(const struct quo_entry *previous, const struct quo_entry *next,
                                   uint64_t self)
 {
-    return quo_entry_is_growth_replica(previous, self) && next->growth.ns != previous->growth.ns &&
-           !QUO_MUTANT(STRAYS_STAY);
+    return quo_entry_is_new_in_namespace_growth(previous, self) &&
+           next->growth.ns != previous->growth.ns && !QUO_MUTANT(STRAYS_STAY);
 }
 
-uint8_t quo_replica_count_sources(const struct quo_entry *entry)
+uint8_t quo_replica_count_fill_sources(const struct quo_entry *entry)
 {
     return entry->state == QUO_ENTRY_JOINT && entry->growth.from != 0 ? entry->growth.from
                                                                       : entry->n;

@@ -2,8 +2,8 @@
 
 #include "quorate/testpoints.h"
 
-bool quo_replica_may_answer_in_hole(const struct quo_replica_view *view, enum quo_replica_op op,
-                                    struct quo_version version, struct quo_version below)
+bool quo_replica_may_answer_damaged_key(const struct quo_replica_view *view, enum quo_replica_op op,
+                                        struct quo_version version, struct quo_version below)
 {
     bool writes = op == QUO_OP_STORE || op == QUO_OP_ACC;
 
@@ -44,9 +44,9 @@ enum quo_heal quo_heal_choose_action(const struct quo_namespace *ns,
     return quo_replica_kind_promises(ns->kind) && !chosen ? QUO_HEAL_SETTLE : QUO_HEAL_TAKE;
 }
 
-struct quo_replica_verdict quo_replica_heal(const struct quo_replica_view *view,
-                                            const struct quo_replica_incoming *incoming, bool blind,
-                                            struct quo_version below)
+struct quo_replica_verdict quo_replica_judge_heal_write(const struct quo_replica_view *view,
+                                                        const struct quo_replica_incoming *incoming,
+                                                        bool blind, struct quo_version below)
 {
     struct quo_replica_verdict verdict = {.status = QUO_OK, .reply = *view};
     int against_held = quo_version_compare(incoming->version, view->version);

@@ -11,8 +11,8 @@
 /* Returns whether the replica may judge and answer a request with this `version`. `below` is above
  * all lost versions and promises. So the replica can answer if it holds a record above `below`, or
  * if the request writes one. */
-bool quo_replica_may_answer_in_hole(const struct quo_replica_view *view, enum quo_replica_op op,
-                                    struct quo_version version, struct quo_version below);
+bool quo_replica_may_answer_damaged_key(const struct quo_replica_view *view, enum quo_replica_op op,
+                                        struct quo_version version, struct quo_version below);
 
 /* Returns how many other replicas must answer so that one of them has every completed write, or
  * UINT8_MAX if such a write may be on none of them. */
@@ -37,8 +37,8 @@ enum quo_heal quo_heal_choose_action(const struct quo_namespace *ns,
 /* Carries out that decision. It replaces the remaining record by the others', unless a newer one
  * has arrived meanwhile; with a `record_size` of 0, it drops exactly that version. In kinds with
  * promises, it also promises `below`. The status is QUO_OK or QUO_SUPERSEDED. */
-struct quo_replica_verdict quo_replica_heal(const struct quo_replica_view *view,
-                                            const struct quo_replica_incoming *incoming, bool blind,
-                                            struct quo_version below);
+struct quo_replica_verdict quo_replica_judge_heal_write(const struct quo_replica_view *view,
+                                                        const struct quo_replica_incoming *incoming,
+                                                        bool blind, struct quo_version below);
 
 #endif

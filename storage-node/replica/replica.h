@@ -60,7 +60,7 @@ bool quo_replica_must_fill(const struct quo_entry *entry, uint64_t self);
 bool quo_replica_is_growth_undone(const struct quo_entry *previous, const struct quo_entry *next,
                                   uint64_t self);
 /* Returns how many replicas, from the start of the list, have the records that new ones copy. */
-uint8_t quo_replica_count_sources(const struct quo_entry *entry);
+uint8_t quo_replica_count_fill_sources(const struct quo_entry *entry);
 
 /* What a kind of namespace allows (kind.c): [E4]. */
 enum quo_replica_op {

@@ -42,8 +42,8 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
     };
     if (request->op == QUO_OP_HEAL) {
         quo_record_peek(request->record, &version, &flags);
-        return quo_replica_heal(held->view, &incoming, (flags & QUO_RECORD_BLIND) != 0,
-                                request->next);
+        return quo_replica_judge_heal_write(held->view, &incoming, (flags & QUO_RECORD_BLIND) != 0,
+                                            request->next);
     }
     if (request->is_early)
         return quo_replica_early_acc(held->view, &incoming, request->next, &request->early);
@@ -64,7 +64,7 @@ static void put_promise(struct quo_group *group, const struct quo_data_request *
         quo_promises_drop_if_superseded(promises, request->key, all);
         return;
     }
-    if (request->op == QUO_OP_ACC && quo_horizon_try_promise_next(group, request))
+    if (request->op == QUO_OP_ACC && quo_horizon_try_promise_next_ballot(group, request))
         return;
     quo_version_encode(kept, promised);
     quo_group_put(group, QUO_FAMILY_PROMISE, request->key, quo_slice(promised, sizeof promised));
@@ -112,11 +112,13 @@ static void note_hashes(const struct quo_server *server, const struct quo_data_r
 {
     if (server->mesh == NULL)
         return; /* there is nobody to compare with */
-    unsynced->before = held->older != NULL
-                           ? held->older->after
-                           : quo_share_of_record(request->key, held->found->record.bytes);
-    unsynced->after = unsynced->brings_record ? quo_share_of_record(request->key, request->record)
-                                              : unsynced->before;
+    unsynced->before =
+        held->older != NULL
+            ? held->older->after
+            : quo_record_tree_and_usage_share(request->key, held->found->record.bytes);
+    unsynced->after = unsynced->brings_record
+                          ? quo_record_tree_and_usage_share(request->key, request->record)
+                          : unsynced->before;
     if (QUO_MUTANT(TREE_MISSES_DELETE) && has_flag(request->record, QUO_RECORD_TOMBSTONE))
         unsynced->after = unsynced->before;
     if (QUO_MUTANT(TREE_MISSES_OVERWRITE) && unsynced->brings_record)
@@ -162,7 +164,7 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
     group->unsynced = unsynced;
     put(group, request, verdict);
     if (quo_collection_of(request->ns_id) == QUO_COLLECTION_COUNTER && verdict->write &&
-        quo_deferred_is_pending(request->ns_id, quo_user_key(request->key), request->record))
+        quo_deferred_add_is_pending(request->ns_id, quo_user_key(request->key), request->record))
         QUO_TASKS_CALL(server, on_deferred, group, request);
     if (verdict->drop || (verdict->write && has_flag(request->record, QUO_RECORD_TOMBSTONE)))
         quo_store_outdate(server->store, request->key, held->view->record_size);
@@ -209,7 +211,7 @@ static bool give_promise(struct quo_server *server, const struct quo_data_reques
                          const struct quo_replica_verdict *verdict, const struct quo_held *held,
                          struct quo_group **ret_holder)
 {
-    if (quo_horizon_try_promise(server, request, ret_holder))
+    if (quo_horizon_try_promise_in_memory(server, request, ret_holder))
         return true;
     const struct quo_unsynced *promised = quo_apply_append(server, request, verdict, held);
     if (promised == NULL)
@@ -281,8 +283,8 @@ static struct quo_held show_bounds(const struct quo_server *server,
 {
     struct quo_held shown = *held;
     *view = *held->view;
-    quo_partition_add_floors_to_view(server, request->partition, view);
-    quo_horizon_add_to_view(server, request, view);
+    quo_partition_add_gc_floors_to_view(server, request->partition, view);
+    quo_horizon_add_promises_to_view(server, request, view);
     if (server->partitions[request->partition].has_forgotten)
         *view = quo_replica_nonvoting_view(view);
     /* The gate would keep a new replica from copying the namespace's older records [K7]. */

@@ -96,7 +96,7 @@ void quo_epochs_settle(struct quo_group *group)
             ours->adopting = NULL;
     }
     if (group->adoptions != NULL)
-        quo_follow_on_entries_stored(server);
+        quo_follow_on_map_entries_stored(server);
     if (!group->starts)
         return;
     for (uint32_t i = 0; i < server->partition_count; i++)
@@ -111,7 +111,7 @@ void quo_epochs_revert(struct quo_group *group)
         struct quo_partition *ours = &server->partitions[at->partition];
         ours->adopting = NULL;
         ours->former = NULL;
-        quo_follow_retry_entry_later(server, at->partition, &ours->entry);
+        quo_follow_retry_map_entry_later(server, at->partition, &ours->entry);
         /* Of several lost adoptions of one partition the oldest knows what is on disk. */
         if (at->previous.epoch < ours->entry.epoch) {
             ours->entry = at->previous;

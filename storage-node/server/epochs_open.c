@@ -16,10 +16,11 @@ struct epochs_load {
     size_t why_size;
 };
 
-static bool fail_open(struct epochs_load *opening, enum quo_status status, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+static bool set_load_error(struct epochs_load *opening, enum quo_status status, const char *format,
+                           ...) __attribute__((format(printf, 3, 4)));
 
-static bool fail_open(struct epochs_load *opening, enum quo_status status, const char *format, ...)
+static bool set_load_error(struct epochs_load *opening, enum quo_status status, const char *format,
+                           ...)
 {
     va_list arguments;
     opening->status = status;
@@ -32,24 +33,26 @@ static bool fail_open(struct epochs_load *opening, enum quo_status status, const
 static bool reject_partition_count(struct epochs_load *opening)
 {
     const uint32_t count = opening->map->partition_count;
-    return fail_open(opening, QUO_INVALID,
-                     "the map has %s partitions (%" PRIu32
-                     ") than this node's data: their number is "
-                     "chosen once, with the cluster",
-                     opening->stored < count ? "more" : "fewer", count);
+    return set_load_error(opening, QUO_INVALID,
+                          "the map has %s partitions (%" PRIu32
+                          ") than this node's data: their number is "
+                          "chosen once, with the cluster",
+                          opening->stored < count ? "more" : "fewer", count);
 }
 
-static bool load_entry_or_horizon(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_map_entry_or_horizon(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct epochs_load *opening = context;
     struct quo_server *server = opening->server;
     struct quo_entry entry;
     if (quo_slice_equal(key, quo_slice_of(QUO_HORIZON_KEY)))
         return quo_horizon_decode(&server->horizon, value) == QUO_OK ||
-               fail_open(opening, QUO_CORRUPT, "the stored horizon of promises cannot be read");
+               set_load_error(opening, QUO_CORRUPT,
+                              "the stored horizon of promises cannot be read");
     if (key.len != QUO_EPOCH_KEY_LEN || quo_entry_decode(value, &entry) != QUO_OK)
-        return fail_open(opening, QUO_CORRUPT,
-                         "partition %" PRIu32 ": the stored epoch cannot be read", opening->stored);
+        return set_load_error(opening, QUO_CORRUPT,
+                              "partition %" PRIu32 ": the stored epoch cannot be read",
+                              opening->stored);
     uint16_t partition = quo_get_u16(key.data + QUO_EPOCH_PREFIX_LEN);
     if (partition >= server->partition_count) {
         opening->stored = partition + 1u;
@@ -61,7 +64,7 @@ static bool load_entry_or_horizon(void *context, struct quo_slice key, struct qu
 }
 
 /* Returns the name of the first replica that is in `with` but not in `without`, or "none". */
-static const char *name_missing_replica(const struct quo_map *map, const struct quo_entry *with,
+static const char *missing_replica_name(const struct quo_map *map, const struct quo_entry *with,
                                         const struct quo_entry *without, char out[17])
 {
     for (uint8_t i = 0; i < with->n; i++) {
@@ -76,8 +79,9 @@ static const char *name_missing_replica(const struct quo_map *map, const struct 
 
 /* Returns whether every strong write acknowledged under `ours` is on a replica that stays in
  * `next`. Each namespace is checked separately, because it uses only the first n replicas. */
-static bool keeps_acked_writes(const struct quo_map *map, const struct quo_entry *ours,
-                               const struct quo_entry *next)
+static bool does_map_entry_keep_acked_writes(const struct quo_map *map,
+                                             const struct quo_entry *ours,
+                                             const struct quo_entry *next)
 {
     if (next->epoch <= ours->epoch || next->n != ours->n || ours->state != QUO_ENTRY_NORMAL ||
         next->state != QUO_ENTRY_NORMAL)
@@ -99,16 +103,16 @@ static bool reject_changed_replicas(struct epochs_load *opening, uint32_t partit
                                     const struct quo_entry *from_map)
 {
     const struct quo_entry *ours = &opening->server->partitions[partition].entry;
-    const bool keeps = keeps_acked_writes(opening->map, ours, from_map);
+    const bool keeps = does_map_entry_keep_acked_writes(opening->map, ours, from_map);
     char left[17], came[17];
-    return fail_open(
+    return set_load_error(
         opening, QUO_INVALID,
         "partition %" PRIu32
         ": the map names other replicas than this node has stored (without: %s; new: %s), and a "
         "higher epoch does not help: a map file moves no data, so acknowledged writes would be "
         "missing. Name the nodes as before, with the same replica ids and weights%s",
-        partition, name_missing_replica(opening->map, ours, from_map, left),
-        name_missing_replica(opening->map, from_map, ours, came),
+        partition, missing_replica_name(opening->map, ours, from_map, left),
+        missing_replica_name(opening->map, from_map, ours, came),
         keeps ? "; or, if a node is gone for good, stop all nodes and start them with this "
                 "map and --new-replicas: they take it, and serve when they are equal"
               : "");
@@ -127,7 +131,7 @@ static bool check_and_adopt_map_entry(struct epochs_load *opening, uint32_t part
         if (from_map->epoch < ours->entry.epoch)
             return true;
         if (server->may_take_replicas && quo_replica_unmoved(&ours->entry, from_map) &&
-            keeps_acked_writes(opening->map, &ours->entry, from_map))
+            does_map_entry_keep_acked_writes(opening->map, &ours->entry, from_map))
             server->took_replicas = true;
         else if (!quo_replica_may_follow(&ours->entry, from_map) ||
                  (server->fixed_replicas && quo_replica_unmoved(&ours->entry, from_map)))
@@ -170,7 +174,7 @@ enum quo_status quo_epochs_load_and_adopt_map(struct quo_server *server, const s
     struct quo_store *store = server->store;
     enum quo_status status = store->ops->scan(
         store, QUO_FAMILY_META, quo_slice(QUO_EPOCH_PREFIX, QUO_EPOCH_PREFIX_LEN),
-        quo_slice(past_prefix, sizeof past_prefix), load_entry_or_horizon, &opening);
+        quo_slice(past_prefix, sizeof past_prefix), load_map_entry_or_horizon, &opening);
     if (status != QUO_OK) {
         snprintf(why, why_size, "the stored epochs cannot be read: %s", quo_status_text(status));
         return status;
@@ -205,9 +209,9 @@ static void free_stub_server(struct quo_server *server)
     free(server);
 }
 
-enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_map *map,
-                                     uint64_t replica, bool new_replicas, char *why,
-                                     size_t why_size)
+enum quo_status quo_server_check_map_against_store(struct quo_store *store,
+                                                   const struct quo_map *map, uint64_t replica,
+                                                   bool new_replicas, char *why, size_t why_size)
 {
     struct quo_server *server = make_stub_server(map, replica, new_replicas, why, why_size);
     if (server == NULL)
@@ -218,9 +222,9 @@ enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_m
     return status;
 }
 
-enum quo_status quo_server_check_next_map(const struct quo_map *current, const struct quo_map *map,
-                                          uint64_t replica, bool new_replicas, char *why,
-                                          size_t why_size)
+enum quo_status quo_server_check_map_against_map(const struct quo_map *current,
+                                                 const struct quo_map *map, uint64_t replica,
+                                                 bool new_replicas, char *why, size_t why_size)
 {
     struct quo_server *server = make_stub_server(map, replica, new_replicas, why, why_size);
     if (server == NULL)

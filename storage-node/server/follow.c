@@ -46,8 +46,8 @@ void quo_follow_adopt_namespaces(struct quo_server *server, const struct quo_map
 /* Schedules a retry for a map's entry that could not be adopted. Requests carry entries too, so
  * this is not needed for safety, but the mover waits until the entry is stored. */
 
-void quo_follow_retry_entry_later(struct quo_server *server, uint32_t partition,
-                                  const struct quo_entry *entry)
+void quo_follow_retry_map_entry_later(struct quo_server *server, uint32_t partition,
+                                      const struct quo_entry *entry)
 {
     if (server->followed.digest == 0)
         return;
@@ -58,16 +58,16 @@ void quo_follow_retry_entry_later(struct quo_server *server, uint32_t partition,
     server->want_us = quo_mono_us(server->env) + WANT_US;
 }
 
-static void adopt_entry_if_newer(struct quo_server *server, uint32_t partition,
-                                 const struct quo_entry *entry)
+static void adopt_map_entry_if_newer(struct quo_server *server, uint32_t partition,
+                                     const struct quo_entry *entry)
 {
     if (entry->epoch > server->partitions[partition].entry.epoch &&
         quo_epochs_fence(server, partition, entry).adopt &&
         quo_epochs_adopt(server, (uint16_t)partition, entry) != QUO_OK)
-        quo_follow_retry_entry_later(server, partition, entry);
+        quo_follow_retry_map_entry_later(server, partition, entry);
 }
 
-void quo_follow_on_entries_stored(struct quo_server *server)
+void quo_follow_on_map_entries_stored(struct quo_server *server)
 {
     if (server->stored.epoch == server->followed.epoch || server->wanted != NULL)
         return;
@@ -83,10 +83,10 @@ static void adopt_map_entries(struct quo_server *server, const struct quo_map *m
     if (quo_map_has_entries(map)) {
         server->fixed_replicas = false;
         for (uint32_t i = 0; i < server->partition_count; i++)
-            adopt_entry_if_newer(server, i, &map->entries[i]);
+            adopt_map_entry_if_newer(server, i, &map->entries[i]);
         QUO_TASKS_CALL(server, map_followed, server);
     }
-    quo_follow_on_entries_stored(server);
+    quo_follow_on_map_entries_stored(server);
 }
 
 void quo_follow_end_turn(struct quo_server *server)
@@ -96,9 +96,9 @@ void quo_follow_end_turn(struct quo_server *server)
         return;
     server->wanted = NULL;
     for (uint32_t i = 0; i < server->partition_count; i++)
-        adopt_entry_if_newer(server, i, &wanted[i]);
+        adopt_map_entry_if_newer(server, i, &wanted[i]);
     free(wanted);
-    quo_follow_on_entries_stored(server);
+    quo_follow_on_map_entries_stored(server);
 }
 
 uint64_t quo_follow_deadline(const struct quo_server *server)

@@ -202,7 +202,7 @@ static void succeed(struct quo_server *server, struct quo_group *group)
     quo_count(&server->stats.bytes, group->bytes);
     quo_horizon_on_group_stored(group);
     quo_watches_notify_for_group(group);
-    quo_passing_on_group_stored(group);
+    quo_live_scan_on_group_stored(group);
     forget_unsynced(group);
     quo_epochs_settle(group);
     QUO_TASKS_CALL(server, on_disk, group);
@@ -260,7 +260,7 @@ void quo_group_commit(struct quo_server *server)
     /* Here and not when a write is let through: that one may find that it is held already. */
     if (server->pause != QUO_OK)
         server->probe_at_us = group->started_us + QUO_PROBE_PAUSE_US;
-    quo_horizon_add_to_group(group);
+    quo_horizon_write_due_in_group(group);
     QUO_TASKS_CALL(server, commit, group);
     group->commit.sync = true;
     group->commit.done = committed;

@@ -7,9 +7,10 @@ const struct quo_lost *quo_holes_first_in_range(const struct quo_server *server,
 {
     const struct quo_lost *first = NULL;
     for (const struct quo_lost *at = server->holes; at != NULL; at = at->next)
-        if (quo_storage_key_compare(quo_lost_lo(at), hi) < 0 &&
-            quo_storage_key_compare(lo, quo_lost_hi(at)) < 0 &&
-            (first == NULL || quo_storage_key_compare(quo_lost_lo(at), quo_lost_lo(first)) < 0))
+        if (quo_storage_key_compare(quo_hole_part_lo_key(at), hi) < 0 &&
+            quo_storage_key_compare(lo, quo_hole_part_hi_key(at)) < 0 &&
+            (first == NULL ||
+             quo_storage_key_compare(quo_hole_part_lo_key(at), quo_hole_part_lo_key(first)) < 0))
             first = at;
     return first;
 }
@@ -29,9 +30,9 @@ bool quo_holes_may_answer_request(const struct quo_server *server,
                                   const struct quo_replica_view *view)
 {
     for (const struct quo_lost *at = server->holes; at != NULL; at = at->next)
-        if (quo_storage_key_compare(request->key, quo_lost_lo(at)) >= 0 &&
-            quo_storage_key_compare(request->key, quo_lost_hi(at)) < 0 &&
-            !quo_replica_may_answer_in_hole(view, request->op, request->version, at->below))
+        if (quo_storage_key_compare(request->key, quo_hole_part_lo_key(at)) >= 0 &&
+            quo_storage_key_compare(request->key, quo_hole_part_hi_key(at)) < 0 &&
+            !quo_replica_may_answer_damaged_key(view, request->op, request->version, at->below))
             return false;
     return true;
 }

@@ -22,12 +22,12 @@ struct quo_lost {
     size_t lo_len, hi_len;
 };
 
-static inline struct quo_slice quo_lost_lo(const struct quo_lost *lost)
+static inline struct quo_slice quo_hole_part_lo_key(const struct quo_lost *lost)
 {
     return quo_slice(lost->lo, lost->lo_len);
 }
 
-static inline struct quo_slice quo_lost_hi(const struct quo_lost *lost)
+static inline struct quo_slice quo_hole_part_hi_key(const struct quo_lost *lost)
 {
     return quo_slice(lost->hi, lost->hi_len);
 }

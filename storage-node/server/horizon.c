@@ -51,8 +51,9 @@ static struct quo_version horizon_as_version(uint64_t hlc)
     return hlc == 0 ? QUO_VERSION_NONE : (struct quo_version){.hlc = hlc, .node = UINT64_MAX};
 }
 
-void quo_horizon_add_to_view(const struct quo_server *server,
-                             const struct quo_data_request *request, struct quo_replica_view *view)
+void quo_horizon_add_promises_to_view(const struct quo_server *server,
+                                      const struct quo_data_request *request,
+                                      struct quo_replica_view *view)
 {
     if (!quo_replica_kind_promises(request->ns->kind))
         return;
@@ -100,8 +101,9 @@ static bool keep_promise_in_memory(struct quo_server *server, struct quo_slice k
     return true;
 }
 
-bool quo_horizon_try_promise(struct quo_server *server, const struct quo_data_request *request,
-                             struct quo_group **ret_holder)
+bool quo_horizon_try_promise_in_memory(struct quo_server *server,
+                                       const struct quo_data_request *request,
+                                       struct quo_group **ret_holder)
 {
     struct quo_horizon *horizon = &server->horizon;
     const uint64_t hlc = request->version.hlc;
@@ -118,7 +120,8 @@ bool quo_horizon_try_promise(struct quo_server *server, const struct quo_data_re
     return true;
 }
 
-bool quo_horizon_try_promise_next(struct quo_group *group, const struct quo_data_request *request)
+bool quo_horizon_try_promise_next_ballot(struct quo_group *group,
+                                         const struct quo_data_request *request)
 {
     struct quo_server *server = group->server;
     if (!may_promise_in_memory(server, request->partition, request->next) ||
@@ -168,7 +171,7 @@ static void persist_old_promises(struct quo_group *group)
 
 /* Under load, groups advance the horizon before a PREP has to wait for it [U1]. A later group
  * always has the higher horizon. */
-void quo_horizon_add_to_group(struct quo_group *group)
+void quo_horizon_write_due_in_group(struct quo_group *group)
 {
     const struct quo_horizon *horizon = &group->server->horizon;
     persist_old_promises(group);

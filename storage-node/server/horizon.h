@@ -38,19 +38,22 @@ void quo_horizon_apply_to_partitions(struct quo_server *server);
 bool quo_horizon_is_too_far_ahead(const struct quo_server *server);
 
 /* Adds the key's promise in memory, and the horizon of a crash, to its view. */
-void quo_horizon_add_to_view(const struct quo_server *server,
-                             const struct quo_data_request *request, struct quo_replica_view *view);
+void quo_horizon_add_promises_to_view(const struct quo_server *server,
+                                      const struct quo_data_request *request,
+                                      struct quo_replica_view *view);
 
 /* Promises the ballot of a PREP in memory. Returns false, with nothing changed, if it has to be
  * written. *ret_holder: the group that the answer has to wait for; NULL: none. */
-bool quo_horizon_try_promise(struct quo_server *server, const struct quo_data_request *request,
-                             struct quo_group **ret_holder);
+bool quo_horizon_try_promise_in_memory(struct quo_server *server,
+                                       const struct quo_data_request *request,
+                                       struct quo_group **ret_holder);
 /* Promises the next ballot of an ACC in memory. The answer waits for this group, which stores the
  * record. Returns false, with nothing changed, if the promise has to be written. */
-bool quo_horizon_try_promise_next(struct quo_group *group, const struct quo_data_request *request);
+bool quo_horizon_try_promise_next_ballot(struct quo_group *group,
+                                         const struct quo_data_request *request);
 
 /* Adds overdue promises, and a new horizon if needed, to a group that is about to be committed. */
-void quo_horizon_add_to_group(struct quo_group *group);
+void quo_horizon_write_due_in_group(struct quo_group *group);
 /* Call this when the group is on disk. */
 void quo_horizon_on_group_stored(const struct quo_group *group);
 /* Call this when a commit has failed, and all groups that were not yet on disk are discarded. */

@@ -353,8 +353,8 @@ static inline bool quo_partition_has_leftovers(const struct quo_server *server, 
 {
     const struct quo_partition *ours = &server->partitions[partition];
 
-    return ours->has_leftovers ||
-           (ours->has_strays && quo_entry_is_growth_replica(&ours->entry, server->replica));
+    return ours->has_leftovers || (ours->has_strays && quo_entry_is_new_in_namespace_growth(
+                                                           &ours->entry, server->replica));
 }
 /* Returns whether the request's namespace is being copied to this replica. */
 static inline bool quo_partition_fills(const struct quo_server *server,
@@ -363,15 +363,15 @@ static inline bool quo_partition_fills(const struct quo_server *server,
     const struct quo_entry *entry = &server->partitions[request->partition].entry;
 
     return entry->growth.ns == request->ns->id && entry->state == QUO_ENTRY_JOINT &&
-           quo_entry_is_growth_replica(entry, server->replica);
+           quo_entry_is_new_in_namespace_growth(entry, server->replica);
 }
 /* Whether the request may be answered as any: the partition votes, or the request is of a node or
  * our own and no leftovers are in the way. */
 bool quo_partition_may_answer_request(const struct quo_server *server,
                                       const struct quo_data_request *request);
 /* What the floors of the partition say, for a view of one of its keys. */
-void quo_partition_add_floors_to_view(const struct quo_server *server, uint32_t partition,
-                                      struct quo_replica_view *view);
+void quo_partition_add_gc_floors_to_view(const struct quo_server *server, uint32_t partition,
+                                         struct quo_replica_view *view);
 
 /* What is promised beside the record is kept apart from it, and shown with it. */
 static inline void quo_view_add_promise(struct quo_replica_view *view, struct quo_version promised)
@@ -509,10 +509,10 @@ void quo_reading_free_all(struct quo_server *server);
 /* Takes up the map's namespaces: the new ones, and what has changed of the others. */
 void quo_follow_adopt_namespaces(struct quo_server *server, const struct quo_map *map);
 /* The entry could not be written, and will be tried again. */
-void quo_follow_retry_entry_later(struct quo_server *server, uint32_t partition,
-                                  const struct quo_entry *entry);
+void quo_follow_retry_map_entry_later(struct quo_server *server, uint32_t partition,
+                                      const struct quo_entry *entry);
 /* Entries have come to the disk: perhaps the last ones of a map. */
-void quo_follow_on_entries_stored(struct quo_server *server);
+void quo_follow_on_map_entries_stored(struct quo_server *server);
 void quo_follow_end_turn(struct quo_server *server);
 uint64_t quo_follow_deadline(const struct quo_server *server);
 
@@ -547,10 +547,10 @@ void quo_epochs_revert(struct quo_group *group);
 
 /* list.c */
 
-quo_message_fn quo_handle_list, quo_handle_names;
+quo_message_fn quo_handle_list, quo_handle_list_collection_names;
 /* Handles one of these as of a snapshot; of none: as of now. */
-void quo_list_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
-                             const struct quo_msg_as_of *question);
+void quo_list_handle_now_or_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
+                                     const struct quo_msg_as_of *question);
 /* Admits CHANGES by the rules for LIST; `entries` is the proxy's digest, and `snapshot` may be
  * NULL. Returns false if it was refused and answered. */
 bool quo_list_admit_changes_request(struct quo_server *server, uint64_t peer, uint64_t id,

@@ -5,8 +5,8 @@
 #include "storage-node/server/storage_key.h"
 
 /* Makes the item for a name from the record that shows whether the name exists. */
-static bool decode_name_item(const struct quo_range_entry *entry, struct quo_slice name,
-                             struct quo_scan_item *ret)
+static bool decode_collection_name_item(const struct quo_range_entry *entry, struct quo_slice name,
+                                        struct quo_scan_item *ret)
 {
     struct quo_record record;
 
@@ -29,13 +29,13 @@ static bool decode_item(const struct quo_range *range, const struct quo_range_en
     uint32_t value_len;
 
     if (range->names != NULL)
-        return decode_name_item(entry, key, ret);
+        return decode_collection_name_item(entry, key, ret);
     if (quo_record_decode_start(entry->value, entry->value_len, &record, &value_len) != QUO_OK)
         return false;
     quo_scan_item_of(key, &record, ret);
     ret->value_len = value_len;
     ret->flags &= (uint8_t)~QUO_RECORD_FLAGS_HELD;
-    if (quo_passing_is_intent_visible(range, record.flags))
+    if (quo_live_scan_is_intent_visible(range, record.flags))
         ret->flags |= QUO_RECORD_INTENT;
     if (entry->value_len <= value_max && entry->value_len == entry->value.len &&
         record.intent.len == 0)

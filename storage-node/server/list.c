@@ -44,7 +44,8 @@ static bool holds_partition(const struct quo_server *server, uint32_t partition,
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
 
-    return quo_entry_has_in_first_n(entry, server->replica, quo_entry_count_holders(entry, ns));
+    return quo_entry_has_replica_in_first_n(entry, server->replica,
+                                            quo_entry_count_holders(entry, ns));
 }
 
 /* Refuses with WRONG_EPOCH and this node's entries, so that the proxy can update its own. */
@@ -174,7 +175,7 @@ static void free_list_request(struct quo_key_list *list)
     QUO_CHAIN_REMOVE(server->lists, list);
     server->list_count--;
     if (list->now_ms != 0)
-        quo_passing_end_live_read(server, &list->passing);
+        quo_live_scan_end(server, &list->passing);
     server->store->ops->range_release(server->store, &list->range);
     quo_snapshot_release(server, list->snapshot);
     free(list->heads);
@@ -195,7 +196,7 @@ static void on_range_read(struct quo_load *load)
                                                                : (uint8_t)load->status});
     else if (admit_or_refuse_list(server, list)) { /* entries may have changed meanwhile */
         if (list->now_ms != 0)
-            quo_passing_update_live_index(server, &list->passing);
+            quo_live_scan_update_index(server, &list->passing);
         send_listed_keys(list);
     }
     free_list_request(list);
@@ -242,7 +243,7 @@ static struct quo_slice prefix_upper_bound(struct quo_slice prefix, uint8_t *out
 
 static bool is_record_live(const struct quo_range_names *names, struct quo_slice value)
 {
-    return quo_passing_is_record_live(value, names->now_ms);
+    return quo_live_scan_is_record_live(value, names->now_ms);
 }
 
 static void start_range_read(struct quo_key_list *list, const struct quo_msg_list *message,
@@ -268,9 +269,9 @@ static void start_range_read(struct quo_key_list *list, const struct quo_msg_lis
         .names = list->names.is_there != NULL ? &list->names : NULL,
     };
     if (list->now_ms != 0) {
-        quo_passing_begin_live_read(server, &list->passing,
-                                    (struct quo_passing_place){list->ns, QUO_PASSING_EVERYWHERE},
-                                    &list->range, list->now_ms);
+        quo_live_scan_begin(server, &list->passing,
+                            (struct quo_passing_place){list->ns, QUO_PASSING_EVERYWHERE},
+                            &list->range, list->now_ms);
         list->passing.is_first_page = message->after.len == 0;
     }
     server->store->ops->range(server->store, &list->range);
@@ -287,7 +288,7 @@ static bool is_valid_list_request(const struct quo_msg_list *message)
 
 /* Returns the number that the proxy sent for a replica id: for ours, the digest of our entries; for
  * id 0, its clock. Returns 0, the digest of no entries, if it sent none. */
-static uint64_t find_value_for_replica(struct quo_slice entries, uint64_t replica)
+static uint64_t find_replica_digest_or_clock(struct quo_slice entries, uint64_t replica)
 {
     for (size_t at = 0; at + 16 <= entries.len; at += 16) {
         if (quo_get_u64(entries.data + at) == replica)
@@ -327,13 +328,13 @@ static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint6
     list->expires_us =
         quo_mono_us(server->env) + read_proxy_timeout_ms(message->entries) * UINT64_C(1000);
     list->judged_at = UINT64_MAX; /* not checked yet */
-    list->entries = find_value_for_replica(message->entries, server->replica);
+    list->entries = find_replica_digest_or_clock(message->entries, server->replica);
     list->ns = message->ns;
     list->kind = message->kind;
     list->value_max = QUO_MIN(message->value_max, QUO_SCAN_BYTES_MAX);
     list->names = *names;
     list->heads = NULL;
-    list->now_ms = names->is_there == NULL ? find_value_for_replica(message->entries, 0) : 0;
+    list->now_ms = names->is_there == NULL ? find_replica_digest_or_clock(message->entries, 0) : 0;
     if (!admit_or_refuse_list(server, list)) {
         free(list);
         return false;
@@ -352,8 +353,8 @@ static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint6
 }
 
 /* Decodes NAMES into a LIST message, with its extra fields in *ret_names. */
-static bool decode_names_request(struct quo_slice body, struct quo_msg_list *ret,
-                                 struct quo_range_names *ret_names)
+static bool decode_collection_names_request(struct quo_slice body, struct quo_msg_list *ret,
+                                            struct quo_range_names *ret_names)
 {
     struct quo_msg_names message;
 
@@ -378,7 +379,7 @@ static bool decode_list_request(const struct quo_msg_as_of *question, struct quo
 {
     const bool is_read = question->type == QUO_MESSAGE_LIST
                              ? quo_msg_list_decode(question->body, ret) == QUO_OK
-                             : decode_names_request(question->body, ret, ret_names);
+                             : decode_collection_names_request(question->body, ret, ret_names);
 
     return is_read && is_valid_list_request(ret);
 }
@@ -390,8 +391,8 @@ bool quo_list_decode_request(const struct quo_msg_as_of *question, struct quo_ms
     return decode_list_request(question, ret, &names);
 }
 
-void quo_list_handle_request(struct quo_server *server, uint64_t peer, uint64_t id,
-                             const struct quo_msg_as_of *question)
+void quo_list_handle_now_or_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
+                                     const struct quo_msg_as_of *question)
 {
     const bool is_of_now = quo_version_is_none(question->snapshot);
     struct quo_snapshot *snapshot =
@@ -413,14 +414,15 @@ void quo_list_handle_request(struct quo_server *server, uint64_t peer, uint64_t 
 
 void quo_handle_list(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
-    quo_list_handle_request(server, peer, id,
-                            &(struct quo_msg_as_of){.type = QUO_MESSAGE_LIST, .body = body});
+    quo_list_handle_now_or_snapshot(
+        server, peer, id, &(struct quo_msg_as_of){.type = QUO_MESSAGE_LIST, .body = body});
 }
 
-void quo_handle_names(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+void quo_handle_list_collection_names(struct quo_server *server, uint64_t peer, uint64_t id,
+                                      struct quo_slice body)
 {
-    quo_list_handle_request(server, peer, id,
-                            &(struct quo_msg_as_of){.type = QUO_MESSAGE_NAMES, .body = body});
+    quo_list_handle_now_or_snapshot(
+        server, peer, id, &(struct quo_msg_as_of){.type = QUO_MESSAGE_NAMES, .body = body});
 }
 
 void quo_lists_abandon_for_peer(struct quo_server *server, uint64_t peer)

@@ -96,8 +96,8 @@ static uint32_t find_key(const struct span *span, struct quo_slice name, uint16_
 }
 
 /* Removes those of the keys in [from, to) that are gone by this time. */
-static void remove_keys_gone_by(struct quo_live_index *index, struct span *span, uint32_t from,
-                                uint32_t to, uint64_t gone_ms)
+static void remove_keys_expired_by(struct quo_live_index *index, struct span *span, uint32_t from,
+                                   uint32_t to, uint64_t gone_ms)
 {
     uint32_t kept = from;
 
@@ -124,14 +124,16 @@ static void remove_long_expired_keys(struct quo_live_index *index, struct span *
 {
     const uint32_t before = span->count;
 
-    remove_keys_gone_by(index, span, from, to, now_ms - QUO_MIN(now_ms, (uint64_t)QUO_SKEW_MAX_MS));
+    remove_keys_expired_by(index, span, from, to,
+                           now_ms - QUO_MIN(now_ms, (uint64_t)QUO_SKEW_MAX_MS));
     span->saved += before - span->count;
 }
 
 static void truncate_span_at(struct quo_live_index *index, struct span *span, struct quo_slice name)
 {
     set_bound(&span->hi, name);
-    remove_keys_gone_by(index, span, find_key(span, SLICE(&span->hi), 0), span->count, UINT64_MAX);
+    remove_keys_expired_by(index, span, find_key(span, SLICE(&span->hi), 0), span->count,
+                           UINT64_MAX);
 }
 
 static bool reserve_key_capacity(struct span *span, uint32_t more)
@@ -148,8 +150,8 @@ static bool reserve_key_capacity(struct span *span, uint32_t more)
     return true;
 }
 
-static void apply_to_span(struct quo_live_index *index, struct span *span,
-                          const struct quo_live_write *write)
+static void apply_write_to_span(struct quo_live_index *index, struct span *span,
+                                const struct quo_live_write *write)
 {
     const struct quo_slice name = quo_user_key(write->key);
 
@@ -160,7 +162,7 @@ static void apply_to_span(struct quo_live_index *index, struct span *span,
         struct key *key = span->keys[at];
         if (write->is_newest || write->gone_ms > key->gone_ms)
             key->gone_ms = write->gone_ms;
-        remove_keys_gone_by(index, span, at, at + 1, 0);
+        remove_keys_expired_by(index, span, at, at + 1, 0);
         return;
     }
     if (write->gone_ms == 0)
@@ -204,7 +206,7 @@ static void drop_span(struct quo_live_index *index, uint32_t at)
 {
     struct span *span = index->spans[at];
 
-    remove_keys_gone_by(index, span, 0, span->count, UINT64_MAX);
+    remove_keys_expired_by(index, span, 0, span->count, UINT64_MAX);
     index->by_place[span->place % PLACE_HASHES]--;
     free(span->keys);
     free(span);
@@ -320,7 +322,7 @@ static int compare_key_prefixes(const void *a, const void *b)
 }
 
 /* A span also lists keys that were written while the node held other partitions. */
-static bool read_needs_key(const struct quo_passing *passing, const struct key *key)
+static bool is_key_needed_by_read(const struct quo_passing *passing, const struct key *key)
 {
     const struct quo_range *range = passing->range;
 
@@ -344,8 +346,8 @@ void quo_live_index_plan_read(struct quo_live_index *index, struct quo_passing *
     const uint32_t from = find_key(span, passing->lo, 0), last = find_key(span, passing->hi, 0);
     uint32_t to = from;
     for (; to < last && count < passing->range->count_max + SPARE_KEYS; to++) {
-        count += read_needs_key(passing, span->keys[to]);
-        bytes += read_needs_key(passing, span->keys[to]) ? span->keys[to]->len : 0;
+        count += is_key_needed_by_read(passing, span->keys[to]);
+        bytes += is_key_needed_by_read(passing, span->keys[to]) ? span->keys[to]->len : 0;
     }
     /* The engine reads in another thread, so it gets a copy. */
     if ((passing->keys = malloc(count * sizeof *passing->keys + bytes)) == NULL)
@@ -358,14 +360,14 @@ void quo_live_index_plan_read(struct quo_live_index *index, struct quo_passing *
     passing->since_ms = span->since_ms;
     for (uint32_t i = from;
          i < to && sorts_before(quo_user_key(SLICE(span->keys[i])), filter->gap_hi); i++)
-        if (read_needs_key(passing, span->keys[i]))
+        if (is_key_needed_by_read(passing, span->keys[i]))
             passing->keys[filter->key_count++] = quo_slice_put(&out, SLICE(span->keys[i]));
         else if (span->keys[i]->gone_ms <= filter->now_ms)
             passing->since_ms = QUO_MAX(passing->since_ms, span->keys[i]->gone_ms);
     span->credit = span->head_count + span->saved;
 }
 
-static bool read_covers_key(const struct quo_passing *passing, struct quo_slice stored)
+static bool is_key_in_read_range(const struct quo_passing *passing, struct quo_slice stored)
 {
     return passing->place.ns == quo_get_u32(stored.data + 2) &&
            (passing->place.partition == QUO_PASSING_EVERYWHERE ||
@@ -387,13 +389,14 @@ static void refill_span_from_read(struct quo_live_index *index, struct span *spa
     for (uint32_t i = find_key(span, passing->lo, 0); i < to; i++)
         span->keys[i]->gone_ms = QUO_MIN(span->keys[i]->gone_ms, passing->filter.now_ms);
     while (quo_range_next(passing->range, &at, &entry))
-        apply_to_span(index, span,
-                      &(struct quo_live_write){entry.key, quo_floors_gone_ms(entry.value), true});
+        apply_write_to_span(
+            index, span,
+            &(struct quo_live_write){entry.key, quo_floors_gone_ms(entry.value), true});
     for (uint64_t i = passing->log_start; i < index->logged; i++) {
         const struct key *key = index->log[i % LOG_MAX];
-        if (read_covers_key(passing, SLICE(key)) && !QUO_MUTANT(INDEX_MISSES_RACING_WRITE))
-            apply_to_span(index, span,
-                          &(struct quo_live_write){SLICE(key), key->gone_ms, key->is_newest});
+        if (is_key_in_read_range(passing, SLICE(key)) && !QUO_MUTANT(INDEX_MISSES_RACING_WRITE))
+            apply_write_to_span(index, span,
+                                &(struct quo_live_write){SLICE(key), key->gone_ms, key->is_newest});
     }
 }
 
@@ -448,7 +451,7 @@ static void update_covering_span(struct quo_live_index *index, uint64_t place,
         return;
     span->saved += write->gone_ms == 0;
     span->credit += write->gone_ms == 0;
-    apply_to_span(index, span, write);
+    apply_write_to_span(index, span, write);
     enforce_size_limits(index, at, wall_ms);
 }
 
@@ -463,7 +466,7 @@ void quo_live_index_apply_write(struct quo_live_index *index, const struct quo_p
         if (index->by_place[place % PLACE_HASHES] > 0 && !QUO_MUTANT(INDEX_MISSES_WRITE))
             update_covering_span(index, place, write, wall_ms);
     }
-    while (reads != NULL && !read_covers_key(reads, write->key))
+    while (reads != NULL && !is_key_in_read_range(reads, write->key))
         reads = reads->next;
     if (reads == NULL)
         return;

@@ -96,7 +96,7 @@ static bool is_congested(const struct quo_server *server, enum quo_resource reso
 }
 
 /* Sets the namespace and the cost. Returns false if the message is malformed. */
-static bool read_namespace_and_cost(const struct quo_frame *frame, struct queued_frame *ret)
+static bool parse_namespace_and_cost(const struct quo_frame *frame, struct queued_frame *ret)
 {
     struct quo_msg_as_of question = {.type = frame->type, .body = frame->body};
     struct quo_msg_scan_live scan;
@@ -171,7 +171,7 @@ static bool defer_frame_if_congested(struct quo_server *server, uint64_t peer,
     const uint64_t now_us = quo_mono_us(server->env);
     struct queued_frame queued = {.peer = peer, .since_us = now_us, .frame = *frame};
     const struct quo_namespace *ns =
-        read_namespace_and_cost(frame, &queued)
+        parse_namespace_and_cost(frame, &queued)
             ? quo_request_namespace(server, quo_collection_base(queued.ns))
             : NULL;
 
@@ -271,7 +271,7 @@ uint64_t quo_overload_deadline(const struct quo_server *server)
     uint64_t deadline = UINT64_MAX;
 
     for (int i = 0; server->overload.waiting > 0 && i < QUO_RESOURCES; i++)
-        deadline = QUO_MIN(deadline, quo_fair_deadline(&server->overload.queues[i]));
+        deadline = QUO_MIN(deadline, quo_fair_next_expiry_check_us(&server->overload.queues[i]));
     return deadline;
 }
 

@@ -19,8 +19,8 @@ bool quo_partition_may_answer_request(const struct quo_server *server,
     return quo_request_is_from_node(server, request->peer);
 }
 
-void quo_partition_add_floors_to_view(const struct quo_server *server, uint32_t partition,
-                                      struct quo_replica_view *view)
+void quo_partition_add_gc_floors_to_view(const struct quo_server *server, uint32_t partition,
+                                         struct quo_replica_view *view)
 {
     const struct quo_floors *floors = &server->partitions[partition].floors;
     view->floor = floors->gate;
@@ -28,7 +28,7 @@ void quo_partition_add_floors_to_view(const struct quo_server *server, uint32_t 
     view->cleared = floors->cleared;
 }
 
-struct quo_version quo_server_sealed_floor(const struct quo_server *server, uint16_t partition)
+struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, uint16_t partition)
 {
     return server->partitions[partition].floors.sealed;
 }

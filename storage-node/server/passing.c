@@ -6,7 +6,7 @@
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 
-bool quo_passing_is_record_live(struct quo_slice record, uint64_t now_ms)
+bool quo_live_scan_is_record_live(struct quo_slice record, uint64_t now_ms)
 {
     struct quo_version version;
     uint64_t expires_ms;
@@ -18,22 +18,22 @@ bool quo_passing_is_record_live(struct quo_slice record, uint64_t now_ms)
            QUO_MAX(now_ms, quo_version_ms(version)) < expires_ms;
 }
 
-bool quo_passing_is_intent_visible(const struct quo_range *range, uint8_t flags)
+bool quo_live_scan_is_intent_visible(const struct quo_range *range, uint8_t flags)
 {
     return (flags & (range->snapshot != NULL ? QUO_RECORD_INTENT : QUO_RECORD_CONVOY)) != 0;
 }
 
 /* A malformed record is not skipped, so that the reply reports it. A deleted key whose intent is
  * shown is not skipped either, because the intent may hold its value. */
-static bool filter_live_record(const struct quo_range_filter *filter, struct quo_slice value)
+static bool should_scan_keep_record(const struct quo_range_filter *filter, struct quo_slice value)
 {
     struct quo_passing *passing = QUO_CONTAINER_OF(filter, struct quo_passing, filter);
     struct quo_version version;
     uint8_t flags;
 
-    if (quo_passing_is_record_live(value, filter->now_ms) ||
+    if (quo_live_scan_is_record_live(value, filter->now_ms) ||
         quo_record_peek(value, &version, &flags) != QUO_OK ||
-        quo_passing_is_intent_visible(passing->range, flags))
+        quo_live_scan_is_intent_visible(passing->range, flags))
         return true;
     passing->skipped++;
     if ((flags & QUO_RECORD_TOMBSTONE) == 0)
@@ -43,7 +43,7 @@ static bool filter_live_record(const struct quo_range_filter *filter, struct quo
 }
 
 /* Makes the stand-in: a tombstone older than any real record, which proxies skip like any other. */
-static struct quo_slice make_stand_in_tombstone(struct quo_passing *passing)
+static struct quo_slice make_placeholder_tombstone(struct quo_passing *passing)
 {
     const struct quo_record record = {.flags = QUO_RECORD_TOMBSTONE | QUO_RECORD_BLIND,
                                       .version = {.hlc = 1, .node = 1}};
@@ -60,9 +60,8 @@ static bool may_use_live_index(const struct quo_server *server, const struct quo
     return server->live_index != NULL && range->snapshot == NULL && !server->failed;
 }
 
-void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *passing,
-                                 struct quo_passing_place place, struct quo_range *range,
-                                 uint64_t now_ms)
+void quo_live_scan_begin(struct quo_server *server, struct quo_passing *passing,
+                         struct quo_passing_place place, struct quo_range *range, uint64_t now_ms)
 {
     struct quo_range_filter *filter = &passing->filter;
 
@@ -72,7 +71,7 @@ void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *
         .range = range,
         .lo = range->lo,
         .hi = range->hi.len > 0 ? range->hi : quo_slice(passing->top, sizeof passing->top),
-        .filter = {.is_wanted = filter_live_record,
+        .filter = {.is_wanted = should_scan_keep_record,
                    .now_ms = now_ms,
                    .passed_max = QUO_LIST_PASSED_MAX / QUO_MAX(range->head_count, 1u)},
         .heads = quo_overlay_digest(
@@ -80,7 +79,7 @@ void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *
     };
     memset(passing->top, UINT8_MAX, sizeof passing->top);
     if (range->head_count > 1)
-        filter->stand_in = make_stand_in_tombstone(passing);
+        filter->stand_in = make_placeholder_tombstone(passing);
     range->filter = filter;
     /* A read under way has missed the writes before the index was made, and must not add to it. */
     if (server->live_index == NULL && server->passings == NULL)
@@ -97,13 +96,13 @@ void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *
         range->hi = range->lo; /* no run needs to be read */
 }
 
-void quo_passing_update_live_index(struct quo_server *server, const struct quo_passing *passing)
+void quo_live_scan_update_index(struct quo_server *server, const struct quo_passing *passing)
 {
     if (may_use_live_index(server, passing->range))
         quo_live_index_add_read_result(server->live_index, passing, quo_wall_ms(server->env));
 }
 
-void quo_passing_end_live_read(struct quo_server *server, struct quo_passing *passing)
+void quo_live_scan_end(struct quo_server *server, struct quo_passing *passing)
 {
     QUO_CHAIN_REMOVE(server->passings, passing);
     quo_count(&server->stats.skipped, passing->skipped);
@@ -117,7 +116,7 @@ static bool write_leaves_key_visible(const struct quo_unsynced *unsynced)
            unsynced->after.gone_ms > quo_version_ms(unsynced->view.version);
 }
 
-void quo_passing_on_group_stored(struct quo_group *group)
+void quo_live_scan_on_group_stored(struct quo_group *group)
 {
     struct quo_server *server = group->server;
 

@@ -36,22 +36,21 @@ struct quo_passing {
 
 /* Returns whether a reader of this range learns of the intent of a record with these flags. A
  * convoy answers before it carries its intents out, so those matter in the present too [X10]. */
-bool quo_passing_is_intent_visible(const struct quo_range *range, uint8_t flags);
+bool quo_live_scan_is_intent_visible(const struct quo_range *range, uint8_t flags);
 
 /* Returns whether the record is neither deleted nor expired at `now_ms`. */
-bool quo_passing_is_record_live(struct quo_slice record, uint64_t now_ms);
+bool quo_live_scan_is_record_live(struct quo_slice record, uint64_t now_ms);
 
 /* Installs the filter in a range with heads that is about to be read, and may narrow its bounds.
- * `passing` and `range` must stay at their addresses until quo_passing_end_live_read. */
-void quo_passing_begin_live_read(struct quo_server *server, struct quo_passing *passing,
-                                 struct quo_passing_place place, struct quo_range *range,
-                                 uint64_t now_ms);
+ * `passing` and `range` must stay at their addresses until quo_live_scan_end. */
+void quo_live_scan_begin(struct quo_server *server, struct quo_passing *passing,
+                         struct quo_passing_place place, struct quo_range *range, uint64_t now_ms);
 /* Adds what was found to the live index. The range must have been read, and still be valid. */
-void quo_passing_update_live_index(struct quo_server *server, const struct quo_passing *passing);
-void quo_passing_end_live_read(struct quo_server *server, struct quo_passing *passing);
+void quo_live_scan_update_index(struct quo_server *server, const struct quo_passing *passing);
+void quo_live_scan_end(struct quo_server *server, struct quo_passing *passing);
 
 /* Tells the live index about the records of a group that is now on disk. */
-void quo_passing_on_group_stored(struct quo_group *group);
+void quo_live_scan_on_group_stored(struct quo_group *group);
 
 /* live_index.c. Running out of memory only makes the index cover less. `wall_ms` is the node's
  * clock. */

@@ -25,8 +25,8 @@ void quo_promises_free(struct quo_promises *promises)
 
 /* Lists */
 
-static struct quo_promised_list *list_holding_promise(struct quo_promises *promises,
-                                                      const struct quo_promised *promised)
+static struct quo_promised_list *get_list_of_promise(struct quo_promises *promises,
+                                                     const struct quo_promised *promised)
 {
     return promised->sequence == 0 ? &promises->kept : &promises->leaving;
 }
@@ -65,7 +65,7 @@ static struct quo_promised *allocate_promise(struct quo_promises *promises, stru
 
 static void drop_promise(struct quo_promises *promises, struct quo_promised *promised)
 {
-    unlink_promise(list_holding_promise(promises, promised), promised);
+    unlink_promise(get_list_of_promise(promises, promised), promised);
     quo_overlay_remove(&promises->table, &promised->entry);
     if (promised->room != SHORT_KEY || promises->spare_count == SPARE_MAX) {
         free(promised);
@@ -127,7 +127,7 @@ void quo_promises_mark_being_written(struct quo_promises *promises, struct quo_p
                                      uint64_t sequence)
 {
     QUO_REQUIRE(sequence != 0);
-    unlink_promise(list_holding_promise(promises, promised), promised);
+    unlink_promise(get_list_of_promise(promises, promised), promised);
     promised->sequence = sequence;
     append_promise(&promises->leaving, promised);
 }
@@ -145,7 +145,7 @@ void quo_promises_mark_being_replaced(struct quo_promises *promises, struct quo_
 void quo_promises_renew(struct quo_promises *promises, struct quo_promised *promised,
                         uint64_t now_us)
 {
-    unlink_promise(list_holding_promise(promises, promised), promised);
+    unlink_promise(get_list_of_promise(promises, promised), promised);
     promised->sequence = 0;
     promised->since_us = now_us;
     append_promise(&promises->kept, promised);

@@ -85,7 +85,7 @@ static void send_record(const struct quo_page_scan *scanning)
     quo_range_next(&scanning->range, &at, &entry);
     view.record_size = entry.value_len;
     /* The gate tells the reader whether an absent record may be a collected delete. */
-    quo_partition_add_floors_to_view(scanning->server, scanning->request.partition, &view);
+    quo_partition_add_gc_floors_to_view(scanning->server, scanning->request.partition, &view);
     quo_reply_record(scanning->server, &scanning->request, QUO_REPLY_DURABLE | QUO_REPLY_VALUE,
                      &view, entry.value);
 }
@@ -111,7 +111,7 @@ static void answer(struct quo_page_scan *scanning)
         return;
     }
     if (request->now_ms != 0)
-        quo_passing_update_live_index(server, &scanning->passing);
+        quo_live_scan_update_index(server, &scanning->passing);
     send(scanning, &page);
 }
 
@@ -120,7 +120,7 @@ static void end(struct quo_page_scan *scanning)
     struct quo_server *server = scanning->server;
 
     if (scanning->request.now_ms != 0)
-        quo_passing_end_live_read(server, &scanning->passing);
+        quo_live_scan_end(server, &scanning->passing);
     server->store->ops->range_release(server->store, &scanning->range);
     quo_snapshot_release(server, scanning->snapshot);
     free(scanning);
@@ -203,9 +203,9 @@ static void leave_out(struct quo_page_scan *scanning)
     range->lo = quo_slice(scanning->lo + len, range->lo.len - len);
     /* Without more than a head the run goes on up to its end. */
     range->hi = quo_slice(scanning->hi + len, range->hi.len > len ? range->hi.len - len : 0);
-    quo_passing_begin_live_read(scanning->server, &scanning->passing,
-                                (struct quo_passing_place){request->ns_id, request->partition},
-                                range, request->now_ms);
+    quo_live_scan_begin(scanning->server, &scanning->passing,
+                        (struct quo_passing_place){request->ns_id, request->partition}, range,
+                        request->now_ms);
 }
 
 static void narrow_to_key(struct quo_page_scan *scanning)
@@ -233,7 +233,7 @@ static void start(struct quo_page_scan *scanning)
         .bytes_max = request->value_max > 0 ? QUO_SCAN_BYTES_MAX : QUO_SCAN_READ_MAX,
         .value_max = QUO_MAX(request->value_max, QUO_RECORD_OVERHEAD_MAX),
     };
-    scanning->sealed = quo_server_sealed_floor(server, request->partition);
+    scanning->sealed = quo_server_sealed_gc_floor(server, request->partition);
     if (scanning->snapshot != NULL) {
         scanning->range.snapshot = scanning->snapshot->of;
         scanning->sealed = QUO_VERSION_NONE;

@@ -17,10 +17,10 @@ static const struct quo_message_handler own_handlers[] = {
     {QUO_MESSAGE_SCAN, quo_handle_scan},
     {QUO_MESSAGE_SCAN_LIVE, quo_handle_scan_live},
     {QUO_MESSAGE_LIST, quo_handle_list},
-    {QUO_MESSAGE_NAMES, quo_handle_names},
+    {QUO_MESSAGE_NAMES, quo_handle_list_collection_names},
     {QUO_MESSAGE_WATCH, quo_handle_watch},
     {QUO_MESSAGE_SNAPSHOT, quo_handle_snapshot},
-    {QUO_MESSAGE_AS_OF, quo_handle_as_of},
+    {QUO_MESSAGE_AS_OF, quo_handle_snapshot_range_read},
     {QUO_MESSAGE_SLOT_UNTIL, quo_handle_slot_until},
     {0, NULL},
 };

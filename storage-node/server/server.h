@@ -85,13 +85,13 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
 
 /* Whether quo_server_new would take the map, with fixed_replicas: returns as that does. Only reads
  * the store, which needs no more than `scan`. */
-enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_map *map,
-                                     uint64_t replica, bool new_replicas, char *why,
-                                     size_t why_size);
+enum quo_status quo_server_check_map_against_store(struct quo_store *store,
+                                                   const struct quo_map *map, uint64_t replica,
+                                                   bool new_replicas, char *why, size_t why_size);
 /* The same for a node whose store cannot be read, and holds the entries of `current`. */
-enum quo_status quo_server_check_next_map(const struct quo_map *current, const struct quo_map *map,
-                                          uint64_t replica, bool new_replicas, char *why,
-                                          size_t why_size);
+enum quo_status quo_server_check_map_against_map(const struct quo_map *current,
+                                                 const struct quo_map *map, uint64_t replica,
+                                                 bool new_replicas, char *why, size_t why_size);
 
 /* Takes up a newer map, in which nodes keep their numbers (quo_map_adopt_newer) and partitions
  * their replicas: new namespaces and nodes, and what has changed of the namespaces.
@@ -123,7 +123,7 @@ void quo_server_free(struct quo_server *server);
 
 /* All that any replica holds of the partition at or below this version, all of them hold, or
  * something newer; and nothing at or below it will be accepted by any. */
-struct quo_version quo_server_sealed_floor(const struct quo_server *server, uint16_t partition);
+struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, uint16_t partition);
 
 /* Written by the server's thread, read by any (relaxed). */
 struct quo_server_stats {

@@ -15,7 +15,7 @@ static uint64_t round_expiry_up(uint64_t written_ms, uint64_t gone_ms)
     return gone_ms | (step_ms - 1);
 }
 
-struct quo_share quo_share_of_record(struct quo_slice key, struct quo_slice record)
+struct quo_share quo_record_tree_and_usage_share(struct quo_slice key, struct quo_slice record)
 {
     struct quo_version version;
     uint8_t flags;

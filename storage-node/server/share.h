@@ -16,6 +16,6 @@ struct quo_share {
 
 /* Returns a record's share, or QUO_SHARE_NONE if `record` is empty. The first
  * QUO_RECORD_EXPIRY_HEAD bytes are enough. */
-struct quo_share quo_share_of_record(struct quo_slice key, struct quo_slice record);
+struct quo_share quo_record_tree_and_usage_share(struct quo_slice key, struct quo_slice record);
 
 #endif

@@ -26,7 +26,7 @@ static struct quo_snapshot *find_snapshot(const struct quo_server *server, struc
     return at;
 }
 
-static bool pauses_commits(const struct quo_snapshot *snapshot)
+static bool is_pausing_commits(const struct quo_snapshot *snapshot)
 {
     return snapshot->state <= QUO_SNAPSHOT_PAUSED &&
            !(QUO_MUTANT(SNAPSHOT_OF_RESUMED) && snapshot->peer == 0);
@@ -52,7 +52,7 @@ static void update_commit_pause(struct quo_server *server)
 
     server->snapshots.is_paused = false;
     for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
-        server->snapshots.is_paused |= pauses_commits(at) && !QUO_MUTANT(SNAPSHOT_UNPAUSED);
+        server->snapshots.is_paused |= is_pausing_commits(at) && !QUO_MUTANT(SNAPSHOT_UNPAUSED);
         kept += at->state == QUO_SNAPSHOT_KEPT;
     }
     atomic_store_explicit(&server->stats.snapshots, kept, memory_order_relaxed);
@@ -80,7 +80,7 @@ static void end_snapshot(struct quo_server *server, struct quo_snapshot *snapsho
 void quo_snapshots_end_pauses_of_peer(struct quo_server *server, uint64_t peer)
 {
     for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next)
-        if (pauses_commits(at) && at->peer == peer)
+        if (is_pausing_commits(at) && at->peer == peer)
             at->ends_us = 0;
 }
 
@@ -101,7 +101,7 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
     uint32_t count = 0, owned = 0;
 
     for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
-        ends_us = pauses_commits(at) ? QUO_MIN(ends_us, at->ends_us) : ends_us;
+        ends_us = is_pausing_commits(at) ? QUO_MIN(ends_us, at->ends_us) : ends_us;
         count++;
         owned += owner != 0 && at->id.node >> QUO_SNAPSHOT_OWNER_SHIFT == owner;
     }
@@ -217,8 +217,8 @@ static void send_snapshot_list(struct quo_server *server, uint64_t peer, uint64_
     send_answer(server, peer, id, QUO_OK, quo_slice(items, len));
 }
 
-static void handle_snapshot_step(struct quo_server *server, uint64_t peer, uint64_t id,
-                                 const struct quo_msg_snapshot *message)
+static void dispatch_snapshot_command(struct quo_server *server, uint64_t peer, uint64_t id,
+                                      const struct quo_msg_snapshot *message)
 {
     struct quo_snapshot *snapshot = find_snapshot(server, message->snapshot);
     const enum quo_snapshot_state state = snapshot != NULL ? snapshot->state : QUO_SNAPSHOT_ENDED;
@@ -264,7 +264,8 @@ static void end_expired_snapshots(struct quo_server *server)
         room = measure_disk_room(server);
     }
     for (struct quo_snapshot *at = all->first, *next; at != NULL; at = next) {
-        const bool is_harmful = room < at->room / 2 || (holes != all->holes && !pauses_commits(at));
+        const bool is_harmful =
+            room < at->room / 2 || (holes != all->holes && !is_pausing_commits(at));
         next = at->next;
         if (now_us < at->ends_us && !is_harmful)
             continue;
@@ -315,7 +316,7 @@ void quo_handle_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
     if (message.step == QUO_SNAPSHOT_LIST)
         send_snapshot_list(server, peer, id);
     else
-        handle_snapshot_step(server, peer, id, &message);
+        dispatch_snapshot_command(server, peer, id, &message);
     update_commit_pause(server);
 }
 
@@ -351,14 +352,15 @@ void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapsh
     free_if_ended_and_unused(server, snapshot);
 }
 
-void quo_handle_as_of(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+void quo_handle_snapshot_range_read(struct quo_server *server, uint64_t peer, uint64_t id,
+                                    struct quo_slice body)
 {
     struct quo_msg_as_of message;
 
     if (quo_msg_as_of_decode(body, &message) != QUO_OK || quo_version_is_none(message.snapshot))
         quo_reply_status(server, peer, id, QUO_MALFORMED);
     else if (message.type == QUO_MESSAGE_LIST || message.type == QUO_MESSAGE_NAMES)
-        quo_list_handle_request(server, peer, id, &message);
+        quo_list_handle_now_or_snapshot(server, peer, id, &message);
     else
         quo_scan_handle_request(server, peer, id, &message);
 }

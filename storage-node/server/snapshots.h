@@ -39,7 +39,7 @@ struct quo_snapshots {
     uint64_t holes;    /* stats.holes at the last check */
 };
 
-quo_message_fn quo_handle_snapshot, quo_handle_as_of;
+quo_message_fn quo_handle_snapshot, quo_handle_snapshot_range_read;
 
 /* Renews and returns the snapshot if it is in state KEPT, or returns NULL. The caller releases
  * it. */

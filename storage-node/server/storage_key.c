@@ -18,7 +18,7 @@ size_t quo_partition_end_key(uint32_t partition, uint8_t *out)
     return QUO_STORAGE_KEY_MAX + 1;
 }
 
-bool quo_key_is_cursor(uint32_t partition, struct quo_slice after)
+bool quo_key_is_valid_cursor(uint32_t partition, struct quo_slice after)
 {
     return after.len == 0 ||
            (after.len >= QUO_STORAGE_KEY_PREFIX && quo_get_u16(after.data) == partition);

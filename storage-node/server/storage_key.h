@@ -16,7 +16,7 @@ int quo_storage_key_compare(struct quo_slice a, struct quo_slice b);
  */
 size_t quo_partition_end_key(uint32_t partition, uint8_t *out);
 /* Returns whether `after` is a valid cursor in the partition: one of its storage keys, or empty. */
-bool quo_key_is_cursor(uint32_t partition, struct quo_slice after);
+bool quo_key_is_valid_cursor(uint32_t partition, struct quo_slice after);
 /* Writes the smallest possible key after such a cursor, and returns its length. */
 size_t quo_key_after_cursor(uint32_t partition, struct quo_slice after,
                             uint8_t out[QUO_STORAGE_KEY_MAX + 1]);

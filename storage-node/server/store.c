@@ -24,7 +24,7 @@ static bool is_too_new(const struct quo_server *server, const struct quo_msg_sto
     if (collection == QUO_COLLECTION_NONE || (message->flags & QUO_STORE_WRITEBACK) != 0 ||
         (record->flags & QUO_RECORD_TOMBSTONE) != 0)
         return false;
-    if (quo_deferred_type_of(message->ns, message->key) != QUO_DEFERRED_NONE)
+    if (quo_deferred_add_type_of_key(message->ns, message->key) != QUO_DEFERRED_NONE)
         return quo_server_oldest_peer(server) < QUO_PROTOCOL_DEFERRED;
     const size_t at = 2 + quo_collection_name(message->key).len;
     const bool is_mark =
@@ -41,8 +41,8 @@ static bool admit_deferred(struct quo_server *server, struct quo_data_request *r
                            struct quo_slice key, const struct quo_record *record)
 {
     bool is_allowed = false;
-    if (quo_deferred_type_of(request->ns_id, key) != QUO_DEFERRED_ADDITION || request->copy ||
-        (record->flags & QUO_RECORD_TOMBSTONE) != 0)
+    if (quo_deferred_add_type_of_key(request->ns_id, key) != QUO_DEFERRED_ADDITION ||
+        request->copy || (record->flags & QUO_RECORD_TOMBSTONE) != 0)
         return true;
     if (!quo_request_admit(server, request))
         return false;

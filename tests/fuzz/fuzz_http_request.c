@@ -154,7 +154,7 @@ static void parse_query(struct quo_slice bytes)
 
     if (!quo_query_parse(bytes, UINT32_MAX >> (32 - QUO_PARAMETER_COUNT), &query, &problem))
         return;
-    if (quo_ask_parse_query(&query, &ask, &problem))
+    if (quo_ask_parse_consistency_query(&query, &ask, &problem))
         QUO_INVARIANT(ask.ttl_ms <= QUO_TTL_MAX_MS && ask.timeout_ms <= QUO_TIMEOUT_MAX_MS);
     if (quo_paging_parse_query(&query, &paging, &problem))
         QUO_INVARIANT(paging.limit >= 1 && paging.limit <= QUO_SCAN_COUNT_MAX &&
@@ -172,7 +172,7 @@ static void parse_fields(struct quo_slice bytes)
 
     QUO_INVARIANT(is_item || (why != NULL && at <= bytes.len));
     /* Whatever our header accepts is an item. */
-    QUO_INVARIANT(!quo_ask_parse_header(bytes, &ask, &problem) || is_item);
+    QUO_INVARIANT(!quo_ask_parse_consistency_header(bytes, &ask, &problem) || is_item);
     parse_query(bytes);
     /* A weak match is at least as easy as a strong one. */
     QUO_INVARIANT(!quo_etag_listed(bytes, "\"0\"", false) || quo_etag_listed(bytes, "\"0\"", true));

@@ -32,10 +32,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_round_trip(&position, scope);
     position.count = 0;
     position.complete_ms = size;
-    for (size_t at = 0; quo_sent_line_decode_next(bytes, &at, &line, &cursor);) {
-        if (quo_changes_is_record_followed(quo_collection_base(line.ns), quo_slice(NULL, 0),
-                                           line.ns, line.key) &&
-            quo_line_parse_changed_item(&line, &item))
+    for (size_t at = 0; quo_change_line_decode_next_sent(bytes, &at, &line, &cursor);) {
+        if (quo_changes_does_record_match_feed(quo_collection_base(line.ns), quo_slice(NULL, 0),
+                                               line.ns, line.key) &&
+            quo_change_line_parse_item(&line, &item))
             QUO_INVARIANT(quo_changed_is_same_item(&item, &item));
         cursor.number >>= 16;
         quo_position_set_cursor(&position, line.version.node, cursor);

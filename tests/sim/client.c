@@ -264,7 +264,7 @@ static void judge_asked(struct sim_process *p, const struct sim_op *op,
 {
     const struct quo_peer *peers = p->service->liveness.peers;
     const uint16_t partition = quo_map_partition(p->map, request->ns->id, request->key);
-    const struct quo_entry *entry = quo_service_get_partition_entry(p->service, partition);
+    const struct quo_entry *entry = quo_service_get_map_entry(p->service, partition);
     bool has_current = false, asks_behind = false;
     if (op->type != QUO_REQUEST_GET || op->wait_ms > 0 || op->consistency.r != 1 ||
         op->consistency.level != QUO_LEVEL_EVENTUAL || entry->state != QUO_ENTRY_NORMAL ||
@@ -272,7 +272,7 @@ static void judge_asked(struct sim_process *p, const struct sim_op *op,
         return;
     for (uint32_t i = 0; i < p->map->node_count; i++) {
         const uint64_t replica = p->map->nodes[i].replica;
-        if (!peers[i].up || !quo_entry_has_in_first_n(entry, replica, request->ns->n))
+        if (!peers[i].up || !quo_entry_has_replica_in_first_n(entry, replica, request->ns->n))
             continue;
         has_current = has_current || !peers[i].behind;
         asks_behind = asks_behind || (peers[i].behind && (p->queried >> i & 1) != 0);

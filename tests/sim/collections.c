@@ -266,7 +266,7 @@ static struct quo_request addition_of(const struct quo_namespace *ns,
     };
     request.consistency.strong = false;
     request.consistency.r = 0;
-    request.may_be_deferred = quo_request_can_be_deferred(&request);
+    request.may_be_deferred = quo_request_is_deferrable_addition(&request);
     return request;
 }
 
@@ -302,8 +302,8 @@ static enum quo_status read_timeline(struct quo_service *service, const struct q
         .consistency = op->consistency,
     };
     if (op->wait_ms > 0)
-        return quo_service_wait_for_timeline(service, &request, op->wait_ms, is_other_page, on_page,
-                                             op, &ticket);
+        return quo_service_long_poll_timeline(service, &request, op->wait_ms, is_other_page,
+                                              on_page, op, &ticket);
     return quo_service_page(service, &request, on_page, op, &job);
 }
 
@@ -319,8 +319,8 @@ static enum quo_status read_set(struct quo_service *service, const struct quo_na
         .consistency = op->consistency,
     };
     if (op->wait_ms > 0)
-        return quo_service_wait_for_set(service, &request, op->wait_ms, is_other_list, on_list, op,
-                                        &ticket);
+        return quo_service_long_poll_set(service, &request, op->wait_ms, is_other_list, on_list, op,
+                                         &ticket);
     return quo_service_set_list(service, &request, on_list, op, &job);
 }
 
@@ -335,8 +335,8 @@ static enum quo_status read_counter(struct quo_service *service, const struct qu
         .consistency = op->consistency,
     };
     if (op->wait_ms > 0)
-        return quo_service_wait_for_counter(service, &request, op->wait_ms, is_other_sum, on_sum,
-                                            op, &ticket);
+        return quo_service_long_poll_counter(service, &request, op->wait_ms, is_other_sum, on_sum,
+                                             op, &ticket);
     return quo_service_sum_counter(service, &request, on_sum, op, &job);
 }
 

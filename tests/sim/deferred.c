@@ -83,7 +83,7 @@ static enum quo_status submit_deed(enum deed deed)
     client.addition.ns = ns;
     client.addition.key = prefix;
     client.addition.consistency = want;
-    client.addition.may_be_deferred = quo_request_can_be_deferred(&client.addition);
+    client.addition.may_be_deferred = quo_request_is_deferrable_addition(&client.addition);
     return quo_service_submit(client.proxy->service, &client.addition, on_added, NULL, &ticket);
 }
 
@@ -164,8 +164,8 @@ static bool has_pending(const struct sim *sim, const struct quo_entry *entry)
                 continue;
             const struct quo_slice key = quo_user_key(quo_slice(c->key->bytes, c->key->len));
             if (key.len > sizeof PREFIX && memcmp(key.data, PREFIX, sizeof PREFIX - 1) == 0 &&
-                quo_deferred_is_pending(quo_get_u32(c->key->bytes + 2), key,
-                                        quo_slice(c->visible->bytes, c->visible->len)))
+                quo_deferred_add_is_pending(quo_get_u32(c->key->bytes + 2), key,
+                                            quo_slice(c->visible->bytes, c->visible->len)))
                 return true;
         }
     }

@@ -245,7 +245,7 @@ static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_
     QUO_REQUIRE(range->names == NULL);
     if (!quo_merge_begin(&merge, range))
         return;
-    const bool needs_runs = quo_merge_look_up_filter_keys(
+    const bool needs_runs = quo_merge_look_up_listed_keys(
         &merge, find_visible, &(struct cells){cells, cells + cell_count});
     for (uint32_t run = 0; needs_runs && run < range->head_count; run++) {
         const struct quo_slice lo = quo_slice(from, quo_merge_begin_run(&merge, run, from));
@@ -254,7 +254,7 @@ static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_
         for (size_t i = 0; i < count; i++)
             if (!quo_merge_is_key_in_run(&merge, quo_merge_run_prefix(&merge, run),
                                          blob_slice(hits[i]->key)) ||
-                (quo_merge_key_after_gap(&merge, blob_slice(hits[i]->key), from) == 0 &&
+                (quo_merge_key_after_skip_range(&merge, blob_slice(hits[i]->key), from) == 0 &&
                  !quo_merge_offer_entry(&merge, blob_slice(hits[i]->key),
                                         blob_slice(hits[i]->visible))))
                 break;
@@ -945,8 +945,8 @@ bool sim_disk_may_empty(const struct sim_disk *disk, uint32_t partition)
     const struct quo_namespace *ns = sim_map_namespace_at(sim_world, entry.epoch);
     const uint8_t n = entry.n_next > 0 ? ns->n : quo_entry_count_holders(&entry, ns);
     entry.n_next = 0;
-    return !quo_entry_has_in_first_n(&entry, sim_world->all->nodes[disk->node].replica,
-                                     sim_world->swarm.grows ? n : entry.n);
+    return !quo_entry_has_replica_in_first_n(&entry, sim_world->all->nodes[disk->node].replica,
+                                             sim_world->swarm.grows ? n : entry.n);
 }
 
 bool sim_disk_is_horizon(const struct sim_cell *cell)

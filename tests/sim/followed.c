@@ -134,7 +134,7 @@ static bool belongs_to(const struct record *record, const struct quo_changed *it
     const struct quo_line line = {0, quo_get_u32(record->key + 2), item->entry.version,
                                   user_key_of(record)};
     struct quo_changed named;
-    return quo_line_parse_changed_item(&line, &named) && quo_changed_is_same_item(&named, item);
+    return quo_change_line_parse_item(&line, &named) && quo_changed_is_same_item(&named, item);
 }
 
 bool sim_followed_is_late(const struct quo_changed *item)

@@ -456,8 +456,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct client *cli
                 .type = QUO_REQUEST_GET, .ns = ns, .key = key_at(client->key), .consistency = want},
             on_got, client, &ticket);
     if (client->step == STEP_SNAPSHOT || ends)
-        return quo_service_manage_snapshots(proxy->service, &snapshot,
-                                            ends ? on_ended : on_snapshot, client, &job);
+        return quo_service_submit_snapshot_request(proxy->service, &snapshot,
+                                                   ends ? on_ended : on_snapshot, client, &job);
     return client->step >= STEP_KEYS ? read_snapshot(proxy->service, client, ns, want)
                                      : ask_page(proxy, client, ns, timeout_ms);
 }

@@ -130,7 +130,7 @@ void sim_listing_judge_gap(const struct sim_disk *disk, const struct quo_range *
             is_looked_up |= quo_slice_equal(filter->keys[i], key);
         const bool is_in_gap = is_read && is_between(name, passing->lo, passing->hi) &&
                                is_between(name, filter->gap_lo, filter->gap_hi);
-        const bool is_live = quo_passing_is_record_live(
+        const bool is_live = quo_live_scan_is_record_live(
             quo_slice(cell->visible->bytes, cell->visible->len), filter->now_ms);
         if (is_looked_up ? !is_in_gap : is_in_gap && is_live)
             sim_accuse(sim_world, SIM_KEYS_MAX, "the live index of node%u %s", disk->node,

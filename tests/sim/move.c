@@ -77,7 +77,7 @@ static void publish_plan(struct sim *sim, struct quo_map *map)
 {
     char why[256];
     map->epoch++;
-    quo_growth_cancel(map);
+    quo_ns_growth_cancel_in_map(map);
     map->entries_digest = quo_map_digest_entries(map);
     if (quo_map_check(map, why, sizeof why) != QUO_OK) {
         sim_note(sim, "the operator wants what cannot be: %s", why);
@@ -85,7 +85,7 @@ static void publish_plan(struct sim *sim, struct quo_map *map)
     }
     /* With zones who comes is mostly in another one, and others move for that. */
     if (map->plan.id != 0)
-        quo_map_compute_targets(map, map->plan.id % 4 != 0 || quo_map_has_zones(map));
+        quo_map_compute_target_replicas(map, map->plan.id % 4 != 0 || quo_map_has_zones(map));
     sim_map_write(sim, map);
     sim_share_hurry(sim);
     sim_state_announce(sim_proxy(sim, SIM_MOVER));

@@ -44,7 +44,7 @@ static void on_written(void *context, const struct quo_response *response)
         response->is_consensus ? response->change.changed : response->receipt.version;
     const bool is_done = response->verdict == QUO_VERDICT_WRITTEN;
     if (is_done && (quo_period_is_over(request->period, quo_version_ms(version)) ||
-                    version.hlc <= quo_period_hlc_before(request->period)))
+                    version.hlc <= quo_period_last_hlc_before_start(request->period)))
         sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX,
                     "a write has a version outside its period");
     take_answer(request, is_done);

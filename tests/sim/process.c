@@ -205,7 +205,7 @@ static void start_proxy(struct sim_process *p)
                                           .hedge_percent = sim->swarm.hedge_percent,
                                           .zone = sim_zone_of_proxy(sim, p->number),
                                           .asks_behind = sim->swarm.asks_behind,
-                                          .fold = quo_service_fold_deferred,
+                                          .fold = quo_service_fold_deferred_addition,
                                           .seats = sim_seats_of(p),
                                           .audit = {.every = 1,
                                                     /* As with real ones, deletes last longer. */
@@ -441,9 +441,9 @@ static void set_mover_timer(struct sim_process *p)
 {
     struct sim *sim = sim_world;
     if (p->mover == NULL || sim->manual || p->mover_at != SIM_NEVER ||
-        quo_mover_deadline(p->mover) == UINT64_MAX)
+        quo_mover_next_run_us(p->mover) == UINT64_MAX)
         return;
-    p->mover_at = time_of_paced(sim, quo_mover_deadline(p->mover));
+    p->mover_at = time_of_paced(sim, quo_mover_next_run_us(p->mover));
     sim_at(sim, p->mover_at, SIM_EVENT_MOVE, p, 0, NULL);
 }
 
@@ -502,7 +502,7 @@ static void dispatch(struct sim_process *p, const struct sim_event *event)
         p->mover_at = SIM_NEVER;
         if (p->map->epoch < sim->map_count)
             sim_share_hurry(sim);
-        quo_mover_expire(p->mover, sim_paced_us(sim));
+        quo_mover_run_if_due(p->mover, sim_paced_us(sim));
         break;
     case SIM_EVENT_ABANDON:
         sim_op_abandon(p, &sim->ops[event->arg]);

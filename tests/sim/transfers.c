@@ -35,7 +35,7 @@ bool sim_is_account(struct quo_slice data_key)
             return true;
         if (quo_collection_of(ns) != QUO_COLLECTION_NOTES || key.len != QUO_NOTE_KEY_SIZE)
             continue;
-        quo_note_encode_key(NAMESPACE, quo_slice_of(names[i]), &(struct quo_opid){{0}}, note);
+        quo_dedup_note_encode_key(NAMESPACE, quo_slice_of(names[i]), &(struct quo_opid){{0}}, note);
         if (memcmp(note, key.data, QUO_NOTE_KEY_SIZE - sizeof(struct quo_opid)) == 0)
             return true;
     }
@@ -265,7 +265,7 @@ static void mark_contended(struct quo_service *service, uint32_t account)
     const struct quo_name name = quo_name_of(service->name_seed, NAMESPACE, sim_account(account));
 
     quo_contended_mark(&service->contended, name.hash, quo_mono_us(service->env));
-    quo_convoys_mark_contended(service, name.hash, QUO_RIVAL_PROXY);
+    quo_convoys_mark_key_contended(service, name.hash, QUO_RIVAL_PROXY);
 }
 
 void sim_transfer_submit(struct sim_process *proxy, uint32_t id)

@@ -167,8 +167,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
     quo_ticket ticket;
 
     if (view->is_snapshot && (view->step == 0 || view->step == view->steps - 1))
-        return quo_service_manage_snapshots(proxy->service, &step,
-                                            view->step == 0 ? on_taken : on_ended, view, &job);
+        return quo_service_submit_snapshot_request(
+            proxy->service, &step, view->step == 0 ? on_taken : on_ended, view, &job);
     if (view->is_snapshot && view->step == view->steps - 2)
         return quo_service_list(proxy->service, &list, 2 * SIM_VALUE_LEN_MAX, on_listed, view,
                                 &job);

@@ -16,7 +16,8 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice record)
     if (key.len < QUO_STORAGE_KEY_PREFIX || quo_get_u16(key.data) >= check->server->partition_count)
         return true;
     check->server->background->trees = check->fresh;
-    quo_trees_update_key(check->server, key, QUO_SHARE_NONE, quo_share_of_record(key, record));
+    quo_trees_update_key(check->server, key, QUO_SHARE_NONE,
+                         quo_record_tree_and_usage_share(key, record));
     check->server->background->trees = kept;
     return true;
 }

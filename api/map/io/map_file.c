@@ -36,8 +36,9 @@ static enum quo_status check_map_consistency(const struct quo_map *map,
 }
 
 /* A list that was edited by hand would give partitions to nodes that do not have their data. */
-static enum quo_status resolve_entries(struct quo_map *map, const struct quo_map_json *found,
-                                       char *why, size_t why_size)
+static enum quo_status resolve_and_check_map_entries(struct quo_map *map,
+                                                     const struct quo_map_json *found, char *why,
+                                                     size_t why_size)
 {
     if (found->entries != map->partition_count) {
         snprintf(why, why_size, "entries: there must be one for each of the %" PRIu32 " partitions",
@@ -70,16 +71,17 @@ static enum quo_status resolve_entries(struct quo_map *map, const struct quo_map
 }
 
 /* If a plan overlooked a partition of a leaving node, the node would leave with that data. */
-static enum quo_status resolve_plan_targets(struct quo_map *map, const struct quo_map_json *found,
-                                            char *why, size_t why_size)
+static enum quo_status compute_or_check_plan_targets(struct quo_map *map,
+                                                     const struct quo_map_json *found, char *why,
+                                                     size_t why_size)
 {
     uint32_t wanted = 0;
 
     if (map->plan.id != 0 && !found->has_wanted)
-        quo_map_compute_targets(map, true);
+        quo_map_compute_target_replicas(map, true);
     for (uint32_t i = 0; i < map->partition_count && map->plan.id != 0 && found->has_wanted; i++) {
         wanted += map->wanted[i][0] != 0;
-        if (quo_map_is_target_valid(map, i))
+        if (quo_map_are_target_replicas_valid(map, i))
             continue;
         snprintf(why, why_size,
                  "wanted: partition %" PRIu32 " must have %u nodes of the list that do not leave, "
@@ -97,7 +99,7 @@ static enum quo_status place_partitions(struct quo_map *map, const struct quo_ma
                                         char *why, size_t why_size)
 {
     if (found->entries > 0 || quo_map_has_entries(map))
-        return resolve_entries(map, found, why, why_size);
+        return resolve_and_check_map_entries(map, found, why, why_size);
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (!map->nodes[i].leaving)
             continue;
@@ -143,7 +145,7 @@ enum quo_status quo_map_parse(struct quo_slice json, struct quo_map *map, char *
     status = check_map_consistency(map, &found, json, why, why_size);
     if (status == QUO_OK)
         status = place_partitions(map, &found, why, why_size);
-    return status == QUO_OK ? resolve_plan_targets(map, &found, why, why_size) : status;
+    return status == QUO_OK ? compute_or_check_plan_targets(map, &found, why, why_size) : status;
 }
 
 enum quo_status quo_map_read_file_text(const char *path, char **ret_text, size_t *ret_len,

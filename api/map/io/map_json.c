@@ -93,7 +93,7 @@ static int refuse_value(struct parser *p)
 }
 
 /* Returns the field that receives the current member's value. */
-static void *member_field(struct parser *p)
+static void *field_for_current_member(struct parser *p)
 {
     uint8_t *base = (uint8_t *)p->map;
     if (p->place == QUO_PLACE_NODE)
@@ -115,16 +115,16 @@ static int store_number(struct parser *p, uint64_t number)
 
     switch (p->field->size) {
     case sizeof u8:
-        memcpy(member_field(p), &u8, sizeof u8);
+        memcpy(field_for_current_member(p), &u8, sizeof u8);
         break;
     case sizeof u16:
-        memcpy(member_field(p), &u16, sizeof u16);
+        memcpy(field_for_current_member(p), &u16, sizeof u16);
         break;
     case sizeof u32:
-        memcpy(member_field(p), &u32, sizeof u32);
+        memcpy(field_for_current_member(p), &u32, sizeof u32);
         break;
     case sizeof number:
-        memcpy(member_field(p), &number, sizeof number);
+        memcpy(field_for_current_member(p), &number, sizeof number);
         break;
     default:
         QUO_UNREACHABLE();
@@ -173,7 +173,8 @@ static int store_text(struct parser *p, struct quo_slice text)
 {
     if (text.len == 0 || text.len >= p->field->size || memchr(text.data, 0, text.len) != NULL)
         return refuse_value(p);
-    memcpy(member_field(p), text.data, text.len); /* the map was zeroed, so a NUL follows */
+    memcpy(field_for_current_member(p), text.data,
+           text.len); /* the map was zeroed, so a NUL follows */
     return 1;
 }
 
@@ -189,7 +190,7 @@ static int add_entry(struct parser *p, struct quo_slice text)
 
 static int add_plan_target(struct parser *p, struct quo_slice text)
 {
-    if (!quo_map_parse_target(text, p->map))
+    if (!quo_map_parse_target_replicas(text, p->map))
         return refuse_value(p);
     p->found->wanted++;
     return 1;
@@ -218,12 +219,12 @@ static int on_string(void *context, const unsigned char *bytes, size_t len)
     case QUO_TAKES_KIND:
         if (!quo_kind_parse(text, &kind))
             return refuse_value(p);
-        memcpy(member_field(p), &kind, sizeof kind);
+        memcpy(field_for_current_member(p), &kind, sizeof kind);
         return 1;
     case QUO_TAKES_LEVEL:
         if (!quo_level_parse(text, &level))
             return refuse_value(p);
-        memcpy(member_field(p), &level, sizeof level);
+        memcpy(field_for_current_member(p), &level, sizeof level);
         return 1;
     case QUO_TAKES_NUMBER:
     case QUO_TAKES_SWITCH:
@@ -246,7 +247,7 @@ static int on_boolean(void *context, int value)
 
     if (p->field == NULL || p->field->type != QUO_TAKES_SWITCH)
         return refuse_value(p);
-    memcpy(member_field(p), &on, sizeof on);
+    memcpy(field_for_current_member(p), &on, sizeof on);
     return 1;
 }
 

@@ -27,7 +27,7 @@ static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, co
     quo_program_log_map_adopted(&offer, epoch, plan);
 }
 
-static void on_map_shared(void *context)
+static void on_nodes_have_our_map(void *context)
 {
     const struct quo_map_keeper *keeper = context;
 
@@ -79,7 +79,7 @@ static void adopt_or_refuse_map_file(struct quo_task *task)
             "epoch: a plan is under way, which makes the next maps; wait for its "
             "end, and begin with the map that is in force then");
     else if (keeper->options.asked == NULL && newer->map.epoch < own->epoch &&
-             quo_map_sharing_is_unconfirmed(&keeper->sharing))
+             quo_map_sharing_is_ahead_of_nodes(&keeper->sharing))
         quo_program_log_map_refused(
             keeper->options.path,
             "no node is known to have the map that this proxy goes by; if this "
@@ -91,7 +91,7 @@ static void adopt_or_refuse_map_file(struct quo_task *task)
         keeper->options.on_file_judged(keeper->options.context);
 }
 
-static void on_map_confirmed(void *context, uint64_t asked_us)
+static void on_map_confirmed_current(void *context, uint64_t asked_us)
 {
     const struct quo_map_keeper *keeper = context;
 
@@ -108,8 +108,8 @@ void quo_map_keeper_open(struct quo_map_keeper *keeper,
         .map = options->map,
         .newest = options->newest,
         .on_map = adopt_map_if_valid,
-        .on_shared = on_map_shared,
-        .on_current = options->on_current != NULL ? on_map_confirmed : NULL,
+        .on_shared = on_nodes_have_our_map,
+        .on_current = options->on_current != NULL ? on_map_confirmed_current : NULL,
         .context = keeper,
     };
 

@@ -18,7 +18,7 @@ static uint32_t own_epoch(const struct quo_map_sharing *sharing)
 }
 
 /* Returns the newest epoch whose text we no longer need. */
-static uint32_t known_epoch(const struct quo_map_sharing *sharing)
+static uint32_t newest_epoch_already_seen(const struct quo_map_sharing *sharing)
 {
     const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->refused);
 
@@ -35,7 +35,7 @@ static void request_or_send_map(struct quo_map_sharing *sharing, uint32_t node, 
                                 uint64_t id)
 {
     const struct quo_msg_map message = {
-        .epoch = offers ? own_epoch(sharing) : known_epoch(sharing),
+        .epoch = offers ? own_epoch(sharing) : newest_epoch_already_seen(sharing),
         .text = offers ? (*sharing->options.newest)->text : quo_slice(NULL, 0),
     };
 
@@ -71,8 +71,9 @@ static void fetch_map(struct quo_map_sharing *sharing, uint32_t node)
 {
     const uint64_t now_us = quo_mono_us(sharing->options.env);
 
-    if (sharing->nodes[node].has <= known_epoch(sharing) ||
-        (sharing->fetched > known_epoch(sharing) && now_us < sharing->fetched_us + RELAY_AFTER_US))
+    if (sharing->nodes[node].has <= newest_epoch_already_seen(sharing) ||
+        (sharing->fetched > newest_epoch_already_seen(sharing) &&
+         now_us < sharing->fetched_us + RELAY_AFTER_US))
         return;
     sharing->fetched = sharing->nodes[node].has;
     sharing->fetched_us = now_us;
@@ -86,7 +87,7 @@ static struct quo_map_snapshot *parse_map_if_newer(struct quo_map_sharing *shari
     struct quo_map_snapshot *snapshot;
     char why[512];
 
-    if (text.len == 0 || epoch <= known_epoch(sharing))
+    if (text.len == 0 || epoch <= newest_epoch_already_seen(sharing))
         return NULL;
     if (quo_map_snapshot_parse(text, &snapshot, why, sizeof why) == QUO_OK)
         return snapshot;
@@ -110,7 +111,7 @@ static bool are_maps_equivalent(const struct quo_map *one, const struct quo_map 
     return same;
 }
 
-static void report_map_shared(const struct quo_map_sharing *sharing)
+static void report_nodes_have_our_map(const struct quo_map_sharing *sharing)
 {
     if (sharing->options.on_shared != NULL)
         sharing->options.on_shared(sharing->options.context);
@@ -146,7 +147,7 @@ static void compare_with_peer_map(const struct quo_map_sharing *sharing,
 
     if (message->epoch == own->map.epoch && message->text.len > 0 &&
         check_peer_map_equal(own, message->text, from))
-        report_map_shared(sharing);
+        report_nodes_have_our_map(sharing);
 }
 
 /* Consumes a reference to the snapshot. A refused map is not considered again. */
@@ -161,7 +162,7 @@ static void try_adopt_map(struct quo_map_sharing *sharing, struct quo_map_snapsh
     if (own_epoch(sharing) < epoch)
         sharing->refused = epoch;
     else if (in_force)
-        report_map_shared(sharing);
+        report_nodes_have_our_map(sharing);
     quo_map_snapshot_release(snapshot);
 }
 
@@ -277,7 +278,7 @@ static void on_map_reply(struct quo_map_sharing *sharing, uint32_t node, uint64_
         fetch_map(sharing, node);
 }
 
-static int compare_latest_first(const void *a, const void *b)
+static int compare_times_latest_first(const void *a, const void *b)
 {
     const uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
 
@@ -286,7 +287,7 @@ static int compare_latest_first(const void *a, const void *b)
 
 /* Reports the latest time since which half of the nodes have been asked, and have confirmed our map
  * [C10]. A node that does not support MAP cannot have a newer map. */
-static void report_map_confirmed(const struct quo_map_sharing *sharing)
+static void report_map_confirmed_current(const struct quo_map_sharing *sharing)
 {
     const struct quo_map *map = sharing->options.map;
     const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->refused);
@@ -306,7 +307,7 @@ static void report_map_confirmed(const struct quo_map_sharing *sharing)
     }
     if (count == 0 || 2 * agreeing < count)
         return;
-    qsort(asked_us, agreeing, sizeof *asked_us, compare_latest_first);
+    qsort(asked_us, agreeing, sizeof *asked_us, compare_times_latest_first);
     sharing->options.on_current(sharing->options.context, asked_us[(count - 1) / 2]);
 }
 
@@ -323,7 +324,7 @@ static void on_node_frame(void *receiver, uint64_t peer, const struct quo_frame 
         on_map_reply(sharing, (uint32_t)peer, asked_us, frame->body);
     else
         sharing->nodes[peer].deaf = true;
-    report_map_confirmed(sharing);
+    report_map_confirmed_current(sharing);
 }
 
 static void on_node_up(void *receiver, uint64_t peer)
@@ -353,7 +354,7 @@ static const struct quo_transport_events events_of_nodes = {
 
 /* From processes that ask this node */
 
-static void on_asker_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
+static void on_inbound_peer_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
     static const char stranger[] = "a process that is connected";
     struct quo_map_sharing *sharing = receiver;
@@ -375,14 +376,14 @@ static void on_asker_frame(void *receiver, uint64_t peer, const struct quo_frame
     (void)quo_send_mapped(sharing->options.asked, peer, frame->id, &answer);
 }
 
-static void on_asker_up(void *receiver, uint64_t peer)
+static void on_inbound_peer_up(void *receiver, uint64_t peer)
 {
     const struct quo_map_sharing *sharing = receiver;
 
     sharing->of_asked.events->on_up(sharing->of_asked.receiver, peer);
 }
 
-static void on_asker_down(void *receiver, uint64_t peer)
+static void on_inbound_peer_down(void *receiver, uint64_t peer)
 {
     const struct quo_map_sharing *sharing = receiver;
 
@@ -390,9 +391,9 @@ static void on_asker_down(void *receiver, uint64_t peer)
 }
 
 static const struct quo_transport_events events_of_asked = {
-    .on_frame = on_asker_frame,
-    .on_up = on_asker_up,
-    .on_down = on_asker_down,
+    .on_frame = on_inbound_peer_frame,
+    .on_up = on_inbound_peer_up,
+    .on_down = on_inbound_peer_down,
 };
 
 /* Time */
@@ -418,7 +419,7 @@ static void poll_nodes_for_maps(struct quo_timed *timed, uint64_t mono_us)
     if (confirms) {
         sharing->confirm_us = mono_us + QUO_MAP_SHARING_US;
         ask_nodes_for_epochs(sharing);
-        report_map_confirmed(sharing);
+        report_map_confirmed_current(sharing);
     }
     if (sharing->told != own_epoch(sharing)) {
         sharing->told = own_epoch(sharing);
@@ -440,7 +441,7 @@ static void poll_nodes_for_maps(struct quo_timed *timed, uint64_t mono_us)
     }
 }
 
-bool quo_map_sharing_is_unconfirmed(const struct quo_map_sharing *sharing)
+bool quo_map_sharing_is_ahead_of_nodes(const struct quo_map_sharing *sharing)
 {
     uint32_t newest = 0;
 
@@ -449,9 +450,9 @@ bool quo_map_sharing_is_unconfirmed(const struct quo_map_sharing *sharing)
     return newest < own_epoch(sharing);
 }
 
-static struct quo_map_receiver intercept_events(struct quo_transport *transport,
-                                                const struct quo_transport_events *events,
-                                                struct quo_map_sharing *sharing)
+static struct quo_map_receiver intercept_transport_events(struct quo_transport *transport,
+                                                          const struct quo_transport_events *events,
+                                                          struct quo_map_sharing *sharing)
 {
     const struct quo_map_receiver before = {transport->events, transport->receiver};
 
@@ -469,7 +470,7 @@ void quo_map_sharing_open(struct quo_map_sharing *sharing,
     sharing->compare_us = quo_mono_us(options->env) + SETTLED_US;
     sharing->timed.deadline = next_poll_time;
     sharing->timed.expire = poll_nodes_for_maps;
-    sharing->of_nodes = intercept_events(options->nodes, &events_of_nodes, sharing);
+    sharing->of_nodes = intercept_transport_events(options->nodes, &events_of_nodes, sharing);
     if (options->asked != NULL)
-        sharing->of_asked = intercept_events(options->asked, &events_of_asked, sharing);
+        sharing->of_asked = intercept_transport_events(options->asked, &events_of_asked, sharing);
 }

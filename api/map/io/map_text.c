@@ -120,7 +120,7 @@ static void write_plan_targets(const struct quo_map *map, struct quo_text *text)
 
     quo_text_add(text, ",\n  \"wanted\": [");
     for (uint32_t i = 0; i < map->partition_count; i++) {
-        if (quo_map_format_target(map, i, wanted))
+        if (quo_map_format_target_replicas(map, i, wanted))
             write_list_item(text, count++, wanted);
     }
     quo_text_add(text, "\n  ]");

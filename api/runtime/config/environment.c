@@ -33,8 +33,8 @@ const char *quo_config_get_env_value(const struct quo_config_key *key)
     return key->type == QUO_CONFIG_NUMBER && is_kubernetes_address(text) ? NULL : text;
 }
 
-void quo_config_describe_source(const struct quo_config_key *key, const char *path, char *out,
-                                size_t size)
+void quo_config_describe_value_source(const struct quo_config_key *key, const char *path, char *out,
+                                      size_t size)
 {
     if (quo_config_get_env_value(key) != NULL)
         snprintf(out, size, "%s", key->environment);
@@ -45,7 +45,7 @@ void quo_config_describe_source(const struct quo_config_key *key, const char *pa
 }
 
 /* Returns the prefix that all variables share, up to a "_": "QUORATE_PROXY_". */
-static struct quo_slice common_prefix(const struct quo_config_key *keys, size_t count)
+static struct quo_slice common_env_var_prefix(const struct quo_config_key *keys, size_t count)
 {
     const char *first = "";
     size_t len = 0;
@@ -114,7 +114,7 @@ static const char *find_closest_variable(const struct quo_config_key *keys, size
 void quo_config_find_unknown_env_vars(const struct quo_config_key *keys, size_t count,
                                       void (*found)(const char *variable, const char *nearest))
 {
-    const struct quo_slice prefix = common_prefix(keys, count);
+    const struct quo_slice prefix = common_env_var_prefix(keys, count);
     for (char **at = environ; prefix.len > 0 && at != NULL && *at != NULL; at++) {
         const char *equals = strchr(*at, '=');
         char name[NAME_MAX_BYTES];

@@ -28,17 +28,17 @@ static uint64_t count_copied_records(const struct quo_move_reports *reports,
     return records;
 }
 
-static void list_partition_waits(const struct quo_map *map, struct quo_move_reports *reports,
-                                 bool moving, struct quo_move_progress *progress,
-                                 struct wait_list *list)
+static void list_partition_wait_reasons(const struct quo_map *map, struct quo_move_reports *reports,
+                                        bool moving, struct quo_move_progress *progress,
+                                        struct wait_list *list)
 {
-    const struct quo_move_quorums quorums = quo_move_quorum_bounds(map);
+    const struct quo_move_quorums quorums = quo_move_min_max_quorum_sizes(map);
     struct quo_entry next;
     struct quo_move_wait wait;
 
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
-        if ((entry->state != QUO_ENTRY_NORMAL) != moving || quo_move_is_settled(map, reports, i))
+        if ((entry->state != QUO_ENTRY_NORMAL) != moving || quo_move_is_at_target(map, reports, i))
             continue;
         progress->left++;
         progress->moving += moving;
@@ -52,8 +52,9 @@ static void list_partition_waits(const struct quo_map *map, struct quo_move_repo
     }
 }
 
-static void list_leaving_node_waits(const struct quo_map *map,
-                                    const struct quo_move_reports *reports, struct wait_list *list)
+static void list_leaving_node_wait_reasons(const struct quo_map *map,
+                                           const struct quo_move_reports *reports,
+                                           struct wait_list *list)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         struct quo_move_wait wait = {.replica = map->nodes[i].replica};
@@ -71,10 +72,10 @@ uint32_t quo_move_explain_progress(const struct quo_map *map, struct quo_move_re
     struct wait_list list = {.waits = ret, .max = max};
 
     *ret_progress = (struct quo_move_progress){0};
-    quo_move_drop_stale_cache(map, reports);
-    list_partition_waits(map, reports, true, ret_progress, &list);
-    list_partition_waits(map, reports, false, ret_progress, &list);
+    quo_move_drop_stale_at_target_cache(map, reports);
+    list_partition_wait_reasons(map, reports, true, ret_progress, &list);
+    list_partition_wait_reasons(map, reports, false, ret_progress, &list);
     if (ret_progress->left == 0 && map->plan.id != 0)
-        list_leaving_node_waits(map, reports, &list);
+        list_leaving_node_wait_reasons(map, reports, &list);
     return list.count;
 }

@@ -8,7 +8,7 @@
 #define REFUSE(...) (snprintf(why, why_size, __VA_ARGS__), QUO_INVALID)
 
 /* Returns the bit of `said` for the setting at this offset of struct quo_namespace. */
-static uint32_t find_setting_bit(size_t offset)
+static uint32_t find_namespace_setting_bit(size_t offset)
 {
     const struct quo_map_members all = quo_namespace_setting_members();
     uint32_t at = 0;
@@ -17,9 +17,9 @@ static uint32_t find_setting_bit(size_t offset)
         at++;
     return UINT32_C(1) << at;
 }
-#define BIT_OF(setting) find_setting_bit(offsetof(struct quo_namespace, setting))
+#define BIT_OF(setting) find_namespace_setting_bit(offsetof(struct quo_namespace, setting))
 
-bool quo_growth_is_requested(const struct quo_map *map, const struct quo_namespace_spec *spec)
+bool quo_ns_growth_is_requested(const struct quo_map *map, const struct quo_namespace_spec *spec)
 {
     const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
@@ -33,10 +33,10 @@ bool quo_growth_is_requested(const struct quo_map *map, const struct quo_namespa
     return spec->ns.n > known->n || is_unfinished;
 }
 
-enum quo_status quo_growth_check_request(const struct quo_map *map,
-                                         const struct quo_namespace_spec *spec,
-                                         struct quo_namespace_spec *ret_rest, char *why,
-                                         size_t why_size)
+enum quo_status quo_ns_growth_check_request(const struct quo_map *map,
+                                            const struct quo_namespace_spec *spec,
+                                            struct quo_namespace_spec *ret_rest, char *why,
+                                            size_t why_size)
 {
     const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
     const unsigned n = spec->ns.n, majority = n / 2 + 1;
@@ -59,8 +59,8 @@ enum quo_status quo_growth_check_request(const struct quo_map *map,
 }
 
 /* An entry names only one growth, so processes must know the previous one from a map [K10]. */
-struct quo_growth quo_growth_for_joint_entry(const struct quo_map *map,
-                                             const struct quo_entry *entry)
+struct quo_growth quo_ns_growth_for_joint_entry(const struct quo_map *map,
+                                                const struct quo_entry *entry)
 {
     const struct quo_namespace *ns = quo_map_find_growing(map);
 
@@ -73,7 +73,7 @@ struct quo_growth quo_growth_for_joint_entry(const struct quo_map *map,
     };
 }
 
-bool quo_growth_remove_from_entry(struct quo_entry *entry)
+bool quo_ns_growth_remove_from_entry(struct quo_entry *entry)
 {
     if (entry->growth.from == 0)
         return false;
@@ -84,7 +84,7 @@ bool quo_growth_remove_from_entry(struct quo_entry *entry)
     return true;
 }
 
-void quo_growth_end(struct quo_map *next)
+void quo_ns_growth_commit_in_map(struct quo_map *next)
 {
     const struct quo_namespace *ns = quo_map_find_growing(next);
 
@@ -96,10 +96,10 @@ void quo_growth_end(struct quo_map *next)
     }
 }
 
-void quo_growth_cancel(struct quo_map *next)
+void quo_ns_growth_cancel_in_map(struct quo_map *next)
 {
     for (uint32_t i = 0; i < next->partition_count; i++) {
-        if (quo_growth_remove_from_entry(&next->entries[i]))
+        if (quo_ns_growth_remove_from_entry(&next->entries[i]))
             next->entries[i].epoch = next->epoch;
     }
 }

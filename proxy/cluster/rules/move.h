@@ -21,7 +21,7 @@ struct quo_move_item {
     uint64_t replica;
     uint64_t records; /* The number of records that it holds. */
     uint32_t epoch;   /* The epoch of its entry; 0 if it has not reported. */
-    /* The replicas not yet found equal with it: a bit for each of quo_entry_list_members. */
+    /* The replicas not yet found equal with it: a bit for each of quo_entry_list_all_replicas. */
     uint16_t waits;
     uint8_t stage; /* enum quo_move_stage */
 };

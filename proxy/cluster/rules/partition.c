@@ -4,7 +4,7 @@
 #include "quorate/moving.h"
 #include "quorate/testpoints.h"
 
-struct quo_move_quorums quo_move_quorum_bounds(const struct quo_map *map)
+struct quo_move_quorums quo_move_min_max_quorum_sizes(const struct quo_map *map)
 {
     struct quo_move_quorums quorums = {0};
 
@@ -18,7 +18,8 @@ struct quo_move_quorums quo_move_quorum_bounds(const struct quo_map *map)
 }
 
 /* An amendment keeps the plan's id, but always makes another node leave [K4]. */
-void quo_move_drop_stale_cache(const struct quo_map *map, struct quo_move_reports *reports)
+void quo_move_drop_stale_at_target_cache(const struct quo_map *map,
+                                         struct quo_move_reports *reports)
 {
     const struct quo_namespace *growing = quo_map_find_growing(map);
     uint64_t target = (uint64_t)map->plan.id << 32 | (growing != NULL ? growing->id : 0);
@@ -30,20 +31,20 @@ void quo_move_drop_stale_cache(const struct quo_map *map, struct quo_move_report
     reports->target = target;
 }
 
-bool quo_move_is_cached_as_settled(const struct quo_move_reports *reports, uint32_t partition)
+bool quo_move_is_cached_as_at_target(const struct quo_move_reports *reports, uint32_t partition)
 {
     return (reports->settled[partition / 8] >> partition % 8 & 1) != 0;
 }
 
-bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *reports,
-                         uint32_t partition)
+bool quo_move_is_at_target(const struct quo_map *map, struct quo_move_reports *reports,
+                           uint32_t partition)
 {
     const struct quo_entry *entry = &map->entries[partition];
     struct quo_entry target;
 
     if (entry->state != QUO_ENTRY_NORMAL)
         return false;
-    if (map->plan.id == 0 || quo_move_is_cached_as_settled(reports, partition))
+    if (map->plan.id == 0 || quo_move_is_cached_as_at_target(reports, partition))
         return true;
     quo_map_get_target_entry(map, partition, &target);
     if (!quo_entry_same_replicas(entry, &target) ||
@@ -94,8 +95,8 @@ static const struct quo_move_item *report_of_replica(const struct quo_move_heard
 }
 
 /* Returns whether the replica has reported that this entry, or a later one, is on its disk. */
-static bool has_adopted_entry(const struct quo_move_heard *heard, const struct quo_entry *entry,
-                              uint64_t replica)
+static bool has_replica_stored_map_entry(const struct quo_move_heard *heard,
+                                         const struct quo_entry *entry, uint64_t replica)
 {
     const struct quo_move_item *item = report_of_replica(heard, replica);
 
@@ -118,7 +119,8 @@ static bool can_drop_old_replicas(const struct quo_map *map, const struct quo_mo
             left++;
         else
             last = replica;
-        unaware += gone->next[n - 1] != replica && !has_adopted_entry(heard, gone, replica);
+        unaware +=
+            gone->next[n - 1] != replica && !has_replica_stored_map_entry(heard, gone, replica);
         if (left < quorums->most[n] && !map->plan.accept_loss)
             return set_wait_reason(wait, QUO_MOVE_FOR_QUORUM, last, 0);
         if (unaware > 0 && unaware >= quorums->least[n] && !map->plan.destroyed)
@@ -229,7 +231,7 @@ static bool begin_move(const struct quo_map *map, const struct quo_move_reports 
     ret->n_next = ret->n;
     memcpy(ret->next, ret->replicas, sizeof ret->next);
     if (quo_entry_same_replicas(ret, &target)) {
-        ret->growth = quo_growth_for_joint_entry(map, &map->entries[partition]);
+        ret->growth = quo_ns_growth_for_joint_entry(map, &map->entries[partition]);
         return can_begin_move(map, reports, partition, ret, wait);
     }
     if (target.n < ret->n) {
@@ -278,7 +280,7 @@ static bool is_move_still_wanted(const struct quo_map *map, uint32_t partition)
 static uint64_t first_replica_in_mask(const struct quo_entry *entry, uint16_t members)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_list_members(entry, replicas);
+    const uint8_t count = quo_entry_list_all_replicas(entry, replicas);
 
     for (uint8_t i = 0; i < count; i++) {
         if ((members >> i & 1) != 0)
@@ -298,13 +300,14 @@ static enum quo_move_cause wait_cause_for(const struct quo_entry *entry, uint64_
 }
 
 /* Returns whether the move can complete without this old replica. */
-static bool can_finish_without(const struct quo_map *map, const struct quo_move_reports *reports,
-                               const struct quo_entry *entry, uint64_t replica)
+static bool can_move_finish_without_replica(const struct quo_map *map,
+                                            const struct quo_move_reports *reports,
+                                            const struct quo_entry *entry, uint64_t replica)
 {
     if (QUO_MUTANT(STAYER_NOT_TOLD) && wait_cause_for(entry, replica) == QUO_MOVE_FOR_STAYING)
         return !report_of_node(map, reports, replica).answers;
     if (QUO_MUTANT(OLD_EPOCH_SERVES))
-        return !has_adopted_entry(
+        return !has_replica_stored_map_entry(
             quo_move_find_partition_reports(reports, (uint32_t)(entry - map->entries)), entry,
             replica);
     return !quo_entry_is_voter(entry, replica);
@@ -318,7 +321,7 @@ static bool mutant_skips_waits(const struct quo_map *map, const struct quo_move_
         return false;
     uint16_t waits = item->waits;
     for (uint8_t i = 0; i < entry->n; i++) {
-        if (can_finish_without(map, reports, entry, entry->replicas[i]))
+        if (can_move_finish_without_replica(map, reports, entry, entry->replicas[i]))
             waits &= (uint16_t) ~(1u << i);
     }
     return waits == 0;
@@ -346,13 +349,13 @@ static bool is_move_complete(const struct quo_map *map, const struct quo_move_re
     const struct quo_entry *entry = &map->entries[partition];
     const struct quo_move_heard *heard = quo_move_find_partition_reports(reports, partition);
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_list_members(entry, members);
+    const uint8_t count = quo_entry_list_all_replicas(entry, members);
 
     if (entry->n_next < entry->n)
         return true;
     for (uint8_t i = 0; i < count; i++) {
-        if (has_adopted_entry(heard, entry, members[i]) ||
-            (i < entry->n && can_finish_without(map, reports, entry, members[i])))
+        if (has_replica_stored_map_entry(heard, entry, members[i]) ||
+            (i < entry->n && can_move_finish_without_replica(map, reports, entry, members[i])))
             continue;
         const bool answers = report_of_node(map, reports, members[i]).answers;
         return set_wait_reason(wait,
@@ -377,7 +380,7 @@ static void commit_or_undo_move(struct quo_entry *entry, bool moved)
         entry->n = entry->n_next;
         memcpy(entry->replicas, entry->next, sizeof entry->replicas);
     } else {
-        quo_growth_remove_from_entry(entry);
+        quo_ns_growth_remove_from_entry(entry);
     }
     memset(entry->next, 0, sizeof entry->next);
     entry->n_next = 0;
@@ -386,9 +389,11 @@ static void commit_or_undo_move(struct quo_entry *entry, bool moved)
 
 /* A move that would have to wait for a silent replica is taken back, because it would keep other
  * partitions from moving. It starts again when that replica answers. */
-static bool decide_running_move(const struct quo_map *map, const struct quo_move_reports *reports,
-                                const struct quo_move_quorums *quorums, uint32_t partition,
-                                struct quo_entry *ret, struct quo_move_wait *wait)
+static bool decide_next_step_of_running_move(const struct quo_map *map,
+                                             const struct quo_move_reports *reports,
+                                             const struct quo_move_quorums *quorums,
+                                             uint32_t partition, struct quo_entry *ret,
+                                             struct quo_move_wait *wait)
 {
     const struct quo_move_heard *heard = quo_move_find_partition_reports(reports, partition);
     bool leaver_is_silent = false;
@@ -435,5 +440,5 @@ bool quo_move_decide_next_entry(const struct quo_map *map, const struct quo_move
     *ret_wait = (struct quo_move_wait){.partition = partition};
     return map->entries[partition].state == QUO_ENTRY_NORMAL
                ? begin_move(map, reports, quorums, partition, ret, ret_wait)
-               : decide_running_move(map, reports, quorums, partition, ret, ret_wait);
+               : decide_next_step_of_running_move(map, reports, quorums, partition, ret, ret_wait);
 }

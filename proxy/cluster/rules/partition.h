@@ -11,17 +11,18 @@ struct quo_move_quorums {
     uint8_t least[QUO_REPLICAS_MAX + 1]; /* the smallest */
 };
 
-struct quo_move_quorums quo_move_quorum_bounds(const struct quo_map *map);
+struct quo_move_quorums quo_move_min_max_quorum_sizes(const struct quo_map *map);
 
 /* Empties the cache of the next two functions if this map has another target than the last. */
-void quo_move_drop_stale_cache(const struct quo_map *map, struct quo_move_reports *reports);
+void quo_move_drop_stale_at_target_cache(const struct quo_map *map,
+                                         struct quo_move_reports *reports);
 
 /* Returns whether the partition is at its target and not moving, and caches a true result. */
-bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *reports,
-                         uint32_t partition);
+bool quo_move_is_at_target(const struct quo_map *map, struct quo_move_reports *reports,
+                           uint32_t partition);
 
 /* The same, but only from that cache. */
-bool quo_move_is_cached_as_settled(const struct quo_move_reports *reports, uint32_t partition);
+bool quo_move_is_cached_as_at_target(const struct quo_move_reports *reports, uint32_t partition);
 
 /* Requires a partition that is not settled. Returns true with its next entry in *ret, except for
  * the epoch, or false with the reason for waiting in *ret_wait. */

@@ -227,7 +227,7 @@ static enum quo_plan_fault apply_node_change(struct draft *draft,
 }
 
 /* Returns the number of replicas of the cluster's own state, which never shrinks. */
-static uint8_t count_state_replicas(const struct quo_map *map)
+static uint8_t count_cluster_state_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
 
@@ -238,7 +238,7 @@ static uint8_t count_state_replicas(const struct quo_map *map)
 static enum quo_plan_fault change_replica_count(struct draft *draft, uint8_t replicas)
 {
     struct quo_map *map = draft->map;
-    const uint8_t first = count_state_replicas(map);
+    const uint8_t first = count_cluster_state_replicas(map);
 
     if (replicas < first)
         return REFUSE(draft, QUO_PLAN_INVALID,
@@ -271,7 +271,7 @@ static enum quo_plan_fault check_enough_nodes(struct draft *draft)
         return REFUSE(draft, QUO_PLAN_TOO_FEW, "%u replicas need %u nodes, and there are %u.",
                       replicas, replicas, staying);
     if (staying >=
-        QUO_MAX(count_state_replicas(draft->map), quo_plan_max_data_replicas(draft->map)))
+        QUO_MAX(count_cluster_state_replicas(draft->map), quo_plan_max_data_replicas(draft->map)))
         return REFUSE(
             draft, QUO_PLAN_TOO_FEW,
             "Of the nodes %u would be left, and there are %u replicas. No namespace needs "
@@ -310,7 +310,7 @@ static enum quo_plan_fault check_nodes_have_zones(struct draft *draft, uint32_t 
 }
 
 /* Replacing a node by one with the same weight and zone changes no node's share. */
-static bool changes_node_shares(struct quo_map *map, const struct quo_plan_spec *spec)
+static bool does_plan_change_node_shares(struct quo_map *map, const struct quo_plan_spec *spec)
 {
     for (uint32_t i = 0; i < spec->count; i++) {
         const struct quo_plan_change *change = &spec->changes[i];
@@ -332,7 +332,7 @@ static bool fits_map_file(const struct quo_map *map)
     for (uint32_t i = 0; i < map->partition_count; i++) {
         quo_entry_format(&map->entries[i], map, text);
         size += strlen(text) + strlen("\"\", ") + (map->plan.n != 0 ? QUO_GROWTH_TEXT_MAX : 0);
-        if (quo_map_format_target(map, i, text))
+        if (quo_map_format_target_replicas(map, i, text))
             size += strlen(text) + strlen("\"\", ");
     }
     return size <= QUO_MAP_FILE_MAX;
@@ -359,15 +359,16 @@ static enum quo_plan_fault change_namespace(struct draft *draft, const struct qu
 }
 
 /* Other settings in the same request change at once. A repeated request joins its plan. */
-static enum quo_plan_fault grow_namespace(struct draft *draft, const struct quo_map *map,
-                                          const struct quo_namespace_spec *spec)
+static enum quo_plan_fault plan_more_namespace_replicas(struct draft *draft,
+                                                        const struct quo_map *map,
+                                                        const struct quo_namespace_spec *spec)
 {
     const uint32_t id = quo_map_namespace(map, quo_slice_of(spec->ns.name))->id;
     struct quo_namespace_spec rest;
 
     if (map->plan.id != 0 && (map->plan.ns != id || map->plan.n != spec->ns.n))
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
-    if (quo_growth_check_request(map, spec, &rest, draft->why, draft->why_size) != QUO_OK)
+    if (quo_ns_growth_check_request(map, spec, &rest, draft->why, draft->why_size) != QUO_OK)
         return QUO_PLAN_INVALID;
     draft->map->plan.ns = id;
     draft->map->plan.n = spec->ns.n;
@@ -376,7 +377,7 @@ static enum quo_plan_fault grow_namespace(struct draft *draft, const struct quo_
 
 /* [K4] Returns whether the request amends the running plan. One that accepts a loss must keep its
  * leaving nodes, because they determine which node decides its maps [G2]. */
-static bool amends_plan(struct quo_map *map, const struct quo_plan_spec *spec)
+static bool does_request_amend_plan(struct quo_map *map, const struct quo_plan_spec *spec)
 {
     for (uint32_t i = 0; i < spec->count; i++) {
         const struct quo_plan_change *change = &spec->changes[i];
@@ -395,7 +396,7 @@ static bool is_plan_rebalancing(const struct quo_map *map, struct quo_map *copy)
 {
     struct quo_entry wanted, least;
 
-    quo_map_compute_targets(copy, false);
+    quo_map_compute_target_replicas(copy, false);
     for (uint32_t i = 0; i < map->partition_count; i++) {
         quo_map_get_target_entry(map, i, &wanted);
         quo_map_get_target_entry(copy, i, &least);
@@ -413,14 +414,14 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     char trouble[256];
 
     quo_map_copy(next, map);
-    if (quo_growth_is_requested(map, &spec->ns)) {
-        fault = grow_namespace(&draft, map, &spec->ns);
+    if (quo_ns_growth_is_requested(map, &spec->ns)) {
+        fault = plan_more_namespace_replicas(&draft, map, &spec->ns);
         if (fault != QUO_PLAN_FINE || map->plan.id != 0)
             return fault;
     } else if (spec->ns.verb != QUO_NAMESPACE_KEEP) {
         return change_namespace(&draft, map, &spec->ns);
     }
-    const bool amends = amends_plan(next, spec);
+    const bool amends = does_request_amend_plan(next, spec);
     if (map->plan.id != 0 && !amends)
         return join_running_plan(&draft, spec);
     const bool was_balancing = amends && is_plan_rebalancing(map, next);
@@ -441,7 +442,8 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     next->entries_digest = quo_map_digest_entries(next);
     if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
         return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
-    quo_map_compute_targets(next, was_balancing || changes_node_shares(next, spec));
+    quo_map_compute_target_replicas(next,
+                                    was_balancing || does_plan_change_node_shares(next, spec));
     if (!fits_map_file(next))
         return REFUSE(&draft, QUO_PLAN_INVALID,
                       "So much would move that the cluster map would be too large; change fewer "
@@ -491,7 +493,7 @@ void quo_plan_record_removed_nodes(const struct quo_map *map, struct quo_map *ne
 
 /* Partitions that already have more replicas, or have not yet dropped any, keep them until the next
  * plan. */
-static uint8_t count_fewest_replicas(const struct quo_map *map)
+static uint8_t min_replicas_per_partition(const struct quo_map *map)
 {
     uint8_t fewest = QUO_REPLICAS_MAX;
 
@@ -512,7 +514,7 @@ bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *nex
     if (map->plan.id == 0 || map->plan.id != id)
         return false;
     quo_map_copy(next, map);
-    next->replicas = count_fewest_replicas(map);
+    next->replicas = min_replicas_per_partition(map);
     for (uint32_t i = 0; i < next->node_count; i++) {
         struct quo_node_info *node = &next->nodes[i];
         node->leaving = !holds_any_partition(map, node->replica);
@@ -534,7 +536,7 @@ bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *nex
     next->plan = (struct quo_map_plan){0};
     next->cancelled = id;
     next->epoch = map->epoch + 1;
-    quo_growth_cancel(next);
+    quo_ns_growth_cancel_in_map(next);
     next->entries_digest = quo_map_digest_entries(next);
     return true;
 }

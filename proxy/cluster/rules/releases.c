@@ -6,14 +6,14 @@
 #include "quorate/own_namespace.h"
 #include "quorate/rpc.h"
 
-uint64_t quo_release_from_gauges(uint64_t oldest_peer, uint64_t takes_writes)
+uint64_t quo_release_oldest_peer_version(uint64_t oldest_peer, uint64_t takes_writes)
 {
     return oldest_peer == QUO_GAUGE_UNKNOWN && takes_writes != QUO_GAUGE_UNKNOWN
                ? QUO_RELEASE_SAYS_NOTHING
                : oldest_peer;
 }
 
-static bool map_has_fallbacks(const struct quo_map *map)
+static bool map_has_fallback_levels(const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (map->namespaces[i].read_else != 0 || map->namespaces[i].write_else != 0)
@@ -34,7 +34,7 @@ static bool map_has_quotas(const struct quo_map *map)
 
 static bool has_removed_namespace(const struct quo_map *map)
 {
-    return quo_removal_count_namespaces(map) > 0;
+    return quo_removal_count_removed_ns(map) > 0;
 }
 
 /* Whether partitions have different numbers of replicas, or are to get more. */
@@ -75,7 +75,8 @@ static const struct news {
      map_has_quotas},
     {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed_namespace, has_removed_namespace},
     {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},
-    {"read_else and write_else", QUO_PROTOCOL_ZONES, map_has_fallbacks, map_has_fallbacks},
+    {"read_else and write_else", QUO_PROTOCOL_ZONES, map_has_fallback_levels,
+     map_has_fallback_levels},
     {"plans for more or fewer replicas", QUO_PROTOCOL_ZONES, is_replica_count_changing,
      has_replica_count_changed},
 };
@@ -85,7 +86,7 @@ static const struct news {
  * which covers all older features too. Zones and fallbacks may come from a map file that no node
  * was asked about, so they prove it only once a plan has begun, or in the first map, without which
  * no node has run. */
-static bool was_feature_confirmed(const struct news *one, const struct quo_map *map)
+static bool was_feature_support_confirmed(const struct news *one, const struct quo_map *map)
 {
     if (has_namespace_growth(map) ||
         (has_removed_namespace(map) && one->protocol <= QUO_PROTOCOL_DELETIONS))
@@ -97,7 +98,7 @@ static enum quo_plan_fault check_feature_support(const struct news *one, const s
                                                  const struct quo_map *next, const uint64_t *known,
                                                  char *why, size_t why_size)
 {
-    const bool is_first = !was_feature_confirmed(one, map);
+    const bool is_first = !was_feature_support_confirmed(one, map);
     const char *what = one->name;
 
     for (uint32_t i = 0; i < next->node_count; i++) {
@@ -129,7 +130,7 @@ static bool must_check_feature(const struct news *one, const struct quo_map *map
                                const struct quo_map *next)
 {
     const bool is_plan = next->plan.id != map->plan.id ||
-                         quo_removal_count_namespaces(next) > quo_removal_count_namespaces(map);
+                         quo_removal_count_removed_ns(next) > quo_removal_count_removed_ns(map);
 
     return one->is_in(next) && (is_plan || !one->is_in(map));
 }

@@ -11,10 +11,11 @@
 
 /* Returns the node's QUO_GAUGE_OLDEST_PEER, or QUO_RELEASE_SAYS_NOTHING, or QUO_GAUGE_UNKNOWN if it
  * does not answer. `takes_writes` is a gauge that older releases report too. */
-uint64_t quo_release_from_gauges(uint64_t oldest_peer, uint64_t takes_writes);
+uint64_t quo_release_oldest_peer_version(uint64_t oldest_peer, uint64_t takes_writes);
 
-/* `map` is the current map and `next` starts the plan. `known` has quo_release_from_gauges for each
- * node of `next`. Returns FINE, or OLD_RELEASE or SILENT_NODE with a message that names the node.
+/* `map` is the current map and `next` starts the plan. `known` has quo_release_oldest_peer_version
+ * for each node of `next`. Returns FINE, or OLD_RELEASE or SILENT_NODE with a message that names
+ * the node.
  */
 enum quo_plan_fault quo_releases_check_plan_support(const struct quo_map *map,
                                                     const struct quo_map *next,

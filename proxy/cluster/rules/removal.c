@@ -6,7 +6,7 @@
 
 #define NAMES_SHOWN 4u
 
-uint32_t quo_removal_count_namespaces(const struct quo_map *map)
+uint32_t quo_removal_count_removed_ns(const struct quo_map *map)
 {
     uint32_t count = 0;
 
@@ -15,8 +15,9 @@ uint32_t quo_removal_count_namespaces(const struct quo_map *map)
     return count;
 }
 
-static bool quorum_missed_removal(const struct quo_map *map, const struct quo_namespace *ns,
-                                  const uint64_t *replicas, uint8_t count, const bool *informed)
+static bool has_quorum_missed_ns_removal(const struct quo_map *map, const struct quo_namespace *ns,
+                                         const uint64_t *replicas, uint8_t count,
+                                         const bool *informed)
 {
     uint32_t uninformed = 0;
 
@@ -35,15 +36,15 @@ bool quo_removal_is_unknown_to_quorum(const struct quo_map *map, const struct qu
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry = &map->entries[i];
 
-        if (quorum_missed_removal(map, ns, entry->replicas, entry->n, informed) ||
-            quorum_missed_removal(map, ns, entry->next, entry->n_next, informed))
+        if (has_quorum_missed_ns_removal(map, ns, entry->replicas, entry->n, informed) ||
+            has_quorum_missed_ns_removal(map, ns, entry->next, entry->n_next, informed))
             return true;
     }
     return false;
 }
 
-static void explain_why_add_is_refused(const struct quo_map *map, const bool *informed, char *why,
-                                       size_t why_size)
+static void explain_namespace_add_refusal(const struct quo_map *map, const bool *informed,
+                                          char *why, size_t why_size)
 {
     struct quo_sentence sentence = quo_sentence(why, why_size);
     uint32_t count = 0;
@@ -67,7 +68,7 @@ enum quo_plan_fault quo_removal_check_new_namespace(const struct quo_map *map, c
         const struct quo_namespace *ns = &map->namespaces[i];
 
         if (quo_namespace_is_removed(ns) && quo_removal_is_unknown_to_quorum(map, ns, informed)) {
-            explain_why_add_is_refused(map, informed, why, why_size);
+            explain_namespace_add_refusal(map, informed, why, why_size);
             return QUO_PLAN_SILENT_NODE;
         }
     }

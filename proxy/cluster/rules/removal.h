@@ -7,7 +7,7 @@
 #include "proxy/cluster/rules/plan.h"
 
 /* Returns how many namespaces of the map have been removed. */
-uint32_t quo_removal_count_namespaces(const struct quo_map *map);
+uint32_t quo_removal_count_removed_ns(const struct quo_map *map);
 
 /* Whether the nodes that may not know of its removal form a strong read or write quorum of the
  * namespace in some partition. `informed`: by index in the map, whether the node knows of it. */

@@ -15,8 +15,9 @@ const struct quo_move_heard *quo_move_find_partition_reports(const struct quo_mo
  * Returns the slot for a partition's reports: its own, or one whose partition no longer moves.
  * Returns NULL if all are in use.
  */
-static struct quo_move_heard *find_partition_slot(struct quo_move_reports *reports,
-                                                  const struct quo_map *map, uint32_t partition)
+static struct quo_move_heard *find_or_claim_report_slot(struct quo_move_reports *reports,
+                                                        const struct quo_map *map,
+                                                        uint32_t partition)
 {
     struct quo_move_heard *free = NULL;
 
@@ -69,13 +70,13 @@ enum quo_status quo_move_store_node_reports(struct quo_move_reports *reports,
 
     if (node >= 0)
         reports->nodes[node].epoch = epoch;
-    while (quo_moving_decode_next(items, &at, &moving)) {
+    while (quo_moving_decode_next_progress(items, &at, &moving)) {
         if (moving.partition >= map->partition_count)
             return QUO_MALFORMED;
         const struct quo_entry *entry = &map->entries[moving.partition];
         if (entry->state == QUO_ENTRY_NORMAL || !quo_entry_has_replica(entry, replica))
             continue;
-        struct quo_move_heard *heard = find_partition_slot(reports, map, moving.partition);
+        struct quo_move_heard *heard = find_or_claim_report_slot(reports, map, moving.partition);
         if (heard != NULL)
             store_replica_report(heard, entry, replica, &moving);
     }

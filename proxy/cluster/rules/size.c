@@ -38,7 +38,7 @@ struct measure {
     uint32_t lacking;
 };
 
-static void note_missing_quorum(struct measure *m, const struct quo_entry *entry)
+static void tally_partition_without_quorum(struct measure *m, const struct quo_entry *entry)
 {
     uint8_t answer = 0;
 
@@ -95,7 +95,7 @@ static void tally_partition_moves(struct measure *m, uint32_t partition, struct 
     ret->fewest = QUO_MIN(ret->fewest, answer);
     /* A growth gives up no replica, so it can lose nothing. */
     if (!quo_entry_same_replicas(entry, &target))
-        note_missing_quorum(m, entry);
+        tally_partition_without_quorum(m, entry);
 }
 
 enum quo_plan_fault quo_plan_count_and_check_moves(const struct quo_map *next, const bool *up,

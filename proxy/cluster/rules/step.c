@@ -17,8 +17,8 @@ struct move_round {
     uint16_t coming[QUO_NODES_MAX]; /* partitions that move to a node, by its index */
 };
 
-static void set_next_entry(struct move_round *round, uint32_t partition,
-                           const struct quo_entry *entry)
+static void set_entry_in_next_map(struct move_round *round, uint32_t partition,
+                                  const struct quo_entry *entry)
 {
     if (!round->has_changed) {
         quo_map_copy(round->next, round->map);
@@ -54,7 +54,7 @@ static void count_running_move(struct move_round *round, const struct quo_entry 
     }
 }
 
-static void decide_running_moves(struct move_round *round)
+static void advance_running_moves(struct move_round *round)
 {
     struct quo_entry next;
     struct quo_move_wait wait;
@@ -66,7 +66,7 @@ static void decide_running_moves(struct move_round *round)
         round->unsettled++;
         if (quo_move_decide_next_entry(round->map, round->reports, &round->quorums, i, &next,
                                        &wait)) {
-            set_next_entry(round, i, &next);
+            set_entry_in_next_map(round, i, &next);
             entry = &next;
         }
         count_running_move(round, entry);
@@ -90,14 +90,14 @@ static void try_begin_move(struct move_round *round, uint32_t partition)
     struct quo_move_wait wait;
 
     round->looks++;
-    if (quo_move_is_settled(round->map, round->reports, partition))
+    if (quo_move_is_at_target(round->map, round->reports, partition))
         return;
     round->unsettled++;
     if (!quo_move_decide_next_entry(round->map, round->reports, &round->quorums, partition, &next,
                                     &wait) ||
         !limits_allow_move(round, &next))
         return;
-    set_next_entry(round, partition, &next);
+    set_entry_in_next_map(round, partition, &next);
     count_running_move(round, &next);
 }
 
@@ -106,7 +106,8 @@ static void begin_new_moves(struct move_round *round, bool silent)
 {
     for (uint32_t i = 0; i < round->map->partition_count; i++) {
         const struct quo_entry *entry = &round->map->entries[i];
-        if (entry->state != QUO_ENTRY_NORMAL || quo_move_is_cached_as_settled(round->reports, i) ||
+        if (entry->state != QUO_ENTRY_NORMAL ||
+            quo_move_is_cached_as_at_target(round->reports, i) ||
             has_silent_replica(round, entry) != silent)
             continue;
         if (round->moving >= QUO_MOVES_MAX || round->looks >= LOOKS_MAX) {
@@ -135,7 +136,7 @@ static enum quo_move_step end_plan(struct move_round *round)
     quo_map_copy(next, map);
     if (quo_map_find_growing(map) != NULL) {
         next->epoch++;
-        quo_growth_end(next);
+        quo_ns_growth_commit_in_map(next);
         return QUO_MOVE_PUBLISH;
     }
     for (uint32_t i = 0; i < map->node_count; i++) {
@@ -160,11 +161,13 @@ static enum quo_move_step end_plan(struct move_round *round)
 enum quo_move_step quo_move_compute_next_map(const struct quo_map *map,
                                              struct quo_move_reports *reports, struct quo_map *next)
 {
-    struct move_round round = {
-        .map = map, .reports = reports, .next = next, .quorums = quo_move_quorum_bounds(map)};
+    struct move_round round = {.map = map,
+                               .reports = reports,
+                               .next = next,
+                               .quorums = quo_move_min_max_quorum_sizes(map)};
 
-    quo_move_drop_stale_cache(map, reports);
-    decide_running_moves(&round);
+    quo_move_drop_stale_at_target_cache(map, reports);
+    advance_running_moves(&round);
     if (map->plan.id != 0) {
         begin_new_moves(&round, true);
         begin_new_moves(&round, false);

@@ -46,7 +46,7 @@ static bool is_state_kept_elsewhere(struct quo_cluster_state *state)
     return quo_wall_ms(embedded->env) < atomic_load(embedded->elsewhere_until_ms);
 }
 
-static bool is_elsewhere_marker(struct quo_slice bytes)
+static bool is_external_store_marker(struct quo_slice bytes)
 {
     const struct quo_slice begin = quo_slice_of(QUO_STATE_ELSEWHERE);
 
@@ -57,14 +57,14 @@ static bool is_elsewhere_marker(struct quo_slice bytes)
  * While the mark is fresh, the state is kept elsewhere and the read returns AWAY. An expired mark
  * reads as an empty state.
  */
-static void handle_elsewhere_marker(struct quo_embedded_state *embedded,
-                                    struct quo_state_answer *said)
+static void handle_external_store_marker(struct quo_embedded_state *embedded,
+                                         struct quo_state_answer *said)
 {
     const bool is_own = quo_slice_equal(said->bytes, quo_slice_of(embedded->mark));
     const uint64_t until_ms =
         quo_version_ms(said->version) + (is_own ? QUO_STATE_RENEW_MS : QUO_STATE_FRESH_MS);
 
-    if (!is_elsewhere_marker(said->bytes))
+    if (!is_external_store_marker(said->bytes))
         return;
     if (quo_wall_ms(embedded->env) >= until_ms) {
         said->bytes = quo_slice(NULL, 0);
@@ -91,7 +91,7 @@ static void on_state_response(void *context, const struct quo_response *response
         said.version = response->receipt.version;
     if (response->verdict == QUO_VERDICT_FOUND)
         said.bytes = response->record.value;
-    handle_elsewhere_marker(call->embedded, &said);
+    handle_external_store_marker(call->embedded, &said);
     finish_call(call, &said);
 }
 

@@ -24,7 +24,7 @@ static void read_embedded_map(struct handover_read *call);
 static void read_external_store_id(struct handover_read *call);
 
 /* From here on, the external service holds the authoritative state. */
-static void finish_with_external_read(struct handover_read *call)
+static void finish_by_reading_external_map(struct handover_read *call)
 {
     const struct handover_read last = *call;
     struct quo_cluster_state *service = last.handover->service;
@@ -54,10 +54,10 @@ static void retry_handover(struct handover_read *call)
         fail_as_unavailable(call);
 }
 
-static void on_marker_written(void *context, const struct quo_state_answer *answer)
+static void on_external_store_marker_written(void *context, const struct quo_state_answer *answer)
 {
     if (answer->result == QUO_STATE_DONE)
-        finish_with_external_read(context);
+        finish_by_reading_external_map(context);
     else
         retry_handover(context);
 }
@@ -67,7 +67,7 @@ static void mark_state_as_external(struct handover_read *call)
     struct quo_cluster_state *nodes = &call->handover->nodes->state;
 
     nodes->ops->cas(nodes, QUO_STATE_MAP, call->version, quo_slice_of(call->handover->nodes->mark),
-                    on_marker_written, call);
+                    on_external_store_marker_written, call);
 }
 
 static void on_map_copied(void *context, const struct quo_state_answer *answer)
@@ -125,11 +125,11 @@ static void on_embedded_map_read(void *context, const struct quo_state_answer *a
     struct handover_read *call = context;
 
     call->version = answer->version;
-    if (quo_state_is_elsewhere(&call->handover->nodes->state))
+    if (quo_state_do_peers_use_other_store(&call->handover->nodes->state))
         fail_as_unavailable(call);
     /* Our mark is fresh, or the nodes' state is unavailable to other proxies too. */
     else if (answer->result != QUO_STATE_DONE)
-        finish_with_external_read(call);
+        finish_by_reading_external_map(call);
     else if (answer->bytes.len == 0)
         mark_state_as_external(call);
     else
@@ -184,7 +184,7 @@ static void read_external_store_id(struct handover_read *call)
 
 static bool is_state_kept_elsewhere(struct quo_cluster_state *state)
 {
-    return quo_state_is_elsewhere(
+    return quo_state_do_peers_use_other_store(
         &QUO_CONTAINER_OF(state, struct quo_handover, state)->nodes->state);
 }
 

@@ -4,12 +4,12 @@ static void on_tagged(struct quo_rmw *rmw, const struct quo_event *event,
                       struct quo_effects *effects)
 {
     rmw->ballot = rmw->warm ? rmw->options.warm : event->tag;
-    if (rmw->options.piggyback && quo_rmw_may_warm(rmw))
+    if (rmw->options.piggyback && quo_rmw_may_use_warm_promises(rmw))
         rmw->next = rmw->warm ? event->tag : event->next;
     if (rmw->warm)
         quo_rmw_apply(rmw, effects);
     else if (rmw->options.forward_first && !rmw->forwarded)
-        quo_rmw_forward(rmw, event->now_us, effects);
+        quo_rmw_forward_to_proposer(rmw, event->now_us, effects);
     else
         quo_rmw_begin_prepare(rmw, event->now_us, effects);
 }
@@ -19,8 +19,8 @@ static void on_tagged(struct quo_rmw *rmw, const struct quo_event *event,
 static bool is_held(const struct quo_rmw *rmw)
 {
     return quo_version_is_none(rmw->promises.newest) ||
-           quo_tally_would_win(rmw->plan.sets, quo_rmw_holders(rmw), quo_rmw_need_acks(rmw)) ==
-               QUO_VOTE_WON;
+           quo_tally_would_win(rmw->plan.sets, quo_rmw_durable_holders_of_newest(rmw),
+                               quo_rmw_ack_quorum_size(rmw)) == QUO_VOTE_WON;
 }
 
 bool quo_rmw_is_chosen(const struct quo_rmw *rmw)
@@ -70,16 +70,16 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
     } else if (is_too_late(rmw, decision)) {
         quo_rmw_refuse(rmw, QUO_TOO_LATE, effects);
     } else if (decision == QUO_DECISION_RECALL) {
-        quo_rmw_begin_recall(rmw, event->now_us, effects);
+        quo_rmw_recall_idempotency_notes(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_NOTE) {
-        quo_rmw_begin_storing_notes(rmw, event->notes, event->now_us, effects);
+        quo_rmw_store_idempotency_notes(rmw, event->notes, event->now_us, effects);
     } else if (is_same && may_skip_accept(rmw, decision)) {
         quo_rmw_succeed(rmw, effects);
     } else if (rmw->warm && decision != QUO_DECISION_WRITE) {
         QUO_PROBE(WARM_LOST);
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
     } else if (decision == QUO_DECISION_ELSEWHERE && !rmw->forwarded) {
-        quo_rmw_forward(rmw, event->now_us, effects);
+        quo_rmw_forward_to_proposer(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_HELD || decision == QUO_DECISION_ELSEWHERE) {
         quo_rmw_wait_for_held_key(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_UNPROVABLE) {
@@ -88,7 +88,7 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
         if (is_same)
             QUO_PROBE(KEEP_ACCEPTED);
         if (decision == QUO_DECISION_WRITE)
-            quo_rmw_on_absent_from_history(rmw);
+            quo_rmw_on_op_absent_from_history(rmw);
         quo_rmw_begin_accept(rmw, event->now_us, effects);
         rmw->chooses = decision == QUO_DECISION_CHOOSE;
     }
@@ -101,7 +101,7 @@ static void on_newer_epoch(struct quo_rmw *rmw, const struct quo_event *event,
 {
     bool is_accept = rmw->phase == QUO_RMW_ACC;
 
-    if (!quo_rmw_awaits(rmw, event->member))
+    if (!quo_rmw_is_awaiting_replica(rmw, event->member))
         return;
     if (is_accept)
         quo_rmw_take_ack(rmw, event->member, event->reply);
@@ -118,7 +118,7 @@ static void on_newer_epoch(struct quo_rmw *rmw, const struct quo_event *event,
     if (is_accept && QUO_MUTANT(ACC_ACROSS_EPOCHS))
         quo_rmw_begin_accept(rmw, event->now_us, effects);
     else
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
 }
 
 static void on_reply(struct quo_rmw *rmw, const struct quo_event *event,
@@ -130,8 +130,8 @@ static void on_reply(struct quo_rmw *rmw, const struct quo_event *event,
         on_newer_epoch(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_PREP)
         quo_rmw_on_promise(rmw, event, effects);
-    else if (quo_rmw_is_noting(rmw))
-        quo_rmw_on_note_reply(rmw, event, effects);
+    else if (quo_rmw_is_in_dedup_note_phase(rmw))
+        quo_rmw_on_dedup_note_reply(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_on_ack(rmw, event, effects);
 }
@@ -151,7 +151,7 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
             continue;
         if (rmw->phase == QUO_RMW_ACC)
             quo_tally_unreachable(&rmw->acks, i);
-        else if (quo_rmw_is_noting(rmw))
+        else if (quo_rmw_is_in_dedup_note_phase(rmw))
             quo_tally_unreachable(&rmw->noted, i);
         else if (quo_members_has(quo_fetch_waiting(&rmw->fetch), i))
             quo_fetch_end(&rmw->fetch, false);
@@ -160,8 +160,8 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
     }
     if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_judge_acks(rmw, event->now_us, effects);
-    else if (quo_rmw_is_noting(rmw))
-        quo_rmw_judge_note_replies(rmw, effects);
+    else if (quo_rmw_is_in_dedup_note_phase(rmw))
+        quo_rmw_judge_dedup_note_replies(rmw, effects);
     else
         quo_rmw_judge_promises(rmw, event->now_us, effects);
 }
@@ -173,7 +173,7 @@ static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_time_out(rmw, effects);
         rmw->over = true;
     } else if (rmw->phase == QUO_RMW_BACKOFF && event->now_us >= rmw->wake_us) {
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
     } else if (rmw->phase == QUO_RMW_HELD && event->now_us >= rmw->wake_us) {
         quo_rmw_poll_held_key(rmw, event->now_us, effects);
     } else if (rmw->phase == QUO_RMW_PREP) {
@@ -193,7 +193,7 @@ static bool is_hopeless(struct quo_rmw *rmw, struct quo_effects *effects)
     struct quo_tally tally;
 
     quo_tally_init(&tally, rmw->plan.sets,
-                   QUO_MAX(quo_rmw_need_promises(rmw), quo_rmw_need_acks(rmw)));
+                   QUO_MAX(quo_rmw_promise_quorum_size(rmw), quo_rmw_ack_quorum_size(rmw)));
     tally.unreachable = quo_plan_all(&rmw->plan) & (quo_members)~rmw->plan.up;
     if (quo_tally_vote(&tally) != QUO_VOTE_LOST)
         return false;
@@ -216,7 +216,7 @@ static void on_forwarded(struct quo_rmw *rmw, const struct quo_event *event,
         /* A write that was forwarded at once has not yet checked that it can reach a quorum. */
         rmw->phase = QUO_RMW_TAG;
         if (!rmw->options.forward_first || !is_hopeless(rmw, effects))
-            quo_rmw_begin_cold_ballot(rmw, effects);
+            quo_rmw_begin_two_phase_ballot(rmw, effects);
         return;
     }
     rmw->outcome = *event->outcome;
@@ -243,7 +243,7 @@ static void after_answer(struct quo_rmw *rmw, const struct quo_event *event)
         return;
     if (event->type == QUO_EVENT_REPLY)
         QUO_PROBE(LATE_REPLY);
-    if (quo_rmw_is_noting(rmw))
+    if (quo_rmw_is_in_dedup_note_phase(rmw))
         rmw->noted.unreachable |= late;
     else if (rmw->phase != QUO_RMW_ACC)
         rmw->promises.replies.unreachable |= late;
@@ -261,11 +261,11 @@ static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effe
         return;
     if (!quo_version_is_none(rmw->options.found))
         rmw->found_until_us = now_us + (rmw->deadline_us - QUO_MIN(now_us, rmw->deadline_us)) / 2;
-    rmw->warm =
-        quo_rmw_may_warm(rmw) && quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
+    rmw->warm = quo_rmw_may_use_warm_promises(rmw) &&
+                quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
     if (rmw->warm)
         rmw->seen = quo_version_max(rmw->seen, rmw->options.warm);
-    quo_rmw_ask_for_version(rmw, effects);
+    quo_rmw_request_ballot_version(rmw, effects);
 }
 
 void quo_rmw_init(struct quo_rmw *rmw, const struct quo_plan *plan,
@@ -278,7 +278,7 @@ void quo_rmw_init(struct quo_rmw *rmw, const struct quo_plan *plan,
     rmw->round = options->first_round;
     rmw->chance = options->seed;
     rmw->seen = quo_version_max(options->seen, options->first);
-    quo_rmw_forget_accepts(rmw);
+    quo_rmw_forget_earlier_accepts(rmw);
     rmw->outcome.restarts = options->restarts;
     rmw->outcome.receipt.round_trips = options->round_trips;
     rmw->outcome.receipt.hedges = options->hedges;
@@ -333,11 +333,11 @@ void quo_rmw_step(struct quo_rmw *rmw, const struct quo_event *event, struct quo
         ack.round = rmw->early.ack_round;
         event = &ack;
     }
-    if (!rmw->answered && (quo_rmw_handle_early_reply(rmw, event, effects) ||
+    if (!rmw->answered && (quo_rmw_handle_early_accept_reply(rmw, event, effects) ||
                            quo_rmw_handle_late_reply(rmw, event, effects)))
         return;
     if (quo_event_members(event) != 0 && event->round != rmw->round &&
-        !quo_rmw_is_recall_reply(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
+        !quo_rmw_is_dedup_note_recall_reply(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
         return;
     if (rmw->answered)
         after_answer(rmw, event);
@@ -368,7 +368,7 @@ quo_members quo_rmw_waiting(const struct quo_rmw *rmw)
     /* Answered after APPLY: the others' promises are still on their way. */
     if (rmw->phase == QUO_RMW_PREP || (rmw->phase == QUO_RMW_APPLY && rmw->answered))
         return quo_query_waiting(&rmw->promises) | quo_fetch_waiting(&rmw->fetch);
-    if (quo_rmw_is_noting(rmw))
+    if (quo_rmw_is_in_dedup_note_phase(rmw))
         return quo_plan_all(&rmw->plan) & (quo_members)~quo_tally_voted(&rmw->noted);
     if (rmw->phase == QUO_RMW_ACC)
         return rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);

@@ -3,9 +3,9 @@
 void quo_rmw_open_accept(struct quo_rmw *rmw)
 {
     if (!rmw->sent)
-        quo_rmw_forget_accepts(rmw);
+        quo_rmw_forget_earlier_accepts(rmw);
     quo_rmw_record_first_ballot(rmw, rmw->ballot);
-    quo_tally_init(&rmw->acks, rmw->plan.sets, quo_rmw_need_acks(rmw));
+    quo_tally_init(&rmw->acks, rmw->plan.sets, quo_rmw_ack_quorum_size(rmw));
     rmw->promised = 0;
     rmw->maybe = 0;
     rmw->chooses = false;
@@ -56,7 +56,7 @@ void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects
     if (rmw->chooses) {
         QUO_PROBE(RMW_CHOSEN_FIRST);
         rmw->chosen = rmw->ballot;
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
         return;
     }
     if (is_next_ours(rmw))
@@ -98,7 +98,7 @@ void quo_rmw_take_ack(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_
     else if (status == QUO_SUPERSEDED)
         status = rmw->warm ? QUO_NACK : QUO_IO_ERROR;
     quo_tally_refused(&rmw->acks, member, status);
-    quo_rmw_record_refusal(rmw, member, reply, status);
+    quo_rmw_record_replica_refusal(rmw, member, reply, status);
     if (!quo_tally_is_proof(status))
         rmw->maybe |= QUO_MEMBER(member);
     if (status == QUO_NACK)
@@ -107,9 +107,9 @@ void quo_rmw_take_ack(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_
 
 void quo_rmw_on_ack(struct quo_rmw *rmw, const struct quo_event *event, struct quo_effects *effects)
 {
-    if (!quo_rmw_awaits(rmw, event->member))
+    if (!quo_rmw_is_awaiting_replica(rmw, event->member))
         return;
-    quo_rmw_see(rmw, event->reply);
+    quo_rmw_raise_seen_version(rmw, event->reply);
     quo_rmw_take_ack(rmw, event->member, event->reply);
     quo_rmw_judge_acks(rmw, event->now_us, effects);
 }

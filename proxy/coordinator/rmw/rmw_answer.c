@@ -49,12 +49,12 @@ static void fill_receipt(struct quo_rmw *rmw)
         receipt->version = rmw->ballot;
         disk = rmw->acks.yes;
     } else if (!quo_version_is_none(receipt->version)) {
-        disk = quo_rmw_holders(rmw);
+        disk = quo_rmw_durable_holders_of_newest(rmw);
     }
     receipt->level = rmw->options.want.level;
     receipt->n = rmw->plan.n;
     receipt->epoch = rmw->plan.entry.epoch;
-    receipt->need = is_accept ? quo_rmw_need_acks(rmw) : quo_rmw_need_promises(rmw);
+    receipt->need = is_accept ? quo_rmw_ack_quorum_size(rmw) : quo_rmw_promise_quorum_size(rmw);
     fill_answered(rmw, answered_by(rmw));
     receipt->acks = receipt->disk = quo_members_count(disk);
     receipt->stable = quo_tally_would_win(rmw->plan.sets, disk, rmw->plan.ws) == QUO_VOTE_WON;

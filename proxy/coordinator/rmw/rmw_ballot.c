@@ -31,17 +31,17 @@ bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects)
     return true;
 }
 
-void quo_rmw_ask_for_version(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_request_ballot_version(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->phase = QUO_RMW_TAG;
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_TAG);
     effect->version = rmw->seen;
     /* A ballot from afar would again arrive older than that of a writer near the quorum [P12]. */
-    if (quo_rmw_has_far_rival(rmw) && !QUO_MUTANT(FAR_BALLOT_LAGS))
+    if (quo_rmw_has_far_rival_proposer(rmw) && !QUO_MUTANT(FAR_BALLOT_LAGS))
         effect->clock_ms = rmw->plan.far_us / 1000;
 }
 
-void quo_rmw_begin_cold_ballot(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_begin_two_phase_ballot(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->warm = false;
     rmw->next = QUO_VERSION_NONE;
@@ -50,7 +50,7 @@ void quo_rmw_begin_cold_ballot(struct quo_rmw *rmw, struct quo_effects *effects)
      */
     if (rmw->notes.recall != QUO_RECALL_FOUND && !QUO_MUTANT(RECALL_BEFORE_PROMISES))
         rmw->notes.recall = QUO_RECALL_NOT_ASKED;
-    quo_rmw_ask_for_version(rmw, effects);
+    quo_rmw_request_ballot_version(rmw, effects);
 }
 
 /* History must be complete from the lowest ballot on under which the operation may have taken
@@ -65,13 +65,14 @@ void quo_rmw_record_first_ballot(struct quo_rmw *rmw, struct quo_version ballot)
  * may be as old as a promise is kept. */
 static struct quo_version lowest_foreign_ballot(const struct quo_rmw *rmw)
 {
-    const uint64_t margin = quo_rmw_may_warm(rmw) ? (uint64_t)QUO_WARM_IDLE_MS << 16 : 0;
+    const uint64_t margin =
+        quo_rmw_may_use_warm_promises(rmw) ? (uint64_t)QUO_WARM_IDLE_MS << 16 : 0;
     uint64_t hlc = rmw->ballot.hlc > margin ? rmw->ballot.hlc - margin : 1;
 
     return (struct quo_version){.hlc = hlc};
 }
 
-void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
@@ -121,7 +122,7 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     rmw->preempted++;
     const bool leaves = rmw->options.may_forward && !rmw->forwarded && quo_rmw_is_contended(rmw);
     if (leaves && !rmw->options.is_bundle) {
-        quo_rmw_forward(rmw, now_us, effects);
+        quo_rmw_forward_to_proposer(rmw, now_us, effects);
         return;
     }
     rmw->phase = QUO_RMW_BACKOFF;
@@ -138,11 +139,11 @@ static void retry_when_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_e
     if (!rmw->warm || rmw->awaiting != 0)
         quo_rmw_on_preempted(rmw, now_us, effects);
     else if (quo_rmw_prepare_retry(rmw, effects))
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
 }
 
 /* Whether a lost vote would not be lost, had these not refused. */
-static bool is_vote_lost_due_to(const struct quo_tally *tally, quo_members refused)
+static bool is_vote_lost_due_to_refusals(const struct quo_tally *tally, quo_members refused)
 {
     struct quo_tally without = *tally;
 
@@ -164,19 +165,19 @@ static bool may_all_still_refuse(const struct quo_rmw *rmw)
 static void on_quorum_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
                            struct quo_effects *effects)
 {
-    uint8_t need = QUO_MAX(quo_rmw_need_promises(rmw), quo_rmw_need_acks(rmw));
+    uint8_t need = QUO_MAX(quo_rmw_promise_quorum_size(rmw), quo_rmw_ack_quorum_size(rmw));
     uint64_t clock_ms;
 
-    if (is_vote_lost_due_to(tally, rmw->contending)) {
+    if (is_vote_lost_due_to_refusals(tally, rmw->contending)) {
         retry_when_outbid(rmw, now_us, effects);
-    } else if (is_vote_lost_due_to(tally, rmw->contending | rmw->clocks.behind) &&
+    } else if (is_vote_lost_due_to_refusals(tally, rmw->contending | rmw->clocks.behind) &&
                quo_clocks_choose(&rmw->clocks, need, rmw->seen, &clock_ms)) {
         if (!quo_rmw_prepare_retry(rmw, effects))
             return;
         struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_CORRECT_CLOCK);
         effect->clock_ms = clock_ms;
         effect->version = rmw->ballot;
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
     } else if (!may_all_still_refuse(rmw)) {
         quo_rmw_fail(rmw, tally, effects);
     }
@@ -216,8 +217,8 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
     return vote == QUO_VOTE_WON;
 }
 
-void quo_rmw_record_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
-                            enum quo_status status)
+void quo_rmw_record_replica_refusal(struct quo_rmw *rmw, uint8_t member,
+                                    const struct quo_msg_reply *reply, enum quo_status status)
 {
     if (status == QUO_NACK)
         rmw->contending |= QUO_MEMBER(member);

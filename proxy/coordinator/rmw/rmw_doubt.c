@@ -2,7 +2,7 @@
 
 /* The ballots of an earlier proposer of this operation still count if it may have sent an ACC or,
  * with an Idempotency-Key, may be running the operation too. */
-void quo_rmw_forget_accepts(struct quo_rmw *rmw)
+void quo_rmw_forget_earlier_accepts(struct quo_rmw *rmw)
 {
     const bool counts = rmw->options.sent || rmw->options.dated;
 
@@ -37,12 +37,12 @@ static bool record_late_accept_reply(struct quo_rmw *rmw, const struct quo_event
         rmw->doubt.silent = 0;
         return true;
     }
-    quo_rmw_see(rmw, event->reply);
+    quo_rmw_raise_seen_version(rmw, event->reply);
     rmw->doubt.silent &= (quo_members)~QUO_MEMBER(event->member);
     if (rmw->doubt.silent != 0)
         return false;
     QUO_PROBE(RMW_REFUSED_BY_ALL);
-    quo_rmw_forget_accepts(rmw);
+    quo_rmw_forget_earlier_accepts(rmw);
     return true;
 }
 
@@ -61,11 +61,11 @@ bool quo_rmw_handle_late_reply(struct quo_rmw *rmw, const struct quo_event *even
     if (rmw->sent)
         quo_rmw_answer_unknown(rmw, effects);
     else if (quo_rmw_prepare_retry(rmw, effects))
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
     return true;
 }
 
-void quo_rmw_on_absent_from_history(struct quo_rmw *rmw)
+void quo_rmw_on_op_absent_from_history(struct quo_rmw *rmw)
 {
     const bool is_newer = quo_version_compare(rmw->promises.newest, rmw->last) > 0;
     const bool is_keyed = rmw->options.dated && !rmw->options.is_bundle;
@@ -73,7 +73,7 @@ void quo_rmw_on_absent_from_history(struct quo_rmw *rmw)
     if (rmw->sent && !is_keyed && is_newer && quo_rmw_is_chosen(rmw)) {
         QUO_PROBE(RMW_PASSED_OVER);
         rmw->passed_over = true;
-        quo_rmw_forget_accepts(rmw);
+        quo_rmw_forget_earlier_accepts(rmw);
     }
 }
 

@@ -10,7 +10,7 @@ void quo_rmw_plan_early_accept(struct quo_rmw *rmw)
     /* A write that may have been accepted cannot fall back any more [D6]. */
     const bool is_possible = rmw->plan.early != 0 && rmw->options.purpose == QUO_RMW_WRITE &&
                              !rmw->sent && rmw->options.want.fallback == 0 &&
-                             quo_rmw_need_promises(rmw) == quo_rmw_need_acks(rmw);
+                             quo_rmw_promise_quorum_size(rmw) == quo_rmw_ack_quorum_size(rmw);
 
     rmw->early.state = is_possible ? QUO_EARLY_POSSIBLE : QUO_EARLY_NONE;
     if (!is_possible)
@@ -57,10 +57,10 @@ static void forget_early_accept(struct quo_rmw *rmw)
     QUO_PROBE(EARLY_REFUSED);
     rmw->early.state = QUO_EARLY_NONE;
     rmw->split_until_us = 0;
-    quo_rmw_forget_accepts(rmw);
+    quo_rmw_forget_earlier_accepts(rmw);
 }
 
-static bool promises_match_early_base(const struct quo_rmw *rmw)
+static bool promises_match_early_accept_base(const struct quo_rmw *rmw)
 {
     return (quo_version_equal(rmw->promises.newest, rmw->early.base) ||
             QUO_MUTANT(EARLY_BASE_UNCONFIRMED)) &&
@@ -68,12 +68,13 @@ static bool promises_match_early_base(const struct quo_rmw *rmw)
             QUO_MUTANT(EARLY_FLOOR_UNCONFIRMED));
 }
 
-void quo_rmw_judge_early_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+void quo_rmw_judge_early_accept_promises(struct quo_rmw *rmw, uint64_t now_us,
+                                         struct quo_effects *effects)
 {
     const struct quo_tally *replies = &rmw->promises.replies;
     const bool has_quorum = quo_tally_vote(replies) == QUO_VOTE_WON;
 
-    if (rmw->acks.yes != 0 || (has_quorum && promises_match_early_base(rmw))) {
+    if (rmw->acks.yes != 0 || (has_quorum && promises_match_early_accept_base(rmw))) {
         rmw->split_until_us = 0;
         quo_rmw_begin_accept(rmw, now_us, effects);
     } else if (!has_quorum && (replies->refused & rmw->asked) == 0) {
@@ -89,8 +90,8 @@ void quo_rmw_judge_early_promises(struct quo_rmw *rmw, uint64_t now_us, struct q
     }
 }
 
-bool quo_rmw_handle_early_reply(struct quo_rmw *rmw, const struct quo_event *event,
-                                struct quo_effects *effects)
+bool quo_rmw_handle_early_accept_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                                       struct quo_effects *effects)
 {
     if (rmw->early.state != QUO_EARLY_SENT || (quo_event_members(event) & rmw->asked) == 0)
         return false;
@@ -99,7 +100,7 @@ bool quo_rmw_handle_early_reply(struct quo_rmw *rmw, const struct quo_event *eve
     if (event->round != rmw->early.round)
         return false;
     if (event->type == QUO_EVENT_REPLY)
-        quo_rmw_see(rmw, event->reply);
+        quo_rmw_raise_seen_version(rmw, event->reply);
     if (event->type == QUO_EVENT_UNSENT ||
         (event->type == QUO_EVENT_REPLY &&
          quo_tally_is_proof((enum quo_status)event->reply->status)))

@@ -36,7 +36,7 @@ void quo_rmw_poll_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
     /* After this long the write starts again. If it still meets the intent, the driver has the
      * intent settled. */
     if (now_us - rmw->held_since_us >= rmw->options.patience_us) {
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
         return;
     }
     if (!schedule_next_poll(rmw, now_us, effects))
@@ -54,8 +54,8 @@ void quo_rmw_on_poll_reply(struct quo_rmw *rmw, const struct quo_event *event,
 {
     const struct quo_msg_reply *reply = event->reply;
 
-    quo_rmw_see(rmw, reply);
+    quo_rmw_raise_seen_version(rmw, reply);
     if (quo_query_judge(reply) != QUO_OK ||
         quo_version_compare(reply->version, rmw->promises.newest) > 0)
-        quo_rmw_begin_cold_ballot(rmw, effects);
+        quo_rmw_begin_two_phase_ballot(rmw, effects);
 }

@@ -23,42 +23,43 @@ static inline struct quo_receipt *quo_rmw_receipt(struct quo_rmw *rmw)
     return &rmw->outcome.receipt;
 }
 
-static inline uint8_t quo_rmw_need_promises(const struct quo_rmw *rmw)
+static inline uint8_t quo_rmw_promise_quorum_size(const struct quo_rmw *rmw)
 {
     return QUO_MAX(rmw->options.want.r, rmw->plan.rs);
 }
 
-static inline uint8_t quo_rmw_need_acks(const struct quo_rmw *rmw)
+static inline uint8_t quo_rmw_ack_quorum_size(const struct quo_rmw *rmw)
 {
     return QUO_MAX(rmw->options.want.w, rmw->plan.ws);
 }
 
 /* A promise that is older than the operation is of use only where no blind write can have come in
  * between [T12]. */
-static inline bool quo_rmw_may_warm(const struct quo_rmw *rmw)
+static inline bool quo_rmw_may_use_warm_promises(const struct quo_rmw *rmw)
 {
     return rmw->plan.kind == QUO_KIND_CAS || QUO_MUTANT(WARM_IN_MIXED);
 }
 
 /* Whether it competes from afar with a known rival. A read becomes a proposer only for that. */
-static inline bool quo_rmw_has_far_rival(const struct quo_rmw *rmw)
+static inline bool quo_rmw_has_far_rival_proposer(const struct quo_rmw *rmw)
 {
     return rmw->plan.far_us != 0 && (rmw->preempted > 0 || rmw->options.purpose == QUO_RMW_READ);
 }
 
-static inline bool quo_rmw_awaits(const struct quo_rmw *rmw, uint8_t member)
+static inline bool quo_rmw_is_awaiting_replica(const struct quo_rmw *rmw, uint8_t member)
 {
     return quo_members_has(quo_rmw_waiting(rmw), member);
 }
 
 /* Members that showed the newest record as one that is on their disk. */
-static inline quo_members quo_rmw_holders(const struct quo_rmw *rmw)
+static inline quo_members quo_rmw_durable_holders_of_newest(const struct quo_rmw *rmw)
 {
     return quo_query_holders(&rmw->promises, rmw->promises.newest) & rmw->promises.durable;
 }
 
 /* The next ballot must be above what a reply shows. */
-static inline void quo_rmw_see(struct quo_rmw *rmw, const struct quo_msg_reply *reply)
+static inline void quo_rmw_raise_seen_version(struct quo_rmw *rmw,
+                                              const struct quo_msg_reply *reply)
 {
     rmw->seen = quo_version_max(rmw->seen, quo_query_highest(reply));
 }
@@ -66,9 +67,9 @@ static inline void quo_rmw_see(struct quo_rmw *rmw, const struct quo_msg_reply *
 /* rmw_ballot.c */
 
 /* Asks for the version that the ballot needs: a cold ballot itself, or what follows a warm one. */
-void quo_rmw_ask_for_version(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_request_ballot_version(struct quo_rmw *rmw, struct quo_effects *effects);
 /* Starts at TAG, without anything from before. */
-void quo_rmw_begin_cold_ballot(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_begin_two_phase_ballot(struct quo_rmw *rmw, struct quo_effects *effects);
 /* A phase begins: its messages are of the next round. */
 void quo_rmw_begin_next_round(struct quo_rmw *rmw, struct quo_effects *effects);
 /* From this ballot on, ACCs of the operation may leave, or may have left elsewhere. */
@@ -77,7 +78,7 @@ void quo_rmw_record_first_ballot(struct quo_rmw *rmw, struct quo_version ballot)
  * is remembered. */
 bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects);
 /* Hands the operation on. May answer. */
-void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Another proposer got in between: waits, or hands the operation on. May answer. */
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Returns whether the vote of PREP or ACC is won. If it is lost, or split and not worth waiting
@@ -87,8 +88,8 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
 /* How long a vote that is split waits for the remaining replicas. */
 uint64_t quo_rmw_split_vote_wait_us(const struct quo_rmw *rmw);
 /* A member refused: remembers why, for the case that the quorum is lost. */
-void quo_rmw_record_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
-                            enum quo_status status);
+void quo_rmw_record_replica_refusal(struct quo_rmw *rmw, uint8_t member,
+                                    const struct quo_msg_reply *reply, enum quo_status status);
 
 /* rmw_prepare.c. Each may answer. */
 
@@ -110,11 +111,11 @@ bool quo_rmw_is_early_accept_due(const struct quo_rmw *rmw);
 void quo_rmw_send_early_accept(struct quo_rmw *rmw, enum quo_decision decision,
                                struct quo_effects *effects);
 /* Judges the promises while an early ACC is out [P9] [P10]. May answer. */
-void quo_rmw_judge_early_promises(struct quo_rmw *rmw, uint64_t now_us,
-                                  struct quo_effects *effects);
+void quo_rmw_judge_early_accept_promises(struct quo_rmw *rmw, uint64_t now_us,
+                                         struct quo_effects *effects);
 /* Returns whether the event was about the early ACC alone, and has been handled. May answer. */
-bool quo_rmw_handle_early_reply(struct quo_rmw *rmw, const struct quo_event *event,
-                                struct quo_effects *effects);
+bool quo_rmw_handle_early_accept_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                                       struct quo_effects *effects);
 
 /* rmw_held.c */
 
@@ -133,20 +134,21 @@ bool quo_rmw_is_chosen(const struct quo_rmw *rmw);
 
 /* rmw_notes.c. Each may answer. */
 
-static inline bool quo_rmw_is_noting(const struct quo_rmw *rmw)
+static inline bool quo_rmw_is_in_dedup_note_phase(const struct quo_rmw *rmw)
 {
     return rmw->phase == QUO_RMW_RECALL || rmw->phase == QUO_RMW_NOTE;
 }
 
-void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+void quo_rmw_recall_idempotency_notes(struct quo_rmw *rmw, uint64_t now_us,
+                                      struct quo_effects *effects);
 /* Whether the event answers one of the questions that RECALL has asked. */
-bool quo_rmw_is_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event);
+bool quo_rmw_is_dedup_note_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event);
 /* `count`: of entries, each of which is answered by itself. */
-void quo_rmw_begin_storing_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
+void quo_rmw_store_idempotency_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
+                                     struct quo_effects *effects);
+void quo_rmw_on_dedup_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
                                  struct quo_effects *effects);
-void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
-                           struct quo_effects *effects);
-void quo_rmw_judge_note_replies(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_judge_dedup_note_replies(struct quo_rmw *rmw, struct quo_effects *effects);
 
 /* rmw_accept.c. All but quo_rmw_open_accept and quo_rmw_take_ack may answer. */
 
@@ -161,7 +163,7 @@ void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects
 /* rmw_doubt.c */
 
 /* As if no ACC had left here at an earlier ballot. */
-void quo_rmw_forget_accepts(struct quo_rmw *rmw);
+void quo_rmw_forget_earlier_accepts(struct quo_rmw *rmw);
 /* The ballot is given up: remembers whether an ACC of it may have been accepted, or yet be. */
 void quo_rmw_record_accept_in_doubt(struct quo_rmw *rmw);
 /* A reply to an ACC of an earlier ballot, or its loss. Returns false if it is none, with nothing
@@ -171,7 +173,7 @@ bool quo_rmw_handle_late_reply(struct quo_rmw *rmw, const struct quo_event *even
 /* The record found has a complete history, and the operation is not in it. If that record is
  * chosen, all later ones follow from it, and no earlier ACC of the operation can take effect any
  * more. */
-void quo_rmw_on_absent_from_history(struct quo_rmw *rmw);
+void quo_rmw_on_op_absent_from_history(struct quo_rmw *rmw);
 /* The record found does not tell what came of the ACCs that left. May answer. */
 void quo_rmw_on_outcome_unprovable(struct quo_rmw *rmw, struct quo_effects *effects);
 

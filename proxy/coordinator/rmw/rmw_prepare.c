@@ -83,7 +83,7 @@ static bool misses_found(struct quo_rmw *rmw, uint64_t now_us, struct quo_effect
 void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (rmw->early.state == QUO_EARLY_SENT) {
-        quo_rmw_judge_early_promises(rmw, now_us, effects);
+        quo_rmw_judge_early_accept_promises(rmw, now_us, effects);
     } else if (quo_rmw_is_early_accept_due(rmw) && !is_ballot_stale(rmw) &&
                now_us < rmw->deadline_us) {
         rmw->early.state = QUO_EARLY_APPLYING;
@@ -98,10 +98,10 @@ void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_eff
 void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     struct quo_query_options options = {
-        .need = quo_rmw_need_promises(rmw),
+        .need = quo_rmw_promise_quorum_size(rmw),
         .value_max_first = UINT32_MAX,
         /* Fetching a busy key's record from afar would give a rival time to preempt again. */
-        .value_max = quo_rmw_has_far_rival(rmw) ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
+        .value_max = quo_rmw_has_far_rival_proposer(rmw) ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
         .now_us = now_us,
         .deadline_us = rmw->deadline_us,
         .hedge_us = UINT64_MAX,
@@ -145,8 +145,8 @@ void quo_rmw_on_promise(struct quo_rmw *rmw, const struct quo_event *event,
     const struct quo_msg_reply *reply = event->reply;
     uint8_t member = event->member;
 
-    quo_rmw_see(rmw, reply);
-    if (!quo_rmw_awaits(rmw, member)) {
+    quo_rmw_raise_seen_version(rmw, reply);
+    if (!quo_rmw_is_awaiting_replica(rmw, member)) {
         /* It can bring the bytes, be it later than we were ready to wait. */
         if (quo_query_judge(reply) == QUO_OK)
             quo_fetch_keep(&rmw->fetch, &rmw->promises, reply, effects);
@@ -160,6 +160,6 @@ void quo_rmw_on_promise(struct quo_rmw *rmw, const struct quo_event *event,
     if (quo_query_reply(&rmw->promises, &rmw->plan, member, reply, effects))
         quo_fetch_keep(&rmw->fetch, &rmw->promises, reply, effects);
     else
-        quo_rmw_record_refusal(rmw, member, reply, quo_query_status(&rmw->promises, reply));
+        quo_rmw_record_replica_refusal(rmw, member, reply, quo_query_status(&rmw->promises, reply));
     quo_rmw_judge_promises(rmw, event->now_us, effects);
 }

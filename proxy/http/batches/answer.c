@@ -43,7 +43,7 @@ static bool is_printable_utf8(struct quo_slice bytes)
     return quo_utf8_is_valid(bytes);
 }
 
-static void put_body_member(struct quo_json_writer *w, const struct quo_answer *answer)
+static void write_body_as_json_member(struct quo_json_writer *w, const struct quo_answer *answer)
 {
     const struct quo_slice body = answer->body;
 
@@ -52,7 +52,7 @@ static void put_body_member(struct quo_json_writer *w, const struct quo_answer *
     else if (!is_printable_utf8(body))
         quo_json_base64(w, "base64", body);
     else if (body.len > 0 || (answer->status == 200 && answer->has_length))
-        quo_json_utf8(w, "value", body);
+        quo_json_utf8_string(w, "value", body);
 }
 
 static void count_line_outcome(const struct quo_answer *answer, bool is_write,
@@ -67,15 +67,15 @@ static void count_line_outcome(const struct quo_answer *answer, bool is_write,
         sum->unknown++;
 }
 
-void quo_batch_put_line_answer(const struct quo_answer *answer, bool is_write, struct quo_text *out,
-                               struct quo_batch_sum *sum)
+void quo_batch_write_line_answer_json(const struct quo_answer *answer, bool is_write,
+                                      struct quo_text *out, struct quo_batch_sum *sum)
 {
     struct quo_json_writer writer, *w = &writer;
     const size_t begin = out->size;
 
     count_line_outcome(answer, is_write, sum);
     quo_json_begin(w, out);
-    quo_json_signed(w, "status", answer->status);
+    quo_json_int64(w, "status", answer->status);
     if (is_write)
         quo_json_string(w, "outcome", quo_effectuality_name(answer->outcome));
     for (size_t i = 0; i < answer->header_count; i++) {
@@ -83,11 +83,12 @@ void quo_batch_put_line_answer(const struct quo_answer *answer, bool is_write, s
 
         /* Names are literals. The Content-Type that came with a value need not be text. */
         if (!is_header_omitted(answer, header->name))
-            (header->value.len <= QUO_CONTENT_TYPE_MAX ? quo_json_bytes_as_text : quo_json_utf8)(
-                w, (const char *)header->name.data, header->value);
+            (header->value.len <= QUO_CONTENT_TYPE_MAX
+                 ? quo_json_bytes_as_text
+                 : quo_json_utf8_string)(w, (const char *)header->name.data, header->value);
     }
-    put_body_member(w, answer);
-    const size_t end = quo_json_finish(w, "\n");
+    write_body_as_json_member(w, answer);
+    const size_t end = quo_json_finish_document(w, "\n");
     /* A page embeds JSON values as they were written, and their line ends would split this line. */
     for (size_t i = begin; answer->body.data != (const uint8_t *)answer->document &&
                            answer->has_document && i + 1 < end;
@@ -97,7 +98,7 @@ void quo_batch_put_line_answer(const struct quo_answer *answer, bool is_write, s
     }
 }
 
-void quo_batch_put_summary(const struct quo_batch_sum *sum, struct quo_text *out)
+void quo_batch_write_summary_json(const struct quo_batch_sum *sum, struct quo_text *out)
 {
     quo_text_add(out,
                  "{\"summary\":{\"lines\":%u,\"succeeded\":%u,\"failed\":%u,\"unknown\":%u}}\n",

@@ -39,10 +39,10 @@ static void answer_succeeded_batch(struct quo_http_exchange *exchange,
 
         quo_answer_for_key_operation(operation, answer->responses[i], http->options.map,
                                      quo_http_get_answer_facts(exchange), &http->answer);
-        quo_batch_put_line_answer(&http->answer, quo_method_is_write(operation->method),
-                                  &http->text, &sum);
+        quo_batch_write_line_answer_json(&http->answer, quo_method_is_write(operation->method),
+                                         &http->text, &sum);
     }
-    quo_batch_put_summary(&sum, &http->text);
+    quo_batch_write_summary_json(&sum, &http->text);
     /* Should memory be short, this decides whether the problem says "applied". */
     exchange->operation.method = kept->operations[0].method;
     quo_http_reply_text(exchange, 200, QUO_HTTP_BATCH_TYPE);
@@ -93,7 +93,7 @@ static void on_batch_done(void *context, const struct quo_atomic_answer *answer)
         answer_failed_line(exchange, answer);
 }
 
-static void on_reads_done(void *context, const struct quo_atomic_answer *answer)
+static void on_read_only_batch_done(void *context, const struct quo_atomic_answer *answer)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_problem problem;
@@ -139,7 +139,7 @@ static bool inherit_idempotency_key(const struct quo_http_request *input,
     return true;
 }
 
-static bool prepare_check_line(struct line *line, struct quo_problem *problem)
+static bool prepare_precondition_line(struct line *line, struct quo_problem *problem)
 {
     if (!line->text.is_check)
         return true;
@@ -157,7 +157,7 @@ static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text
            inherit_idempotency_key(http->parsed.request, &ret->text, problem) &&
            http->ops->accept(exchange, &ret->text.request, &ret->parsed, problem) &&
            quo_atomic_check_line(&ret->text.request, &ret->parsed, problem) &&
-           prepare_check_line(ret, problem);
+           prepare_precondition_line(ret, problem);
 }
 
 /* *ret_line is the line that the problem concerns, from 1, or 0 for the whole batch. */
@@ -229,7 +229,8 @@ static void submit_batch(struct quo_http_exchange *exchange, const struct lines 
     struct quo_service *service = exchange->http->options.service;
     const enum quo_status status =
         is_write ? quo_service_write_atomic(service, &request, on_batch_done, exchange, &begun.job)
-                 : quo_service_read_atomic(service, &request, on_reads_done, exchange, &begun.job);
+                 : quo_service_read_atomic(service, &request, on_read_only_batch_done, exchange,
+                                           &begun.job);
     quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
@@ -247,7 +248,7 @@ static void admit_and_submit_batch(struct quo_http_exchange *exchange, const str
     submit_batch(exchange, lines, timeout_ms);
 }
 
-void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
+void quo_atomic_serve_batch_request(struct quo_http_exchange *exchange, struct quo_slice text)
 {
     struct lines lines = {.list = malloc((QUO_ATOMIC_MAX + 1) * sizeof *lines.list)};
     struct quo_problem problem;

@@ -15,7 +15,7 @@ static bool is_write_line(const struct quo_parsed *parsed)
 }
 
 /* Lines are at level strong. Level all is more than is needed, but is allowed. */
-static bool check_line_consistency(const struct quo_ask *ask, struct quo_problem *problem)
+static bool check_line_consistency_level(const struct quo_ask *ask, struct quo_problem *problem)
 {
     const bool is_strong = ask->level == QUO_LEVEL_STRONG || ask->level == QUO_LEVEL_ALL;
 
@@ -23,10 +23,11 @@ static bool check_line_consistency(const struct quo_ask *ask, struct quo_problem
         return refuse_bad_body(problem,
                                "All lines of an atomic batch share one timeout: put timeout= in "
                                "its query.");
-    if (quo_period_is_given(ask->period))
+    if (quo_period_has_any_bound(ask->period))
         return refuse_bad_body(problem, QUO_ATOMIC_HAS_NO_PERIOD);
-    if (quo_ask_is_empty(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
-                                  ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
+    if (quo_ask_is_consistency_unset(ask) ||
+        (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 && ask->dw < 0 && !ask->sloppy &&
+         ask->fallback == 0))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                     "The lines of an atomic batch have level strong or all; remove level, else, "
@@ -63,7 +64,7 @@ bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo
             problem, "Reads from a snapshot already show one point in time: leave out atomic=1.");
     if (parsed->wait_ms > 0)
         return refuse_bad_body(problem, "The reads of an atomic batch do not wait for a change.");
-    return check_line_consistency(&parsed->ask, problem) &&
+    return check_line_consistency_level(&parsed->ask, problem) &&
            check_line_headers(line, is_write_line(parsed), problem);
 }
 

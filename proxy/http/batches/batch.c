@@ -48,7 +48,7 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     struct quo_http *http = batch->exchange->http;
     bool is_write = quo_method_is_write(exchange->operation.method);
 
-    quo_batch_put_line_answer(&http->answer, is_write, &line->text, &batch->sum);
+    quo_batch_write_line_answer_json(&http->answer, is_write, &line->text, &batch->sum);
     line->state = LINE_DONE;
     line->exchange = NULL;
     batch->held += line->text.size;
@@ -56,10 +56,10 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     batch->running--;
     /* Continuing in the next turn sends answers together, and keeps new lines out of this callback.
      */
-    quo_pieces_wake(batch->exchange);
+    quo_pieces_wake_producer(batch->exchange);
 }
 
-static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
+static void begin_batch_line_request(struct quo_http_batch *batch, struct quo_slice text)
 {
     struct quo_batch_slot *line = &batch->lines[batch->begun % QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_line parsed;
@@ -69,7 +69,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
     batch->begun++;
     quo_count(&batch->exchange->http->stats.lines, 1);
     *line = (struct quo_batch_slot){.batch = batch};
-    line->exchange = quo_pieces_new_line(batch->exchange, line);
+    line->exchange = quo_pieces_new_batch_line_exchange(batch->exchange, line);
     line->state = LINE_RUNNING;
     batch->running++;
     if (quo_batch_line_parse(text, &parsed, &problem) &&
@@ -125,8 +125,8 @@ static void send_collected_answers(struct quo_http_batch *batch)
     batch->out = sent;
     batch->out.size = 0;
     batch->is_sending = true;
-    quo_pieces_send(batch->exchange, quo_slice(batch->sending.data, batch->sending.size),
-                    batch->is_complete);
+    quo_pieces_send_one_chunk(batch->exchange, quo_slice(batch->sending.data, batch->sending.size),
+                              batch->is_complete);
 }
 
 static void run_lines_and_send_answers(struct quo_http_exchange *exchange, bool was_taken)
@@ -141,20 +141,20 @@ static void run_lines_and_send_answers(struct quo_http_exchange *exchange, bool 
     collect_answers_in_order(batch);
     while (batch->rest.len > 0 && may_begin_next_line(batch)) {
         if (batch->was_refused && exchange->http->lines_refused >= REFUSED_PER_TURN) {
-            quo_pieces_yield(exchange);
+            quo_pieces_yield_to_event_loop(exchange);
             break;
         }
         if (quo_batch_next_line(&batch->rest, &text))
-            begin_line(batch, text);
+            begin_batch_line_request(batch, text);
         collect_answers_in_order(batch);
     }
     if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {
-        quo_batch_put_summary(&batch->sum, &batch->out);
+        quo_batch_write_summary_json(&batch->sum, &batch->out);
         batch->is_complete = true;
     }
     /* If a line were missing, the client would match all later answers to the wrong requests. */
     if (batch->out.failed)
-        quo_pieces_cut(batch->exchange);
+        quo_pieces_abort_connection(batch->exchange);
     else if (!batch->is_sending && batch->out.size > 0)
         send_collected_answers(batch);
 }
@@ -195,7 +195,7 @@ static bool parse_batch_query(struct quo_parsed *ret, struct quo_problem *proble
     if (ret->is_atomic && (query.given & QUO_PARAMETERS_OF_PERIOD) != 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY, QUO_ATOMIC_HAS_NO_PERIOD);
     if (ret->is_atomic || !quo_query_has(&query, QUO_PARAMETER_TIMEOUT))
-        return quo_ask_parse_query(&query, &ret->ask, problem);
+        return quo_ask_parse_consistency_query(&query, &ret->ask, problem);
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                     "Only an atomic batch has a timeout; in other batches, put it in each line.");
 }
@@ -223,7 +223,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
         return;
     }
     if (parsed->is_atomic) {
-        quo_atomic_begin(exchange, lines);
+        quo_atomic_serve_batch_request(exchange, lines);
         return;
     }
     struct quo_http_batch *batch = exchange->work = malloc(sizeof *batch + lines.len);
@@ -237,7 +237,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
                                      .expected = FIRST_EXPECTED};
     quo_slice_copy(batch->body, lines);
     exchange->admission.is_long_batch = has_more_lines_than_window(lines);
-    quo_pieces_begin(exchange, QUO_HTTP_BATCH_TYPE, &ops);
+    quo_pieces_begin_streamed_answer(exchange, QUO_HTTP_BATCH_TYPE, &ops);
 }
 
 const struct quo_handler quo_batch_handler = {parse_batch_query, begin_batch};

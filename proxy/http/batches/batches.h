@@ -78,9 +78,9 @@ struct quo_batch_sum {
 };
 
 /* Appends the line and counts it. `out` is marked failed when out of memory. */
-void quo_batch_put_line_answer(const struct quo_answer *answer, bool is_write, struct quo_text *out,
-                               struct quo_batch_sum *sum);
-void quo_batch_put_summary(const struct quo_batch_sum *sum, struct quo_text *out);
+void quo_batch_write_line_answer_json(const struct quo_answer *answer, bool is_write,
+                                      struct quo_text *out, struct quo_batch_sum *sum);
+void quo_batch_write_summary_json(const struct quo_batch_sum *sum, struct quo_text *out);
 
 /* These pure functions check the lines of an atomic batch. They are either writes to keys of kind
  * cas, of which all or none take effect, or reads of such keys at a single moment. */
@@ -107,6 +107,6 @@ uint64_t quo_atomic_hash_writes(const struct quo_parsed *const *requests, size_t
 
 struct quo_http_exchange;
 /* Begins an atomic batch with these lines. */
-void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text);
+void quo_atomic_serve_batch_request(struct quo_http_exchange *exchange, struct quo_slice text);
 
 #endif

@@ -10,7 +10,7 @@
      QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) |            \
      QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(TIMEOUT))
 
-static struct quo_position_scope make_position_scope(const struct quo_http_exchange *exchange)
+static struct quo_position_scope make_feed_position_scope(const struct quo_http_exchange *exchange)
 {
     const struct quo_operation *operation = &exchange->operation;
 
@@ -20,8 +20,8 @@ static struct quo_position_scope make_position_scope(const struct quo_http_excha
 
 /* ---- the answer ---- */
 
-static void put_changed_key(struct quo_json_writer *w, const struct quo_changed *item,
-                            const struct quo_operation *operation)
+static void write_changed_key_json(struct quo_json_writer *w, const struct quo_changed *item,
+                                   const struct quo_operation *operation)
 {
     quo_json_percent_encoded(w, "key", item->name);
     quo_json_base64(w, "key-base64", item->name);
@@ -36,12 +36,12 @@ static void put_changed_key(struct quo_json_writer *w, const struct quo_changed 
                                operation->wants_bytes);
 }
 
-static void put_change(struct quo_json_writer *w, const struct quo_changed *item,
-                       const struct quo_operation *operation)
+static void write_change_json(struct quo_json_writer *w, const struct quo_changed *item,
+                              const struct quo_operation *operation)
 {
     char id[QUO_ENTRY_ID_MAX + 1];
 
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     if (item->collection == QUO_COLLECTION_TIMELINE) {
         quo_entry_id_format(&item->entry, id);
         quo_json_percent_encoded(w, "timeline", item->name);
@@ -52,29 +52,29 @@ static void put_change(struct quo_json_writer *w, const struct quo_changed *item
     } else if (item->collection == QUO_COLLECTION_COUNTER) {
         quo_json_percent_encoded(w, "counter", item->name);
     } else {
-        put_changed_key(w, item, operation);
+        write_changed_key_json(w, item, operation);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void add_page_to_answer(struct quo_http_exchange *exchange,
                                const struct quo_changes_answer *page)
 {
-    const struct quo_position_scope scope = make_position_scope(exchange);
+    const struct quo_position_scope scope = make_feed_position_scope(exchange);
     char position[QUO_POSITION_TEXT_MAX];
     struct quo_json_writer w;
 
     quo_json_begin(&w, &exchange->http->text);
-    quo_json_list(&w, "changes");
+    quo_json_open_list(&w, "changes");
     for (uint32_t i = 0; i < page->count; i++)
-        put_change(&w, &page->items[i], &exchange->operation);
-    quo_json_end(&w);
-    quo_json_utf8(&w, "position",
-                  quo_slice(position, quo_position_format(page->position, &scope, position)));
+        write_change_json(&w, &page->items[i], &exchange->operation);
+    quo_json_close(&w);
+    quo_json_utf8_string(
+        &w, "position", quo_slice(position, quo_position_format(page->position, &scope, position)));
     quo_json_bool(&w, "complete", page->is_complete);
     if (page->lacking > 0)
         quo_json_number(&w, "partitions_without_quorum", page->lacking);
-    const size_t len = quo_json_finish(&w, "\n");
+    const size_t len = quo_json_finish_document(&w, "\n");
     quo_answer_set_json_body(&exchange->http->answer, quo_slice(exchange->http->text.data, len));
 }
 
@@ -151,7 +151,7 @@ static bool check_query(const struct quo_query_string *query, const struct quo_p
     meant.timeout_ms = parsed->ask.timeout_ms;
     meant.has_level = parsed->ask.has_level;
     meant.level = parsed->ask.has_level ? QUO_LEVEL_ALL : parsed->ask.level;
-    return quo_ask_equal(&parsed->ask, &meant) ||
+    return quo_ask_is_same_consistency(&parsed->ask, &meant) ||
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                     "Changes are always read at level strong: leave out the level. Only level=all "
                     "has a meaning here, for beginning a chain of backups.");
@@ -168,7 +168,7 @@ static bool parse_changes_request(struct quo_parsed *ret, struct quo_problem *pr
         !quo_paging_parse_values_option(&query, &ret->wants_values, &ret->wants_bytes, problem) ||
         !quo_request_parse_options(&query, ret, problem) || !check_query(&query, ret, problem) ||
         (quo_query_has(&query, QUO_PARAMETER_WAIT) &&
-         !quo_ask_parse_wait(&query, &ret->wait_ms, problem)))
+         !quo_ask_parse_long_poll_wait(&query, &ret->wait_ms, problem)))
         return false;
     ret->limit = paging.limit;
     ret->key_len = paging.prefix_len;
@@ -185,11 +185,11 @@ static bool parse_since_position(const struct quo_http_exchange *exchange,
                                  struct quo_problem *problem)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
-    const struct quo_position_scope scope = make_position_scope(exchange);
+    const struct quo_position_scope scope = make_feed_position_scope(exchange);
     const bool is_of_all = parsed->ask.has_level && parsed->ask.level == QUO_LEVEL_ALL;
     struct quo_query_string query;
 
-    if (!quo_query_parse_one(parsed->target.query, QUO_PARAMETER_SINCE, &query, problem))
+    if (!quo_query_parse_only_parameter(parsed->target.query, QUO_PARAMETER_SINCE, &query, problem))
         return false;
     if (quo_slice_equals_string(query.values[QUO_PARAMETER_SINCE], "now")) {
         request->mode = is_of_all ? QUO_CHANGES_NOW_OF_ALL : QUO_CHANGES_NOW;
@@ -201,7 +201,7 @@ static bool parse_since_position(const struct quo_http_exchange *exchange,
                     "since is neither now nor a position of this cluster, namespace and prefix.");
 }
 
-static void begin_changes(struct quo_http_exchange *exchange)
+static void begin_changes_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_service *service = exchange->http->options.service;
@@ -235,4 +235,4 @@ static void begin_changes(struct quo_http_exchange *exchange)
     quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
-const struct quo_handler quo_changes_handler = {parse_changes_request, begin_changes};
+const struct quo_handler quo_changes_handler = {parse_changes_request, begin_changes_request};

@@ -65,7 +65,7 @@ static void count_node_partitions(const struct quo_http *http, struct quo_overvi
 
     for (uint32_t i = 0; i < map->partition_count; i++) {
         const struct quo_entry *entry =
-            quo_service_get_partition_entry(http->options.service, (uint16_t)i);
+            quo_service_get_map_entry(http->options.service, (uint16_t)i);
         for (uint32_t node = 0; node < map->node_count; node++)
             ret->nodes[node].partitions += quo_entry_has_replica(entry, map->nodes[node].replica);
     }
@@ -99,11 +99,11 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
     const struct quo_map *map = http->options.map;
     const uint64_t progress_us = shared->monitor.progress_us, now_us = quo_mono_us(http->env);
 
-    *ret = (struct quo_overview){.build = http->options.sources->build,
-                                 .map = http->options.map,
-                                 .refusing =
-                                     (uint32_t)quo_http_count_map_refusals(http->options.sources),
-                                 .promises = quo_http_get_audit_report(http->options.sources)};
+    *ret = (struct quo_overview){
+        .build = http->options.sources->build,
+        .map = http->options.map,
+        .refusing = (uint32_t)quo_http_count_map_refused_partitions(http->options.sources),
+        .promises = quo_http_get_consistency_audit(http->options.sources)};
     quo_http_get_quorum_shortage(http->options.sources, &ret->shortage);
     ret->is_alone = true;
     for (uint32_t i = 0; i < http->options.map->node_count; i++) {
@@ -131,7 +131,7 @@ static void render_overview(struct quo_http *http, const struct status_work *wor
     quo_http_publish_quorum_shortage(http);
     fill_overview(http, &overview);
     overview.state_service = state->service;
-    overview.is_elsewhere = quo_state_is_elsewhere(state);
+    overview.is_elsewhere = quo_state_do_peers_use_other_store(state);
     if (state->service != NULL)
         state->ops->describe_trouble(state, &overview.state_trouble);
     overview.traffic = &work->traffic;
@@ -142,7 +142,8 @@ static void render_overview(struct quo_http *http, const struct status_work *wor
     quo_overview_render(&overview, text);
 }
 
-static void on_node_debts(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void on_node_repair_debts(void *context, const struct quo_survey_answer *answers,
+                                 uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_node_debt debts[QUO_NODES_MAX];
@@ -150,15 +151,16 @@ static void on_node_debts(void *context, const struct quo_survey_answer *answers
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
     for (uint32_t i = 0; i < count; i++)
-        debts[i] = quo_debt_decode(answers[i].node, answers[i].body);
+        debts[i] = quo_repair_debt_decode(answers[i].node, answers[i].body);
     if (exchange->operation.route == QUO_ROUTE_CLUSTER)
         render_overview(exchange->http, exchange->work, debts, count, &exchange->http->text);
     else
-        quo_debt_render(debts, count, exchange->http->options.map, &exchange->http->text);
+        quo_repair_debt_render_json(debts, count, exchange->http->options.map,
+                                    &exchange->http->text);
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-static void ask_nodes_for_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
+static void ask_nodes_for_repair_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
 {
     struct quo_http *http = exchange->http;
     const struct quo_msg_debt message = {.now_ms = quo_wall_ms(http->env)};
@@ -168,12 +170,12 @@ static void ask_nodes_for_debts(struct quo_http_exchange *exchange, uint32_t tim
 
     quo_http_track_work_or_refuse(exchange,
                                   quo_survey_debt(http->options.service, question, &message,
-                                                  on_node_debts, exchange, &begun.ticket),
+                                                  on_node_repair_debts, exchange, &begun.ticket),
                                   &begun);
 }
 
 /* Returns the time for the next of so many remaining steps. */
-static uint32_t step_timeout_ms(const struct quo_http_exchange *exchange, uint32_t steps)
+static uint32_t split_remaining_timeout_ms(const struct quo_http_exchange *exchange, uint32_t steps)
 {
     const uint32_t timeout_ms = exchange->operation.ask.timeout_ms;
     const uint64_t spent_ms = (quo_mono_us(exchange->http->env) - exchange->started_us) / 1000;
@@ -188,7 +190,7 @@ static void on_node_gauges(void *context, const struct quo_survey_answer *answer
     struct quo_http_exchange *exchange = context;
 
     quo_node_gauges_store_answers(&exchange->http->options.shared->gauges, answers, count);
-    ask_nodes_for_debts(exchange, step_timeout_ms(exchange, 1));
+    ask_nodes_for_repair_debts(exchange, split_remaining_timeout_ms(exchange, 1));
 }
 
 static void on_traffic_reports(void *context, const struct quo_survey_answer *answers,
@@ -206,20 +208,21 @@ static void on_traffic_reports(void *context, const struct quo_survey_answer *an
     if (sum != NULL) {
         work->traffic = *sum;
         status = quo_gauges_ask_nodes(exchange->http->options.service, NULL, 0,
-                                      step_timeout_ms(exchange, 2), on_node_gauges, exchange,
-                                      &begun.ticket);
+                                      split_remaining_timeout_ms(exchange, 2), on_node_gauges,
+                                      exchange, &begun.ticket);
     }
     free(sum);
     quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
-static void on_trial_finished(void *context, const struct quo_trial_result *result)
+static void on_trial_requests_finished(void *context, const struct quo_trial_result *result)
 {
     struct quo_http_exchange *exchange = context;
     struct status_work *work = exchange->work;
 
     work->trial = *result;
-    quo_http_traffic_fetch_reports(exchange, step_timeout_ms(exchange, 3), on_traffic_reports);
+    quo_http_traffic_fetch_reports(exchange, split_remaining_timeout_ms(exchange, 3),
+                                   on_traffic_reports);
 }
 
 /* Equality */
@@ -290,7 +293,7 @@ static void begin_replica_comparison(struct quo_http_exchange *exchange)
         return;
     }
     *work = (struct equality_work){
-        .entry = *quo_service_get_partition_entry(http->options.service, http->parsed.partition),
+        .entry = *quo_service_get_map_entry(http->options.service, http->parsed.partition),
         .timeout_ms = http->parsed.ask.timeout_ms,
     };
     quo_equality_init(&work->equality, http->options.map, http->parsed.partition, &work->entry);
@@ -298,7 +301,7 @@ static void begin_replica_comparison(struct quo_http_exchange *exchange)
     compare_next_replica_group(exchange);
 }
 
-static void begin_status_or_debt_request(struct quo_http_exchange *exchange)
+static void begin_status_or_repair_debt_request(struct quo_http_exchange *exchange)
 {
     const struct quo_http *http = exchange->http;
     const uint32_t timeout_ms = http->parsed.ask.timeout_ms;
@@ -308,13 +311,13 @@ static void begin_status_or_debt_request(struct quo_http_exchange *exchange)
     exchange->operation = quo_operation_from_parsed(&http->parsed);
     quo_http_exchange_suspend(exchange);
     if (http->parsed.route == QUO_ROUTE_DEBT) {
-        ask_nodes_for_debts(exchange, timeout_ms);
+        ask_nodes_for_repair_debts(exchange, timeout_ms);
         return;
     }
     exchange->work = calloc(1, sizeof(struct status_work));
     if (exchange->work != NULL)
-        status = quo_trial_begin(http->options.service, timeout_ms / 2, on_trial_finished, exchange,
-                                 &begun.job);
+        status = quo_trial_begin_read_probes(http->options.service, timeout_ms / 2,
+                                             on_trial_requests_finished, exchange, &begun.job);
     quo_http_track_work_or_refuse(exchange, status, &begun);
 }
 
@@ -327,7 +330,7 @@ static void serve_cluster_map(struct quo_http_exchange *exchange)
 }
 
 const struct quo_handler quo_cluster_handler = {quo_cluster_parse_request,
-                                                begin_status_or_debt_request};
+                                                begin_status_or_repair_debt_request};
 const struct quo_handler quo_equality_handler = {quo_cluster_parse_request,
                                                  begin_replica_comparison};
 const struct quo_handler quo_map_handler = {NULL, serve_cluster_map};
@@ -335,8 +338,8 @@ const struct quo_handler quo_map_handler = {NULL, serve_cluster_map};
 #define TIMEOUT_DEFAULT_MS 5000u
 #define PARTITION_DIGITS_MAX 32u
 
-static bool parse_partition(const struct quo_query_string *query, struct quo_parsed *ret,
-                            struct quo_problem *problem)
+static bool parse_partition_parameter(const struct quo_query_string *query, struct quo_parsed *ret,
+                                      struct quo_problem *problem)
 {
     uint8_t digits[PARTITION_DIGITS_MAX];
     struct quo_slice text;
@@ -366,5 +369,5 @@ bool quo_cluster_parse_request(struct quo_parsed *ret, struct quo_problem *probl
     return quo_query_parse(ret->target.query, QUO_PARAMETER_BIT(TIMEOUT) | partition, &query,
                            problem) &&
            quo_request_parse_timeout(&query, TIMEOUT_DEFAULT_MS, ret, problem) &&
-           (partition == 0 || parse_partition(&query, ret, problem));
+           (partition == 0 || parse_partition_parameter(&query, ret, problem));
 }

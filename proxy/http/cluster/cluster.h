@@ -30,12 +30,12 @@ struct quo_node_debt {
 };
 
 /* Decodes the body of a DEBTS message, which is empty if the node did not answer. */
-struct quo_node_debt quo_debt_decode(uint32_t node, struct quo_slice body);
+struct quo_node_debt quo_repair_debt_decode(uint32_t node, struct quo_slice body);
 
 /* Estimates the seconds until the known backlog is repaired, at the nodes' recent speed. Returns
  * false if there is no estimate, because a node is unreachable or has made no progress lately. */
-bool quo_debt_estimate_repair_time(const struct quo_node_debt *debts, uint32_t count,
-                                   uint64_t *ret_s);
+bool quo_repair_debt_estimate_seconds(const struct quo_node_debt *debts, uint32_t count,
+                                      uint64_t *ret_s);
 
 /* Hints that nodes keep. */
 struct quo_debt_hints {
@@ -44,12 +44,12 @@ struct quo_debt_hints {
 };
 
 /* Adds up the hints that all nodes keep for one replica. */
-struct quo_debt_hints quo_debt_sum_hints_for(const struct quo_node_debt *debts, uint32_t count,
-                                             uint64_t replica);
+struct quo_debt_hints quo_repair_debt_sum_hints_for_node(const struct quo_node_debt *debts,
+                                                         uint32_t count, uint64_t replica);
 
 /* Writes the JSON document. `text` fails when out of memory. */
-void quo_debt_render(const struct quo_node_debt *debts, uint32_t count, const struct quo_map *map,
-                     struct quo_text *text);
+void quo_repair_debt_render_json(const struct quo_node_debt *debts, uint32_t count,
+                                 const struct quo_map *map, struct quo_text *text);
 
 /* GET /v1/cluster/equality shows whether the replicas of a partition hold the same bytes, by
  * digests for which they read all their records. These functions are pure.
@@ -175,7 +175,7 @@ static inline bool quo_overview_is_plan_stalled(const struct quo_overview *overv
     return overview->map->plan.id != 0 && overview->stalled_s >= 120;
 }
 
-static inline uint64_t quo_state_trouble_seconds(const struct quo_state_trouble *trouble)
+static inline uint64_t quo_state_store_trouble_seconds(const struct quo_state_trouble *trouble)
 {
     return (trouble->us + 999999) / 1000000;
 }
@@ -188,8 +188,8 @@ struct quo_zone_loss quo_overview_worst_zone_loss(const struct quo_overview *ove
 /* Appends sentences, each followed by a space, about what replicas still lack, if anything.
  * `differing` counts pairs of replicas. `seconds` is the time until all are equal, or NULL if
  * unknown. */
-void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t differing,
-                                  const uint64_t *seconds, struct quo_text *text);
+void quo_overview_describe_repair_debt(const struct quo_overview *overview, uint64_t differing,
+                                       const uint64_t *seconds, struct quo_text *text);
 
 /* Writes the JSON document. `text` fails when out of memory. */
 void quo_overview_render(const struct quo_overview *overview, struct quo_text *text);

@@ -5,7 +5,7 @@
 
 #define TARGET_SIZE 32u /* See DEBTS in messages.def. */
 
-struct quo_node_debt quo_debt_decode(uint32_t node, struct quo_slice body)
+struct quo_node_debt quo_repair_debt_decode(uint32_t node, struct quo_slice body)
 {
     struct quo_node_debt debt = {.node = node};
 
@@ -52,8 +52,8 @@ static struct quo_debt_hints sum_node_hints(const struct quo_msg_debts *says)
     return sum;
 }
 
-struct quo_debt_hints quo_debt_sum_hints_for(const struct quo_node_debt *debts, uint32_t count,
-                                             uint64_t replica)
+struct quo_debt_hints quo_repair_debt_sum_hints_for_node(const struct quo_node_debt *debts,
+                                                         uint32_t count, uint64_t replica)
 {
     struct quo_debt_hints sum = {.count = 0};
 
@@ -67,8 +67,8 @@ struct quo_debt_hints quo_debt_sum_hints_for(const struct quo_node_debt *debts, 
     return sum;
 }
 
-bool quo_debt_estimate_repair_time(const struct quo_node_debt *debts, uint32_t count,
-                                   uint64_t *ret_s)
+bool quo_repair_debt_estimate_seconds(const struct quo_node_debt *debts, uint32_t count,
+                                      uint64_t *ret_s)
 {
     uint64_t seconds = 0;
 
@@ -95,7 +95,8 @@ bool quo_debt_estimate_repair_time(const struct quo_node_debt *debts, uint32_t c
 
 /* The document */
 
-static void put_node_name(struct quo_json_writer *w, const struct quo_map *map, uint64_t replica)
+static void write_node_name_json(struct quo_json_writer *w, const struct quo_map *map,
+                                 uint64_t replica)
 {
     const int node = quo_map_node(map, replica);
 
@@ -105,14 +106,14 @@ static void put_node_name(struct quo_json_writer *w, const struct quo_map *map, 
         quo_json_printf(w, "node", "%016" PRIx64, replica);
 }
 
-static void put_hint_totals(struct quo_json_writer *w, const struct quo_debt_hints *hints)
+static void write_hint_totals_json(struct quo_json_writer *w, const struct quo_debt_hints *hints)
 {
     quo_json_number(w, "hints", hints->count);
     quo_json_number(w, "hint_bytes", hints->bytes);
     quo_json_number(w, "oldest_hint_seconds", hints->age_s);
 }
 
-static void put_repair_counters(struct quo_json_writer *w, const struct quo_msg_debts *says)
+static void write_repair_counters_json(struct quo_json_writer *w, const struct quo_msg_debts *says)
 {
     quo_json_number(w, "hints_delivered_last_minute", says->drained);
     quo_json_number(w, "pairs", says->pairs);
@@ -122,38 +123,38 @@ static void put_repair_counters(struct quo_json_writer *w, const struct quo_msg_
     quo_json_number(w, "tombstones", says->tombstones);
 }
 
-static void put_hints_per_target(struct quo_json_writer *w, const struct quo_map *map,
-                                 const struct quo_msg_debts *says)
+static void write_hints_per_target_json(struct quo_json_writer *w, const struct quo_map *map,
+                                        const struct quo_msg_debts *says)
 {
-    quo_json_list(w, "hints_for");
+    quo_json_open_list(w, "hints_for");
     for (size_t at = 0; at < says->hints.len; at += TARGET_SIZE) {
         const struct quo_debt_hints one = decode_hint_totals(says, at);
-        quo_json_object(w, NULL);
-        put_node_name(w, map, decode_hint_target(says, at));
-        put_hint_totals(w, &one);
-        quo_json_end(w);
+        quo_json_open_object(w, NULL);
+        write_node_name_json(w, map, decode_hint_target(says, at));
+        write_hint_totals_json(w, &one);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
-static void put_node_debt(struct quo_json_writer *w, const struct quo_map *map,
-                          const struct quo_node_debt *debt)
+static void write_node_repair_debt_json(struct quo_json_writer *w, const struct quo_map *map,
+                                        const struct quo_node_debt *debt)
 {
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "node", map->nodes[debt->node].name);
     quo_json_bool(w, "reachable", debt->is_known);
     if (debt->is_known) {
         const struct quo_debt_hints sum = sum_node_hints(&debt->says);
-        put_hint_totals(w, &sum);
-        put_hints_per_target(w, map, &debt->says);
-        put_repair_counters(w, &debt->says);
-        quo_json_signed(w, "clock_ahead_ms", (int64_t)debt->says.ahead_ms);
+        write_hint_totals_json(w, &sum);
+        write_hints_per_target_json(w, map, &debt->says);
+        write_repair_counters_json(w, &debt->says);
+        quo_json_int64(w, "clock_ahead_ms", (int64_t)debt->says.ahead_ms);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
-static void put_cluster_totals(struct quo_json_writer *w, const struct quo_node_debt *debts,
-                               uint32_t count)
+static void write_total_repair_debt_json(struct quo_json_writer *w,
+                                         const struct quo_node_debt *debts, uint32_t count)
 {
     struct quo_msg_debts total = {.status = QUO_OK};
     struct quo_debt_hints hints = {.count = 0};
@@ -174,26 +175,26 @@ static void put_cluster_totals(struct quo_json_writer *w, const struct quo_node_
         total.tombstones = add_saturating(total.tombstones, says->tombstones);
     }
     quo_json_number(w, "unreachable", away);
-    put_hint_totals(w, &hints);
-    put_repair_counters(w, &total);
-    if (quo_debt_estimate_repair_time(debts, count, &seconds))
+    write_hint_totals_json(w, &hints);
+    write_repair_counters_json(w, &total);
+    if (quo_repair_debt_estimate_seconds(debts, count, &seconds))
         quo_json_number(w, "converged_in_seconds", seconds);
     else
         quo_json_null(w, "converged_in_seconds");
 }
 
-void quo_debt_render(const struct quo_node_debt *debts, uint32_t count, const struct quo_map *map,
-                     struct quo_text *text)
+void quo_repair_debt_render_json(const struct quo_node_debt *debts, uint32_t count,
+                                 const struct quo_map *map, struct quo_text *text)
 {
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin(w, text);
     quo_json_number(w, "partitions", map->partition_count);
     quo_json_number(w, "nodes_asked", count);
-    put_cluster_totals(w, debts, count);
-    quo_json_list(w, "nodes");
+    write_total_repair_debt_json(w, debts, count);
+    quo_json_open_list(w, "nodes");
     for (uint32_t i = 0; i < count; i++)
-        put_node_debt(w, map, &debts[i]);
-    quo_json_end(w);
-    quo_json_finish(w, "\n");
+        write_node_repair_debt_json(w, map, &debts[i]);
+    quo_json_close(w);
+    quo_json_finish_document(w, "\n");
 }

@@ -86,7 +86,7 @@ static void put_equal(struct quo_json_writer *w, enum quo_equal equal)
 static void put_digest(struct quo_json_writer *w, const struct quo_map *map,
                        const struct quo_replica_digest *digest)
 {
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "node", digest->node < map->node_count ? map->nodes[digest->node].name : "");
     quo_json_bool(w, "answered", digest->is_known);
     if (digest->is_known) {
@@ -96,20 +96,20 @@ static void put_digest(struct quo_json_writer *w, const struct quo_map *map,
         quo_json_printf(w, "digest", "%016" PRIx64 "%016" PRIx64, digest->says.high,
                         digest->says.low);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void put_group(struct quo_json_writer *w, const struct quo_map *map,
                       const struct quo_equality_group *group)
 {
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_number(w, "replicas", group->replicas);
     put_equal(w, quo_equality_of_group(group));
-    quo_json_list(w, "nodes");
+    quo_json_open_list(w, "nodes");
     for (uint8_t i = 0; i < group->replicas; i++)
         put_digest(w, map, &group->digests[i]);
-    quo_json_end(w);
-    quo_json_end(w);
+    quo_json_close(w);
+    quo_json_close(w);
 }
 
 void quo_equality_render(const struct quo_equality *equality, const struct quo_map *map,
@@ -122,9 +122,9 @@ void quo_equality_render(const struct quo_equality *equality, const struct quo_m
     quo_json_number(w, "partitions", map->partition_count);
     quo_json_number(w, "epoch", equality->epoch);
     put_equal(w, quo_equality_of(equality));
-    quo_json_list(w, "groups");
+    quo_json_open_list(w, "groups");
     for (uint32_t i = 0; i < equality->group_count; i++)
         put_group(w, map, &equality->groups[i]);
-    quo_json_end(w);
-    quo_json_finish(w, "\n");
+    quo_json_close(w);
+    quo_json_finish_document(w, "\n");
 }

@@ -6,13 +6,13 @@
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
 
-static void put_namespace_json(struct quo_json_writer *w, const struct quo_namespace *ns,
-                               uint32_t partitions)
+static void write_namespace_json(struct quo_json_writer *w, const struct quo_namespace *ns,
+                                 uint32_t partitions)
 {
     const struct quo_map_members settings = quo_namespace_setting_members();
     char value[QUO_SETTING_TEXT_MAX];
 
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "name", ns->name);
     for (size_t i = 0; i < settings.count; i++) {
         const struct quo_map_member *member = &settings.members[i];
@@ -23,7 +23,7 @@ static void put_namespace_json(struct quo_json_writer *w, const struct quo_names
             quo_json_raw(w, member->name, quo_slice_of(value));
     }
     quo_json_number(w, "partitions", partitions);
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void serve_namespace_list(struct quo_http_exchange *exchange)
@@ -34,13 +34,13 @@ static void serve_namespace_list(struct quo_http_exchange *exchange)
 
     quo_json_begin(w, &http->text);
     quo_json_printf(w, "cluster", "%016" PRIx64, map->cluster);
-    quo_json_list(w, "namespaces");
+    quo_json_open_list(w, "namespaces");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (quo_http_may_show_namespace(http, &map->namespaces[i]))
-            put_namespace_json(w, &map->namespaces[i], map->partition_count);
+            write_namespace_json(w, &map->namespaces[i], map->partition_count);
     }
-    quo_json_end(w);
-    quo_json_finish(w, "\n");
+    quo_json_close(w);
+    quo_json_finish_document(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }
 

@@ -12,13 +12,13 @@
 /* Smaller clock differences than this are not worth a remark. */
 #define AHEAD_TOLD_MS 500
 
-static void put_address(struct quo_json_writer *w, const char *host, uint16_t port)
+static void write_address_json(struct quo_json_writer *w, const char *host, uint16_t port)
 {
     quo_json_printf(w, "address", strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
                     (unsigned)port);
 }
 
-static void put_number_or_null(struct quo_json_writer *w, const char *name, uint64_t value)
+static void write_number_or_null_json(struct quo_json_writer *w, const char *name, uint64_t value)
 {
     if (value != QUO_GAUGE_UNKNOWN)
         quo_json_number(w, name, value);
@@ -26,27 +26,29 @@ static void put_number_or_null(struct quo_json_writer *w, const char *name, uint
         quo_json_null(w, name);
 }
 
-static void put_node_measurements(struct quo_json_writer *w, const struct quo_node_view *node)
+static void write_node_measurements_json(struct quo_json_writer *w,
+                                         const struct quo_node_view *node)
 {
     const uint64_t takes_writes = node->gauges[QUO_GAUGE_TAKES_WRITES];
 
-    put_number_or_null(w, "latency_us",
-                       node->latency_us != 0 ? node->latency_us : QUO_GAUGE_UNKNOWN);
+    write_number_or_null_json(w, "latency_us",
+                              node->latency_us != 0 ? node->latency_us : QUO_GAUGE_UNKNOWN);
     if (node->knows_clock)
-        quo_json_signed(w, "clock_ahead_ms", node->ahead_ms);
+        quo_json_int64(w, "clock_ahead_ms", node->ahead_ms);
     else
         quo_json_null(w, "clock_ahead_ms");
-    put_number_or_null(w, "disk_free_bytes", node->gauges[QUO_GAUGE_DISK_FREE]);
-    put_number_or_null(w, "disk_bytes", node->gauges[QUO_GAUGE_DISK_SIZE]);
-    put_number_or_null(w, "stored_bytes", node->gauges[QUO_GAUGE_DISK_HELD]);
+    write_number_or_null_json(w, "disk_free_bytes", node->gauges[QUO_GAUGE_DISK_FREE]);
+    write_number_or_null_json(w, "disk_bytes", node->gauges[QUO_GAUGE_DISK_SIZE]);
+    write_number_or_null_json(w, "stored_bytes", node->gauges[QUO_GAUGE_DISK_HELD]);
     if (takes_writes != QUO_GAUGE_UNKNOWN)
         quo_json_bool(w, "takes_writes", takes_writes != 0);
     else
         quo_json_null(w, "takes_writes");
-    put_number_or_null(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
+    write_number_or_null_json(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
 }
 
-static void put_build_epoch_uptime(struct quo_json_writer *w, const struct quo_node_view *node)
+static void write_build_epoch_uptime_json(struct quo_json_writer *w,
+                                          const struct quo_node_view *node)
 {
     uint8_t build[QUO_GAUGE_BUILD_MAX + 1] = {0};
 
@@ -61,8 +63,8 @@ static void put_build_epoch_uptime(struct quo_json_writer *w, const struct quo_n
 }
 
 /* Writes remarks on whatever is unusual about the node. */
-static void put_node_remarks(struct quo_json_writer *w, const struct quo_overview *overview,
-                             uint32_t index, uint64_t hints)
+static void write_node_remarks_json(struct quo_json_writer *w, const struct quo_overview *overview,
+                                    uint32_t index, uint64_t hints)
 {
     const struct quo_node_view *node = &overview->nodes[index];
     const char *unreached = quo_overview_unreached_peer_name(overview, index);
@@ -70,7 +72,7 @@ static void put_node_remarks(struct quo_json_writer *w, const struct quo_overvie
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     const long long ahead_ms = node->knows_clock ? llabs(node->ahead_ms) : 0;
 
-    quo_json_list(w, "remarks");
+    quo_json_open_list(w, "remarks");
     if (quo_node_slow_commit_ms(node) > 0)
         quo_json_string(w, NULL, "slow disk");
     if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0 && node->state != QUO_NODE_SILENT)
@@ -89,21 +91,22 @@ static void put_node_remarks(struct quo_json_writer *w, const struct quo_overvie
     if (ahead_ms >= AHEAD_TOLD_MS)
         quo_json_printf(w, NULL, "clock %lld.%lld s %s", ahead_ms / 1000, ahead_ms % 1000 / 100,
                         node->ahead_ms > 0 ? "ahead" : "behind");
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
-static void put_node(struct quo_json_writer *w, const struct quo_overview *overview, uint32_t index)
+static void write_node_status_json(struct quo_json_writer *w, const struct quo_overview *overview,
+                                   uint32_t index)
 {
     static const char *const states[] = {
         [QUO_NODE_SILENT] = "silent", [QUO_NODE_SLOW] = "slow", [QUO_NODE_UP] = "up"};
     const struct quo_node_info *info = &overview->map->nodes[index];
     const struct quo_node_view *node = &overview->nodes[index];
     const struct quo_debt_hints hints =
-        quo_debt_sum_hints_for(overview->debts, overview->debt_count, info->replica);
+        quo_repair_debt_sum_hints_for_node(overview->debts, overview->debt_count, info->replica);
 
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "name", info->name);
-    put_address(w, info->host, info->port);
+    write_address_json(w, info->host, info->port);
     quo_json_printf(w, "replica", "%016" PRIx64, info->replica);
     quo_json_number(w, "weight", info->weight);
     if (info->zone[0] != '\0')
@@ -112,39 +115,39 @@ static void put_node(struct quo_json_writer *w, const struct quo_overview *overv
     quo_json_string(w, "state", states[node->state]);
     if (node->state == QUO_NODE_SILENT)
         quo_json_number(w, "silent_seconds", node->silent_s);
-    put_node_measurements(w, node);
+    write_node_measurements_json(w, node);
     quo_json_number(w, "hints_waiting", hints.count);
     quo_json_number(w, "hint_bytes_waiting", hints.bytes);
     quo_json_number(w, "oldest_hint_seconds", hints.age_s);
-    put_build_epoch_uptime(w, node);
-    put_node_remarks(w, overview, index, hints.count);
-    quo_json_end(w);
+    write_build_epoch_uptime_json(w, node);
+    write_node_remarks_json(w, overview, index, hints.count);
+    quo_json_close(w);
 }
 
-static void put_nodes(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_node_list_json(struct quo_json_writer *w, const struct quo_overview *overview)
 {
-    quo_json_list(w, "nodes");
+    quo_json_open_list(w, "nodes");
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (quo_overview_has_node(overview, i))
-            put_node(w, overview, i);
+            write_node_status_json(w, overview, i);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
-static void put_proxy_addresses(struct quo_json_writer *w, const struct quo_map *map)
+static void write_proxy_addresses_json(struct quo_json_writer *w, const struct quo_map *map)
 {
-    quo_json_list(w, "proxies");
+    quo_json_open_list(w, "proxies");
     for (uint32_t i = 0; i < map->proxy_count; i++) {
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         quo_json_string(w, "name", map->proxies[i].name);
-        put_address(w, map->proxies[i].host, map->proxies[i].port);
-        quo_json_end(w);
+        write_address_json(w, map->proxies[i].host, map->proxies[i].port);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 /* Returns the name of a namespace whose requests wait long for their turn, or NULL. */
-static const char *find_delayed_namespace(const struct quo_traffic_sum *sum)
+static const char *find_ns_with_delayed_requests(const struct quo_traffic_sum *sum)
 {
     for (uint32_t i = 0; i < sum->namespace_count; i++) {
         if (quo_traffic_delayed_percent(&sum->namespaces[i]) > 0)
@@ -154,12 +157,13 @@ static const char *find_delayed_namespace(const struct quo_traffic_sum *sum)
 }
 
 /* Writes the one line that an operator wants to read first. */
-static void put_health_summary(struct quo_json_writer *w, const struct quo_overview *overview,
-                               const struct quo_troubles *found)
+static void write_health_summary_json(struct quo_json_writer *w,
+                                      const struct quo_overview *overview,
+                                      const struct quo_troubles *found)
 {
     char(*troubles)[QUO_TROUBLE_MAX] = found->ret;
     const size_t count = found->count;
-    const char *waiting = find_delayed_namespace(overview->traffic);
+    const char *waiting = find_ns_with_delayed_requests(overview->traffic);
     char line[QUO_TROUBLE_MAX + 96];
     const char *slow = NULL;
     uint32_t nodes = 0;
@@ -201,17 +205,17 @@ static void put_health_summary(struct quo_json_writer *w, const struct quo_overv
     quo_json_string(w, "summary", line);
 }
 
-static void put_troubles(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_troubles_json(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     char troubles[TROUBLES_SHOWN_MAX][QUO_TROUBLE_MAX];
     struct quo_troubles found = {.ret = troubles, .max = TROUBLES_SHOWN_MAX};
 
     quo_troubles_find(&found, overview);
-    put_health_summary(w, overview, &found);
-    quo_json_list(w, "troubles");
+    write_health_summary_json(w, overview, &found);
+    quo_json_open_list(w, "troubles");
     for (size_t i = 0; i < QUO_MIN(found.count, TROUBLES_SHOWN_MAX); i++)
         quo_json_string(w, NULL, troubles[i]);
-    quo_json_end(w);
+    quo_json_close(w);
     quo_json_bool(w, "serves", !found.fails);
     if (found.count == 0)
         quo_json_string(w, "headline", "Requests are served, and all is well.");
@@ -222,26 +226,27 @@ static void put_troubles(struct quo_json_writer *w, const struct quo_overview *o
                         quo_plural_ending(found.count));
 }
 
-static void put_repair_backlog(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_repair_debt_json(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     uint64_t seconds = 0, differing = 0;
     const bool converges =
-        quo_debt_estimate_repair_time(overview->debts, overview->debt_count, &seconds);
+        quo_repair_debt_estimate_seconds(overview->debts, overview->debt_count, &seconds);
     struct quo_text text = {0};
 
     for (uint32_t i = 0; i < overview->debt_count; i++)
         differing += overview->debts[i].is_known ? overview->debts[i].says.differing : 0;
     quo_json_number(w, "pairs_differing", differing);
-    put_number_or_null(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
-    quo_overview_describe_repair(overview, differing, converges ? &seconds : NULL, &text);
+    write_number_or_null_json(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
+    quo_overview_describe_repair_debt(overview, differing, converges ? &seconds : NULL, &text);
     if (text.size > 0 && !text.failed) /* The final space is left out. */
-        quo_json_utf8(w, "repair", quo_slice(text.data, text.size - 1));
+        quo_json_utf8_string(w, "repair", quo_slice(text.data, text.size - 1));
     else
         quo_json_null(w, "repair");
     quo_text_free(&text);
 }
 
-static void put_consistency_audit(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_consistency_audit_json(struct quo_json_writer *w,
+                                         const struct quo_overview *overview)
 {
     const struct quo_audit_report *promises = &overview->promises;
     char text[QUO_PROMISES_TEXT_MAX];
@@ -251,7 +256,8 @@ static void put_consistency_audit(struct quo_json_writer *w, const struct quo_ov
     quo_json_string(w, "promises", quo_audit_report_format(promises, text)[0] != 0 ? text : NULL);
 }
 
-static void put_state_store_status(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_state_store_status_json(struct quo_json_writer *w,
+                                          const struct quo_overview *overview)
 {
     if (overview->state_service != NULL)
         quo_json_string(w, "state", overview->state_service);
@@ -262,11 +268,11 @@ static void put_state_store_status(struct quo_json_writer *w, const struct quo_o
         return;
     quo_json_number(
         w, overview->state_trouble.answers ? "state_read_only_seconds" : "state_silent_seconds",
-        quo_state_trouble_seconds(&overview->state_trouble));
+        quo_state_store_trouble_seconds(&overview->state_trouble));
     quo_json_string(w, "state_trouble", overview->state_trouble.why);
 }
 
-static void put_running_plan_path(struct quo_json_writer *w, const struct quo_map *map)
+static void write_running_plan_url_json(struct quo_json_writer *w, const struct quo_map *map)
 {
     if (map->plan.id != 0)
         quo_json_printf(w, "plan", "/v1/cluster/plans/%" PRIu32, map->plan.id);
@@ -275,51 +281,55 @@ static void put_running_plan_path(struct quo_json_writer *w, const struct quo_ma
 }
 
 /* Lists the namespaces that lack a quorum in some partitions. */
-static void put_quorum_shortage(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_quorum_shortage_json(struct quo_json_writer *w,
+                                       const struct quo_overview *overview)
 {
-    quo_json_list(w, "namespaces_without_quorum");
+    quo_json_open_list(w, "namespaces_without_quorum");
     for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
         const struct quo_namespace *ns = &overview->map->namespaces[i];
-        const uint32_t partitions = quo_shortage_count_partitions(&overview->shortage, ns);
+        const uint32_t partitions = quo_shortage_partitions_without_quorum(&overview->shortage, ns);
         if (partitions == 0 || quo_namespace_is_hidden(ns))
             continue;
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         quo_json_string(w, "name", ns->name);
         quo_json_number(w, "partitions", partitions);
-        quo_json_end(w);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
-static void put_namespace_usage(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_namespace_usage_json(struct quo_json_writer *w,
+                                       const struct quo_overview *overview)
 {
-    quo_json_list(w, "namespaces");
+    quo_json_open_list(w, "namespaces");
     for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
         const struct quo_namespace *ns = &overview->map->namespaces[i];
         if (quo_namespace_is_hidden(ns))
             continue;
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         quo_json_string(w, "name", ns->name);
         quo_json_number(w, "bytes", overview->bytes[i]);
-        put_number_or_null(w, "bytes_max", ns->bytes_max != 0 ? ns->bytes_max : QUO_GAUGE_UNKNOWN);
-        quo_json_end(w);
+        write_number_or_null_json(w, "bytes_max",
+                                  ns->bytes_max != 0 ? ns->bytes_max : QUO_GAUGE_UNKNOWN);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 /* Writes how well replicas are spread over zones, if there are zones. */
-static void put_zone_loss_risk(struct quo_json_writer *w, const struct quo_overview *overview)
+static void write_zone_loss_risk_json(struct quo_json_writer *w,
+                                      const struct quo_overview *overview)
 {
     const struct quo_zone_loss loss = quo_overview_worst_zone_loss(overview);
 
     if (loss.zone[0] == '\0')
         return;
-    quo_json_number(w, "partitions_not_spread", quo_map_count_not_spread(overview->map));
-    quo_json_object(w, "zone_loss");
+    quo_json_number(w, "partitions_not_spread", quo_map_count_ill_spread_partitions(overview->map));
+    quo_json_open_object(w, "zone_loss");
     quo_json_string(w, "zone", loss.zone);
     quo_json_number(w, "partitions_without_quorum", loss.without_quorum);
     quo_json_number(w, "partitions_losing_writes", loss.losing_writes);
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 void quo_overview_render(const struct quo_overview *overview, struct quo_text *text)
@@ -328,25 +338,25 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin(w, text);
-    put_troubles(w, overview);
+    write_troubles_json(w, overview);
     quo_json_printf(w, "cluster", "%016" PRIx64, map->cluster);
     quo_json_number(w, "epoch", map->epoch);
     quo_json_string(w, "release", QUO_RELEASE);
     quo_json_string(w, "build", overview->build);
-    put_state_store_status(w, overview);
-    put_running_plan_path(w, map);
+    write_state_store_status_json(w, overview);
+    write_running_plan_url_json(w, map);
     if (quo_overview_is_plan_stalled(overview))
         quo_json_number(w, "plan_stalled_seconds", overview->stalled_s);
     quo_json_number(w, "replicas", map->replicas);
     quo_json_number(w, "partitions", map->partition_count);
     quo_json_number(w, "partitions_without_quorum", overview->shortage.partitions);
-    put_quorum_shortage(w, overview);
-    put_zone_loss_risk(w, overview);
-    put_repair_backlog(w, overview);
-    put_consistency_audit(w, overview);
-    put_nodes(w, overview);
-    put_proxy_addresses(w, map);
-    quo_overview_put_all_proxies(w, overview);
-    put_namespace_usage(w, overview);
-    quo_json_finish(w, "\n");
+    write_quorum_shortage_json(w, overview);
+    write_zone_loss_risk_json(w, overview);
+    write_repair_debt_json(w, overview);
+    write_consistency_audit_json(w, overview);
+    write_node_list_json(w, overview);
+    write_proxy_addresses_json(w, map);
+    quo_overview_write_proxies_json(w, overview);
+    write_namespace_usage_json(w, overview);
+    quo_json_finish_document(w, "\n");
 }

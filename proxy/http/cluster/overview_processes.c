@@ -58,7 +58,8 @@ static const struct quo_proxy_facts *find_proxy_report(const struct quo_overview
     return NULL;
 }
 
-void quo_troubles_add_violations(struct quo_troubles *troubles, const struct quo_overview *overview)
+void quo_troubles_add_consistency_violations(struct quo_troubles *troubles,
+                                             const struct quo_overview *overview)
 {
     char ago[QUO_AMOUNT_TEXT_MAX];
 
@@ -184,7 +185,8 @@ static void add_old_release_trouble(struct quo_troubles *troubles,
                           map->epoch, why);
 }
 
-void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_overview *overview)
+void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
+                                            const struct quo_overview *overview)
 {
     add_silent_proxy_troubles(troubles, overview);
     add_node_link_trouble(troubles, overview);
@@ -221,8 +223,8 @@ void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_
 
 /* Trials */
 
-void quo_troubles_add_failed_trials(struct quo_troubles *troubles,
-                                    const struct quo_overview *overview)
+void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
+                                            const struct quo_overview *overview)
 {
     static const char *const kinds[] = {"Strong reads", "Sorted listings", "Requests for changes"};
     static const char *const paths[][2] = {
@@ -247,12 +249,13 @@ void quo_troubles_add_failed_trials(struct quo_troubles *troubles,
 
 /* The list */
 
-static void put_proxy(struct quo_json_writer *w, const char *name,
-                      const struct quo_proxy_facts *proxy, const struct quo_listed_proxy *listed)
+static void write_proxy_status_json(struct quo_json_writer *w, const char *name,
+                                    const struct quo_proxy_facts *proxy,
+                                    const struct quo_listed_proxy *listed)
 {
     const bool is_silent = listed != NULL && listed->is_silent;
 
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "name", name);
     quo_json_string(w, "state", is_silent ? "silent" : "up");
     if (is_silent)
@@ -265,15 +268,15 @@ static void put_proxy(struct quo_json_writer *w, const char *name,
         quo_json_number(w, "uptime_seconds", proxy->values[QUO_FACT_UPTIME_S]);
         quo_json_number(w, "answers_wrong", proxy->values[QUO_FACT_VIOLATIONS]);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
-void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_overview *overview)
+void quo_overview_write_proxies_json(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     const struct quo_map *map = overview->map;
     bool is_put[QUO_COUNT(overview->traffic->facts)] = {false};
 
-    quo_json_list(w, "all_proxies");
+    quo_json_open_list(w, "all_proxies");
     for (uint32_t i = 0; i < map->proxy_count; i++) {
         const struct quo_proxy_facts *report = find_proxy_report(overview, i);
 
@@ -281,13 +284,13 @@ void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_ov
             continue;
         if (report != NULL)
             is_put[report - overview->traffic->facts] = true;
-        put_proxy(w, map->proxies[i].name, report, &overview->listed[i]);
+        write_proxy_status_json(w, map->proxies[i].name, report, &overview->listed[i]);
     }
     FOR_EACH_PROXY(proxy, overview)
     {
         /* A report without facts does not say whether its proxy is one of the map's. */
         if (!is_put[proxy - overview->traffic->facts] && (proxy->is_known || map->proxy_count == 0))
-            put_proxy(w, proxy_label(proxy), proxy, NULL);
+            write_proxy_status_json(w, proxy_label(proxy), proxy, NULL);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }

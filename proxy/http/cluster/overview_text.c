@@ -145,7 +145,7 @@ static bool can_start_plan(const struct quo_overview *overview)
 }
 
 /* Some changes need every node's consent. */
-static bool can_start_all_node_plan(const struct quo_overview *overview)
+static bool can_start_plan_needing_all_nodes(const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (quo_overview_has_node(overview, i) && is_node_silent(overview, i))
@@ -228,7 +228,7 @@ static void add_quorum_trouble(struct quo_troubles *troubles, const struct quo_o
 {
     char whose[QUO_SHORTAGE_TEXT_MAX];
 
-    quo_shortage_format_namespaces(overview->map, &overview->shortage, true, whose);
+    quo_format_namespaces_without_quorum(overview->map, &overview->shortage, true, whose);
     QUO_TROUBLE_FAILS(troubles, "%u of %u partitions lack a quorum%s: strong requests %s.",
                       overview->shortage.partitions, overview->map->partition_count, whose,
                       whose[0] == '\0' ? "fail there" : "for these keys fail");
@@ -266,18 +266,18 @@ static void add_traffic_troubles(struct quo_troubles *troubles, const struct quo
 
 /* Replicas can share a zone after a map file has changed the zones. A plan for zones spreads them.
  */
-static void add_shared_zone_trouble(struct quo_troubles *troubles,
-                                    const struct quo_overview *overview)
+static void add_replicas_share_zone_trouble(struct quo_troubles *troubles,
+                                            const struct quo_overview *overview)
 {
     const struct quo_map *map = overview->map;
     const struct quo_node_info *node = map->nodes;
     char advice[NEXT_MAX + QUO_NAME_MAX] = "";
     const bool is_settled = map->plan.id == 0 && quo_map_has_zones(map);
-    const uint32_t crowded = is_settled ? quo_map_count_not_spread(map) : 0;
+    const uint32_t crowded = is_settled ? quo_map_count_ill_spread_partitions(map) : 0;
 
     while (crowded > 0 && (node->port == 0 || node->zone[0] == '\0'))
         node++;
-    if (can_start_all_node_plan(overview))
+    if (can_start_plan_needing_all_nodes(overview))
         snprintf(advice, sizeof advice, " To spread them, name a zone again: quorate zones %s=%s.",
                  node->zone, node->name);
     if (crowded > 0)
@@ -297,7 +297,7 @@ static void add_quota_troubles(struct quo_troubles *troubles, const struct quo_o
 
         if (quo_namespace_is_hidden(ns) || ns->bytes_max == 0 || overview->bytes[i] < ns->bytes_max)
             continue;
-        if (can_start_all_node_plan(overview))
+        if (can_start_plan_needing_all_nodes(overview))
             snprintf(advice, sizeof advice,
                      ", or raise it: quorate namespace set %s --bytes-max SIZE", ns->name);
         QUO_TROUBLE_FAILS(
@@ -354,7 +354,7 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     const struct quo_state_trouble *trouble = &overview->state_trouble;
     char text[QUO_AMOUNT_TEXT_MAX];
 
-    quo_troubles_add_violations(troubles, overview);
+    quo_troubles_add_consistency_violations(troubles, overview);
     if (overview->refusing > 0)
         QUO_TROUBLE_FAILS(
             troubles,
@@ -369,13 +369,13 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             map->epoch);
     if (overview->shortage.partitions > 0)
         add_quorum_trouble(troubles, overview);
-    add_shared_zone_trouble(troubles, overview);
+    add_replicas_share_zone_trouble(troubles, overview);
     add_node_and_zone_troubles(troubles, overview);
     if (trouble->us > 0)
         quo_troubles_add(troubles, "%s %s for %s: %s. %s", overview->state_service,
                          trouble->answers ? "has refused changes to the cluster"
                                           : "has been unavailable",
-                         quo_format_duration(quo_state_trouble_seconds(trouble), text),
+                         quo_format_duration(quo_state_store_trouble_seconds(trouble), text),
                          trouble->why, "Reads and writes do not need it.");
     if (overview->is_elsewhere)
         quo_troubles_add(
@@ -384,7 +384,7 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             "restart it.",
             overview->state_service != NULL ? "another etcd than this one"
                                             : "etcd, and this one does not");
-    quo_troubles_add_processes(troubles, overview);
+    quo_troubles_add_for_nodes_and_proxies(troubles, overview);
     add_quota_troubles(troubles, overview);
     if (overview->shortage.partitions == 0) /* Otherwise the lost quorum is the cause. */
         add_stuck_keys_trouble(troubles, overview);
@@ -394,13 +394,13 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             "Plan %u has made no progress for %s. GET /v1/cluster/plans/%u says what it waits for.",
             map->plan.id, quo_format_duration(overview->stalled_s, text), map->plan.id);
     /* The summary shows only the first trouble, so symptoms come after their possible causes. */
-    quo_troubles_add_failed_trials(troubles, overview);
+    quo_troubles_add_failed_trial_requests(troubles, overview);
     add_traffic_troubles(troubles, overview->traffic);
     troubles->fails |= may_lack_write_quorum(overview);
 }
 
-void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t differing,
-                                  const uint64_t *seconds, struct quo_text *text)
+void quo_overview_describe_repair_debt(const struct quo_overview *overview, uint64_t differing,
+                                       const uint64_t *seconds, struct quo_text *text)
 {
     char amount[QUO_AMOUNT_TEXT_MAX];
     bool all_answer = true;
@@ -411,7 +411,7 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
         pairs += overview->debts[i].is_known ? overview->debts[i].says.pairs : 0;
     }
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        const struct quo_debt_hints hints = quo_debt_sum_hints_for(
+        const struct quo_debt_hints hints = quo_repair_debt_sum_hints_for_node(
             overview->debts, overview->debt_count, overview->map->nodes[i].replica);
 
         if (quo_overview_has_node(overview, i) && hints.count > 0)

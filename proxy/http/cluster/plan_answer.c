@@ -9,18 +9,18 @@
 
 #define WHY_MAX 512u
 
-static void put_zone_loss(struct quo_json_writer *w, const char *name,
-                          const struct quo_zone_loss *loss)
+static void write_zone_loss_json(struct quo_json_writer *w, const char *name,
+                                 const struct quo_zone_loss *loss)
 {
-    quo_json_object(w, name);
+    quo_json_open_object(w, name);
     quo_json_string(w, "zone", loss->zone);
     quo_json_number(w, "partitions_without_quorum", loss->without_quorum);
     quo_json_number(w, "partitions_losing_writes", loss->losing_writes);
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 /* Writes the effect of losing a zone before and after the plan, if there are zones. */
-static void put_zone_loss_before_after(struct quo_json_writer *w, const struct quo_map *next)
+static void write_zone_loss_before_after_json(struct quo_json_writer *w, const struct quo_map *next)
 {
     /* Plan 0 changes only a namespace, and a growth changes no partition's list. */
     if (next->plan.id == 0 || next->plan.ns != 0 || !quo_map_has_zones(next))
@@ -28,10 +28,10 @@ static void put_zone_loss_before_after(struct quo_json_writer *w, const struct q
     const struct quo_zone_loss before = quo_map_find_worst_zone_loss(next, false, NULL);
     const struct quo_zone_loss after = quo_map_find_worst_zone_loss(next, true, NULL);
 
-    quo_json_object(w, "zone_loss");
-    put_zone_loss(w, "before", &before);
-    put_zone_loss(w, "after", &after);
-    quo_json_end(w);
+    quo_json_open_object(w, "zone_loss");
+    write_zone_loss_json(w, "before", &before);
+    write_zone_loss_json(w, "after", &after);
+    quo_json_close(w);
 }
 
 void quo_plan_render_proposal(const char *name, const struct quo_map *next,
@@ -54,12 +54,12 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
         quo_json_number(w, "bytes", size->bytes);
         quo_json_number(w, "seconds", size->seconds);
     }
-    put_zone_loss_before_after(w, next);
-    quo_json_list(w, "nodes");
+    write_zone_loss_before_after_json(w, next);
+    quo_json_open_list(w, "nodes");
     for (uint32_t i = 0; i < next->node_count; i++) {
         if (size->gets[i] == 0 && size->gives[i] == 0 && !next->nodes[i].leaving)
             continue;
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         quo_json_string(w, "name", next->nodes[i].name);
         quo_json_number(w, "gets", size->gets[i]);
         quo_json_number(w, "gives", size->gives[i]);
@@ -68,10 +68,10 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
             quo_json_string(w, "zone", next->nodes[i].zone);
         }
         quo_json_bool(w, "leaves", next->nodes[i].leaving);
-        quo_json_end(w);
+        quo_json_close(w);
     }
-    quo_json_end(w);
-    quo_json_finish(w, "\n");
+    quo_json_close(w);
+    quo_json_finish_document(w, "\n");
 }
 
 /* The reasons for waiting. The first %s is the node waited for, and a second the other node. */
@@ -122,7 +122,7 @@ static bool waits_for_silent_node(const struct quo_map *map, const struct quo_mo
 }
 
 /* A plan that grows a namespace cannot be amended. */
-static const char *wait_message_format(const struct quo_map *map, enum quo_move_cause cause)
+static const char *choose_wait_reason_template(const struct quo_map *map, enum quo_move_cause cause)
 {
     const bool is_silent = cause == QUO_MOVE_FOR_STAYING || cause == QUO_MOVE_FOR_COMING;
 
@@ -137,7 +137,7 @@ static void describe_wait_reason(const struct quo_map *map, const struct quo_pla
     const bool catches_up = node >= 0 && silences[node].catches_up;
     const char *form = is_starting  ? starting
                        : catches_up ? catching_up
-                                    : wait_message_format(map, wait->cause);
+                                    : choose_wait_reason_template(map, wait->cause);
     const char *first = strstr(form, "%s");
     const char *second = first != NULL ? strstr(first + 2, "%s") : NULL;
     size_t len = 0;
@@ -155,15 +155,15 @@ static void describe_wait_reason(const struct quo_map *map, const struct quo_pla
     snprintf(text + len, WHY_MAX - len, "%s", form);
 }
 
-static void put_wait_reason(struct quo_json_writer *w, const struct quo_map *map,
-                            const struct quo_move_reports *reports,
-                            const struct quo_plan_silence *silences,
-                            const struct quo_move_wait *wait)
+static void write_wait_reason_json(struct quo_json_writer *w, const struct quo_map *map,
+                                   const struct quo_move_reports *reports,
+                                   const struct quo_plan_silence *silences,
+                                   const struct quo_move_wait *wait)
 {
     char text[WHY_MAX];
 
     describe_wait_reason(map, silences, wait, text);
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     if (wait->cause != QUO_MOVE_FOR_HINTS)
         quo_json_number(w, "partition", wait->partition);
     if (wait->replica != 0)
@@ -171,7 +171,7 @@ static void put_wait_reason(struct quo_json_writer *w, const struct quo_map *map
     quo_json_string(w, "why", text);
     if (waits_for_silent_node(map, reports, silences, wait))
         quo_json_number(w, "silent_seconds", silences[quo_map_node(map, wait->replica)].seconds);
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void describe_state_store_wait(const char *service, const struct quo_state_trouble *trouble,
@@ -192,15 +192,15 @@ struct progress_text {
     uint32_t wait_count;
 };
 
-static void put_state_store_wait(struct quo_json_writer *w, const char *service,
-                                 const struct quo_state_trouble *trouble)
+static void write_state_store_wait_json(struct quo_json_writer *w, const char *service,
+                                        const struct quo_state_trouble *trouble)
 {
     char text[WHY_MAX];
 
     describe_state_store_wait(service, trouble, text);
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "why", text);
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 /* Returns the wait to report: one for an unreachable node, or else the first; NULL if none. */
@@ -219,9 +219,9 @@ static const struct quo_move_wait *choose_wait_to_report(const struct quo_map *m
 
 /* Summarises the plan's progress. While partitions move, short waits are normal, so one is
  * mentioned only if a node does not answer or nothing moves. */
-static void put_progress_summary(struct quo_json_writer *w, const struct progress_text *of,
-                                 const struct quo_move_reports *reports,
-                                 const struct quo_plan_silence *silences)
+static void write_progress_summary_json(struct quo_json_writer *w, const struct progress_text *of,
+                                        const struct quo_move_reports *reports,
+                                        const struct quo_plan_silence *silences)
 {
     const struct quo_move_wait *wait =
         choose_wait_to_report(of->map, reports, silences, of->waits, of->wait_count);
@@ -286,22 +286,22 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
             .wait_count = QUO_MIN(count, QUO_PLAN_WAITS_SHOWN),
         };
 
-        put_progress_summary(w, &of, reports, silences);
+        write_progress_summary_json(w, &of, reports, silences);
         quo_json_number(w, "left", of.left);
         quo_json_number(w, "moving", progress.moving);
         quo_json_number(w, "records", progress.records);
         quo_json_number(w, "waiting", count + (trouble->us > 0));
-        quo_json_list(w, "waits");
+        quo_json_open_list(w, "waits");
         if (trouble->us > 0)
-            put_state_store_wait(w, service, trouble);
+            write_state_store_wait_json(w, service, trouble);
         for (uint32_t i = 0; i < of.wait_count; i++)
-            put_wait_reason(w, map, reports, silences, &waits[i]);
-        quo_json_end(w);
+            write_wait_reason_json(w, map, reports, silences, &waits[i]);
+        quo_json_close(w);
     } else {
         quo_json_printf(w, "summary", "plan %u %s", (unsigned)id,
                         map->cancelled == id ? "was cancelled" : "is over");
     }
-    quo_json_finish(w, "\n");
+    quo_json_finish_document(w, "\n");
 }
 
 void quo_plan_render_uninformed_nodes(const struct quo_map *next, uint32_t ns_id,

@@ -233,8 +233,8 @@ static bool parse_numeric_setting(struct plan_reader *r, const struct quo_map_me
     return true;
 }
 
-static bool parse_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
-                                  struct plan_reader *r)
+static bool parse_namespace_setting_value(const struct quo_map_member *member, yajl_val value,
+                                          void *out, struct plan_reader *r)
 {
     const struct quo_slice text = quo_slice_of(YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "");
 
@@ -281,7 +281,7 @@ static bool parse_namespace_field(const char *name, yajl_val value, struct quo_n
         if (strcmp(name, member->name) != 0)
             continue;
         ret->said |= UINT32_C(1) << i;
-        return parse_namespace_value(member, value, (char *)&ret->ns + member->offset, r);
+        return parse_namespace_setting_value(member, value, (char *)&ret->ns + member->offset, r);
     }
     return refuse_unknown_setting(name, r);
 }
@@ -388,7 +388,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
 
 /* Names */
 
-void quo_plan_encode_body_as_name(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
+void quo_plan_encode_body_as_url_name(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
 {
     size_t len = quo_base64url_encode(body, out);
 
@@ -397,8 +397,8 @@ void quo_plan_encode_body_as_name(struct quo_slice body, char out[QUO_PLAN_NAME_
     out[len] = '\0';
 }
 
-bool quo_plan_name_decode(struct quo_slice name, uint32_t *ret_number,
-                          uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len)
+bool quo_plan_decode_url_name(struct quo_slice name, uint32_t *ret_number,
+                              uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len)
 {
     char text[QUO_PLAN_NAME_MAX], *end;
 

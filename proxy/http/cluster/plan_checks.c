@@ -24,7 +24,8 @@ static void mark_usable_nodes(const struct quo_plan_work *work, bool up[QUO_NODE
 }
 
 /* A new node has reported its gauges in the greeting. Those of the others are in the cache. */
-static uint64_t node_gauge(const struct quo_plan_work *work, uint32_t node, enum quo_gauge gauge)
+static uint64_t get_planned_node_gauge(const struct quo_plan_work *work, uint32_t node,
+                                       enum quo_gauge gauge)
 {
     const uint64_t replica = work->next->nodes[node].replica;
     const int own = quo_map_node(work->http->options.map, replica);
@@ -39,13 +40,14 @@ static uint64_t node_gauge(const struct quo_plan_work *work, uint32_t node, enum
     return quo_node_gauges_get(&work->http->options.shared->gauges, (uint32_t)own, gauge);
 }
 
-static void check_node_releases(struct quo_plan_work *work)
+static void check_releases_support_plan(struct quo_plan_work *work)
 {
     uint64_t known[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        known[i] = quo_release_from_gauges(node_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
-                                           node_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
+        known[i] = quo_release_oldest_peer_version(
+            get_planned_node_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
+            get_planned_node_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
     const enum quo_plan_fault fault = quo_releases_check_plan_support(
         &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
     if (fault != QUO_PLAN_FINE)
@@ -57,8 +59,8 @@ static void check_disk_space(struct quo_plan_work *work)
     struct quo_plan_disk disks[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        disks[i] = (struct quo_plan_disk){node_gauge(work, i, QUO_GAUGE_DISK_ROOM),
-                                          node_gauge(work, i, QUO_GAUGE_DISK_HELD)};
+        disks[i] = (struct quo_plan_disk){get_planned_node_gauge(work, i, QUO_GAUGE_DISK_ROOM),
+                                          get_planned_node_gauge(work, i, QUO_GAUGE_DISK_HELD)};
     work->fault =
         quo_plan_check_disk_space(work->next, &work->size, disks, work->why, sizeof work->why);
 }
@@ -90,13 +92,13 @@ void quo_plan_check_proposal(struct quo_plan_work *work)
     bool up[QUO_NODES_MAX];
 
     work->spec.may_amend = may_amend_running_plan(work);
-    work->grows = quo_growth_is_requested(map, &work->spec.ns);
+    work->grows = quo_ns_growth_is_requested(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
     if (quo_plan_is_namespace_only(work)) { /* Such a plan moves nothing. */
         work->size = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
-        check_node_releases(work);
+        check_releases_support_plan(work);
         return;
     }
     mark_usable_nodes(work, up);
@@ -105,18 +107,18 @@ void quo_plan_check_proposal(struct quo_plan_work *work)
     if (work->fault == QUO_PLAN_FINE)
         check_disk_space(work);
     if (work->fault == QUO_PLAN_FINE)
-        check_node_releases(work);
+        check_releases_support_plan(work);
     /* A running plan was checked before it began, unless this request makes more nodes leave. */
     if (map->plan.id != 0 && quo_map_count_leaving(work->next) == quo_map_count_leaving(map))
         work->fault = QUO_PLAN_FINE;
 }
 
-bool quo_plan_is_already_invalid(struct quo_plan_work *work)
+bool quo_plan_fails_local_checks(struct quo_plan_work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
     work->spec.may_amend = may_amend_running_plan(work);
-    work->grows = quo_growth_is_requested(map, &work->spec.ns);
+    work->grows = quo_ns_growth_is_requested(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     return work->fault != QUO_PLAN_FINE &&
            (work->fault != QUO_PLAN_INVALID || work->spec.ns.verb != QUO_NAMESPACE_KEEP);

@@ -38,7 +38,7 @@ static inline bool quo_plan_is_namespace_only(const struct quo_plan_work *work)
 
 /* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked.
  * Sets `next`, `fault` and `why`. */
-bool quo_plan_is_already_invalid(struct quo_plan_work *work);
+bool quo_plan_fails_local_checks(struct quo_plan_work *work);
 
 /* Sets those and `size`. Requires that the new nodes were greeted, and the inquiry has ended. */
 void quo_plan_check_proposal(struct quo_plan_work *work);

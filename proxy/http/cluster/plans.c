@@ -106,7 +106,7 @@ static void find_nodes_with_epoch(const struct quo_plan_work *work, const struct
     }
 }
 
-static void answer_accepted(struct quo_plan_work *work, uint32_t id)
+static void answer_plan_accepted(struct quo_plan_work *work, uint32_t id)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool informed[QUO_NODES_MAX];
@@ -153,7 +153,7 @@ static void refuse_unstored_change(struct quo_plan_work *work, enum quo_update_r
                         "%s stopped answering meanwhile: the change may still take effect. "
                         "GET /v1/cluster names the plan that is under way.",
                         service != NULL ? service : "The nodes that keep the cluster's state");
-    else if (quo_state_is_elsewhere(state))
+    else if (quo_state_do_peers_use_other_store(state))
         quo_problem_set(&problem, QUO_PROBLEM_STATE_ELSEWHERE,
                         "Other proxies keep the state of this cluster in %s.",
                         service != NULL ? "another etcd than this one"
@@ -169,11 +169,11 @@ static void refuse_unstored_change(struct quo_plan_work *work, enum quo_update_r
 
 /* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
  * that has confirmed an older map does, unless a namespace was removed since. */
-static enum quo_plan_fault check_removals_known(struct quo_plan_work *work,
-                                                const struct quo_map *map)
+static enum quo_plan_fault check_nodes_know_ns_removals(struct quo_plan_work *work,
+                                                        const struct quo_map *map)
 {
     const bool is_announced =
-        work->announced_epoch != 0 && work->announced_removals == quo_removal_count_namespaces(map);
+        work->announced_epoch != 0 && work->announced_removals == quo_removal_count_removed_ns(map);
     bool informed[QUO_NODES_MAX];
 
     find_nodes_with_epoch(work, map, is_announced ? work->announced_epoch : map->epoch, informed);
@@ -184,7 +184,7 @@ static bool start_plan_in_map(void *context, const struct quo_map *map, struct q
 {
     struct quo_plan_work *work = context;
 
-    work->grows = quo_growth_is_requested(map, &work->spec.ns);
+    work->grows = quo_ns_growth_is_requested(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
     work->joined = quo_plan_is_namespace_only(work) ? 0 : map->plan.id;
     work->changed = 0;
@@ -193,7 +193,7 @@ static bool start_plan_in_map(void *context, const struct quo_map *map, struct q
     if (!quo_plan_is_namespace_only(work))
         return true;
     const bool adds = work->spec.ns.verb == QUO_NAMESPACE_ADD;
-    if (adds && (work->fault = check_removals_known(work, map)) != QUO_PLAN_FINE) {
+    if (adds && (work->fault = check_nodes_know_ns_removals(work, map)) != QUO_PLAN_FINE) {
         quo_map_copy(work->next, map);
         return false;
     }
@@ -230,7 +230,7 @@ static void on_ready_to_start_plan(void *context, enum quo_update_result result,
 static void announce_map_and_retry(struct quo_plan_work *work)
 {
     work->announced_epoch = work->next->epoch;
-    work->announced_removals = quo_removal_count_namespaces(work->next);
+    work->announced_removals = quo_removal_count_removed_ns(work->next);
     quo_update_send_map_to_nodes(work->http->options.updates, on_ready_to_start_plan, work);
 }
 
@@ -247,7 +247,7 @@ static void on_plan_start_result(void *context, enum quo_update_result result, u
     else if (work->fault != QUO_PLAN_FINE)
         refuse_faulty_plan(work);
     else
-        answer_accepted(work, work->joined != 0 ? work->joined : epoch);
+        answer_plan_accepted(work, work->joined != 0 ? work->joined : epoch);
 }
 
 static bool cancel_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
@@ -270,7 +270,7 @@ static void on_plan_cancel_result(void *context, enum quo_update_result result, 
 
     (void)epoch;
     if (result == QUO_UPDATE_DONE)
-        answer_accepted(work, work->number);
+        answer_plan_accepted(work, work->number);
     else if (result == QUO_UPDATE_NOTHING)
         refuse_plan_not_running(work);
     else
@@ -312,7 +312,7 @@ static void answer_plan_progress(struct quo_plan_work *work)
 }
 
 /* Returns the name of a reachable node whose release does not know plans, or NULL. */
-static const char *find_outdated_node(const struct quo_plan_work *work)
+static const char *find_node_without_plan_support(const struct quo_plan_work *work)
 {
     const struct quo_map *map = work->http->options.map;
 
@@ -337,7 +337,7 @@ static void on_data_size_sampled(void *context)
     answer_proposal(work);
 }
 
-static void on_loss_assessed(void *context)
+static void on_data_loss_assessed(void *context)
 {
     struct quo_plan_work *work = context;
     struct quo_env *env = work->http->options.updates->env;
@@ -348,14 +348,14 @@ static void on_loss_assessed(void *context)
 
 /* The first change of a cluster creates its stored state, which also needs a quorum. If a service
  * keeps the state, the nodes need one too, to name that service (handover.h). */
-static void prepare_state_and_start_plan(struct quo_plan_work *work)
+static void init_state_store_and_start_plan(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    if (may_start_without_quorum(work) && !quo_updates_is_map_in_state(options->updates))
+    if (may_start_without_quorum(work) && !quo_updates_is_map_in_state_store(options->updates))
         start_without_quorum(work);
-    else if (quo_updates_is_map_in_state(options->updates) &&
-             !quo_updates_is_map_in_state(options->nodes_updates))
+    else if (quo_updates_is_map_in_state_store(options->updates) &&
+             !quo_updates_is_map_in_state_store(options->nodes_updates))
         quo_update_begin(options->nodes_updates, quo_update_decide_no_change,
                          on_ready_to_start_plan, work);
     else
@@ -366,7 +366,7 @@ static void on_move_reports(void *context)
 {
     struct quo_plan_work *work = context;
     const struct quo_http_options *options = &work->http->options;
-    const char *old = find_outdated_node(work);
+    const char *old = find_node_without_plan_support(work);
     struct quo_problem problem;
 
     if (work->route == QUO_ROUTE_PLAN && work->number != 0) {
@@ -380,12 +380,12 @@ static void on_move_reports(void *context)
     }
     quo_plan_check_proposal(work);
     if (work->fault == QUO_PLAN_NO_QUORUM)
-        quo_safety_assess_data_loss(&work->safety, options->service, options->map, on_loss_assessed,
-                                    work);
+        quo_safety_assess_data_loss(&work->safety, options->service, options->map,
+                                    on_data_loss_assessed, work);
     else if (work->fault != QUO_PLAN_FINE)
         refuse_faulty_plan(work);
     else if (work->route == QUO_ROUTE_PLAN_APPLY)
-        prepare_state_and_start_plan(work);
+        init_state_store_and_start_plan(work);
     else if (quo_plan_is_namespace_only(work))
         answer_proposal(work);
     else
@@ -409,7 +409,7 @@ static void on_node_gauges(void *context, const struct quo_survey_answer *answer
     ask_for_move_reports(work);
 }
 
-static void ask_for_gauges_and_moves(struct quo_plan_work *work)
+static void ask_for_gauges_and_move_reports(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -472,7 +472,7 @@ static void greet_next_new_node(struct quo_plan_work *work)
             is_node_already_joining(work, &work->spec.changes[work->greeted].node)))
         work->greeted++;
     if (work->greeted == work->spec.count) {
-        ask_for_gauges_and_moves(work);
+        ask_for_gauges_and_move_reports(work);
         return;
     }
     const struct quo_node_info *node = &work->spec.changes[work->greeted].node;
@@ -484,7 +484,7 @@ static void greet_next_new_node(struct quo_plan_work *work)
         .host = node->host,
         .port = node->port,
     };
-    if (quo_greet_node(&greeting, on_new_node_greeted, work))
+    if (quo_greet_node_for_id_and_gauges(&greeting, on_new_node_greeted, work))
         return;
     (void)QUO_FAIL_FOR_MEMORY(&problem);
     refuse_request(work, &problem);
@@ -497,7 +497,7 @@ static bool parse_proposal(struct quo_plan_work *work, struct quo_slice body,
 {
     if (!quo_plan_body_parse(body, &work->spec, problem))
         return false;
-    quo_plan_encode_body_as_name(body, work->name);
+    quo_plan_encode_body_as_url_name(body, work->name);
     return true;
 }
 
@@ -507,7 +507,7 @@ static bool parse_plan_name(struct quo_plan_work *work, struct quo_slice name,
     uint8_t body[QUO_PLAN_BODY_ROOM];
     size_t len;
 
-    if (quo_plan_name_decode(name, &work->number, body, &len) &&
+    if (quo_plan_decode_url_name(name, &work->number, body, &len) &&
         (work->number != 0 || (work->route != QUO_ROUTE_PLAN_CANCEL &&
                                parse_proposal(work, quo_slice(body, len), problem))))
         return true;
@@ -522,7 +522,7 @@ static void on_newest_map_read(void *context, enum quo_update_result result, uin
     if (result == QUO_UPDATE_NOTHING && epoch < work->number)
         refuse_plan_not_running(work);
     else
-        ask_for_gauges_and_moves(work);
+        ask_for_gauges_and_move_reports(work);
 }
 
 /* A plan has the number of its first map, which this proxy may not have yet. */
@@ -531,28 +531,28 @@ static void fetch_plan_progress(struct quo_plan_work *work)
     struct quo_updates *updates = work->http->options.updates;
 
     if (work->number > (*work->http->options.snapshot)->map.epoch &&
-        quo_updates_is_map_in_state(updates))
+        quo_updates_is_map_in_state_store(updates))
         quo_update_begin(updates, quo_update_decide_no_change, on_newest_map_read, work);
     else
-        ask_for_gauges_and_moves(work);
+        ask_for_gauges_and_move_reports(work);
 }
 
 static void dispatch_plan_request(struct quo_plan_work *work)
 {
     if (work->route == QUO_ROUTE_PLAN_CANCEL &&
-        !quo_updates_is_map_in_state(work->http->options.updates))
+        !quo_updates_is_map_in_state_store(work->http->options.updates))
         refuse_plan_not_running(work);
     else if (work->route == QUO_ROUTE_PLAN_CANCEL)
         quo_update_begin(work->http->options.updates, cancel_plan_in_map, on_plan_cancel_result,
                          work);
-    else if (work->number == 0 && quo_plan_is_already_invalid(work))
+    else if (work->number == 0 && quo_plan_fails_local_checks(work))
         refuse_faulty_plan(work);
     else if (work->number == 0)
         greet_next_new_node(work);
     else if (work->route == QUO_ROUTE_PLAN)
         fetch_plan_progress(work);
     else if ((*work->http->options.snapshot)->map.plan.id == work->number)
-        answer_accepted(work, work->number);
+        answer_plan_accepted(work, work->number);
     else
         refuse_plan_not_running(work);
 }

@@ -33,10 +33,10 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
  * has begun is named by a number. */
 #define QUO_PLAN_BODY_ROOM (QUO_PLAN_BODY_MAX + 2u)
 #define QUO_PLAN_NAME_MAX (QUO_PLAN_BODY_ROOM / 3u * 4u + 5u)
-void quo_plan_encode_body_as_name(struct quo_slice body, char out[QUO_PLAN_NAME_MAX]);
+void quo_plan_encode_body_as_url_name(struct quo_slice body, char out[QUO_PLAN_NAME_MAX]);
 /* Sets *ret_number, or sets it to 0 and decodes the body. Returns false for an invalid name. */
-bool quo_plan_name_decode(struct quo_slice name, uint32_t *ret_number,
-                          uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len);
+bool quo_plan_decode_url_name(struct quo_slice name, uint32_t *ret_number,
+                              uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len);
 
 /* Plans as JSON: what a proposal would move, and the progress of a running plan */
 

@@ -10,7 +10,7 @@
 
 _Static_assert(QUO_TRAFFIC_SECONDS == 10, "the last digit of a count is the tenths of its rate");
 
-static void put_per_second(struct quo_json_writer *w, const char *name, uint64_t count)
+static void put_rate_per_second(struct quo_json_writer *w, const char *name, uint64_t count)
 {
     char text[32];
 
@@ -23,18 +23,18 @@ static void put_namespace_traffic(struct quo_json_writer *w,
 {
     const uint64_t *counts = traffic->counts;
 
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "name", traffic->ns->name);
-    put_per_second(w, "requests", traffic->requests);
+    put_rate_per_second(w, "requests", traffic->requests);
     for (int i = 0; i < QUO_TRAFFIC_RESULTS; i++)
-        put_per_second(w, quo_traffic_result_name((enum quo_traffic_count)i), counts[i]);
-    put_per_second(w, "received_bytes", counts[QUO_TRAFFIC_RECEIVED]);
-    put_per_second(w, "sent_bytes", counts[QUO_TRAFFIC_SENT]);
+        put_rate_per_second(w, quo_traffic_result_name((enum quo_traffic_count)i), counts[i]);
+    put_rate_per_second(w, "received_bytes", counts[QUO_TRAFFIC_RECEIVED]);
+    put_rate_per_second(w, "sent_bytes", counts[QUO_TRAFFIC_SENT]);
     if (counts[QUO_TRAFFIC_TIMED] > 0)
         quo_json_number(w, "mean_us", counts[QUO_TRAFFIC_TIME_US] / counts[QUO_TRAFFIC_TIMED]);
     else
         quo_json_null(w, "mean_us");
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 /* The right to watch the cluster does not include its keys, which may be people's names. */
@@ -43,45 +43,45 @@ static void put_busiest_keys(struct quo_json_writer *w, struct quo_http_exchange
 {
     uint32_t hidden = 0;
 
-    quo_json_list(w, "keys");
+    quo_json_open_list(w, "keys");
     for (uint32_t i = 0; i < sum->key_count && i - hidden < KEYS_SHOWN_MAX; i++) {
         const struct quo_traffic_key *key = &sum->keys[i];
         const struct quo_namespace *ns =
             quo_map_namespace_by_id(exchange->http->options.map, key->ns);
 
-        if (!quo_access_may_read(exchange, ns, quo_slice(key->bytes, key->len))) {
+        if (!quo_access_may_read_key(exchange, ns, quo_slice(key->bytes, key->len))) {
             hidden++;
             continue;
         }
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         quo_json_string(w, "namespace", ns->name);
         quo_json_percent_encoded(w, "key", quo_slice(key->bytes, key->len));
         quo_json_bool(w, "cut", key->len == QUO_TRAFFIC_TEXT_MAX);
-        put_per_second(w, "requests", key->requests);
-        quo_json_end(w);
+        put_rate_per_second(w, "requests", key->requests);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
     quo_json_number(w, "keys_hidden", hidden);
 }
 
 static void put_namespace_history(struct quo_json_writer *w, const char *name,
                                   const struct quo_history_point *points, uint32_t count)
 {
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "name", name);
     for (int series = 0; series < 3; series++) {
-        quo_json_list(w, (const char *[]){"requests", "errors", "mean_us"}[series]);
+        quo_json_open_list(w, (const char *[]){"requests", "errors", "mean_us"}[series]);
         for (uint32_t i = count - QUO_MIN(count, QUO_HISTORY_POINTS); i < count; i++) {
             const struct quo_history_point *point = &points[i % QUO_HISTORY_POINTS];
 
             if (series == 2)
                 quo_json_number(w, NULL, point->mean_us);
             else
-                put_per_second(w, NULL, series == 0 ? point->requests : point->errors);
+                put_rate_per_second(w, NULL, series == 0 ? point->requests : point->errors);
         }
-        quo_json_end(w);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void put_traffic_history(struct quo_json_writer *w, const struct quo_history *history,
@@ -90,7 +90,7 @@ static void put_traffic_history(struct quo_json_writer *w, const struct quo_hist
     const uint32_t count = history->count;
 
     quo_json_number(w, "history_step_seconds", QUO_HISTORY_SECONDS);
-    quo_json_list(w, "history");
+    quo_json_open_list(w, "history");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         uint32_t any = 0;
 
@@ -99,7 +99,7 @@ static void put_traffic_history(struct quo_json_writer *w, const struct quo_hist
         if (any != 0 && !quo_namespace_is_hidden(&map->namespaces[i]))
             put_namespace_history(w, map->namespaces[i].name, history->points[i], count);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void on_traffic_reports(void *context, const struct quo_survey_answer *answers,
@@ -122,21 +122,21 @@ static void on_traffic_reports(void *context, const struct quo_survey_answer *an
     quo_json_begin(w, &exchange->http->text);
     quo_json_number(w, "proxies", sum->proxy_count);
     quo_json_bool(w, "only_this_proxy", heard == 0);
-    quo_json_list(w, "namespaces");
+    quo_json_open_list(w, "namespaces");
     for (uint32_t i = 0; i < sum->namespace_count; i++)
         put_namespace_traffic(w, &sum->namespaces[i]);
-    quo_json_end(w);
+    quo_json_close(w);
     put_busiest_keys(w, exchange, sum);
     put_traffic_history(w, &exchange->http->options.shared->history, exchange->http->options.map);
-    quo_json_finish(w, "\n");
+    quo_json_finish_document(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-static void begin_top_request(struct quo_http_exchange *exchange)
+static void begin_top_traffic_request(struct quo_http_exchange *exchange)
 {
     quo_http_exchange_suspend(exchange);
     quo_http_traffic_fetch_reports(exchange, exchange->http->parsed.ask.timeout_ms,
                                    on_traffic_reports);
 }
 
-const struct quo_handler quo_top_handler = {quo_cluster_parse_request, begin_top_request};
+const struct quo_handler quo_top_handler = {quo_cluster_parse_request, begin_top_traffic_request};

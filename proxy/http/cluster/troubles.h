@@ -25,17 +25,19 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
 
 /* These add the answers that broke a promise; the processes that lack the map, a link or any sign
  * of life; and the trials that have failed. */
-void quo_troubles_add_violations(struct quo_troubles *troubles,
-                                 const struct quo_overview *overview);
-void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_overview *overview);
-void quo_troubles_add_failed_trials(struct quo_troubles *troubles,
-                                    const struct quo_overview *overview);
+void quo_troubles_add_consistency_violations(struct quo_troubles *troubles,
+                                             const struct quo_overview *overview);
+void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
+                                            const struct quo_overview *overview);
+void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
+                                            const struct quo_overview *overview);
 
 /* Returns the name of a node that is up and that this one has long been unable to reach, or NULL.
  */
 const char *quo_overview_unreached_peer_name(const struct quo_overview *overview, uint32_t node);
 
 /* Writes the member `all_proxies`. */
-void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_overview *overview);
+void quo_overview_write_proxies_json(struct quo_json_writer *w,
+                                     const struct quo_overview *overview);
 
 #endif

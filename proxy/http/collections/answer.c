@@ -11,8 +11,8 @@
 
 _Static_assert(PATH_MAX_BYTES < QUO_OPERATION_PATH_MAX, "an answer has room for one");
 
-static struct quo_answer_case case_with_response(const struct quo_answer_case *of,
-                                                 const struct quo_response *response)
+static struct quo_answer_case answer_case_with_response(const struct quo_answer_case *of,
+                                                        const struct quo_response *response)
 {
     return (struct quo_answer_case){of->operation, response, of->map, of->facts};
 }
@@ -47,7 +47,7 @@ static void add_next_page_link(const struct quo_answer_case *of, const char *sta
     link[0] = '<';
     len += format_collection_path(of, link + len);
     link[len++] = '?';
-    len += quo_ask_format(&of->operation->ask, link + len);
+    len += quo_ask_format_consistency_query(&of->operation->ask, link + len);
     if (!quo_version_is_none(of->operation->newer_than)) {
         char after[QUO_VERSION_TEXT + 1];
         quo_version_format(of->operation->newer_than, after);
@@ -68,19 +68,19 @@ static struct quo_version timeline_etag(const struct quo_operation *operation,
     struct quo_page_tag tag;
 
     quo_page_etag_begin(&tag);
-    quo_page_etag_add(&tag, about, sizeof about);
+    quo_page_etag_hash_bytes(&tag, about, sizeof about);
     for (uint32_t i = 0; i < page->count; i++) {
         const struct quo_page_entry *entry = &page->entries[i];
         uint8_t shown[QUO_VERSION_SIZE + 1] = {0}, flags;
         struct quo_version version;
         quo_version_encode(entry->id.version, shown);
         shown[QUO_VERSION_SIZE] = quo_value_is_shown_in_page(entry->value_len, entry->record);
-        quo_page_etag_add(&tag, shown, sizeof shown);
+        quo_page_etag_hash_bytes(&tag, shown, sizeof shown);
         /* The rest of an entry changes only when it is restored, which gives it another version. */
         if (entry->record.len > 0 && quo_record_peek(entry->record, &version, &flags) == QUO_OK &&
             !quo_version_equal(version, entry->id.version)) {
             quo_version_encode(version, shown);
-            quo_page_etag_add(&tag, shown, sizeof shown);
+            quo_page_etag_hash_bytes(&tag, shown, sizeof shown);
         }
     }
     return quo_page_etag_end(&tag);
@@ -100,8 +100,8 @@ static struct quo_version etag_of_set(const struct quo_operation *operation,
     struct quo_page_tag tag;
 
     quo_page_etag_begin(&tag);
-    quo_page_etag_add(&tag, &more, sizeof more);
-    quo_page_etag_add(&tag, list->elements.data, list->elements.len);
+    quo_page_etag_hash_bytes(&tag, &more, sizeof more);
+    quo_page_etag_hash_bytes(&tag, list->elements.data, list->elements.len);
     return quo_page_etag_end(&tag);
 }
 
@@ -118,23 +118,23 @@ static void put_timeline_entries(struct quo_json_writer *w, const struct quo_pag
 {
     char id[QUO_ENTRY_ID_MAX + 1];
 
-    quo_json_list(w, "entries");
+    quo_json_open_list(w, "entries");
     for (uint32_t i = 0; i < page->count; i++) {
         const struct quo_page_entry *entry = &page->entries[i];
 
         quo_entry_id_format(&entry->id, id);
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         quo_json_string(w, "id", id);
         quo_json_timestamp(w, "time", quo_version_ms(entry->id.version));
         quo_value_put_json_members(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
-        quo_json_end(w);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 static void finish_json_body(struct quo_json_writer *w, struct quo_answer *ret)
 {
-    const size_t len = quo_json_finish(w, "");
+    const size_t len = quo_json_finish_document(w, "");
 
     quo_answer_set_json_body(ret, quo_slice(w->text->data, len));
 }
@@ -143,7 +143,8 @@ void quo_answer_for_timeline_page(const struct quo_answer_case *of,
                                   const struct quo_page_answer *page, struct quo_text *body,
                                   struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_with_response(of, &QUO_RESPONSE_OF_PAGE(page));
+    const struct quo_answer_case as_case =
+        answer_case_with_response(of, &QUO_RESPONSE_OF_PAGE(page));
     const bool more = !quo_version_is_none(page->before);
     char before[QUO_VERSION_TEXT + 1], sealed[QUO_VERSION_TEXT + 1];
     struct quo_json_writer w;
@@ -164,9 +165,9 @@ void quo_answer_for_timeline_page(const struct quo_answer_case *of,
 }
 
 /* After a timeout, the problem names the entry's path, where the client can check the outcome. */
-static void link_entry_after_timeout(const struct quo_answer_case *of,
-                                     const struct quo_entry_id *id, struct quo_problem *problem,
-                                     char *path)
+static void add_entry_link_if_timed_out(const struct quo_answer_case *of,
+                                        const struct quo_entry_id *id, struct quo_problem *problem,
+                                        char *path)
 {
     if (quo_version_is_none(id->version) || quo_problem_info(problem->type)->status != 504)
         return;
@@ -177,7 +178,7 @@ static void link_entry_after_timeout(const struct quo_answer_case *of,
 void quo_answer_for_append(const struct quo_answer_case *of,
                            const struct quo_append_answer *appended, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_with_response(of, appended->response);
+    const struct quo_answer_case as_case = answer_case_with_response(of, appended->response);
     char path[PATH_MAX_BYTES], id[QUO_ENTRY_ID_MAX + 1];
     struct quo_problem problem;
 
@@ -188,7 +189,7 @@ void quo_answer_for_append(const struct quo_answer_case *of,
     if (appended->response->verdict != QUO_VERDICT_WRITTEN) {
         quo_problem_from_failure(&as_case, &problem);
         quo_answer_begin_with_receipt(ret, quo_problem_info(problem.type)->status, &as_case);
-        link_entry_after_timeout(of, &appended->id, &problem, path);
+        add_entry_link_if_timed_out(of, &appended->id, &problem, path);
         quo_answer_set_failure_body(ret, &as_case, &problem);
         return;
     }
@@ -199,15 +200,15 @@ void quo_answer_for_append(const struct quo_answer_case *of,
                                  ? appended->response->receipt.version
                                  : appended->id.version);
     if (appended->is_replayed)
-        quo_answer_add(ret, "idempotent-replayed", quo_slice_of("?1"));
+        quo_answer_add_header(ret, "idempotent-replayed", quo_slice_of("?1"));
     quo_entry_id_format(&appended->id, id);
-    quo_answer_print_json(ret, "{\"id\":\"%s\"}\n", id);
+    quo_answer_printf_json_body(ret, "{\"id\":\"%s\"}\n", id);
 }
 
 void quo_answer_for_timeline_entry(const struct quo_answer_case *of,
                                    const struct quo_response *response, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_with_response(of, response);
+    const struct quo_answer_case as_case = answer_case_with_response(of, response);
 
     switch (response->verdict) {
     case QUO_VERDICT_FOUND:
@@ -226,7 +227,7 @@ void quo_answer_for_timeline_entry(const struct quo_answer_case *of,
 void quo_answer_for_set_change(const struct quo_answer_case *of,
                                const struct quo_set_changed *changed, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_with_response(of, changed->response);
+    const struct quo_answer_case as_case = answer_case_with_response(of, changed->response);
     const char *what = of->operation->route == QUO_ROUTE_SET_ADD ? "added" : "removed";
 
     if (changed->response->verdict != QUO_VERDICT_WRITTEN) {
@@ -234,13 +235,14 @@ void quo_answer_for_set_change(const struct quo_answer_case *of,
         return;
     }
     quo_answer_begin_with_receipt(ret, 200, &as_case);
-    quo_answer_print_json(ret, "{\"%s\":%" PRIu32 "}\n", what, changed->count);
+    quo_answer_printf_json_body(ret, "{\"%s\":%" PRIu32 "}\n", what, changed->count);
 }
 
 void quo_answer_for_set_listing(const struct quo_answer_case *of, const struct quo_set_list *list,
                                 struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_with_response(of, &QUO_RESPONSE_OF_PAGE(list));
+    const struct quo_answer_case as_case =
+        answer_case_with_response(of, &QUO_RESPONSE_OF_PAGE(list));
     const bool more = list->after.len > 0;
     const uint8_t *at = list->elements.data;
     char cursor[QUO_SET_CURSOR_MAX + 1];
@@ -255,10 +257,10 @@ void quo_answer_for_set_listing(const struct quo_answer_case *of, const struct q
         add_next_page_link(of, "cursor", cursor, ret);
     }
     quo_json_begin(&w, body);
-    quo_json_list(&w, "elements");
+    quo_json_open_list(&w, "elements");
     for (uint32_t i = 0; i < list->count; i++, at += 2 + quo_get_u16(at))
         quo_json_bytes_as_text(&w, NULL, quo_slice(at + 2, quo_get_u16(at)));
-    quo_json_end(&w);
+    quo_json_close(&w);
     quo_json_string(&w, "cursor", more ? cursor : NULL);
     finish_json_body(&w, ret);
 }
@@ -266,7 +268,8 @@ void quo_answer_for_set_listing(const struct quo_answer_case *of, const struct q
 void quo_answer_for_set_element(const struct quo_answer_case *of, const struct quo_set_list *list,
                                 struct quo_text *body, struct quo_answer *ret)
 {
-    const struct quo_answer_case as_case = case_with_response(of, &QUO_RESPONSE_OF_PAGE(list));
+    const struct quo_answer_case as_case =
+        answer_case_with_response(of, &QUO_RESPONSE_OF_PAGE(list));
     struct quo_problem problem;
     struct quo_json_writer w;
 

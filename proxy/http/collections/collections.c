@@ -18,7 +18,7 @@ static void on_entry_appended(void *context, const struct quo_append_answer *app
     quo_http_reply(exchange, appended->id.version.hlc);
 }
 
-static void on_entry_result(void *context, const struct quo_response *response)
+static void on_entry_read_or_deleted(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_http *http = exchange->http;
@@ -101,7 +101,7 @@ static enum quo_status read_or_delete_entry(struct quo_http_exchange *exchange,
     };
 
     return quo_service_get_or_delete_entry(exchange->http->options.service, &request,
-                                           on_entry_result, exchange, ret_job);
+                                           on_entry_read_or_deleted, exchange, ret_job);
 }
 
 static bool has_page_changed(void *context, const struct quo_page_answer *page)
@@ -133,8 +133,8 @@ static enum quo_status read_timeline_page(struct quo_http_exchange *exchange,
     };
 
     if (parsed->wait_ms > 0)
-        return quo_service_wait_for_timeline(service, &request, parsed->wait_ms, has_page_changed,
-                                             on_timeline_page, exchange, &ret->ticket);
+        return quo_service_long_poll_timeline(service, &request, parsed->wait_ms, has_page_changed,
+                                              on_timeline_page, exchange, &ret->ticket);
     return quo_service_page(service, &request, on_timeline_page, exchange, &ret->job);
 }
 
@@ -170,8 +170,8 @@ static enum quo_status list_set(struct quo_http_exchange *exchange, const struct
     };
 
     if (parsed->wait_ms > 0)
-        return quo_service_wait_for_set(service, &request, parsed->wait_ms, has_set_changed,
-                                        on_set_listed, exchange, &ret->ticket);
+        return quo_service_long_poll_set(service, &request, parsed->wait_ms, has_set_changed,
+                                         on_set_listed, exchange, &ret->ticket);
     return quo_service_set_list(service, &request, on_set_listed, exchange, &ret->job);
 }
 

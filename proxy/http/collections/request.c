@@ -89,10 +89,10 @@ static bool parse_wait_time(const struct quo_query_string *query, struct quo_par
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "An entry cannot be waited for: use wait with "
                         "its timeline, which answers when entries are added or removed.");
-    return quo_ask_parse_wait(query, &ret->wait_ms, problem);
+    return quo_ask_parse_long_poll_wait(query, &ret->wait_ms, problem);
 }
 
-static bool parse_read(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_read_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
@@ -123,7 +123,7 @@ static bool check_write_headers(struct quo_parsed *ret, struct quo_problem *prob
                     "one, send it again without.");
 }
 
-static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
+static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
     const unsigned id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
@@ -133,7 +133,7 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
                          &query, problem) ||
         !quo_request_parse_entry_id(&query, QUO_PARAMETER_ID, &ret->entry, problem) ||
         !quo_request_parse_options(&query, ret, problem) || !check_write_headers(ret, problem) ||
-        !quo_body_check(ret, problem))
+        !quo_body_check_headers_and_size(ret, problem))
         return false;
     if ((ret->route == QUO_ROUTE_SET_ADD || ret->route == QUO_ROUTE_SET_REMOVE) &&
         !quo_json_check_type_and_size(ret->request,
@@ -144,7 +144,7 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
         ret->write.digest = quo_idempotency_digest(ret, ret->request->body);
     if (quo_consistency_resolve(ret->ns, &ret->ask, true, &ret->consistency, why, sizeof why) ==
         QUO_OK)
-        return quo_kinds_check_fallback(ret, problem);
+        return quo_kinds_check_level_fallback(ret, problem);
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
@@ -157,7 +157,8 @@ bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *pr
         return false;
     if (ret->route == QUO_ROUTE_ELEMENT && !parse_element(ret->target.captures[2], ret, problem))
         return false;
-    return quo_method_is_write(ret->method) ? parse_write(ret, problem) : parse_read(ret, problem);
+    return quo_method_is_write(ret->method) ? parse_write_request(ret, problem)
+                                            : parse_read_request(ret, problem);
 }
 
 struct elements {
@@ -166,8 +167,8 @@ struct elements {
     uint32_t count;
 };
 
-static bool refuse_over_limit(struct quo_problem *problem, const char *what, size_t limit,
-                              size_t actual)
+static bool refuse_body_over_limit(struct quo_problem *problem, const char *what, size_t limit,
+                                   size_t actual)
 {
     return QUO_FAIL_FOR_SIZE(problem, actual, limit, QUO_PROBLEM_BAD_BODY,
                              "%s; at most %zu are allowed.", what, limit);
@@ -180,11 +181,11 @@ static bool append_set_element(void *context, struct quo_slice element, struct q
     if (element.len == 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "An element is empty.");
     if (element.len > QUO_ELEMENT_MAX)
-        return refuse_over_limit(problem, "An element has too many bytes", QUO_ELEMENT_MAX,
-                                 element.len);
+        return refuse_body_over_limit(problem, "An element has too many bytes", QUO_ELEMENT_MAX,
+                                      element.len);
     if (e->count == QUO_ELEMENTS_MAX)
-        return refuse_over_limit(problem, "There are too many elements", QUO_ELEMENTS_MAX,
-                                 QUO_ELEMENTS_MAX + 1);
+        return refuse_body_over_limit(problem, "There are too many elements", QUO_ELEMENTS_MAX,
+                                      QUO_ELEMENTS_MAX + 1);
     QUO_INVARIANT(2 + element.len <= e->room - e->len);
     quo_put_u16(e->out + e->len, (uint16_t)element.len);
     memcpy(e->out + e->len + 2, element.data, element.len);

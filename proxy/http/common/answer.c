@@ -11,18 +11,18 @@
 #define RELATION ">; rel=\"/rels/operation\""
 
 /* Returns room in answer->text for a value of at most `size` bytes. */
-static char *reserve_text(struct quo_answer *answer, size_t size)
+static char *reserve_header_value(struct quo_answer *answer, size_t size)
 {
     QUO_INVARIANT(size <= QUO_ANSWER_TEXT_MAX - answer->text_len);
     return answer->text + answer->text_len;
 }
 
-static inline struct quo_slice add_reserved_header(struct quo_answer *answer, const char *name,
-                                                   size_t len)
+static inline struct quo_slice add_header_with_reserved_value(struct quo_answer *answer,
+                                                              const char *name, size_t len)
 {
     struct quo_slice value = quo_slice(answer->text + answer->text_len, len);
 
-    quo_answer_add(answer, name, value);
+    quo_answer_add_header(answer, name, value);
     answer->text_len += len;
     return value;
 }
@@ -31,8 +31,8 @@ void quo_answer_add_header_copy(struct quo_answer *answer, const char *name, con
 {
     size_t len = strlen(value);
 
-    memcpy(reserve_text(answer, len), value, len);
-    add_reserved_header(answer, name, len);
+    memcpy(reserve_header_value(answer, len), value, len);
+    add_header_with_reserved_value(answer, name, len);
 }
 
 /* Writes the metric's name and the duration, in milliseconds with three decimals. */
@@ -42,21 +42,21 @@ static char *put_timing_metric(char *out, const char *metric, size_t metric_len,
     return out + metric_len + quo_put_thousandths(out + metric_len, us);
 }
 
-void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
-                           const uint64_t *quorum_us)
+void quo_answer_add_server_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
+                                  const uint64_t *quorum_us)
 {
     static const char total[] = "total;dur=", quorum[] = ", quorum;dur=";
-    char *out = reserve_text(answer, TIMING_MAX);
+    char *out = reserve_header_value(answer, TIMING_MAX);
     char *end = put_timing_metric(out, total, sizeof total - 1, facts->total_us);
 
     if (quorum_us != NULL)
         end = put_timing_metric(end, quorum, sizeof quorum - 1, *quorum_us);
-    add_reserved_header(answer, "server-timing", (size_t)(end - out));
+    add_header_with_reserved_value(answer, "server-timing", (size_t)(end - out));
 }
 
 void quo_answer_add_cache_control(struct quo_answer *answer)
 {
-    quo_answer_add(answer, "cache-control", quo_slice_of("no-cache"));
+    quo_answer_add_header(answer, "cache-control", quo_slice_of("no-cache"));
 }
 
 void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_answer_facts *facts)
@@ -72,13 +72,14 @@ void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_an
     quo_answer_add_header_copy(answer, "request-id", facts->request_id);
 }
 
-static void add_receipt_header(struct quo_answer *answer, const struct quo_answer_case *of)
+static void add_consistency_receipt_header(struct quo_answer *answer,
+                                           const struct quo_answer_case *of)
 {
     size_t len = quo_receipt_format(of->response, &of->operation->consistency,
                                     quo_method_is_write(of->operation->method), of->map,
-                                    reserve_text(answer, QUO_RECEIPT_MAX));
+                                    reserve_header_value(answer, QUO_RECEIPT_MAX));
 
-    add_reserved_header(answer, "consistency-receipt", len);
+    add_header_with_reserved_value(answer, "consistency-receipt", len);
 }
 
 static void add_operation_id_header(struct quo_answer *answer, const struct quo_response *response)
@@ -88,57 +89,57 @@ static void add_operation_id_header(struct quo_answer *answer, const struct quo_
 
     if (!response->is_consensus || !quo_operation_id_of(response, &id))
         return;
-    len = quo_operation_id_format(&id, reserve_text(answer, QUO_OPERATION_ID_MAX + 1));
-    add_reserved_header(answer, "operation-id", len);
+    len = quo_operation_id_format(&id, reserve_header_value(answer, QUO_OPERATION_ID_MAX + 1));
+    add_header_with_reserved_value(answer, "operation-id", len);
 }
 
 void quo_answer_begin_with_receipt(struct quo_answer *answer, int status,
                                    const struct quo_answer_case *of)
 {
     quo_answer_begin(answer, status, of->facts);
-    quo_answer_add_timing(answer, of->facts, &of->response->elapsed_us);
-    add_receipt_header(answer, of);
+    quo_answer_add_server_timing(answer, of->facts, &of->response->elapsed_us);
+    add_consistency_receipt_header(answer, of);
     const bool is_write = quo_method_is_write(of->operation->method);
     if (is_write)
         add_operation_id_header(answer, of->response);
     quo_answer_add_cache_control(answer);
     if (!is_write)
-        quo_answer_add(answer, "vary", quo_slice_of(QUO_VARY_READS));
+        quo_answer_add_header(answer, "vary", quo_slice_of(QUO_VARY_READS));
 }
 
 void quo_answer_add_ttl(struct quo_answer *answer, const struct quo_response *response)
 {
     if (response->left_ms == 0)
         return;
-    add_reserved_header(
+    add_header_with_reserved_value(
         answer, "quorate-ttl",
-        quo_put_thousandths(reserve_text(answer, QUO_DECIMAL_MAX + 1), response->left_ms));
+        quo_put_thousandths(reserve_header_value(answer, QUO_DECIMAL_MAX + 1), response->left_ms));
 }
 
 const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version version)
 {
-    char *etag = reserve_text(answer, QUO_ETAG_SIZE + 1);
+    char *etag = reserve_header_value(answer, QUO_ETAG_SIZE + 1);
 
     quo_etag_format(version, etag);
-    quo_answer_add(answer, "etag", quo_slice(etag, QUO_ETAG_SIZE));
+    quo_answer_add_header(answer, "etag", quo_slice(etag, QUO_ETAG_SIZE));
     answer->text_len += QUO_ETAG_SIZE + 1;
     return etag;
 }
 
 const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_version version)
 {
-    char *etag = reserve_text(answer, 2 + QUO_ETAG_SIZE + 1);
+    char *etag = reserve_header_value(answer, 2 + QUO_ETAG_SIZE + 1);
 
     memcpy(etag, "W/", 2);
     quo_etag_format(version, etag + 2);
-    quo_answer_add(answer, "etag", quo_slice(etag, 2 + QUO_ETAG_SIZE));
+    quo_answer_add_header(answer, "etag", quo_slice(etag, 2 + QUO_ETAG_SIZE));
     answer->text_len += 2 + QUO_ETAG_SIZE + 1;
     return etag + 2;
 }
 
 void quo_answer_add_etag_and_ttl(struct quo_answer *answer, const struct quo_response *response)
 {
-    const struct quo_record *value = quo_response_live_record(response);
+    const struct quo_record *value = quo_response_get_live_record(response);
     struct quo_version changed = quo_response_written_version(response);
 
     if (!quo_version_is_none(changed))
@@ -151,22 +152,22 @@ void quo_answer_add_etag_and_ttl(struct quo_answer *answer, const struct quo_res
 void quo_answer_add_location(struct quo_answer *answer, const struct quo_operation *operation)
 {
     size_t len = quo_key_path(operation->ns->name, operation->key,
-                              reserve_text(answer, QUO_OPERATION_PATH_MAX));
+                              reserve_header_value(answer, QUO_OPERATION_PATH_MAX));
 
-    add_reserved_header(answer, "content-location", len);
+    add_header_with_reserved_value(answer, "content-location", len);
 }
 
 struct quo_slice quo_answer_add_operation_link(struct quo_answer *answer,
                                                const struct quo_operation *operation,
                                                const struct quo_operation_id *id)
 {
-    char *out = reserve_text(answer, QUO_OPERATION_PATH_MAX + sizeof RELATION);
+    char *out = reserve_header_value(answer, QUO_OPERATION_PATH_MAX + sizeof RELATION);
     size_t len;
 
     out[0] = '<';
     len = quo_operation_path(operation->ns->name, operation->key, id, out + 1);
     memcpy(out + 1 + len, RELATION, sizeof RELATION - 1);
-    add_reserved_header(answer, "link", 1 + len + sizeof RELATION - 1);
+    add_header_with_reserved_value(answer, "link", 1 + len + sizeof RELATION - 1);
     return quo_slice(out + 1, len);
 }
 
@@ -183,12 +184,12 @@ void quo_answer_set_value_body(struct quo_answer *answer, const struct quo_recor
     if (record->content_type.len > 0)
         quo_answer_add_borrowed_header(answer, "content-type", record->content_type);
     else
-        quo_answer_add(answer, "content-type", quo_slice_of("application/octet-stream"));
+        quo_answer_add_header(answer, "content-type", quo_slice_of("application/octet-stream"));
     /* A client stored these bytes, so browsers must not guess that they are a page of this site. */
-    quo_answer_add(answer, "x-content-type-options", quo_slice_of("nosniff"));
+    quo_answer_add_header(answer, "x-content-type-options", quo_slice_of("nosniff"));
     /* A stored page must not run scripts with the rights of its reader either. */
     if (!is_browser_safe_type(record->content_type))
-        quo_answer_add(answer, "content-security-policy", quo_slice_of("sandbox"));
+        quo_answer_add_header(answer, "content-security-policy", quo_slice_of("sandbox"));
     answer->body = record->value;
 }
 
@@ -203,9 +204,10 @@ void quo_answer_set_problem_body(struct quo_answer *answer, const struct quo_pro
     const uint32_t retry_after_s =
         problem->retry_after_s != 0 ? problem->retry_after_s : info->retry_after_s;
     if (retry_after_s > 0)
-        add_reserved_header(answer, "retry-after",
-                            quo_put_decimal(reserve_text(answer, QUO_DECIMAL_MAX), retry_after_s));
-    quo_answer_add(answer, "content-type", quo_slice_of("application/problem+json"));
+        add_header_with_reserved_value(
+            answer, "retry-after",
+            quo_put_decimal(reserve_header_value(answer, QUO_DECIMAL_MAX), retry_after_s));
+    quo_answer_add_header(answer, "content-type", quo_slice_of("application/problem+json"));
     answer->body = quo_slice(answer->document, quo_problem_render(problem, facts->request_id,
                                                                   facts->line, answer->document));
 }
@@ -215,27 +217,27 @@ struct quo_version quo_response_written_version(const struct quo_response *respo
     return response->is_consensus ? response->change.changed : response->receipt.version;
 }
 
-const struct quo_record *quo_response_record(const struct quo_response *response)
+const struct quo_record *quo_response_get_record(const struct quo_response *response)
 {
     return quo_version_is_none(response->record.version) ? NULL : &response->record;
 }
 
-const struct quo_record *quo_response_live_record(const struct quo_response *response)
+const struct quo_record *quo_response_get_live_record(const struct quo_response *response)
 {
-    const struct quo_record *record = quo_response_record(response);
+    const struct quo_record *record = quo_response_get_record(response);
 
     return record != NULL && (record->flags & QUO_RECORD_TOMBSTONE) == 0 ? record : NULL;
 }
 
 void quo_answer_set_json_body(struct quo_answer *answer, struct quo_slice json)
 {
-    quo_answer_add(answer, "content-type", quo_slice_of("application/json"));
+    quo_answer_add_header(answer, "content-type", quo_slice_of("application/json"));
     answer->body = json;
     answer->has_document = true;
     answer->lacks_memory = json.len == 0;
 }
 
-void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
+void quo_answer_printf_json_body(struct quo_answer *answer, const char *format, ...)
 {
     va_list arguments;
 
@@ -249,7 +251,7 @@ void quo_answer_for_problem(const struct quo_problem *problem, const struct quo_
                             struct quo_answer *ret)
 {
     quo_answer_begin(ret, quo_problem_info(problem->type)->status, facts);
-    quo_answer_add_timing(ret, facts, NULL);
+    quo_answer_add_server_timing(ret, facts, NULL);
     quo_answer_add_cache_control(ret);
     if (problem->allowed != 0) {
         char list[QUO_ALLOW_MAX];
@@ -258,9 +260,9 @@ void quo_answer_for_problem(const struct quo_problem *problem, const struct quo_
         quo_answer_add_header_copy(ret, "allow", list);
     }
     if (problem->type == QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED)
-        quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
+        quo_answer_add_header(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
     if (problem->challenge != NULL)
-        quo_answer_add(ret, "www-authenticate", quo_slice_of(problem->challenge));
+        quo_answer_add_header(ret, "www-authenticate", quo_slice_of(problem->challenge));
     quo_answer_set_problem_body(ret, problem, facts);
 }
 
@@ -268,7 +270,7 @@ void quo_answer_with_body(int status, const char *type, struct quo_slice body,
                           const struct quo_answer_facts *facts, struct quo_answer *ret)
 {
     quo_answer_begin(ret, status, facts);
-    quo_answer_add(ret, "content-type", quo_slice_of(type));
+    quo_answer_add_header(ret, "content-type", quo_slice_of(type));
     quo_answer_add_cache_control(ret);
     ret->body = body;
 }
@@ -279,12 +281,12 @@ void quo_answer_for_index_page(struct quo_slice body, const char *policy,
     quo_answer_with_body(200,
                          policy != NULL ? "text/html; charset=utf-8" : "text/plain; charset=utf-8",
                          body, facts, ret);
-    quo_answer_add(ret, "vary", quo_slice_of(QUO_VARY_INDEX));
+    quo_answer_add_header(ret, "vary", quo_slice_of(QUO_VARY_INDEX));
     if (policy == NULL)
         return;
     quo_answer_add_header_copy(ret, "content-security-policy", policy);
-    quo_answer_add(ret, "x-content-type-options", quo_slice_of("nosniff"));
-    quo_answer_add(ret, "referrer-policy", quo_slice_of("no-referrer"));
+    quo_answer_add_header(ret, "x-content-type-options", quo_slice_of("nosniff"));
+    quo_answer_add_header(ret, "referrer-policy", quo_slice_of("no-referrer"));
 }
 
 void quo_answer_for_http_options(uint32_t allowed, const struct quo_answer_facts *facts,
@@ -298,7 +300,7 @@ void quo_answer_for_http_options(uint32_t allowed, const struct quo_answer_facts
     quo_methods_format(allowed, list);
     quo_answer_add_header_copy(ret, "allow", list);
     if ((allowed & QUO_METHOD_PATCH) != 0)
-        quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
+        quo_answer_add_header(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
 }
 
 struct quo_operation quo_operation_from_parsed(const struct quo_parsed *parsed)
@@ -357,9 +359,9 @@ void quo_answer_for_session_merge(const struct quo_token *token,
     ret->lacks_memory = quo_token_encode(token, secret, text) != QUO_OK;
     if (ret->lacks_memory)
         return;
-    quo_answer_add_timing(ret, facts, NULL);
+    quo_answer_add_server_timing(ret, facts, NULL);
     quo_answer_add_cache_control(ret);
-    quo_answer_print_json(ret, "{\"token\":\"%s\"}\n", text);
+    quo_answer_printf_json_body(ret, "{\"token\":\"%s\"}\n", text);
     quo_answer_add_header_copy(ret, "session-token", text);
     set_cache_control_private(ret);
 }

@@ -130,8 +130,8 @@ void quo_answer_begin_with_receipt(struct quo_answer *answer, int status,
 
 /* Adds a header whose `name` and `value` are static. It is inline so that the compiler computes the
  * lengths of literals. */
-static inline void quo_answer_add(struct quo_answer *answer, const char *name,
-                                  struct quo_slice value)
+static inline void quo_answer_add_header(struct quo_answer *answer, const char *name,
+                                         struct quo_slice value)
 {
     QUO_INVARIANT(answer->header_count < QUO_ANSWER_HEADERS_MAX);
     answer->headers[answer->header_count].name = quo_slice_of(name);
@@ -143,13 +143,13 @@ static inline void quo_answer_add_borrowed_header(struct quo_answer *answer, con
                                                   struct quo_slice value)
 {
     answer->passing |= 1u << answer->header_count;
-    quo_answer_add(answer, name, value);
+    quo_answer_add_header(answer, name, value);
 }
 
 void quo_answer_add_header_copy(struct quo_answer *answer, const char *name, const char *value);
 /* Adds Server-Timing (W3C), in milliseconds. `quorum_us` is NULL if no replica was asked. */
-void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
-                           const uint64_t *quorum_us);
+void quo_answer_add_server_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
+                                  const uint64_t *quorum_us);
 /* Adds Cache-Control, which makes caches revalidate: only the replicas know whether a copy is still
  * current. Every response has it, or caches would keep what they keep by default, such as a 404. */
 void quo_answer_add_cache_control(struct quo_answer *answer);
@@ -185,7 +185,7 @@ void quo_answer_set_value_body(struct quo_answer *answer, const struct quo_recor
 /* Sets a JSON document as the body. An empty one means that there was no memory for it. */
 void quo_answer_set_json_body(struct quo_answer *answer, struct quo_slice json);
 /* Formats a short JSON body, which may contain numbers and strings that need no escaping. */
-void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
+void quo_answer_printf_json_body(struct quo_answer *answer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Sets the problem document as the body, with its status and headers. */
 void quo_answer_set_problem_body(struct quo_answer *answer, const struct quo_problem *problem,
@@ -205,7 +205,7 @@ void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_a
 /* Answers the verdict DECLINED. */
 void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_answer *ret);
 /* Returns the seconds until a record or counter slot whose ring is full has room again. */
-uint32_t quo_seconds_until_ring_has_room(const struct quo_answer_case *of);
+uint32_t quo_seconds_until_dedup_ring_room(const struct quo_answer_case *of);
 /* Sets the problem for UNAVAILABLE, TIMEOUT or REFUSED, without the link to the operation. */
 void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_problem *problem);
 /* Answers the verdicts UNAVAILABLE, TIMEOUT and REFUSED. */
@@ -217,9 +217,9 @@ enum quo_problem_type quo_declined_write_problem_type(enum quo_change_code code)
 /* Returns the version that a write has given the key, or none if it made no version. */
 struct quo_version quo_response_written_version(const struct quo_response *response);
 /* Returns the response's record, which may be a tombstone, or NULL if there is none. */
-const struct quo_record *quo_response_record(const struct quo_response *response);
-/* Works like quo_response_record, but returns NULL for a tombstone. */
-const struct quo_record *quo_response_live_record(const struct quo_response *response);
+const struct quo_record *quo_response_get_record(const struct quo_response *response);
+/* Works like quo_response_get_record, but returns NULL for a tombstone. */
+const struct quo_record *quo_response_get_live_record(const struct quo_response *response);
 
 /* Converts the result of a job that reads a page into a response without a record. */
 #define QUO_RESPONSE_OF_PAGE(page)                                                                 \

@@ -3,7 +3,7 @@
 
 #include "proxy/http/common/answer.h"
 
-static enum quo_problem_type refusal_problem(enum quo_status refusal)
+static enum quo_problem_type problem_type_for_refusal(enum quo_status refusal)
 {
     switch (refusal) {
     case QUO_BUSY:
@@ -43,8 +43,8 @@ static enum quo_problem_type refusal_problem(enum quo_status refusal)
 
 /* Lists the missing nodes that are down, or those that are not: "node-2, node-3". Returns the
  * count. */
-static unsigned list_missing_nodes(const struct quo_answer_case *of, bool is_down,
-                                   char out[QUO_PROBLEM_DETAIL_MAX])
+static unsigned format_missing_node_names(const struct quo_answer_case *of, bool is_down,
+                                          char out[QUO_PROBLEM_DETAIL_MAX])
 {
     const struct quo_receipt *receipt = &of->response->receipt;
     unsigned count = 0;
@@ -63,8 +63,8 @@ static unsigned list_missing_nodes(const struct quo_answer_case *of, bool is_dow
 }
 
 /* Reports how many replicas a read or write needed, how many answered, and which did not. */
-static void set_too_few_replies(struct quo_problem *problem, enum quo_problem_type type,
-                                const struct quo_answer_case *of, const char *because)
+static void set_too_few_replies_problem(struct quo_problem *problem, enum quo_problem_type type,
+                                        const struct quo_answer_case *of, const char *because)
 {
     const struct quo_consistency *want = &of->operation->consistency;
     const struct quo_receipt *receipt = &of->response->receipt;
@@ -73,8 +73,8 @@ static void set_too_few_replies(struct quo_problem *problem, enum quo_problem_ty
     unsigned need = receipt->need;
     unsigned got = write && receipt->replies == 0 ? receipt->acks : receipt->replies;
     char down[QUO_PROBLEM_DETAIL_MAX], silent[QUO_PROBLEM_DETAIL_MAX];
-    const unsigned down_count = list_missing_nodes(of, true, down);
-    const bool is_silent = list_missing_nodes(of, false, silent) > 0;
+    const unsigned down_count = format_missing_node_names(of, true, down);
+    const bool is_silent = format_missing_node_names(of, false, silent) > 0;
     /* Replicas that refused did answer, so "No answer yet" would be wrong. */
     const char *are_silent = of->response->refusal == QUO_OK ? " No answer yet: " : " Missing: ";
 
@@ -89,19 +89,19 @@ static void set_too_few_replies(struct quo_problem *problem, enum quo_problem_ty
     problem->got = got;
 }
 
-static bool is_slot_addition(const struct quo_operation *operation)
+static bool is_crdt_counter_addition(const struct quo_operation *operation)
 {
     return operation->route == QUO_ROUTE_ADD && operation->ns->kind == QUO_KIND_CRDT;
 }
 
-static bool deletion_raises_slots(const struct quo_operation *operation)
+static bool is_crdt_delete_with_not_before(const struct quo_operation *operation)
 {
     return operation->route == QUO_ROUTE_COUNTER && operation->ns->kind == QUO_KIND_CRDT &&
            operation->consistency.period.not_before_ms != 0;
 }
 
 /* Enough replicas are reachable for the level, but not the one that must count this addition. */
-static void set_owner_unreachable(struct quo_problem *problem, const char *down)
+static void set_counter_owner_down_problem(struct quo_problem *problem, const char *down)
 {
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                     "An addition with this Idempotency-Key belongs to one replica, which is among "
@@ -115,24 +115,25 @@ static void set_owner_unreachable(struct quo_problem *problem, const char *down)
 }
 
 /* The operation failed without waiting, because too few replicas were known to be reachable. */
-static void set_quorum_unavailable(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_quorum_unavailable_problem(struct quo_problem *problem,
+                                           const struct quo_answer_case *of)
 {
     const struct quo_consistency *want = &of->operation->consistency;
     const struct quo_receipt *receipt = &of->response->receipt;
     const unsigned n = receipt->n != 0 ? receipt->n : want->n;
     char down[QUO_PROBLEM_DETAIL_MAX];
-    const unsigned down_count = list_missing_nodes(of, true, down);
+    const unsigned down_count = format_missing_node_names(of, true, down);
 
     if (down_count == 0) {
-        set_too_few_replies(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, of,
-                            "the others cannot be reached");
+        set_too_few_replies_problem(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, of,
+                                    "the others cannot be reached");
         return;
     }
-    if (is_slot_addition(of->operation) && down_count + receipt->need <= n) {
-        set_owner_unreachable(problem, down);
+    if (is_crdt_counter_addition(of->operation) && down_count + receipt->need <= n) {
+        set_counter_owner_down_problem(problem, down);
         return;
     }
-    const bool needs_all = deletion_raises_slots(of->operation);
+    const bool needs_all = is_crdt_delete_with_not_before(of->operation);
     const unsigned need = needs_all ? n : receipt->need;
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                     "%s %s needs %u of %u replicas, and this proxy cannot reach %s.",
@@ -142,7 +143,7 @@ static void set_quorum_unavailable(struct quo_problem *problem, const struct quo
     problem->got = n - QUO_MIN(down_count, n);
 }
 
-static void set_release_too_old(struct quo_problem *problem, const char *unknown)
+static void set_release_too_old_problem(struct quo_problem *problem, const char *unknown)
 {
     quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
                     "A node or proxy of an older release is connected, which knows no %s.",
@@ -152,23 +153,24 @@ static void set_release_too_old(struct quo_problem *problem, const char *unknown
 
 /* A proxy sends nothing that its own map forbids. So BAD_KIND means that the nodes have another
  * map, or that they are connected to an older release, which this proxy cannot know. */
-static void set_bad_kind_problem(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_bad_namespace_kind_problem(struct quo_problem *problem,
+                                           const struct quo_answer_case *of)
 {
     const struct quo_operation *operation = of->operation;
     const struct quo_namespace *ns = operation->ns;
 
-    if (is_slot_addition(operation) && operation->consistency.period.not_after_ms != 0) {
-        set_release_too_old(problem, "additions with not-after");
+    if (is_crdt_counter_addition(operation) && operation->consistency.period.not_after_ms != 0) {
+        set_release_too_old_problem(problem, "additions with not-after");
         return;
     }
-    if (deletion_raises_slots(operation)) {
-        set_release_too_old(problem, "deletions of counters with not-before");
+    if (is_crdt_delete_with_not_before(operation)) {
+        set_release_too_old_problem(problem, "deletions of counters with not-before");
         return;
     }
     if (operation->is_restore ||
         (operation->route == QUO_ROUTE_COUNTER && operation->method == QUO_METHOD_DELETE)) {
-        set_release_too_old(problem,
-                            operation->is_restore ? "appends with an id" : "deleted counters");
+        set_release_too_old_problem(problem, operation->is_restore ? "appends with an id"
+                                                                   : "deleted counters");
         return;
     }
     quo_problem_set(problem, QUO_PROBLEM_MAPS_DIFFER,
@@ -178,7 +180,8 @@ static void set_bad_kind_problem(struct quo_problem *problem, const struct quo_a
 }
 
 /* Enough replicas answered for a new session, but they may lack what this session has seen. */
-static void set_session_unsatisfied(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_session_unsatisfied_problem(struct quo_problem *problem,
+                                            const struct quo_answer_case *of)
 {
     const struct quo_receipt *receipt = &of->response->receipt;
 
@@ -190,13 +193,13 @@ static void set_session_unsatisfied(struct quo_problem *problem, const struct qu
 }
 
 /* Returns whether the replica that owns a counter's slot refused because of the slot's content. */
-static bool is_slot_refusal(enum quo_status refusal)
+static bool is_counter_slot_refusal(enum quo_status refusal)
 {
     return refusal == QUO_OUT_OF_BOUNDS || refusal == QUO_KEY_REUSED || refusal == QUO_RING_FULL ||
            refusal == QUO_HISTORY_LOST;
 }
 
-uint32_t quo_seconds_until_ring_has_room(const struct quo_answer_case *of)
+uint32_t quo_seconds_until_dedup_ring_room(const struct quo_answer_case *of)
 {
     const uint64_t room_ms = of->response->room_ms;
 
@@ -206,16 +209,17 @@ uint32_t quo_seconds_until_ring_has_room(const struct quo_answer_case *of)
     return (uint32_t)((room_ms + 999) / 1000);
 }
 
-static void set_addition_refused(struct quo_problem *problem, const struct quo_answer_case *of)
+static void set_counter_add_refused_problem(struct quo_problem *problem,
+                                            const struct quo_answer_case *of)
 {
     const struct quo_response *response = of->response;
-    const enum quo_problem_type type = refusal_problem(response->refusal);
+    const enum quo_problem_type type = problem_type_for_refusal(response->refusal);
 
     quo_problem_set(problem, type, "The replica that has to count this addition refused it: %s.",
                     quo_status_text(response->refusal));
     problem->outcome = response->outcome;
     if (response->refusal == QUO_RING_FULL)
-        problem->retry_after_s = quo_seconds_until_ring_has_room(of);
+        problem->retry_after_s = quo_seconds_until_dedup_ring_room(of);
     /* This attempt did nothing; an earlier one of the same operation may have. */
     if (response->refusal == QUO_HISTORY_LOST)
         problem->outcome = QUO_UNKNOWN;
@@ -238,7 +242,7 @@ static const char *undecided_write_text(const struct quo_response *response)
 }
 
 /* Sets the problem if the failure is specific to snapshots. Otherwise returns false. */
-static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_answer_case *of)
+static bool try_set_snapshot_problem(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_response *response = of->response;
     char down[QUO_PROBLEM_DETAIL_MAX];
@@ -255,7 +259,7 @@ static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_a
         quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                         "A snapshot can be read only from the nodes that keep it, and this proxy "
                         "cannot reach %s.",
-                        list_missing_nodes(of, true, down) > 0 ? down : "all of them");
+                        format_missing_node_names(of, true, down) > 0 ? down : "all of them");
         problem->advice = "Retry, or take another snapshot, which will do without that node.";
     } else {
         return false;
@@ -270,48 +274,49 @@ void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_probl
     const char *refusal = refusal_text(response->refusal);
 
     if (!quo_version_is_none(of->operation->consistency.snapshot) &&
-        set_snapshot_failure(problem, of))
+        try_set_snapshot_problem(problem, of))
         return;
     if (refusal[0] == 0 && response->is_consensus &&
         response->receipt.replies >= response->receipt.need)
         refusal = undecided_write_text(response);
-    if (unknown && refusal[0] == 0 && is_slot_addition(of->operation))
+    if (unknown && refusal[0] == 0 && is_crdt_counter_addition(of->operation))
         refusal = "if it is sent again with its Idempotency-Key, it counts once; without one, it "
                   "may count twice";
     if (unknown) {
         /* A status of "nothing happened" would be a lie when something may have. */
-        set_too_few_replies(problem, QUO_PROBLEM_OUTCOME_UNKNOWN, of, refusal);
+        set_too_few_replies_problem(problem, QUO_PROBLEM_OUTCOME_UNKNOWN, of, refusal);
         problem->outcome = QUO_UNKNOWN;
         return;
     }
-    if (of->operation->bytes_held != 0 && is_slot_addition(of->operation) &&
+    if (of->operation->bytes_held != 0 && is_crdt_counter_addition(of->operation) &&
         (response->refusal == QUO_OUT_OF_BOUNDS || response->refusal == QUO_BAD_KIND)) {
         quo_problem_quota(problem, of->operation->ns, of->operation->bytes_held);
         return;
     }
-    if (response->verdict == QUO_VERDICT_REFUSED && is_slot_refusal(response->refusal)) {
-        set_addition_refused(problem, of);
+    if (response->verdict == QUO_VERDICT_REFUSED && is_counter_slot_refusal(response->refusal)) {
+        set_counter_add_refused_problem(problem, of);
         return;
     }
     switch (response->verdict) {
     case QUO_VERDICT_UNAVAILABLE:
-        set_quorum_unavailable(problem, of);
+        set_quorum_unavailable_problem(problem, of);
         break;
     case QUO_VERDICT_TIMEOUT:
-        set_too_few_replies(problem, QUO_PROBLEM_TIMEOUT, of, refusal);
+        set_too_few_replies_problem(problem, QUO_PROBLEM_TIMEOUT, of, refusal);
         break;
     case QUO_VERDICT_UNSATISFIED:
-        set_session_unsatisfied(problem, of);
+        set_session_unsatisfied_problem(problem, of);
         break;
     case QUO_VERDICT_REFUSED:
         if (response->refusal == QUO_BAD_KIND)
-            set_bad_kind_problem(problem, of);
+            set_bad_namespace_kind_problem(problem, of);
         else if (response->refusal == QUO_TOO_LATE)
             quo_problem_set(problem, QUO_PROBLEM_TOO_LATE,
                             "The time of not-after has passed, by the cluster's clocks or by the "
                             "versions that it holds.");
         else
-            set_too_few_replies(problem, refusal_problem(response->refusal), of, refusal);
+            set_too_few_replies_problem(problem, problem_type_for_refusal(response->refusal), of,
+                                        refusal);
         break;
     default:
         QUO_UNREACHABLE();
@@ -328,7 +333,7 @@ static void add_operation_link(struct quo_problem *problem, const struct quo_ans
 
     /* An addition to a slot is identified only by its Idempotency-Key, and writes to other
      * collections can be repeated without harm. */
-    if (quo_problem_info(problem->type)->status != 504 || is_slot_addition(of->operation) ||
+    if (quo_problem_info(problem->type)->status != 504 || is_crdt_counter_addition(of->operation) ||
         (route != QUO_ROUTE_KEY && route != QUO_ROUTE_ADD && route != QUO_ROUTE_RESOLVE) ||
         !quo_method_is_write(of->operation->method) || !quo_operation_id_of(of->response, &id))
         return;
@@ -345,7 +350,7 @@ static const char *advice_after_timeout(const struct quo_answer_case *of,
         return "Send the request again.";
     if (problem->outcome == QUO_NOT_APPLIED)
         return "Nothing was written: send the request again.";
-    if (quo_route_deletes_many(route, of->operation->method))
+    if (quo_route_is_bulk_delete(route, of->operation->method))
         return "Some may be deleted: send the request again.";
     const bool is_named = problem->operation.len > 0;
     if (route == QUO_ROUTE_TIMELINE && is_named)

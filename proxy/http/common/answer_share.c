@@ -29,7 +29,7 @@ static void add_vary_origin(struct quo_answer *answer)
     struct quo_http_header *before = find_header(answer, "vary");
 
     if (before == NULL)
-        quo_answer_add(answer, "vary", quo_slice_of("origin"));
+        quo_answer_add_header(answer, "vary", quo_slice_of("origin"));
     else if (quo_slice_equals_string(before->value, QUO_VARY_INDEX))
         before->value = quo_slice_of(QUO_VARY_INDEX ", origin");
     else
@@ -43,12 +43,13 @@ void quo_answer_add_cors_headers(struct quo_answer *answer, struct quo_slice ori
     add_vary_origin(answer);
     if (origin.len == 0)
         return;
-    quo_answer_add(answer, "access-control-allow-origin", origin);
+    quo_answer_add_header(answer, "access-control-allow-origin", origin);
     if (allowed == NULL || answer->status != 204) {
-        quo_answer_add(answer, "access-control-expose-headers", quo_slice_of(ANSWER_HEADERS));
+        quo_answer_add_header(answer, "access-control-expose-headers",
+                              quo_slice_of(ANSWER_HEADERS));
         return;
     }
-    quo_answer_add(answer, "access-control-allow-methods", allowed->value);
-    quo_answer_add(answer, "access-control-allow-headers", quo_slice_of(REQUEST_HEADERS));
-    quo_answer_add(answer, "access-control-max-age", quo_slice_of(ASK_AGAIN));
+    quo_answer_add_header(answer, "access-control-allow-methods", allowed->value);
+    quo_answer_add_header(answer, "access-control-allow-headers", quo_slice_of(REQUEST_HEADERS));
+    quo_answer_add_header(answer, "access-control-max-age", quo_slice_of(ASK_AGAIN));
 }

@@ -134,15 +134,15 @@ enum quo_problem_type quo_declined_write_problem_type(enum quo_change_code code)
 void quo_answer_mark_if_replayed(struct quo_answer *answer, const struct quo_response *response)
 {
     if (response->change.replayed)
-        quo_answer_add(answer, "idempotent-replayed", quo_slice_of("?1"));
+        quo_answer_add_header(answer, "idempotent-replayed", quo_slice_of("?1"));
 }
 
 /* Adds the current value to a write's response (RFC 7240 section 4.2; for 412, RFC 8144 section 3).
  */
-static void add_current_value(const struct quo_answer_case *of, const struct quo_record *record,
-                              struct quo_answer *ret)
+static void add_current_value_as_body(const struct quo_answer_case *of,
+                                      const struct quo_record *record, struct quo_answer *ret)
 {
-    quo_answer_add(ret, "preference-applied", quo_slice_of("return=representation"));
+    quo_answer_add_header(ret, "preference-applied", quo_slice_of("return=representation"));
     quo_answer_add_location(ret, of->operation);
     quo_answer_set_value_body(ret, record);
 }
@@ -150,7 +150,7 @@ static void add_current_value(const struct quo_answer_case *of, const struct quo
 void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_response *response = of->response;
-    const struct quo_record *value = quo_response_live_record(response);
+    const struct quo_record *value = quo_response_get_live_record(response);
     struct quo_version changed = quo_response_written_version(response);
 
     quo_answer_begin_with_receipt(ret, 200, of);
@@ -159,7 +159,7 @@ void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_a
     if (of->operation->prefers_representation && response->is_consensus && value != NULL &&
         quo_version_equal(value->changed, changed)) {
         /* The value is shown only if no other write has replaced it since the first attempt. */
-        add_current_value(of, value, ret);
+        add_current_value_as_body(of, value, ret);
     } else {
         ret->status = 204;
         ret->has_length = false;
@@ -168,7 +168,7 @@ void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_a
 
 static void describe_failed_condition(const struct quo_answer_case *of, struct quo_problem *ret)
 {
-    const struct quo_record *value = quo_response_live_record(of->response);
+    const struct quo_record *value = quo_response_get_live_record(of->response);
     char etag[QUO_ETAG_SIZE + 1] = "";
 
     if (value != NULL)
@@ -193,7 +193,8 @@ static void describe_failed_condition(const struct quo_answer_case *of, struct q
         quo_problem_set_etag_mismatch(etag, of->operation->has_weak_tag, ret);
 }
 
-static void describe_counter_bound(const struct quo_answer_case *of, struct quo_problem *ret)
+static void describe_counter_out_of_bounds(const struct quo_answer_case *of,
+                                           struct quo_problem *ret)
 {
     const struct quo_change_result *change = &of->response->change;
 
@@ -222,7 +223,7 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
         describe_failed_condition(of, ret);
         break;
     case QUO_CHANGE_BOUND:
-        describe_counter_bound(of, ret);
+        describe_counter_out_of_bounds(of, ret);
         break;
     case QUO_CHANGE_TOO_LARGE:
         quo_problem_set(ret, type,
@@ -236,7 +237,7 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
                         "s, the retention of namespace %s.",
                         QUO_RING_KEYED_MAX, of->operation->ns->retention_s,
                         of->operation->ns->name);
-        ret->retry_after_s = quo_seconds_until_ring_has_room(of);
+        ret->retry_after_s = quo_seconds_until_dedup_ring_room(of);
         break;
     case QUO_CHANGE_IS_NEW:
         quo_problem_quota(ret, of->operation->ns, of->operation->bytes_held);
@@ -253,7 +254,7 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
 void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_response *response = of->response;
-    const struct quo_record *value = quo_response_live_record(response);
+    const struct quo_record *value = quo_response_get_live_record(response);
     struct quo_problem problem;
 
     describe_declined_write(of, &problem);
@@ -265,7 +266,7 @@ void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_
         quo_answer_add_etag(ret, value->changed);
     if (response->change.code == QUO_CHANGE_CONDITION && value != NULL &&
         of->operation->prefers_representation)
-        add_current_value(of, value, ret);
+        add_current_value_as_body(of, value, ret);
     else
         quo_answer_set_problem_body(ret, &problem, of->facts);
 }

@@ -9,7 +9,8 @@
 #define VALUE_MAX 36u        /* Every valid value of a parameter has fewer bytes. */
 #define COUNT_MAX 999999999u /* A larger number is not accepted as a count of replicas. */
 
-static bool parse_level(struct quo_slice name, enum quo_level *ret, struct quo_problem *problem)
+static bool parse_consistency_level(struct quo_slice name, enum quo_level *ret,
+                                    struct quo_problem *problem)
 {
     if (quo_level_parse(name, ret))
         return true;
@@ -22,12 +23,12 @@ static bool parse_level(struct quo_slice name, enum quo_level *ret, struct quo_p
 static bool set_consistency_level(struct quo_slice name, struct quo_ask *ask,
                                   struct quo_problem *problem)
 {
-    ask->has_level = parse_level(name, &ask->level, problem);
+    ask->has_level = parse_consistency_level(name, &ask->level, problem);
     return ask->has_level;
 }
 
 /* Returns the words to put before a number that may have saturated at UINT64_MAX. */
-static const char *prefix_if_saturated(uint64_t number)
+static const char *at_least_text_if_saturated(uint64_t number)
 {
     return number == UINT64_MAX ? "at least " : "";
 }
@@ -46,12 +47,12 @@ static bool set_duration_option(enum quo_parameter parameter, uint64_t ms, struc
                       : &ask->stale_ms) = (uint32_t)ms;
         return true;
     }
-    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
-                    "%s %s%" PRIu64 " ms%s; it must be from %u to %u ms.",
-                    is_timeout  ? "A timeout of"
-                    : is_within ? "within cannot be"
-                                : "A max-stale of",
-                    prefix_if_saturated(ms), ms, is_within ? "" : " is not allowed", min, max);
+    return QUO_FAIL(
+        problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s %s%" PRIu64 " ms%s; it must be from %u to %u ms.",
+        is_timeout  ? "A timeout of"
+        : is_within ? "within cannot be"
+                    : "A max-stale of",
+        at_least_text_if_saturated(ms), ms, is_within ? "" : " is not allowed", min, max);
 }
 
 static bool set_ttl(uint64_t ms, struct quo_ask *ask, struct quo_problem *problem)
@@ -63,7 +64,7 @@ static bool set_ttl(uint64_t ms, struct quo_ask *ask, struct quo_problem *proble
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                     "A ttl of %s%" PRIu64 " ms is not allowed; it must be from 1ms to %" PRIu64
                     "d.",
-                    prefix_if_saturated(ms), ms, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
+                    at_least_text_if_saturated(ms), ms, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
 }
 
 static void set_quorum_size(enum quo_parameter parameter, uint32_t count, struct quo_ask *ask)
@@ -134,7 +135,7 @@ static bool parse_timestamp(enum quo_parameter parameter, const struct quo_query
 {
     uint64_t ms;
 
-    if (!quo_moment_parse(value, &ms))
+    if (!quo_moment_parse_rfc3339(value, &ms))
         return quo_query_refuse_value(
             query, parameter, "a moment like 2026-12-18T19:00:09.828Z was expected", problem);
     *ret_ms = QUO_MAX(ms, 1); /* 0 would mean that it was not given. */
@@ -153,7 +154,7 @@ static bool parse_query_option(enum quo_parameter parameter, const struct quo_qu
     if (parameter == QUO_PARAMETER_LEVEL)
         return set_consistency_level(value, ask, problem);
     if (parameter == QUO_PARAMETER_ELSE)
-        return parse_level(value, &ask->fallback, problem);
+        return parse_consistency_level(value, &ask->fallback, problem);
     if (is_duration_option(parameter)) {
         if (!parse_duration(value, parameter, &ms))
             return quo_query_refuse_value(
@@ -185,8 +186,8 @@ static bool parse_query_option(enum quo_parameter parameter, const struct quo_qu
     return parse_quorum_size(parameter, query, value, ask, problem);
 }
 
-bool quo_ask_parse_query(const struct quo_query_string *query, struct quo_ask *ret,
-                         struct quo_problem *problem)
+bool quo_ask_parse_consistency_query(const struct quo_query_string *query, struct quo_ask *ret,
+                                     struct quo_problem *problem)
 {
     unsigned rest = query->given & (QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD);
     struct quo_ask ask = QUO_ASK_NOTHING;
@@ -199,8 +200,8 @@ bool quo_ask_parse_query(const struct quo_query_string *query, struct quo_ask *r
     return true;
 }
 
-bool quo_ask_parse_wait(const struct quo_query_string *query, uint32_t *ret_ms,
-                        struct quo_problem *problem)
+bool quo_ask_parse_long_poll_wait(const struct quo_query_string *query, uint32_t *ret_ms,
+                                  struct quo_problem *problem)
 {
     uint8_t decoded[VALUE_MAX];
     struct quo_slice value;
@@ -238,7 +239,7 @@ static bool parse_header_option(const struct quo_sf_parameter *member, unsigned 
                         "The parameter %s of Consistency is given twice.", quoted);
     *seen |= 1u << parameter;
     if (parameter == QUO_PARAMETER_ELSE && member->value.type == QUO_SF_TOKEN)
-        return parse_level(member->value.text, &ask->fallback, problem);
+        return parse_consistency_level(member->value.text, &ask->fallback, problem);
     if (parameter == QUO_PARAMETER_ELSE)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "The parameter else of Consistency must be a level, as in else=eventual.");
@@ -259,7 +260,8 @@ static bool parse_header_option(const struct quo_sf_parameter *member, unsigned 
     return true;
 }
 
-bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct quo_problem *problem)
+bool quo_ask_parse_consistency_header(struct quo_slice field, struct quo_ask *ret,
+                                      struct quo_problem *problem)
 {
     struct quo_ask ask = QUO_ASK_NOTHING;
     struct quo_sf_item item;
@@ -282,14 +284,14 @@ bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct qu
     return true;
 }
 
-bool quo_ask_is_empty(const struct quo_ask *ask)
+bool quo_ask_is_consistency_unset(const struct quo_ask *ask)
 {
     struct quo_ask nothing = QUO_ASK_NOTHING;
 
-    return quo_ask_equal(ask, &nothing);
+    return quo_ask_is_same_consistency(ask, &nothing);
 }
 
-bool quo_ask_equal(const struct quo_ask *a, const struct quo_ask *b)
+bool quo_ask_is_same_consistency(const struct quo_ask *a, const struct quo_ask *b)
 {
     return a->has_level == b->has_level && (!a->has_level || a->level == b->level) &&
            a->r == b->r && a->w == b->w && a->dw == b->dw && a->timeout_ms == b->timeout_ms &&
@@ -297,7 +299,7 @@ bool quo_ask_equal(const struct quo_ask *a, const struct quo_ask *b)
            a->within_ms == b->within_ms;
 }
 
-size_t quo_ask_format(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX])
+size_t quo_ask_format_consistency_query(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX])
 {
     char id[QUO_VERSION_TEXT + 1];
     int len = 0;

@@ -16,28 +16,29 @@
 
 /* Reads the consistency parameters of a query. Returns true with *ret, or false with a BAD_QUERY or
  * BAD_CONSISTENCY problem. */
-bool quo_ask_parse_query(const struct quo_query_string *query, struct quo_ask *ret,
-                         struct quo_problem *problem);
+bool quo_ask_parse_consistency_query(const struct quo_query_string *query, struct quo_ask *ret,
+                                     struct quo_problem *problem);
 
 /* Reads `wait`, the time for which a request waits for a change. Requires that the parameter is
  * given. Returns false with a BAD_QUERY problem. */
-bool quo_ask_parse_wait(const struct quo_query_string *query, uint32_t *ret_ms,
-                        struct quo_problem *problem);
+bool quo_ask_parse_long_poll_wait(const struct quo_query_string *query, uint32_t *ret_ms,
+                                  struct quo_problem *problem);
 
 /* Reads the value of a Consistency header: a Structured Field Item, a Token with Parameters.
  * Returns true with *ret, or false with a BAD_HEADER or BAD_CONSISTENCY problem. */
-bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct quo_problem *problem);
+bool quo_ask_parse_consistency_header(struct quo_slice field, struct quo_ask *ret,
+                                      struct quo_problem *problem);
 
 /* The value for a request that gives none of these parameters. */
 #define QUO_ASK_NOTHING ((struct quo_ask){.r = -1, .w = -1, .dw = -1})
 /* These two compare only the consistency, and ignore the time to live and the snapshot. */
-bool quo_ask_is_empty(const struct quo_ask *ask);
-bool quo_ask_equal(const struct quo_ask *a, const struct quo_ask *b);
+bool quo_ask_is_consistency_unset(const struct quo_ask *ask);
+bool quo_ask_is_same_consistency(const struct quo_ask *a, const struct quo_ask *b);
 
 /* Writes the consistency of a request for a page as query parameters for the next page, such as
  * "level=quorum&r=2&timeout=250&", and a NUL. Returns the length, which is 0 if none was requested.
  */
 #define QUO_ASK_TEXT_MAX 96u
-size_t quo_ask_format(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX]);
+size_t quo_ask_format_consistency_query(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX]);
 
 #endif

@@ -124,7 +124,7 @@ static bool refuse_cross_site(const char *header, struct quo_slice value,
         QUO_QUOTE(value));
 }
 
-bool quo_cross_site_check(const struct quo_http_request *request, struct quo_problem *problem)
+bool quo_request_check_csrf(const struct quo_http_request *request, struct quo_problem *problem)
 {
     const struct quo_http_header *site = quo_request_header(request, "sec-fetch-site");
     const struct quo_http_header *origin = quo_request_header(request, "origin");

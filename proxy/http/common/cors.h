@@ -47,6 +47,6 @@ struct quo_slice quo_request_allowed_origin(const struct quo_http_request *reque
  */
 
 /* Returns whether a write may be carried out. If not, the problem is CROSS_SITE. */
-bool quo_cross_site_check(const struct quo_http_request *request, struct quo_problem *problem);
+bool quo_request_check_csrf(const struct quo_http_request *request, struct quo_problem *problem);
 
 #endif

@@ -63,7 +63,7 @@ bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_pro
 }
 
 /* Says why the write may not fall back to a weaker level, or returns NULL if it may. */
-static const char *why_fallback_is_forbidden(const struct quo_parsed *parsed)
+static const char *why_weaker_level_is_forbidden(const struct quo_parsed *parsed)
 {
     if (parsed->ns->kind == QUO_KIND_CAS)
         return "its namespace is of kind cas, where every write goes through consensus";
@@ -81,9 +81,9 @@ static const char *why_fallback_is_forbidden(const struct quo_parsed *parsed)
     return NULL;
 }
 
-bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_kinds_check_level_fallback(struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const char *need = why_fallback_is_forbidden(parsed);
+    const char *need = why_weaker_level_is_forbidden(parsed);
 
     if (parsed->consistency.fallback == 0 || need == NULL)
         return true;
@@ -114,7 +114,7 @@ bool quo_kinds_check_operation_id(const struct quo_parsed *parsed, struct quo_pr
                     parsed->ns->name, quo_kind_name(parsed->ns->kind));
 }
 
-bool quo_kinds_check_counter(const struct quo_parsed *parsed, struct quo_problem *problem)
+bool quo_kinds_check_counter_support(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     if (parsed->ns->kind != QUO_KIND_LWW)
         return true;
@@ -124,7 +124,7 @@ bool quo_kinds_check_counter(const struct quo_parsed *parsed, struct quo_problem
                     parsed->ns->name);
 }
 
-bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route)
+bool quo_route_is_crdt_counter(const struct quo_namespace *ns, enum quo_route route)
 {
     const bool is_counter =
         route == QUO_ROUTE_ADD || route == QUO_ROUTE_COUNTER || route == QUO_ROUTE_COUNTERS;

@@ -21,7 +21,7 @@ static void put_text_or_base64(struct quo_json_writer *w, const char *text, cons
                                struct quo_slice bytes)
 {
     if (quo_utf8_is_valid(bytes))
-        quo_json_utf8(w, text, bytes);
+        quo_json_utf8_string(w, text, bytes);
     else
         quo_json_base64(w, base64, bytes);
 }
@@ -55,5 +55,5 @@ void quo_value_put_json_members(struct quo_json_writer *w, uint32_t len, uint64_
     }
     const bool is_text = quo_utf8_is_valid(record.value);
     quo_json_string(w, "encoding", is_text ? "text" : "base64");
-    (is_text ? quo_json_utf8 : quo_json_base64)(w, "value", record.value);
+    (is_text ? quo_json_utf8_string : quo_json_base64)(w, "value", record.value);
 }

@@ -42,7 +42,7 @@ static inline void quo_page_etag_begin(struct quo_page_tag *tag)
 }
 
 /* Requires that the boundaries between the pieces can be told from their content. */
-static inline void quo_page_etag_add(struct quo_page_tag *tag, const void *bytes, size_t len)
+static inline void quo_page_etag_hash_bytes(struct quo_page_tag *tag, const void *bytes, size_t len)
 {
     XXH3_128bits_update(&tag->state, bytes, len);
 }

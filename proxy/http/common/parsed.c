@@ -66,18 +66,18 @@ static bool parse_consistency(const struct quo_http_request *request,
     const struct quo_http_header *header = quo_request_header(request, "consistency");
     struct quo_ask from_header;
 
-    if (!quo_ask_parse_query(query, ret, problem))
+    if (!quo_ask_parse_consistency_query(query, ret, problem))
         return false;
-    if (quo_period_is_given(request->period) &&
+    if (quo_period_has_any_bound(request->period) &&
         quo_method_is_write(quo_method_parse(request->method)))
         ret->period = quo_period_intersect(ret->period, request->period);
     if (header == NULL)
         return true;
     if (quo_request_header_count(request, "consistency") > 1)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Consistency is given twice.");
-    if (!quo_ask_parse_header(header->value, &from_header, problem))
+    if (!quo_ask_parse_consistency_header(header->value, &from_header, problem))
         return false;
-    if (!quo_ask_is_empty(ret) && !quo_ask_equal(ret, &from_header))
+    if (!quo_ask_is_consistency_unset(ret) && !quo_ask_is_same_consistency(ret, &from_header))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                         "The Consistency header and the query string say different things; "
                         "use one of them.");
@@ -129,7 +129,7 @@ static bool parse_snapshot_id(const struct quo_query_string *query, struct quo_a
         return QUO_FAIL(
             problem, QUO_PROBLEM_BAD_QUERY,
             "A snapshot never changes, so there is nothing to wait for: leave out wait.");
-    if (!quo_ask_equal(ask, &meant))
+    if (!quo_ask_is_same_consistency(ask, &meant))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                         "A snapshot is always read from the same replicas: remove level, else, "
                         "r, w and dw from the request.");
@@ -151,7 +151,7 @@ bool quo_request_parse_options(const struct quo_query_string *query, struct quo_
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
                                struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (!quo_ask_parse_query(query, &parsed->ask, problem))
+    if (!quo_ask_parse_consistency_query(query, &parsed->ask, problem))
         return false;
     if (parsed->ask.timeout_ms == 0)
         parsed->ask.timeout_ms = default_ms;
@@ -167,8 +167,8 @@ bool quo_request_set_scan_consistency(struct quo_parsed *parsed, struct quo_prob
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-bool quo_request_resolve_times(struct quo_parsed *parsed, uint64_t now_ms,
-                               struct quo_problem *problem)
+bool quo_request_resolve_expiry_and_age(struct quo_parsed *parsed, uint64_t now_ms,
+                                        struct quo_problem *problem)
 {
     const uint64_t expires_ms = parsed->ask.expires_ms;
 
@@ -242,7 +242,7 @@ struct quo_request quo_request_from_parsed(const struct quo_parsed *parsed, stru
         ret.write.value = body;
     else if (type == QUO_REQUEST_PATCH)
         ret.write.value = quo_json_strip_bom(body);
-    if (quo_counter_has_slots(parsed->ns, parsed->route)) {
+    if (quo_route_is_crdt_counter(parsed->ns, parsed->route)) {
         ret.collection = QUO_COLLECTION_COUNTER;
         ret.key = quo_slice(parsed->prefix, parsed->prefix_len);
     }
@@ -304,7 +304,7 @@ bool quo_body_check_size(const struct quo_http_request *request, const char *wha
                              request->body.len, ns->name, ns->value_max);
 }
 
-bool quo_body_check(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_body_check_headers_and_size(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool is_value = ret->method == QUO_METHOD_PUT || ret->route == QUO_ROUTE_TIMELINE;
 

@@ -82,8 +82,8 @@ struct quo_parsed {
  * once. Without any expiry, sets the namespace's default ttl. Also notes whether a requested
  * operation is old. Returns false with a BAD_QUERY problem if `expires` or an entry's id is too far
  * in the future. */
-bool quo_request_resolve_times(struct quo_parsed *parsed, uint64_t now_ms,
-                               struct quo_problem *problem);
+bool quo_request_resolve_expiry_and_age(struct quo_parsed *parsed, uint64_t now_ms,
+                                        struct quo_problem *problem);
 
 /* Returns false with QUOTA_EXCEEDED if the request would add data to its namespace, which has a
  * quota and has used it up with these `bytes`. A write with an Idempotency-Key may have taken
@@ -158,17 +158,17 @@ bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_pro
 
 /* Checks that the write may fall back to a weaker level, if it asks to. Returns true, or false with
  * a BAD_CONSISTENCY problem. A fallback that is only the namespace's default is removed instead. */
-bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_kinds_check_level_fallback(struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks that the id of an operation that is looked up, or decided with RESOLVE, fits the namespace
  * and the route. Returns true, or false with KIND_MISMATCH. */
 bool quo_kinds_check_operation_id(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks that the namespace's kind has counters. Returns true, or false with KIND_MISMATCH. */
-bool quo_kinds_check_counter(const struct quo_parsed *parsed, struct quo_problem *problem);
+bool quo_kinds_check_counter_support(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Returns whether the route is for a counter made of slots, or lists such counters. */
-bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route);
+bool quo_route_is_crdt_counter(const struct quo_namespace *ns, enum quo_route route);
 
 /* Returns false with KIND_MISMATCH if the request's namespace has no timelines and sets. */
 bool quo_collection_check_kind(const struct quo_parsed *parsed, struct quo_problem *problem);
@@ -181,7 +181,7 @@ enum quo_collection quo_route_collection_type(enum quo_route route);
 
 /* Checks Content-Encoding. For a value it also checks the size and the Content-Type, which it
  * stores in `write`. Requires that ret->ns is set. Returns false with the problem. */
-bool quo_body_check(struct quo_parsed *ret, struct quo_problem *problem);
+bool quo_body_check_headers_and_size(struct quo_parsed *ret, struct quo_problem *problem);
 /* Checks that the namespace allows a body of this size. The problem calls the body `what`. */
 bool quo_body_check_size(const struct quo_http_request *request, const char *what,
                          const struct quo_namespace *ns, struct quo_problem *problem);

@@ -86,7 +86,7 @@ const char *quo_problem_quote(struct quo_slice bytes, char out[QUO_PROBLEM_QUOTE
 static void put_if_said(struct quo_json_writer *w, const char *name, int64_t number)
 {
     if (number != QUO_PROBLEM_UNSAID)
-        quo_json_signed(w, name, number);
+        quo_json_int64(w, name, number);
 }
 
 size_t quo_problem_render(const struct quo_problem *problem, const char *request_id, uint32_t line,
@@ -98,10 +98,10 @@ size_t quo_problem_render(const struct quo_problem *problem, const char *request
     quo_json_begin_in_buffer(w, out, QUO_PROBLEM_DOCUMENT_MAX);
     quo_json_printf(w, "type", "/problems/%s", info->slug);
     quo_json_string(w, "title", problem->title != NULL ? problem->title : info->title);
-    quo_json_signed(w, "status", info->status);
+    quo_json_int64(w, "status", info->status);
     quo_json_string(w, "detail", problem->detail);
     if (line > 0)
-        quo_json_signed(w, "line", line);
+        quo_json_int64(w, "line", line);
     quo_json_string(w, "outcome", quo_effectuality_name(problem->outcome));
     put_if_said(w, "need", problem->need);
     put_if_said(w, "got", problem->got);
@@ -112,10 +112,10 @@ size_t quo_problem_render(const struct quo_problem *problem, const char *request
     if (problem->has_value && problem->value_is_text)
         quo_json_printf(w, "value", "%" PRId64, problem->value);
     else if (problem->has_value)
-        quo_json_signed(w, "value", problem->value);
+        quo_json_int64(w, "value", problem->value);
     if (problem->operation.len > 0)
-        quo_json_utf8(w, "operation", problem->operation);
-    return quo_json_finish(w, "\n");
+        quo_json_utf8_string(w, "operation", problem->operation);
+    return quo_json_finish_document(w, "\n");
 }
 
 size_t quo_problem_page(enum quo_problem_type type, char *out, size_t size)

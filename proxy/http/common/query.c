@@ -100,8 +100,8 @@ bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_s
     return true;
 }
 
-bool quo_query_parse_one(struct quo_slice text, enum quo_parameter parameter,
-                         struct quo_query_string *ret, struct quo_problem *problem)
+bool quo_query_parse_only_parameter(struct quo_slice text, enum quo_parameter parameter,
+                                    struct quo_query_string *ret, struct quo_problem *problem)
 {
     ret->given = 0;
     while (text.len > 0) {

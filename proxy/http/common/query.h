@@ -72,8 +72,8 @@ bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_s
                      struct quo_problem *problem);
 
 /* Works like quo_query_parse, but ignores all other parameters, as health checks may send any. */
-bool quo_query_parse_one(struct quo_slice text, enum quo_parameter parameter,
-                         struct quo_query_string *ret, struct quo_problem *problem);
+bool quo_query_parse_only_parameter(struct quo_slice text, enum quo_parameter parameter,
+                                    struct quo_query_string *ret, struct quo_problem *problem);
 
 static inline bool quo_query_has(const struct quo_query_string *query, enum quo_parameter parameter)
 {

@@ -19,8 +19,8 @@ bool quo_json_check_unicode(struct quo_slice text, const char *what, struct quo_
                     what, fault.at, fault.what);
 }
 
-static int forward_token(struct quo_json_reader *reader, enum quo_json_part part, const void *text,
-                         size_t len)
+static int pass_token_to_callback(struct quo_json_reader *reader, enum quo_json_part part,
+                                  const void *text, size_t len)
 {
     if (reader->depth == 0)
         return QUO_JSON_FAIL(reader, "%s", reader->wanted);
@@ -29,44 +29,44 @@ static int forward_token(struct quo_json_reader *reader, enum quo_json_part part
 
 static int on_null(void *reader)
 {
-    return forward_token(reader, QUO_JSON_PART_NULL, NULL, 0);
+    return pass_token_to_callback(reader, QUO_JSON_PART_NULL, NULL, 0);
 }
 
 static int on_boolean(void *reader, int value)
 {
-    return forward_token(reader, QUO_JSON_PART_BOOLEAN, value ? "1" : "0", 1);
+    return pass_token_to_callback(reader, QUO_JSON_PART_BOOLEAN, value ? "1" : "0", 1);
 }
 
 static int on_number(void *reader, const char *text, size_t len)
 {
-    return forward_token(reader, QUO_JSON_PART_NUMBER, text, len);
+    return pass_token_to_callback(reader, QUO_JSON_PART_NUMBER, text, len);
 }
 
 static int on_string(void *reader, const unsigned char *text, size_t len)
 {
-    return forward_token(reader, QUO_JSON_PART_TEXT, text, len);
+    return pass_token_to_callback(reader, QUO_JSON_PART_TEXT, text, len);
 }
 
 static int on_member_name(void *reader, const unsigned char *text, size_t len)
 {
-    return forward_token(reader, QUO_JSON_PART_NAME, text, len);
+    return pass_token_to_callback(reader, QUO_JSON_PART_NAME, text, len);
 }
 
 static int on_list_begin(void *reader)
 {
-    return forward_token(reader, QUO_JSON_PART_LIST, NULL, 0);
+    return pass_token_to_callback(reader, QUO_JSON_PART_LIST, NULL, 0);
 }
 
 static int on_list_end(void *reader)
 {
-    return forward_token(reader, QUO_JSON_PART_LIST_END, NULL, 0);
+    return pass_token_to_callback(reader, QUO_JSON_PART_LIST_END, NULL, 0);
 }
 
 static int on_object_begin(void *context)
 {
     struct quo_json_reader *reader = context;
 
-    return reader->depth++ == 0 || forward_token(reader, QUO_JSON_PART_OBJECT, NULL, 0);
+    return reader->depth++ == 0 || pass_token_to_callback(reader, QUO_JSON_PART_OBJECT, NULL, 0);
 }
 
 static int on_object_end(void *context)
@@ -115,8 +115,8 @@ struct string_list {
     enum quo_json_part last; /* 0 before the first part. */
 };
 
-static bool on_list_token(struct quo_json_reader *reader, enum quo_json_part part,
-                          struct quo_slice text)
+static bool on_string_list_token(struct quo_json_reader *reader, enum quo_json_part part,
+                                 struct quo_slice text)
 {
     struct string_list *list = QUO_CONTAINER_OF(reader, struct string_list, reader);
     const enum quo_json_part last = list->last;
@@ -135,11 +135,13 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
                            void *context, struct quo_problem *problem)
 {
     char wanted[96];
-    struct string_list list = {
-        .reader = {.what = "body", .wanted = wanted, .take = on_list_token, .problem = problem},
-        .member = member,
-        .take = take,
-        .context = context};
+    struct string_list list = {.reader = {.what = "body",
+                                          .wanted = wanted,
+                                          .take = on_string_list_token,
+                                          .problem = problem},
+                               .member = member,
+                               .take = take,
+                               .context = context};
 
     snprintf(wanted, sizeof wanted, "an object like {\"%s\": [\"...\", \"...\"]} was expected",
              member);

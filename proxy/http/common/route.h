@@ -55,7 +55,7 @@ static inline bool quo_method_is_write(enum quo_method method)
 }
 
 /* Whether the request deletes a whole collection, a part of one, or the keys with a prefix. */
-static inline bool quo_route_deletes_many(enum quo_route route, enum quo_method method)
+static inline bool quo_route_is_bulk_delete(enum quo_route route, enum quo_method method)
 {
     return method == QUO_METHOD_DELETE && route != QUO_ROUTE_KEY && route != QUO_ROUTE_ENTRY &&
            route != QUO_ROUTE_SNAPSHOT;

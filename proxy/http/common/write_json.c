@@ -37,7 +37,7 @@ void quo_json_begin(struct quo_json_writer *w, struct quo_text *text)
         yajl_gen_config(w->gen, yajl_gen_print_callback, append_to_output, w);
     else
         text->failed = true;
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
 }
 
 void quo_json_begin_in_buffer(struct quo_json_writer *w, char *out, size_t size)
@@ -46,45 +46,45 @@ void quo_json_begin_in_buffer(struct quo_json_writer *w, char *out, size_t size)
     quo_json_begin(w, &w->fixed);
 }
 
-void quo_json_next_document(struct quo_json_writer *w, const char *ending)
+void quo_json_begin_next_document(struct quo_json_writer *w, const char *ending)
 {
-    quo_json_end(w);
+    quo_json_close(w);
     if (w->gen != NULL)
         yajl_gen_reset(w->gen, ending);
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
 }
 
-size_t quo_json_finish(struct quo_json_writer *w, const char *ending)
+size_t quo_json_finish_document(struct quo_json_writer *w, const char *ending)
 {
-    quo_json_end(w);
+    quo_json_close(w);
     if (w->gen != NULL)
         yajl_gen_free(w->gen);
     append_to_output(w, ending, strlen(ending));
     return w->text->failed ? 0 : w->text->size;
 }
 
-void quo_json_object(struct quo_json_writer *w, const char *name)
+void quo_json_open_object(struct quo_json_writer *w, const char *name)
 {
     w->lists <<= 1;
     if (put_member_name(w, name))
         yajl_gen_map_open(w->gen);
 }
 
-void quo_json_list(struct quo_json_writer *w, const char *name)
+void quo_json_open_list(struct quo_json_writer *w, const char *name)
 {
     w->lists = w->lists << 1 | 1;
     if (put_member_name(w, name))
         yajl_gen_array_open(w->gen);
 }
 
-void quo_json_end(struct quo_json_writer *w)
+void quo_json_close(struct quo_json_writer *w)
 {
     if (w->gen != NULL)
         ((w->lists & 1) != 0 ? yajl_gen_array_close : yajl_gen_map_close)(w->gen);
     w->lists >>= 1;
 }
 
-void quo_json_utf8(struct quo_json_writer *w, const char *name, struct quo_slice text)
+void quo_json_utf8_string(struct quo_json_writer *w, const char *name, struct quo_slice text)
 {
     if (put_member_name(w, name))
         yajl_gen_string(w->gen, text.len > 0 ? text.data : (const uint8_t *)"", text.len);
@@ -93,7 +93,7 @@ void quo_json_utf8(struct quo_json_writer *w, const char *name, struct quo_slice
 void quo_json_string(struct quo_json_writer *w, const char *name, const char *text)
 {
     if (text != NULL)
-        quo_json_utf8(w, name, quo_slice_of(text));
+        quo_json_utf8_string(w, name, quo_slice_of(text));
     else
         quo_json_null(w, name);
 }
@@ -115,7 +115,7 @@ void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice 
         yajl_gen_number(w->gen, (const char *)json.data, json.len); /* It copies any text. */
 }
 
-void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number)
+void quo_json_int64(struct quo_json_writer *w, const char *name, int64_t number)
 {
     if (put_member_name(w, name))
         yajl_gen_integer(w->gen, number);
@@ -123,7 +123,7 @@ void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number
 
 void quo_json_number(struct quo_json_writer *w, const char *name, uint64_t number)
 {
-    quo_json_signed(w, name, (int64_t)QUO_MIN(number, (uint64_t)INT64_MAX));
+    quo_json_int64(w, name, (int64_t)QUO_MIN(number, (uint64_t)INT64_MAX));
 }
 
 void quo_json_bool(struct quo_json_writer *w, const char *name, bool value)
@@ -144,7 +144,7 @@ void quo_json_base64(struct quo_json_writer *w, const char *name, struct quo_sli
     char *text = bytes.len <= QUO_KEY_MAX ? small : malloc(QUO_BASE64_SIZE(bytes.len));
 
     if (text != NULL)
-        quo_json_utf8(w, name, quo_slice(text, quo_base64_encode(bytes, text)));
+        quo_json_utf8_string(w, name, quo_slice(text, quo_base64_encode(bytes, text)));
     else
         w->text->failed = true;
     if (text != small)
@@ -156,7 +156,7 @@ void quo_json_bytes_as_text(struct quo_json_writer *w, const char *name, struct 
     char text[2 * QUO_MAX(QUO_ELEMENT_MAX, QUO_CONTENT_TYPE_MAX)];
 
     QUO_REQUIRE(bytes.len <= sizeof text / 2);
-    quo_json_utf8(w, name, quo_slice(text, quo_utf8_from_utf8_or_latin1(bytes, text)));
+    quo_json_utf8_string(w, name, quo_slice(text, quo_utf8_from_utf8_or_latin1(bytes, text)));
 }
 
 void quo_json_percent_encoded(struct quo_json_writer *w, const char *name, struct quo_slice key)
@@ -164,7 +164,7 @@ void quo_json_percent_encoded(struct quo_json_writer *w, const char *name, struc
     char text[3 * QUO_KEY_MAX];
 
     QUO_REQUIRE(key.len <= QUO_KEY_MAX);
-    quo_json_utf8(w, name, quo_slice(text, quo_percent_encode(key, text)));
+    quo_json_utf8_string(w, name, quo_slice(text, quo_percent_encode(key, text)));
 }
 
 void quo_json_etag(struct quo_json_writer *w, const char *name, struct quo_version version)
@@ -181,6 +181,6 @@ void quo_json_timestamp(struct quo_json_writer *w, const char *name, uint64_t ms
 
     if (ms == UINT64_MAX)
         return;
-    quo_moment_format(ms, text);
+    quo_moment_format_rfc3339(ms, text);
     quo_json_string(w, name, text);
 }

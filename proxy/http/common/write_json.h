@@ -19,17 +19,17 @@ void quo_json_begin(struct quo_json_writer *w, struct quo_text *text);
 /* Begins an object in a fixed buffer, which must be large enough. */
 void quo_json_begin_in_buffer(struct quo_json_writer *w, char *out, size_t size);
 /* Ends the object, writes `ending`, and begins another one. */
-void quo_json_next_document(struct quo_json_writer *w, const char *ending);
+void quo_json_begin_next_document(struct quo_json_writer *w, const char *ending);
 /* Ends the object, and writes `ending`. Returns the length of all text; 0 when out of memory. */
-size_t quo_json_finish(struct quo_json_writer *w, const char *ending);
+size_t quo_json_finish_document(struct quo_json_writer *w, const char *ending);
 
-/* Each begins a member that quo_json_end ends. */
-void quo_json_object(struct quo_json_writer *w, const char *name);
-void quo_json_list(struct quo_json_writer *w, const char *name);
-void quo_json_end(struct quo_json_writer *w);
+/* Each begins a member that quo_json_close ends. */
+void quo_json_open_object(struct quo_json_writer *w, const char *name);
+void quo_json_open_list(struct quo_json_writer *w, const char *name);
+void quo_json_close(struct quo_json_writer *w);
 
 /* Requires UTF-8. */
-void quo_json_utf8(struct quo_json_writer *w, const char *name, struct quo_slice text);
+void quo_json_utf8_string(struct quo_json_writer *w, const char *name, struct quo_slice text);
 /* Writes null if `text` is NULL. */
 void quo_json_string(struct quo_json_writer *w, const char *name, const char *text);
 /* Writes a formatted string, cut at 1,023 bytes. */
@@ -37,7 +37,7 @@ void quo_json_printf(struct quo_json_writer *w, const char *name, const char *fo
     __attribute__((format(printf, 3, 4)));
 /* Writes text that is already JSON. */
 void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice json);
-void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number);
+void quo_json_int64(struct quo_json_writer *w, const char *name, int64_t number);
 /* Writes at most INT64_MAX; other programs lose digits above 2^53 anyway. */
 void quo_json_number(struct quo_json_writer *w, const char *name, uint64_t number);
 void quo_json_bool(struct quo_json_writer *w, const char *name, bool value);

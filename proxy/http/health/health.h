@@ -60,11 +60,11 @@ struct quo_http_sources {
 
 /* Returns the highest count of partitions without a quorum among the loops. Any thread may call it.
  */
-uint64_t quo_http_count_without_quorum(const struct quo_http_sources *sources);
+uint64_t quo_http_count_no_quorum_partitions(const struct quo_http_sources *sources);
 /* Does the same for each combination of replica count and quorum, and so for each namespace. */
 void quo_http_get_quorum_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret);
 /* Returns in how many partitions nodes refuse the proxy's map, as the highest count of any loop. */
-uint64_t quo_http_count_map_refusals(const struct quo_http_sources *sources);
+uint64_t quo_http_count_map_refused_partitions(const struct quo_http_sources *sources);
 
 /* The results of the proxy's audit of its own answers against the guarantees of their levels. */
 struct quo_audit_report {
@@ -75,7 +75,7 @@ struct quo_audit_report {
     uint64_t behind;    /* The reads that missed a write. */
     uint64_t behind_us; /* The median age of the missed writes. */
 };
-struct quo_audit_report quo_http_get_audit_report(const struct quo_http_sources *sources);
+struct quo_audit_report quo_http_get_consistency_audit(const struct quo_http_sources *sources);
 
 /* Writes /metrics, summed over all loops. Any thread may call it, with its own map and env. */
 void quo_http_render_metrics(const struct quo_http_sources *sources, const struct quo_map *map,
@@ -108,9 +108,9 @@ uint32_t quo_http_count_skewed_clocks(const struct quo_http_sources *sources,
 /* Writes the words that follow "4 partitions lack a quorum": " for namespace prices", " for
  * namespaces prices, rights and 3 others", or nothing if all namespaces are affected. Without
  * `shows_names` it gives only their number. Returns `out`. It is pure. */
-const char *quo_shortage_format_namespaces(const struct quo_map *map,
-                                           const struct quo_shortage *shortage, bool shows_names,
-                                           char out[QUO_SHORTAGE_TEXT_MAX]);
+const char *quo_format_namespaces_without_quorum(const struct quo_map *map,
+                                                 const struct quo_shortage *shortage,
+                                                 bool shows_names, char out[QUO_SHORTAGE_TEXT_MAX]);
 
 /* The proxy caches the gauges that each storage node last reported. One loop asks all nodes
  * periodically for the whole proxy, and so does each request for the cluster's status.

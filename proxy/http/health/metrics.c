@@ -104,7 +104,8 @@ static bool is_verdict_possible(bool is_write, int level, int verdict)
     }
 }
 
-static void add_verdict_counters(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_request_verdict_counters(const struct quo_http_sources *sources,
+                                         struct quo_text *text)
 {
     const char *name = "quo_requests_total";
     char labels[96];
@@ -127,7 +128,8 @@ static void add_verdict_counters(const struct quo_http_sources *sources, struct 
     }
 }
 
-static void add_fallback_counters(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_level_fallback_counters(const struct quo_http_sources *sources,
+                                        struct quo_text *text)
 {
     const char *name = "quo_fallbacks_total";
     char labels[64];
@@ -205,7 +207,7 @@ static void add_status_code_counters(const struct quo_http_sources *sources, str
     }
 }
 
-static void add_flood_counters(const struct quo_http_sources *sources, struct quo_text *text)
+static void add_http2_flood_counters(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *name = "quo_http_floods_total";
     char labels[32];
@@ -218,7 +220,7 @@ static void add_flood_counters(const struct quo_http_sources *sources, struct qu
     }
 }
 
-uint64_t quo_http_count_without_quorum(const struct quo_http_sources *sources)
+uint64_t quo_http_count_no_quorum_partitions(const struct quo_http_sources *sources)
 {
     uint64_t most = 0;
 
@@ -229,7 +231,8 @@ uint64_t quo_http_count_without_quorum(const struct quo_http_sources *sources)
 
 void quo_http_get_quorum_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret)
 {
-    *ret = (struct quo_shortage){.partitions = (uint32_t)quo_http_count_without_quorum(sources)};
+    *ret =
+        (struct quo_shortage){.partitions = (uint32_t)quo_http_count_no_quorum_partitions(sources)};
     for (uint32_t i = 0; i < sources->loops; i++) {
         for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
             for (uint8_t need = 1; need <= QUO_REPLICAS_MAX; need++) {
@@ -253,7 +256,7 @@ static uint64_t histogram_median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS]
     return quo_histogram_bounds_us[bucket];
 }
 
-struct quo_audit_report quo_http_get_audit_report(const struct quo_http_sources *sources)
+struct quo_audit_report quo_http_get_consistency_audit(const struct quo_http_sources *sources)
 {
     struct quo_audit_report ret = {
         .checked = sum_counter_over_loops(sources, SERVICE(audit_checked), 0),
@@ -270,7 +273,7 @@ struct quo_audit_report quo_http_get_audit_report(const struct quo_http_sources 
     return ret;
 }
 
-uint64_t quo_http_count_map_refusals(const struct quo_http_sources *sources)
+uint64_t quo_http_count_map_refused_partitions(const struct quo_http_sources *sources)
 {
     uint64_t most = 0;
 
@@ -302,11 +305,11 @@ static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_
               sum_counter_over_loops(sources, HTTP(requests), 0) - ended);
     add_gauge(text, "quo_partitions_lacking_quorum",
               "Partitions in which strong operations of some namespace would fail now.",
-              quo_http_count_without_quorum(sources));
+              quo_http_count_no_quorum_partitions(sources));
     add_gauge(text, "quo_partitions_refusing_map",
               "Partitions whose nodes have refused this proxy's cluster map: it needs the nodes' "
               "map and a restart.",
-              quo_http_count_map_refusals(sources));
+              quo_http_count_map_refused_partitions(sources));
     if (sources->tls != NULL)
         add_gauge(text, "quo_tls_certificate_expires_seconds",
                   "When the HTTPS certificate expires, in seconds since 1970.",
@@ -337,7 +340,7 @@ static void add_namespace_quorum_gauges(const struct quo_http_sources *sources,
             continue;
         snprintf(labels, sizeof labels, "namespace=\"%s\"", map->namespaces[i].name);
         quo_metric_value(text, metric, labels,
-                         quo_shortage_count_partitions(&shortage, &map->namespaces[i]));
+                         quo_shortage_partitions_without_quorum(&shortage, &map->namespaces[i]));
     }
 }
 
@@ -408,8 +411,8 @@ void quo_http_render_metrics(const struct quo_http_sources *sources, const struc
 {
     add_build_info(sources, text);
     add_latency_histograms(sources, text);
-    add_verdict_counters(sources, text);
-    add_fallback_counters(sources, text);
+    add_request_verdict_counters(sources, text);
+    add_level_fallback_counters(sources, text);
     add_staleness_metrics(sources, text);
     add_scan_metrics(sources, text);
     add_unlabelled_counters(sources, text);
@@ -418,7 +421,7 @@ void quo_http_render_metrics(const struct quo_http_sources *sources, const struc
     add_open_access_gauges(&sources->open, text);
     add_node_link_gauges(sources, map, env, text);
     add_status_code_counters(sources, text);
-    add_flood_counters(sources, text);
+    add_http2_flood_counters(sources, text);
     quo_metric_process(text);
 }
 

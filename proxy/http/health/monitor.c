@@ -6,9 +6,9 @@
 #define SETTLE_US (QUO_MONITOR_SETTLE_S * SECOND_US)
 #define TRIAL_MS 4000u
 
-void quo_monitor_track_map_progress(struct quo_monitor *monitor,
-                                    const struct quo_map_sharing *sharing,
-                                    const struct quo_node_gauges *gauges, uint64_t now_us)
+void quo_monitor_track_epochs_and_plan(struct quo_monitor *monitor,
+                                       const struct quo_map_sharing *sharing,
+                                       const struct quo_node_gauges *gauges, uint64_t now_us)
 {
     const struct quo_map *map = sharing->options.map;
     uint32_t newest = map->epoch;
@@ -42,8 +42,9 @@ void quo_monitor_mark_reached_proxies(struct quo_monitor *monitor, const struct 
     }
 }
 
-void quo_monitor_mark_proxy_reports(struct quo_monitor *monitor, const struct quo_traffic_sum *sum,
-                                    const struct quo_map *map)
+void quo_monitor_mark_reporting_proxies(struct quo_monitor *monitor,
+                                        const struct quo_traffic_sum *sum,
+                                        const struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->proxy_count; i++) {
         for (uint32_t at = 0; at < sum->proxy_count; at++) {
@@ -53,7 +54,7 @@ void quo_monitor_mark_proxy_reports(struct quo_monitor *monitor, const struct qu
     }
 }
 
-static void on_trial_finished(void *context, const struct quo_trial_result *result)
+static void on_trial_reads_finished(void *context, const struct quo_trial_result *result)
 {
     struct quo_monitor *monitor = context;
 
@@ -62,9 +63,10 @@ static void on_trial_finished(void *context, const struct quo_trial_result *resu
         monitor->failed[kind] = result->failed[kind];
 }
 
-void quo_monitor_run_trial_if_failing(struct quo_monitor *monitor, struct quo_service *service,
-                                      const struct quo_http_sources *sources,
-                                      const struct quo_map *map, uint64_t now_us)
+void quo_monitor_run_trial_reads_if_failing(struct quo_monitor *monitor,
+                                            struct quo_service *service,
+                                            const struct quo_http_sources *sources,
+                                            const struct quo_map *map, uint64_t now_us)
 {
     uint64_t failures = 0;
     struct quo_job *job;
@@ -84,16 +86,18 @@ void quo_monitor_run_trial_if_failing(struct quo_monitor *monitor, struct quo_se
     monitor->tried_us = now_us;
     monitor->failures = failures;
     monitor->is_trying = is_due;
-    if (is_due && quo_trial_begin(service, TRIAL_MS, on_trial_finished, monitor, &job) != QUO_OK)
+    if (is_due && quo_trial_begin_read_probes(service, TRIAL_MS, on_trial_reads_finished, monitor,
+                                              &job) != QUO_OK)
         monitor->is_trying = false;
 }
 
-void quo_monitor_get_proxy_facts(struct quo_monitor *monitor,
-                                 const struct quo_http_sources *sources,
-                                 const struct quo_sights *sights, const struct quo_map *map,
-                                 uint64_t began_us, uint64_t now_us, struct quo_proxy_facts *ret)
+void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,
+                                      const struct quo_http_sources *sources,
+                                      const struct quo_sights *sights, const struct quo_map *map,
+                                      uint64_t began_us, uint64_t now_us,
+                                      struct quo_proxy_facts *ret)
 {
-    const uint64_t violations = quo_http_get_audit_report(sources).violations;
+    const uint64_t violations = quo_http_get_consistency_audit(sources).violations;
 
     if (violations > monitor->violations) {
         monitor->violated_us = now_us;
@@ -103,7 +107,7 @@ void quo_monitor_get_proxy_facts(struct quo_monitor *monitor,
     *ret = (struct quo_proxy_facts){
         .values = {[QUO_FACT_EPOCH] = map->epoch,
                    [QUO_FACT_UPTIME_S] = (now_us - began_us) / SECOND_US,
-                   [QUO_FACT_REFUSED] = quo_http_count_map_refusals(sources),
+                   [QUO_FACT_REFUSED] = quo_http_count_map_refused_partitions(sources),
                    [QUO_FACT_VIOLATIONS] = violations,
                    [QUO_FACT_VIOLATED_S] = (now_us - violated_us) / SECOND_US}};
     for (int kind = 0; kind < QUO_TRIAL_KINDS; kind++)

@@ -32,30 +32,33 @@ struct quo_monitor {
 };
 
 /* Notes the nodes' maps and the progress of a plan. Call it at least once a second. */
-void quo_monitor_track_map_progress(struct quo_monitor *monitor,
-                                    const struct quo_map_sharing *sharing,
-                                    const struct quo_node_gauges *gauges, uint64_t now_us);
+void quo_monitor_track_epochs_and_plan(struct quo_monitor *monitor,
+                                       const struct quo_map_sharing *sharing,
+                                       const struct quo_node_gauges *gauges, uint64_t now_us);
 
 /* Notes which of the map's proxies are reached. Any loop may call it. `proxies` may be NULL. */
 void quo_monitor_mark_reached_proxies(struct quo_monitor *monitor, const struct quo_peers *proxies,
                                       const struct quo_map *map, uint64_t now_us);
 
 /* Notes which of them have left a report with the nodes. Earlier releases do not always. */
-void quo_monitor_mark_proxy_reports(struct quo_monitor *monitor, const struct quo_traffic_sum *sum,
-                                    const struct quo_map *map);
+void quo_monitor_mark_reporting_proxies(struct quo_monitor *monitor,
+                                        const struct quo_traffic_sum *sum,
+                                        const struct quo_map *map);
 
 /* Runs a trial every few seconds while clients' requests fail although all nodes are up, and until
  * one succeeds. The result goes into the proxy's report, since a trial at another proxy would not
  * show what only this one suffers from. `monitor` outlives the service. */
-void quo_monitor_run_trial_if_failing(struct quo_monitor *monitor, struct quo_service *service,
-                                      const struct quo_http_sources *sources,
-                                      const struct quo_map *map, uint64_t now_us);
+void quo_monitor_run_trial_reads_if_failing(struct quo_monitor *monitor,
+                                            struct quo_service *service,
+                                            const struct quo_http_sources *sources,
+                                            const struct quo_map *map, uint64_t now_us);
 
 /* Fills in the proxy's facts about itself. Any loop may call it. `began_us` is the proxy's start.
  */
-void quo_monitor_get_proxy_facts(struct quo_monitor *monitor,
-                                 const struct quo_http_sources *sources,
-                                 const struct quo_sights *sights, const struct quo_map *map,
-                                 uint64_t began_us, uint64_t now_us, struct quo_proxy_facts *ret);
+void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,
+                                      const struct quo_http_sources *sources,
+                                      const struct quo_sights *sights, const struct quo_map *map,
+                                      uint64_t began_us, uint64_t now_us,
+                                      struct quo_proxy_facts *ret);
 
 #endif

@@ -21,9 +21,9 @@ static const char *format_namespace_names(const char *const names[NAMED_MAX], ui
     return out;
 }
 
-const char *quo_shortage_format_namespaces(const struct quo_map *map,
-                                           const struct quo_shortage *shortage, bool shows_names,
-                                           char out[QUO_SHORTAGE_TEXT_MAX])
+const char *quo_format_namespaces_without_quorum(const struct quo_map *map,
+                                                 const struct quo_shortage *shortage,
+                                                 bool shows_names, char out[QUO_SHORTAGE_TEXT_MAX])
 {
     const char *names[NAMED_MAX] = {0};
     uint32_t lacking = 0, all = 0;
@@ -34,7 +34,7 @@ const char *quo_shortage_format_namespaces(const struct quo_map *map,
         if (quo_namespace_is_hidden(ns))
             continue;
         all++;
-        if (quo_shortage_count_partitions(shortage, ns) == 0)
+        if (quo_shortage_partitions_without_quorum(shortage, ns) == 0)
             continue;
         if (lacking < NAMED_MAX)
             names[lacking] = ns->name;
@@ -114,13 +114,13 @@ bool quo_http_render_readiness(const struct quo_http_sources *sources, const str
                                struct quo_text *text)
 {
     const unsigned partitions = map->partition_count;
-    const uint64_t refused = quo_http_count_map_refusals(sources);
+    const uint64_t refused = quo_http_count_map_refused_partitions(sources);
     struct quo_shortage shortage;
     char whose[QUO_SHORTAGE_TEXT_MAX];
     bool ready = false;
 
     quo_http_get_quorum_shortage(sources, &shortage);
-    quo_shortage_format_namespaces(map, &shortage, shows_names, whose);
+    quo_format_namespaces_without_quorum(map, &shortage, shows_names, whose);
 
     if (refused > 0)
         quo_text_add(text,

@@ -149,8 +149,8 @@ bool quo_traffic_put_report(struct quo_traffic *traffic, const struct quo_http_s
     return has_requests;
 }
 
-void quo_traffic_put_proxy_facts(const struct quo_traffic *traffic,
-                                 const struct quo_proxy_facts *facts, struct quo_text *out)
+void quo_traffic_put_proxy_health_facts(const struct quo_traffic *traffic,
+                                        const struct quo_proxy_facts *facts, struct quo_text *out)
 {
     char text[sizeof facts->build + sizeof facts->name];
     uint64_t values[QUO_FACTS];

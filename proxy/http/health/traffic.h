@@ -123,8 +123,8 @@ bool quo_traffic_tick_report_schedule(struct quo_traffic *traffic,
 bool quo_traffic_put_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
                             const struct quo_map *map, uint64_t now_us, struct quo_text *out);
 /* Appends that row. */
-void quo_traffic_put_proxy_facts(const struct quo_traffic *traffic,
-                                 const struct quo_proxy_facts *facts, struct quo_text *out);
+void quo_traffic_put_proxy_health_facts(const struct quo_traffic *traffic,
+                                        const struct quo_proxy_facts *facts, struct quo_text *out);
 /* Writes the metrics by namespace. */
 void quo_traffic_render_metrics(const struct quo_http_sources *sources, const struct quo_map *map,
                                 struct quo_text *text);
@@ -178,7 +178,7 @@ struct quo_history {
 };
 
 /* Adds a point. `sum` was made with `map`. */
-void quo_history_add_point(struct quo_history *history, const struct quo_traffic_sum *sum,
-                           const struct quo_map *map);
+void quo_history_add_traffic_point(struct quo_history *history, const struct quo_traffic_sum *sum,
+                                   const struct quo_map *map);
 
 #endif

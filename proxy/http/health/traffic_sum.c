@@ -66,7 +66,7 @@ static struct quo_proxy_facts *add_proxy_if_new(struct quo_traffic_sum *sum, con
     return proxy;
 }
 
-static void decode_proxy_facts(struct quo_proxy_facts *proxy, const struct row *row)
+static void decode_proxy_health_facts(struct quo_proxy_facts *proxy, const struct row *row)
 {
     const uint8_t *text = row->text.data, *space = memchr(text, ' ', row->text.len);
 
@@ -146,7 +146,7 @@ void quo_traffic_add_reports(struct quo_traffic_sum *sum, const struct quo_map *
         if (row.ns == 0 && row.count == 1)
             proxy = add_proxy_if_new(sum, &row);
         else if (row.ns == 0 && proxy != NULL)
-            decode_proxy_facts(proxy, &row);
+            decode_proxy_health_facts(proxy, &row);
         const struct quo_namespace *ns =
             proxy != NULL && row.ns != 0 ? quo_map_namespace_by_id(map, row.ns) : NULL;
         if (ns == NULL || quo_namespace_is_hidden(ns))
@@ -161,7 +161,7 @@ void quo_traffic_add_reports(struct quo_traffic_sum *sum, const struct quo_map *
     qsort(sum->keys, sum->key_count, sizeof sum->keys[0], compare_key_requests);
 }
 
-static unsigned percent_if_notable(uint64_t count, uint64_t requests)
+static unsigned percent_if_enough_samples(uint64_t count, uint64_t requests)
 {
     return count >= TROUBLING_MIN && requests > 0 ? (unsigned)(count * 100 / requests) : 0;
 }
@@ -179,22 +179,22 @@ bool quo_traffic_is_heavy(const struct quo_namespace_traffic *traffic)
 
 unsigned quo_traffic_delayed_percent(const struct quo_namespace_traffic *traffic)
 {
-    return percent_if_notable(traffic->counts[QUO_TRAFFIC_DELAYED], traffic->requests);
+    return percent_if_enough_samples(traffic->counts[QUO_TRAFFIC_DELAYED], traffic->requests);
 }
 
 unsigned quo_traffic_overloaded_percent(const struct quo_namespace_traffic *traffic)
 {
     if (!quo_traffic_is_heavy(traffic) &&
-        percent_if_notable(traffic->counts[QUO_TRAFFIC_OVERLOADED], traffic->requests) == 0)
+        percent_if_enough_samples(traffic->counts[QUO_TRAFFIC_OVERLOADED], traffic->requests) == 0)
         return 0;
-    return percent_if_notable(traffic->counts[QUO_TRAFFIC_DELAYED] +
-                                  traffic->counts[QUO_TRAFFIC_OVERLOADED],
-                              traffic->requests);
+    return percent_if_enough_samples(traffic->counts[QUO_TRAFFIC_DELAYED] +
+                                         traffic->counts[QUO_TRAFFIC_OVERLOADED],
+                                     traffic->requests);
 }
 
 unsigned quo_traffic_failed_percent(const struct quo_namespace_traffic *traffic)
 {
-    return percent_if_notable(traffic->counts[QUO_TRAFFIC_FAILED], traffic->requests);
+    return percent_if_enough_samples(traffic->counts[QUO_TRAFFIC_FAILED], traffic->requests);
 }
 
 static uint32_t clamp_to_u32(uint64_t count)
@@ -202,8 +202,8 @@ static uint32_t clamp_to_u32(uint64_t count)
     return (uint32_t)QUO_MIN(count, UINT32_MAX);
 }
 
-void quo_history_add_point(struct quo_history *history, const struct quo_traffic_sum *sum,
-                           const struct quo_map *map)
+void quo_history_add_traffic_point(struct quo_history *history, const struct quo_traffic_sum *sum,
+                                   const struct quo_map *map)
 {
     static const struct quo_namespace_traffic nothing;
 

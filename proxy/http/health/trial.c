@@ -66,7 +66,7 @@ static void on_list_probe_done(void *context, const struct quo_list_answer *list
     record_probe(context, list->verdict == QUO_VERDICT_FOUND);
 }
 
-static void on_feed_probe_done(void *context, const struct quo_changes_answer *page)
+static void on_change_feed_probe_done(void *context, const struct quo_changes_answer *page)
 {
     record_probe(context, page->verdict == QUO_VERDICT_FOUND || page->refusal == QUO_CHANGES_OFF);
 }
@@ -95,8 +95,8 @@ static enum quo_status start_probe(struct chain *chain)
                                                     .mode = QUO_CHANGES_NOW,
                                                     .limit = 1,
                                                     .timeout_ms = ask.timeout_ms};
-        return quo_service_list_changes(trial->job.service, &changes, on_feed_probe_done, chain,
-                                        &job);
+        return quo_service_list_changes(trial->job.service, &changes, on_change_feed_probe_done,
+                                        chain, &job);
     }
     if (quo_scan_resolve(ns, &ask, &list.consistency, why, sizeof why) != QUO_OK)
         return QUO_INVALID;
@@ -123,7 +123,8 @@ static void choose_namespaces_to_probe(struct trial *trial, uint64_t chance)
     for (uint32_t i = 0; i < map->namespace_count && trial->count < NAMESPACES_MAX; i++) {
         const struct quo_namespace *ns = &map->namespaces[(chance + i) % map->namespace_count];
 
-        if (!quo_namespace_is_hidden(ns) && quo_shortage_count_partitions(&shortage, ns) == 0)
+        if (!quo_namespace_is_hidden(ns) &&
+            quo_shortage_partitions_without_quorum(&shortage, ns) == 0)
             trial->namespaces[trial->count++] = ns;
     }
 }
@@ -138,8 +139,9 @@ static bool has_node_without_change_feed(const struct quo_job *job)
     return false;
 }
 
-enum quo_status quo_trial_begin(struct quo_service *service, uint32_t timeout_ms,
-                                quo_trial_fn *done, void *context, struct quo_job **ret_job)
+enum quo_status quo_trial_begin_read_probes(struct quo_service *service, uint32_t timeout_ms,
+                                            quo_trial_fn *done, void *context,
+                                            struct quo_job **ret_job)
 {
     struct quo_job *job;
     const enum quo_status status = quo_job_new(service, sizeof(struct trial), 0, timeout_ms, &job);

@@ -22,7 +22,8 @@ typedef void quo_trial_fn(void *context, const struct quo_trial_result *result);
 /* Starts a job, under the same contract as quo_service_submit. It leaves out namespaces that are
  * known to lack a quorum, and what the nodes' releases or settings do not offer. If there are very
  * many namespaces, it tries those for which it has time, beginning with a random one. */
-enum quo_status quo_trial_begin(struct quo_service *service, uint32_t timeout_ms,
-                                quo_trial_fn *done, void *context, struct quo_job **ret_job);
+enum quo_status quo_trial_begin_read_probes(struct quo_service *service, uint32_t timeout_ms,
+                                            quo_trial_fn *done, void *context,
+                                            struct quo_job **ret_job);
 
 #endif

@@ -9,7 +9,7 @@ static void add_counter_json(const struct quo_answer_case *of, struct quo_answer
                              int64_t value)
 {
     const char *quote = of->operation->numbers_are_text ? "\"" : "";
-    quo_answer_print_json(ret, "{\"value\":%s%" PRId64 "%s}\n", quote, value, quote);
+    quo_answer_printf_json_body(ret, "{\"value\":%s%" PRId64 "%s}\n", quote, value, quote);
 }
 
 static void answer_counter_addition(const struct quo_answer_case *of, struct quo_answer *ret)
@@ -48,7 +48,7 @@ static void answer_counter_value(const struct quo_answer_case *of, const char *f
 }
 
 /* Answers a read of a counter that is an ordinary key. */
-static void answer_counter_read(const struct quo_answer_case *of, struct quo_answer *ret)
+static void answer_plain_counter_read(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_record *record = &of->response->record;
     int64_t value = 0;
@@ -68,9 +68,9 @@ static struct quo_version etag_of_counter(const struct quo_operation *operation,
     return (struct quo_version){operation->numbers_are_text, (uint64_t)value};
 }
 
-bool quo_slot_sum_is_new_to_client(const struct quo_operation *operation,
-                                   const struct quo_response *response,
-                                   const struct quo_slot_sum *sum)
+bool quo_counter_sum_is_new_to_client(const struct quo_operation *operation,
+                                      const struct quo_response *response,
+                                      const struct quo_slot_sum *sum)
 {
     const bool is_there = response->verdict == QUO_VERDICT_FOUND;
     int64_t value = 0;
@@ -79,10 +79,10 @@ bool quo_slot_sum_is_new_to_client(const struct quo_operation *operation,
            quo_etag_is_new_to_client(operation, is_there, etag_of_counter(operation, value));
 }
 
-void quo_answer_for_slot_sum(const struct quo_operation *operation,
-                             const struct quo_response *response, const struct quo_slot_sum *sum,
-                             const struct quo_map *map, const struct quo_answer_facts *facts,
-                             struct quo_answer *ret)
+void quo_answer_for_counter_sum(const struct quo_operation *operation,
+                                const struct quo_response *response, const struct quo_slot_sum *sum,
+                                const struct quo_map *map, const struct quo_answer_facts *facts,
+                                struct quo_answer *ret)
 {
     const struct quo_answer_case of = {operation, response, map, facts};
     int64_t value = 0;
@@ -139,7 +139,7 @@ static bool is_write_certainly_over(const struct quo_operation_id *id,
 static struct story outcome_from_record(const struct quo_answer_case *of)
 {
     const struct quo_operation *operation = of->operation;
-    const struct quo_record *record = quo_response_record(of->response);
+    const struct quo_record *record = quo_response_get_record(of->response);
     struct quo_ring_entry entry = {0};
     struct story ret = {0};
 
@@ -158,13 +158,13 @@ static struct story outcome_from_record(const struct quo_answer_case *of)
 }
 
 /* Returns whether a resolution decided nothing, so that the client must first remove the cause. */
-static bool is_resolution_undecided(enum quo_change_code code)
+static bool is_write_resolution_undecided(enum quo_change_code code)
 {
     return code == QUO_CHANGE_RING_FULL || code == QUO_CHANGE_NO_MEMORY ||
            code == QUO_CHANGE_KEY_REUSED;
 }
 
-static struct story outcome_from_resolution(const struct quo_change_result *change)
+static struct story outcome_from_write_resolution(const struct quo_change_result *change)
 {
     if (change->code == QUO_CHANGE_HISTORY_LOST)
         return (struct story){.state = QUO_OPERATION_EXPIRED};
@@ -194,7 +194,7 @@ static const char *operation_state_name(enum quo_operation_state state)
     return "unknown";
 }
 
-static const char *change_code_name(enum quo_change_code code)
+static const char *write_result_code_name(enum quo_change_code code)
 {
     return code == QUO_CHANGE_DONE ? "done"
                                    : quo_problem_info(quo_declined_write_problem_type(code))->slug;
@@ -207,19 +207,19 @@ static void put_outcome_json(const struct quo_operation *operation, const struct
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin_in_buffer(w, ret->document, sizeof ret->document);
-    quo_json_utf8(w, "operation",
-                  quo_slice(path, quo_operation_path(operation->ns->name, operation->key,
-                                                     &operation->id, path)));
+    quo_json_utf8_string(w, "operation",
+                         quo_slice(path, quo_operation_path(operation->ns->name, operation->key,
+                                                            &operation->id, path)));
     quo_json_string(w, "state", operation_state_name(story->state));
     if (story->has_code)
-        quo_json_string(w, "code", change_code_name(story->code));
+        quo_json_string(w, "code", write_result_code_name(story->code));
     if (story->state == QUO_OPERATION_APPLIED && !quo_version_is_none(story->changed))
         quo_json_etag(w, "etag", story->changed);
     if (story->has_value && operation->numbers_are_text)
         quo_json_printf(w, "value", "%" PRId64, story->value);
     else if (story->has_value)
-        quo_json_signed(w, "value", story->value);
-    quo_answer_set_json_body(ret, quo_slice(ret->document, quo_json_finish(w, "\n")));
+        quo_json_int64(w, "value", story->value);
+    quo_answer_set_json_body(ret, quo_slice(ret->document, quo_json_finish_document(w, "\n")));
 }
 
 static void answer_write_outcome(const struct quo_answer_case *of, struct quo_answer *ret)
@@ -228,17 +228,17 @@ static void answer_write_outcome(const struct quo_answer_case *of, struct quo_an
     bool is_read = of->operation->route == QUO_ROUTE_OPERATION;
     struct story story;
 
-    if (!is_read && is_resolution_undecided(response->change.code)) {
+    if (!is_read && is_write_resolution_undecided(response->change.code)) {
         quo_answer_for_declined_write(of, ret);
         return;
     }
-    story = is_read ? outcome_from_record(of) : outcome_from_resolution(&response->change);
+    story = is_read ? outcome_from_record(of) : outcome_from_write_resolution(&response->change);
     quo_answer_begin_with_receipt(ret, 200, of);
     put_outcome_json(of->operation, &story, ret);
 }
 
 /* Returns whether a resolution found that the write's outcome can no longer be determined. */
-static bool is_outcome_lost(const struct quo_answer_case *of)
+static bool is_write_outcome_unknowable(const struct quo_answer_case *of)
 {
     return of->operation->route == QUO_ROUTE_RESOLVE &&
            of->response->verdict == QUO_VERDICT_TIMEOUT &&
@@ -256,7 +256,7 @@ void quo_answer_for_key_operation(const struct quo_operation *operation,
     case QUO_VERDICT_FOUND:
     case QUO_VERDICT_ABSENT:
         if (operation->route == QUO_ROUTE_COUNTER)
-            answer_counter_read(&of, ret);
+            answer_plain_counter_read(&of, ret);
         else
             (is_key ? quo_answer_for_key_read : answer_write_outcome)(&of, ret);
         break;
@@ -273,7 +273,8 @@ void quo_answer_for_key_operation(const struct quo_operation *operation,
     case QUO_VERDICT_TIMEOUT:
     case QUO_VERDICT_REFUSED:
     case QUO_VERDICT_UNSATISFIED:
-        (is_outcome_lost(&of) ? answer_write_outcome : quo_answer_for_failure)(&of, ret);
+        (is_write_outcome_unknowable(&of) ? answer_write_outcome : quo_answer_for_failure)(&of,
+                                                                                           ret);
         break;
     }
 }

@@ -7,21 +7,22 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/keys/keys.h"
 
-static bool is_crdt_level(enum quo_level level)
+static bool is_level_allowed_for_crdt(enum quo_level level)
 {
     return level == QUO_LEVEL_EVENTUAL || level == QUO_LEVEL_QUORUM || level == QUO_LEVEL_ALL;
 }
 
-static enum quo_status resolve_add_level(const struct quo_parsed *parsed,
-                                         struct quo_consistency *ret, char *why, size_t why_size)
+static enum quo_status resolve_crdt_add_consistency(const struct quo_parsed *parsed,
+                                                    struct quo_consistency *ret, char *why,
+                                                    size_t why_size)
 {
     struct quo_ask ask = parsed->ask;
     struct quo_consistency c;
 
     if (!ask.has_level && ask.w < 0 && ask.dw < 0) {
         ask.has_level = true;
-        ask.level =
-            is_crdt_level(parsed->ns->write_level) ? parsed->ns->write_level : QUO_LEVEL_QUORUM;
+        ask.level = is_level_allowed_for_crdt(parsed->ns->write_level) ? parsed->ns->write_level
+                                                                       : QUO_LEVEL_QUORUM;
     }
     enum quo_status status = quo_consistency_resolve(parsed->ns, &ask, true, &c, why, why_size);
     if (status != QUO_OK)
@@ -35,20 +36,20 @@ static enum quo_status resolve_add_level(const struct quo_parsed *parsed,
     return QUO_OK;
 }
 
-static bool resolve_crdt_level(struct quo_parsed *parsed, struct quo_problem *problem)
+static bool resolve_crdt_consistency(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     const struct quo_ask *ask = &parsed->ask;
     char why[256];
     enum quo_status status;
 
-    if (ask->has_level && !is_crdt_level(ask->level))
+    if (ask->has_level && !is_level_allowed_for_crdt(ask->level))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                         "A counter of kind crdt is the sum of what each replica has added. It has "
                         "no single state, which level %s needs: use eventual, quorum (%u of %u "
                         "replicas to write, %u to read) or all, or a counter of kind cas or mixed.",
                         quo_level_name(ask->level), parsed->ns->ws, parsed->ns->n, parsed->ns->rs);
     status = parsed->route == QUO_ROUTE_ADD
-                 ? resolve_add_level(parsed, &parsed->consistency, why, sizeof why)
+                 ? resolve_crdt_add_consistency(parsed, &parsed->consistency, why, sizeof why)
                  : quo_scan_resolve(parsed->ns, ask, &parsed->consistency, why, sizeof why);
     if (status != QUO_OK)
         quo_problem_set(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
@@ -71,7 +72,7 @@ bool quo_counter_check_crdt_request(struct quo_parsed *ret, struct quo_problem *
     if (!quo_request_check_name_length(ret, problem))
         return false;
     ret->prefix_len = quo_collection_prefix(quo_slice(ret->key, ret->key_len), ret->prefix);
-    return resolve_crdt_level(ret, problem);
+    return resolve_crdt_consistency(ret, problem);
 }
 
 bool quo_counter_check_crdt_body(const struct quo_parsed *parsed, struct quo_problem *problem)

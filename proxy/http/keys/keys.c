@@ -15,7 +15,7 @@ static void send_key_answer(struct quo_http_exchange *exchange, const struct quo
 
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
-    const bool has_slots = quo_counter_has_slots(operation->ns, operation->route);
+    const bool has_slots = quo_route_is_crdt_counter(operation->ns, operation->route);
     quo_answer_for_key_operation(operation, response, http->options.map,
                                  quo_http_get_answer_facts(exchange), &http->answer);
     if (exchange->in_session && !has_slots)
@@ -27,8 +27,8 @@ static void send_key_answer(struct quo_http_exchange *exchange, const struct quo
 
 /* Returns whether the requested operation is missing from its key's record and may have become a
  * note (quorate/note.h). */
-static bool may_have_note(const struct quo_operation *operation,
-                          const struct quo_response *response)
+static bool may_have_idempotency_note(const struct quo_operation *operation,
+                                      const struct quo_response *response)
 {
     const bool is_read =
         response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
@@ -38,7 +38,7 @@ static bool may_have_note(const struct quo_operation *operation,
                                    operation->ns->retention_s);
 }
 
-static void on_note_read(void *context, const struct quo_response *response)
+static void on_idempotency_note_read(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
 
@@ -46,7 +46,7 @@ static void on_note_read(void *context, const struct quo_response *response)
     if (exchange->request == NULL)
         quo_http_exchange_resume(exchange, NULL);
     else
-        send_key_answer(exchange, quo_note_lookup_end(exchange->kept, response));
+        send_key_answer(exchange, quo_dedup_note_lookup_end(exchange->kept, response));
 }
 
 static uint32_t time_left_ms(const struct quo_http_exchange *exchange)
@@ -58,7 +58,8 @@ static uint32_t time_left_ms(const struct quo_http_exchange *exchange)
     return spent_ms < timeout_ms ? timeout_ms - (uint32_t)spent_ms : QUO_TIMEOUT_MIN_MS;
 }
 
-static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_response *response)
+static void read_idempotency_note(struct quo_http_exchange *exchange,
+                                  const struct quo_response *response)
 {
     const struct quo_operation *operation = &exchange->operation;
     struct quo_note_lookup *lookup =
@@ -70,10 +71,11 @@ static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_re
     lookup->opid = operation->id.opid;
     exchange->kept = lookup;
     const struct quo_request request =
-        quo_note_lookup_begin(lookup, operation->key, response, time_left_ms(exchange), key);
+        quo_dedup_note_lookup_begin(lookup, operation->key, response, time_left_ms(exchange), key);
     quo_http_track_work_or_refuse(exchange,
                                   quo_service_submit(exchange->http->options.service, &request,
-                                                     on_note_read, exchange, &begun.ticket),
+                                                     on_idempotency_note_read, exchange,
+                                                     &begun.ticket),
                                   &begun);
 }
 
@@ -83,13 +85,13 @@ static void on_key_answer(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
 
-    if (exchange->request != NULL && may_have_note(&exchange->operation, response))
-        ask_for_note(exchange, response);
+    if (exchange->request != NULL && may_have_idempotency_note(&exchange->operation, response))
+        read_idempotency_note(exchange, response);
     else
         send_key_answer(exchange, response);
 }
 
-static void on_deferrable_answer(void *context, const struct quo_response *response)
+static void defer_counter_add_or_answer(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_begun begun = {0};
@@ -103,7 +105,7 @@ static void on_deferrable_answer(void *context, const struct quo_response *respo
         quo_http_track_work_or_refuse(exchange, QUO_OK, &begun);
 }
 
-static bool should_end_key_wait(void *context, const struct quo_response *response)
+static bool should_end_key_long_poll(void *context, const struct quo_response *response)
 {
     const struct quo_http_exchange *exchange = context;
 
@@ -121,16 +123,17 @@ static enum quo_status submit_key_request(struct quo_http_exchange *exchange,
         quo_session_apply_to_request(&exchange->token, exchange->session_key, &request);
         exchange->operation.consistency = request.consistency;
     }
-    if (quo_request_can_be_deferred(&request)) {
+    if (quo_request_is_deferrable_addition(&request)) {
         struct quo_request *kept = exchange->kept = quo_http_exchange_alloc(exchange, sizeof *kept);
         request.may_be_deferred = true;
         *kept = request;
         kept->key = quo_http_exchange_copy_to_pool(exchange, request.key);
-        return quo_service_submit(service, &request, on_deferrable_answer, exchange, &ret->ticket);
+        return quo_service_submit(service, &request, defer_counter_add_or_answer, exchange,
+                                  &ret->ticket);
     }
     if (parsed->wait_ms == 0)
         return quo_service_submit(service, &request, on_key_answer, exchange, &ret->ticket);
-    return quo_service_wait_for_key(service, &request, parsed->wait_ms, should_end_key_wait,
+    return quo_service_wait_for_key(service, &request, parsed->wait_ms, should_end_key_long_poll,
                                     on_key_answer, exchange, &ret->ticket);
 }
 
@@ -143,21 +146,23 @@ static void on_counter_sum(void *context, const struct quo_sum_answer *found)
 
     if (!quo_http_exchange_resume(exchange, &found->response->receipt))
         return;
-    quo_answer_for_slot_sum(&exchange->operation, found->response, &found->sum, http->options.map,
-                            quo_http_get_answer_facts(exchange), &http->answer);
+    quo_answer_for_counter_sum(&exchange->operation, found->response, &found->sum,
+                               http->options.map, quo_http_get_answer_facts(exchange),
+                               &http->answer);
     quo_http_reply(exchange, found->newest);
 }
 
-static bool should_end_sum_wait(void *context, const struct quo_sum_answer *found)
+static bool should_end_counter_long_poll(void *context, const struct quo_sum_answer *found)
 {
     const struct quo_http_exchange *exchange = context;
 
     return exchange->request == NULL ||
-           quo_slot_sum_is_new_to_client(&exchange->operation, found->response, &found->sum);
+           quo_counter_sum_is_new_to_client(&exchange->operation, found->response, &found->sum);
 }
 
-static enum quo_status submit_sum_read(struct quo_http_exchange *exchange,
-                                       const struct quo_parsed *parsed, struct quo_begun *ret)
+static enum quo_status submit_counter_sum_read(struct quo_http_exchange *exchange,
+                                               const struct quo_parsed *parsed,
+                                               struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     const struct quo_sum_request request = {
@@ -168,15 +173,16 @@ static enum quo_status submit_sum_read(struct quo_http_exchange *exchange,
 
     if (parsed->wait_ms == 0)
         return quo_service_sum_counter(service, &request, on_counter_sum, exchange, &ret->job);
-    return quo_service_wait_for_counter(service, &request, parsed->wait_ms, should_end_sum_wait,
-                                        on_counter_sum, exchange, &ret->ticket);
+    return quo_service_long_poll_counter(service, &request, parsed->wait_ms,
+                                         should_end_counter_long_poll, on_counter_sum, exchange,
+                                         &ret->ticket);
 }
 
 static void begin_key_request(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
     const bool is_sum =
-        parsed->route == QUO_ROUTE_COUNTER && quo_counter_has_slots(parsed->ns, parsed->route);
+        parsed->route == QUO_ROUTE_COUNTER && quo_route_is_crdt_counter(parsed->ns, parsed->route);
     struct quo_begun begun = {0};
 
     if (!quo_http_exchange_admit(exchange))
@@ -187,7 +193,7 @@ static void begin_key_request(struct quo_http_exchange *exchange)
             quo_http_exchange_copy_to_pool(exchange, quo_slice(parsed->key, parsed->key_len));
     quo_http_exchange_suspend(exchange);
     quo_http_track_work_or_refuse(
-        exchange, (is_sum ? submit_sum_read : submit_key_request)(exchange, parsed, &begun),
+        exchange, (is_sum ? submit_counter_sum_read : submit_key_request)(exchange, parsed, &begun),
         &begun);
 }
 

@@ -34,13 +34,13 @@ void quo_answer_for_key_operation(const struct quo_operation *operation,
                                   const struct quo_answer_facts *facts, struct quo_answer *ret);
 /* Makes the answer to a read of a counter made of slots. It shows their sum if the verdict is
  * FOUND, and otherwise works like quo_answer_for_key_operation. */
-void quo_answer_for_slot_sum(const struct quo_operation *operation,
-                             const struct quo_response *response, const struct quo_slot_sum *sum,
-                             const struct quo_map *map, const struct quo_answer_facts *facts,
-                             struct quo_answer *ret);
+void quo_answer_for_counter_sum(const struct quo_operation *operation,
+                                const struct quo_response *response, const struct quo_slot_sum *sum,
+                                const struct quo_map *map, const struct quo_answer_facts *facts,
+                                struct quo_answer *ret);
 /* Works like quo_value_is_new_to_client for such a counter. */
-bool quo_slot_sum_is_new_to_client(const struct quo_operation *operation,
-                                   const struct quo_response *response,
-                                   const struct quo_slot_sum *sum);
+bool quo_counter_sum_is_new_to_client(const struct quo_operation *operation,
+                                      const struct quo_response *response,
+                                      const struct quo_slot_sum *sum);
 
 #endif

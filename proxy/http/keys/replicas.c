@@ -56,7 +56,7 @@ static void query_all_replicas(struct quo_http_exchange *exchange);
 
 /* Asks for a whole record that no replica has sent yet, because only the record says when the value
  * changed. Returns whether it asked. */
-static bool fetch_missing_record(struct quo_http_exchange *exchange);
+static bool fetch_next_full_record(struct quo_http_exchange *exchange);
 
 static void on_replica_answers(void *context, const struct quo_survey_answer *answers,
                                uint32_t count)
@@ -75,7 +75,7 @@ static void on_replica_answers(void *context, const struct quo_survey_answer *an
     if (newer.epoch > work->entry.epoch && work->entries < ENTRIES_MAX) {
         reset_replica_list(work, &newer, exchange->http->options.map);
         query_all_replicas(exchange);
-    } else if (!fetch_missing_record(exchange)) {
+    } else if (!fetch_next_full_record(exchange)) {
         send_replica_report(exchange);
     }
 }
@@ -135,7 +135,7 @@ static void query_all_replicas(struct quo_http_exchange *exchange)
         query_chosen_replicas(exchange, count, false);
 }
 
-static bool fetch_missing_record(struct quo_http_exchange *exchange)
+static bool fetch_next_full_record(struct quo_http_exchange *exchange)
 {
     struct replicas_work *work = exchange->work;
     const int unknown = quo_key_replicas_next_to_fetch(&work->replicas);
@@ -178,8 +178,7 @@ static void begin_replicas_request(struct quo_http_exchange *exchange)
         .key_len = key.len,
     };
     memcpy(work->key, key.data, key.len);
-    reset_replica_list(work,
-                       quo_service_get_partition_entry(http->options.service, work->partition),
+    reset_replica_list(work, quo_service_get_map_entry(http->options.service, work->partition),
                        http->options.map);
     quo_http_exchange_suspend(exchange);
     exchange->work = work;

@@ -35,7 +35,7 @@ static const struct {
 
 /* Collecting the replies */
 
-static void save_intent_holder(struct quo_key_holder *holder, const struct quo_record *record)
+static void save_batch_holding_key(struct quo_key_holder *holder, const struct quo_record *record)
 {
     struct quo_intent intent;
 
@@ -51,7 +51,7 @@ static void save_intent_holder(struct quo_key_holder *holder, const struct quo_r
 static void save_record_details(struct quo_key_replicas *replicas, const struct quo_record *record)
 {
     if (quo_version_compare(record->version, replicas->holder.of) > 0)
-        save_intent_holder(&replicas->holder, record);
+        save_batch_holding_key(&replicas->holder, record);
     for (uint8_t i = 0; i < replicas->count; i++) {
         struct quo_key_replica *one = &replicas->of[i];
         if (!quo_version_equal(one->version, record->version))
@@ -272,7 +272,7 @@ static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
 {
     char text[QUO_HEX_TEXT + 1], ms[32];
 
-    quo_json_object(w, NULL);
+    quo_json_open_object(w, NULL);
     quo_json_string(w, "node", node_name(one, map, text));
     quo_json_string(w, "state", states[state].name);
     if (state == STATE_REFUSED)
@@ -284,12 +284,13 @@ static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
     const int len = snprintf(ms, sizeof ms, "%" PRIu64 ".%" PRIu64, one->took_us / 1000,
                              one->took_us % 1000 / 100);
     quo_json_raw(w, "ms", quo_slice(ms, (size_t)len));
-    quo_json_end(w);
+    quo_json_close(w);
 }
 
 /* An intent is shown only if it is in the newest record. */
-static void put_intent_holder(struct quo_json_writer *w, const struct quo_key_replicas *replicas,
-                              const struct quo_map *map)
+static void put_batch_holding_key(struct quo_json_writer *w,
+                                  const struct quo_key_replicas *replicas,
+                                  const struct quo_map *map)
 {
     const struct quo_key_holder *holder = &replicas->holder;
     const struct quo_key_replica *newest = find_newest_replica(replicas);
@@ -300,10 +301,10 @@ static void put_intent_holder(struct quo_json_writer *w, const struct quo_key_re
         return;
     const size_t len =
         quo_operation_path(ns->name, quo_slice(holder->key, holder->key_len), &holder->id, path);
-    quo_json_object(w, "held");
+    quo_json_open_object(w, "held");
     quo_json_timestamp(w, "since", holder->id.since >> 16);
-    quo_json_utf8(w, "operation", quo_slice(path, len));
-    quo_json_end(w);
+    quo_json_utf8_string(w, "operation", quo_slice(path, len));
+    quo_json_close(w);
 }
 
 void quo_key_replicas_render(const struct quo_key_replicas *replicas, const struct quo_map *map,
@@ -320,10 +321,10 @@ void quo_key_replicas_render(const struct quo_key_replicas *replicas, const stru
     quo_json_string(w, "summary", summary.data);
     text->failed |= summary.failed;
     quo_text_free(&summary);
-    put_intent_holder(w, replicas, map);
-    quo_json_list(w, "replicas");
+    put_batch_holding_key(w, replicas, map);
+    quo_json_open_list(w, "replicas");
     for (uint8_t i = 0; i < replicas->count; i++)
         put_replica(w, map, &replicas->of[i], found.of[i]);
-    quo_json_end(w);
-    quo_json_finish(w, "\n");
+    quo_json_close(w);
+    quo_json_finish_document(w, "\n");
 }

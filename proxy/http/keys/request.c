@@ -45,7 +45,7 @@ static bool check_merge_patch(const struct quo_parsed *parsed, struct quo_proble
 
 static bool check_body(struct quo_parsed *ret, struct quo_problem *problem)
 {
-    if (!quo_body_check(ret, problem))
+    if (!quo_body_check_headers_and_size(ret, problem))
         return false;
     if (ret->method == QUO_METHOD_PATCH)
         return check_merge_patch(ret, problem);
@@ -55,7 +55,7 @@ static bool check_body(struct quo_parsed *ret, struct quo_problem *problem)
 }
 
 /* Returns the level that is named, or the namespace's default; 0 if only numbers are given. */
-static int requested_level(const struct quo_parsed *parsed, bool is_write)
+static int requested_consistency_level(const struct quo_parsed *parsed, bool is_write)
 {
     const struct quo_ask *ask = &parsed->ask;
 
@@ -73,7 +73,7 @@ static bool resolve_consistency(struct quo_parsed *parsed, bool decided,
                                 struct quo_problem *problem)
 {
     bool is_write = quo_method_is_write(parsed->method);
-    int level = requested_level(parsed, is_write);
+    int level = requested_consistency_level(parsed, is_write);
     bool is_raised = decided && is_write && level == QUO_LEVEL_SESSION;
     struct quo_ask ask = parsed->ask;
     char why[256];
@@ -99,7 +99,7 @@ static bool parse_idempotency_key(struct quo_parsed *ret, struct quo_problem *pr
     return !ret->write.has_opid || quo_idempotency_parse(ret->request, &ret->write.opid, problem);
 }
 
-static bool check_kind_and_level(struct quo_parsed *parsed, struct quo_problem *problem)
+static bool check_ns_kind_and_consistency(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     return quo_kinds_check_write(parsed, problem) &&
            resolve_consistency(
@@ -110,15 +110,15 @@ static bool check_kind_and_level(struct quo_parsed *parsed, struct quo_problem *
 
 static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
-    bool has_slots = quo_counter_has_slots(ret->ns, ret->route);
+    bool has_slots = quo_route_is_crdt_counter(ret->ns, ret->route);
 
     if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem) ||
         !parse_idempotency_key(ret, problem))
         return false;
     if (has_slots ? !quo_counter_check_crdt_request(ret, problem)
-                  : !check_kind_and_level(ret, problem))
+                  : !check_ns_kind_and_consistency(ret, problem))
         return false;
-    if (!quo_kinds_check_fallback(ret, problem))
+    if (!quo_kinds_check_level_fallback(ret, problem))
         return false;
     if (!check_body(ret, problem) || (has_slots && !quo_counter_check_crdt_body(ret, problem)))
         return false;
@@ -190,7 +190,7 @@ static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
         !parse_assumed_outcome(ret_query, ret, problem))
         return false;
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&
-        !quo_ask_parse_wait(ret_query, &ret->wait_ms, problem))
+        !quo_ask_parse_long_poll_wait(ret_query, &ret->wait_ms, problem))
         return false;
     if (!quo_query_has(ret_query, QUO_PARAMETER_NUMBERS))
         return true;
@@ -213,8 +213,9 @@ bool quo_key_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
         return parse_operation_id(ret->target.captures[2], ret, problem);
     if (quo_method_is_write(ret->method))
         return parse_write_request(ret, problem);
-    if (ret->route == QUO_ROUTE_COUNTER && !quo_kinds_check_counter(ret, problem))
+    if (ret->route == QUO_ROUTE_COUNTER && !quo_kinds_check_counter_support(ret, problem))
         return false;
-    return quo_counter_has_slots(ret->ns, ret->route) ? quo_counter_check_crdt_request(ret, problem)
-                                                      : resolve_consistency(ret, false, problem);
+    return quo_route_is_crdt_counter(ret->ns, ret->route)
+               ? quo_counter_check_crdt_request(ret, problem)
+               : resolve_consistency(ret, false, problem);
 }

@@ -40,14 +40,14 @@ static struct quo_version page_etag(const struct quo_operation *operation,
     struct quo_page_tag tag;
 
     quo_page_etag_begin(&tag);
-    quo_page_etag_add(&tag, about, sizeof about);
+    quo_page_etag_hash_bytes(&tag, about, sizeof about);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct quo_listed_key *key = &list->keys[i];
         uint8_t head[4 + QUO_VERSION_SIZE];
         quo_put_u32(head, (uint32_t)key->key.len);
         quo_version_encode(key->changed, head + 4);
-        quo_page_etag_add(&tag, head, sizeof head);
-        quo_page_etag_add(&tag, key->key.data, key->key.len);
+        quo_page_etag_hash_bytes(&tag, head, sizeof head);
+        quo_page_etag_hash_bytes(&tag, key->key.data, key->key.len);
     }
     return quo_page_etag_end(&tag);
 }
@@ -81,7 +81,7 @@ static void add_next_page_link(struct quo_text *text, const struct listing_body 
     char prefix[3 * QUO_KEY_MAX], ask[QUO_ASK_TEXT_MAX];
     size_t len = quo_percent_encode(operation->key, prefix);
 
-    quo_ask_format(&operation->ask, ask);
+    quo_ask_format_consistency_query(&operation->ask, ask);
     const char *values = operation->wants_lines    ? "values=lines&"
                          : operation->wants_bytes  ? "values=bytes&"
                          : operation->wants_values ? "values=1&"
@@ -107,14 +107,14 @@ static void put_key(struct quo_json_writer *w, const struct quo_listed_key *key,
 static void put_cursor(struct quo_json_writer *w, const struct listing_body *page)
 {
     if (page->cursor_len > 0)
-        quo_json_utf8(w, "cursor", quo_slice(page->cursor, page->cursor_len));
+        quo_json_utf8_string(w, "cursor", quo_slice(page->cursor, page->cursor_len));
     else
         quo_json_null(w, "cursor");
 }
 
 /* Writes for each key the batch line that restores it or, if its value is not shown, its ordinary
  * listing. The last line has all that a backup needs to know, so it need not parse the others. */
-static void put_backup_lines(struct quo_json_writer *w, const struct listing_body *page)
+static void put_backup_batch_lines(struct quo_json_writer *w, const struct listing_body *page)
 {
     uint32_t largest = 0;
 
@@ -130,7 +130,7 @@ static void put_backup_lines(struct quo_json_writer *w, const struct listing_bod
         } else {
             put_key(w, key, true);
         }
-        quo_json_next_document(w, "\n");
+        quo_json_begin_next_document(w, "\n");
         largest = QUO_MAX(largest, key->value_len);
     }
     put_cursor(w, page);
@@ -141,16 +141,16 @@ static void put_page_json(struct quo_json_writer *w, const struct listing_body *
 {
     const bool is_of_keys = page->operation->route == QUO_ROUTE_LIST;
 
-    quo_json_list(w, is_of_keys ? "keys" : route_path_segment(page->operation));
+    quo_json_open_list(w, is_of_keys ? "keys" : route_path_segment(page->operation));
     for (uint32_t i = 0; i < page->list->count; i++) {
-        quo_json_object(w, NULL);
+        quo_json_open_object(w, NULL);
         if (is_of_keys)
             put_key(w, &page->list->keys[i], page->operation->wants_bytes);
         else
             quo_json_percent_encoded(w, "name", page->list->keys[i].key);
-        quo_json_end(w);
+        quo_json_close(w);
     }
-    quo_json_end(w);
+    quo_json_close(w);
     put_cursor(w, page);
 }
 
@@ -172,12 +172,13 @@ void quo_answer_for_listing(const struct quo_operation *operation,
         add_next_page_link(text, &page);
     const size_t link_len = text->size;
     quo_json_begin(&w, text);
-    (operation->wants_lines ? put_backup_lines : put_page_json)(&w, &page);
-    ret->lacks_memory = quo_json_finish(&w, "\n") == 0;
+    (operation->wants_lines ? put_backup_batch_lines : put_page_json)(&w, &page);
+    ret->lacks_memory = quo_json_finish_document(&w, "\n") == 0;
     if (ret->lacks_memory)
         return;
-    quo_answer_add(ret, "content-type",
-                   quo_slice_of(operation->wants_lines ? QUO_HTTP_BATCH_TYPE : "application/json"));
+    quo_answer_add_header(
+        ret, "content-type",
+        quo_slice_of(operation->wants_lines ? QUO_HTTP_BATCH_TYPE : "application/json"));
     if (link_len > 0)
         quo_answer_add_borrowed_header(ret, "link", quo_slice(text->data, link_len));
     ret->body = quo_slice(text->data + link_len, text->size - link_len);

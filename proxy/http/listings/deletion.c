@@ -50,7 +50,7 @@ static bool parse_collection_name(const struct quo_query_string *query, struct q
 {
     const bool is_counter = ret->route == QUO_ROUTE_COUNTER;
 
-    if (!(is_counter ? quo_kinds_check_counter : quo_collection_check_kind)(ret, problem) ||
+    if (!(is_counter ? quo_kinds_check_counter_support : quo_collection_check_kind)(ret, problem) ||
         !quo_request_parse_key(ret, problem))
         return false;
     if (ret->ns->kind != QUO_KIND_CRDT)
@@ -113,8 +113,8 @@ static void on_deletion_done(void *context, const struct quo_deletion_answer *de
         return;
     }
     quo_answer_begin_with_receipt(&http->answer, 200, &of);
-    quo_answer_print_json(&http->answer, "{\"deleted\":%" PRIu32 ",\"more\":%s}\n", deleted->count,
-                          deleted->more ? "true" : "false");
+    quo_answer_printf_json_body(&http->answer, "{\"deleted\":%" PRIu32 ",\"more\":%s}\n",
+                                deleted->count, deleted->more ? "true" : "false");
     /* The token has no room for these keys, so the session assumes any key may be deleted up to
      * `hlc`. */
     if (exchange->in_session && exchange->operation.listed == QUO_COLLECTION_NONE)

@@ -69,13 +69,14 @@ static enum quo_status start_listing_job(struct quo_http_exchange *exchange,
     request.partition = parsed->place.partition;
     request.after = quo_slice(parsed->place.after, parsed->place.after_len);
     if (parsed->route != QUO_ROUTE_LIST)
-        return quo_service_list_names(service, &request, on_page_listed, exchange, &ret->job);
+        return quo_service_list_collection_names(service, &request, on_page_listed, exchange,
+                                                 &ret->job);
     if (!parsed->place.is_sorted)
         return quo_service_list(service, &request, value_max, on_page_listed, exchange, &ret->job);
     if (parsed->wait_ms > 0)
-        return quo_service_wait_for_listing(service, &request, value_max, parsed->wait_ms,
-                                            has_page_changed, on_page_listed, exchange,
-                                            &ret->ticket);
+        return quo_service_wait_for_list_change(service, &request, value_max, parsed->wait_ms,
+                                                has_page_changed, on_page_listed, exchange,
+                                                &ret->ticket);
     return quo_service_list_sorted(service, &request, value_max,
                                    parsed->wants_order ? on_page_listed : answer_or_retry_unsorted,
                                    exchange, &ret->job);

@@ -17,9 +17,9 @@ static bool set_collection_type(struct quo_parsed *ret, struct quo_problem *prob
     if (ret->route == QUO_ROUTE_LIST)
         return true;
     if (ret->route == QUO_ROUTE_COUNTERS) {
-        if (quo_counter_has_slots(ret->ns, ret->route))
+        if (quo_route_is_crdt_counter(ret->ns, ret->route))
             ret->listed = QUO_COLLECTION_COUNTER;
-        return quo_kinds_check_counter(ret, problem);
+        return quo_kinds_check_counter_support(ret, problem);
     }
     ret->listed = quo_route_collection_type(ret->route);
     return quo_collection_check_kind(ret, problem);
@@ -34,7 +34,7 @@ static bool parse_wait_time(const struct quo_query_string *query, struct quo_par
     if (!quo_query_has(query, QUO_PARAMETER_WAIT))
         return true;
     if (ret->route == QUO_ROUTE_LIST)
-        return quo_ask_parse_wait(query, &ret->wait_ms, problem);
+        return quo_ask_parse_long_poll_wait(query, &ret->wait_ms, problem);
     return QUO_FAIL(
         problem, QUO_PROBLEM_BAD_QUERY,
         "A listing of names cannot wait, because any write may change it: repeat it from time to "
@@ -92,8 +92,8 @@ static bool parse_partitions_option(const struct quo_query_string *query, struct
            quo_query_refuse_value(query, QUO_PARAMETER_PARTITIONS, wanted, problem);
 }
 
-static bool parse_order_values_wait(const struct quo_query_string *query, struct quo_parsed *ret,
-                                    struct quo_problem *problem)
+static bool parse_order_values_wait_options(const struct quo_query_string *query,
+                                            struct quo_parsed *ret, struct quo_problem *problem)
 {
     const struct quo_slice order = query->values[QUO_PARAMETER_ORDER];
 
@@ -188,7 +188,7 @@ bool quo_listing_parse_request(struct quo_parsed *ret, struct quo_problem *probl
     if (!quo_request_find_namespace(ret, problem) || !set_collection_type(ret, problem) ||
         !quo_query_parse(ret->target.query, PARAMETERS | of_keys, &query, problem) ||
         !quo_paging_parse_query(&query, &paging, problem) ||
-        !parse_order_values_wait(&query, ret, problem) ||
+        !parse_order_values_wait_options(&query, ret, problem) ||
         !parse_partitions_option(&query, ret, problem) ||
         !quo_request_parse_options(&query, ret, problem))
         return false;

@@ -64,7 +64,7 @@ static bool is_connecting_to_nodes(struct quo_http *http)
 {
     struct quo_http_shared *shared = http->options.shared;
 
-    if (quo_http_count_without_quorum(http->options.sources) == 0)
+    if (quo_http_count_no_quorum_partitions(http->options.sources) == 0)
         atomic_store(&shared->complete, true);
     return !atomic_load(&shared->complete) &&
            quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US;
@@ -74,7 +74,8 @@ static bool parse_readiness_query(struct quo_parsed *ret, struct quo_problem *pr
 {
     struct quo_query_string query;
 
-    return quo_query_parse_one(ret->target.query, QUO_PARAMETER_QUORUM, &query, problem) &&
+    return quo_query_parse_only_parameter(ret->target.query, QUO_PARAMETER_QUORUM, &query,
+                                          problem) &&
            quo_query_parse_bool(&query, QUO_PARAMETER_QUORUM, &ret->needs_quorum, problem);
 }
 
@@ -87,7 +88,7 @@ static void serve_readiness(struct quo_http_exchange *exchange)
     quo_http_publish_quorum_shortage(http);
     if (atomic_load(&http->options.shared->stopping))
         quo_text_add(text, "not ready: stopping\n");
-    else if (quo_http_count_without_quorum(http->options.sources) == 0 &&
+    else if (quo_http_count_no_quorum_partitions(http->options.sources) == 0 &&
              !quo_http_is_map_confirmed(http) &&
              quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US)
         quo_text_add(text, "not ready: asking the nodes for their cluster map\n");

@@ -98,9 +98,9 @@ static bool is_from_browser(const struct quo_http_request *input)
 
 /* Identifies the sender of a request for which the connection's cached credential does not apply.
  */
-RARE static enum quo_refusal identify_uncached(struct quo_connection *connection,
-                                               const struct quo_http_request *input,
-                                               struct quo_slice field, size_t field_count)
+RARE static enum quo_refusal identify_uncached_sender(struct quo_connection *connection,
+                                                      const struct quo_http_request *input,
+                                                      struct quo_slice field, size_t field_count)
 {
     struct quo_credential *credential = connection->credential;
     struct quo_caller caller = {.has_token = field_count > 0};
@@ -145,7 +145,7 @@ static enum quo_refusal identify_sender(struct quo_connection *connection,
     if (credential->caller.table != connection->http->server->access_table ||
         count != (size_t)credential->caller.has_token || field.len != credential->len ||
         !equals_in_constant_time(field.data, credential->field, field.len))
-        refusal = identify_uncached(connection, input, field, count);
+        refusal = identify_uncached_sender(connection, input, field, count);
     if (refusal == QUO_REFUSAL_NONE)
         *ret = credential->caller.who;
     return refusal;
@@ -157,8 +157,8 @@ static bool is_batch_line(const struct quo_http_exchange *exchange)
 }
 
 /* A line has the identity of its batch, with that identity's current rights. */
-static enum quo_refusal identify_batch_line(struct quo_http_exchange *exchange,
-                                            const struct quo_access_identity **ret)
+static enum quo_refusal identify_batch_line_sender(struct quo_http_exchange *exchange,
+                                                   const struct quo_access_identity **ret)
 {
     struct quo_caller *caller = &exchange->caller;
     enum quo_refusal refusal = QUO_REFUSAL_NONE;
@@ -181,7 +181,7 @@ static enum quo_right required_right(enum quo_route_access access, enum quo_meth
     return reads || access == QUO_ROUTE_IS_READER ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
 }
 
-static struct want right_for_parsed(const struct quo_parsed *parsed)
+static struct want right_for_parsed_request(const struct quo_parsed *parsed)
 {
     struct want ret = {.access = QUO_ROUTE_IS_OPEN};
 
@@ -199,8 +199,8 @@ static struct want right_for_parsed(const struct quo_parsed *parsed)
 
 /* Finds the right for a request that could not be parsed, because even its error may reveal
  * something about a namespace. The key counts if it can be decoded, and is written to `key`. */
-RARE static struct want right_for_unparsed(const struct quo_http_request *input,
-                                           uint8_t key[QUO_KEY_MAX])
+RARE static struct want right_for_unparsed_request(const struct quo_http_request *input,
+                                                   uint8_t key[QUO_KEY_MAX])
 {
     const struct quo_target target = quo_route_find(input->target);
     const enum quo_method method = quo_method_parse(input->method);
@@ -364,7 +364,8 @@ static void log_refusal(const struct quo_http_exchange *exchange,
 static struct want right_for_request(struct quo_http *http, const struct quo_http_request *input,
                                      const struct quo_parsed *parsed)
 {
-    return parsed != NULL ? right_for_parsed(parsed) : right_for_unparsed(input, http->parsed.key);
+    return parsed != NULL ? right_for_parsed_request(parsed)
+                          : right_for_unparsed_request(input, http->parsed.key);
 }
 
 static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange,
@@ -373,7 +374,7 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
 {
     struct quo_http *http = exchange->http;
     const enum quo_refusal refusal = is_batch_line(exchange)
-                                         ? identify_batch_line(exchange, &http->who)
+                                         ? identify_batch_line_sender(exchange, &http->who)
                                          : identify_sender(exchange->connection, input, &http->who);
     const struct quo_access_identity *who = http->who;
 
@@ -396,10 +397,10 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
     return QUO_REFUSAL_NONE;
 }
 
-RARE static void report_refusal(struct quo_http_exchange *exchange,
-                                const struct quo_http_request *input,
-                                const struct quo_parsed *parsed, enum quo_refusal refusal,
-                                struct quo_problem *problem)
+RARE static void describe_and_log_refusal(struct quo_http_exchange *exchange,
+                                          const struct quo_http_request *input,
+                                          const struct quo_parsed *parsed, enum quo_refusal refusal,
+                                          struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
     const struct want want = right_for_request(http, input, parsed);
@@ -425,7 +426,7 @@ bool quo_access_check_request(struct quo_http_exchange *exchange,
         exchange->identity =
             quo_http_exchange_copy_to_pool(exchange, quo_slice_of(http->who->name));
     if (refusal != QUO_REFUSAL_NONE) {
-        report_refusal(exchange, input, parsed, refusal, problem);
+        describe_and_log_refusal(exchange, input, parsed, refusal, problem);
         return false;
     }
     if (want.access != QUO_ROUTE_IS_DATA && !is_batch_line(exchange))
@@ -441,13 +442,13 @@ bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_n
                                     quo_slice(NULL, 0)));
 }
 
-bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
-                         struct quo_slice key)
+bool quo_access_may_read_key(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
+                             struct quo_slice key)
 {
     const struct quo_access_identity *who;
 
     return exchange->http->access == NULL ||
-           (identify_batch_line(exchange, &who) == QUO_REFUSAL_NONE &&
+           (identify_batch_line_sender(exchange, &who) == QUO_REFUSAL_NONE &&
             quo_identity_may_access(who, QUO_RIGHT_READ, quo_slice_of(ns->name), true, key));
 }
 
@@ -456,7 +457,7 @@ void quo_access_force_reauth(struct quo_http *http)
     http->server->access_table++;
     http->who = NULL;
     /* Waiting clients may have lost their rights, which are checked when they ask again. */
-    quo_service_end_waits(http->options.service);
+    quo_service_expire_all_waits(http->options.service);
 }
 
 void quo_http_set_access_table(struct quo_http *http, const struct quo_access *access)

@@ -9,12 +9,12 @@
 
 #define ANSWER_AVERAGE 8u /* The number of answers over which their size is averaged. */
 
-static struct quo_http_exchange *exchange_of_item(struct quo_fair_item *item)
+static struct quo_http_exchange *exchange_of_queue_item(struct quo_fair_item *item)
 {
     return QUO_CONTAINER_OF(item, struct quo_http_exchange, admission.item);
 }
 
-static bool window_has_room(void *context, const struct quo_fair_item *item)
+static bool inflight_window_has_room(void *context, const struct quo_fair_item *item)
 {
     const struct quo_http *http = context;
 
@@ -27,14 +27,14 @@ static uint32_t *average_answer_size(struct quo_http_queue *queue, const struct 
     return &queue->windows->of[item->flow].answer_bytes[item->is_large];
 }
 
-static struct quo_fair_item **delayed_refusals_at(struct quo_http_queue *queue, uint64_t due_us)
+static struct quo_fair_item **delayed_refusals_due_at(struct quo_http_queue *queue, uint64_t due_us)
 {
     return &queue->held[due_us / QUO_FAIR_SWEEP_US % QUO_HELD_TICKS];
 }
 
 static void remove_delayed_refusal(struct quo_http_queue *queue, struct quo_admission *admission)
 {
-    QUO_LIST_REMOVE(*delayed_refusals_at(queue, admission->item.expires_us), &admission->item);
+    QUO_LIST_REMOVE(*delayed_refusals_due_at(queue, admission->item.expires_us), &admission->item);
     queue->held_count--;
     admission->state = QUO_ADMISSION_NONE;
 }
@@ -97,7 +97,7 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     admission->item.expires_us = now_us + left_us * percent / 100;
     if (queue->held_count++ == 0)
         queue->tick = now_us / QUO_FAIR_SWEEP_US;
-    QUO_LIST_PUSH(*delayed_refusals_at(queue, admission->item.expires_us), &admission->item);
+    QUO_LIST_PUSH(*delayed_refusals_due_at(queue, admission->item.expires_us), &admission->item);
     quo_http_exchange_suspend(exchange);
 }
 
@@ -107,7 +107,7 @@ static void send_delayed_refusals(struct quo_http_queue *queue, uint64_t now_us)
 
     for (; queue->held_count > 0 && queue->tick < now_us / QUO_FAIR_SWEEP_US; queue->tick++) {
         while ((item = queue->held[queue->tick % QUO_HELD_TICKS]) != NULL) {
-            struct quo_http_exchange *exchange = exchange_of_item(item);
+            struct quo_http_exchange *exchange = exchange_of_queue_item(item);
 
             remove_delayed_refusal(queue, &exchange->admission);
             if (quo_http_exchange_resume(exchange, NULL))
@@ -177,7 +177,7 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
     item->is_large = cost > QUO_COST_SMALL_MAX || (batch != NULL && batch->admission.is_long_batch);
     item->continues = batch != NULL && batch->admission.keeps_turn;
     item->cost = cost + *average_answer_size(queue, item);
-    quo_windows_mark_active(queue->windows, item, now_us);
+    quo_windows_mark_flow_active(queue->windows, item, now_us);
     if (!admission->has_waited && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;
@@ -196,7 +196,8 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
 static void serve_or_expire_request(struct quo_http *http, struct quo_fair_item *item,
                                     uint64_t now_us)
 {
-    struct quo_http_exchange *exchange = exchange_of_item(item), *batch = exchange->admission.batch;
+    struct quo_http_exchange *exchange = exchange_of_queue_item(item),
+                             *batch = exchange->admission.batch;
     struct quo_http_request *request = exchange->admission.request;
 
     exchange->admission.state = QUO_ADMISSION_NONE;
@@ -235,12 +236,13 @@ static void serve_queued_requests(struct quo_timed *timed, uint64_t now_us)
         serve_or_expire_request(http, item, now_us);
     }
     send_delayed_refusals(queue, now_us);
-    while ((item = quo_fair_take_next(&queue->fair, false, now_us, window_has_room, http)) != NULL)
+    while ((item = quo_fair_take_next(&queue->fair, false, now_us, inflight_window_has_room,
+                                      http)) != NULL)
         serve_or_expire_request(http, item, now_us);
     queue->windows->has_news = false;
 }
 
-static uint64_t queue_deadline(struct quo_timed *timed)
+static uint64_t next_queue_wakeup_us(struct quo_timed *timed)
 {
     const struct quo_http_queue *queue = QUO_CONTAINER_OF(timed, struct quo_http_queue, timed);
     const uint64_t held_us =
@@ -248,10 +250,10 @@ static uint64_t queue_deadline(struct quo_timed *timed)
 
     if (queue->fair.count > 0 && queue->windows->has_news)
         return 0;
-    return QUO_MIN(quo_fair_deadline(&queue->fair), held_us);
+    return QUO_MIN(quo_fair_next_expiry_check_us(&queue->fair), held_us);
 }
 
-void quo_admission_adjust_windows(struct quo_http *http)
+void quo_admission_adjust_inflight_windows(struct quo_http *http)
 {
     struct quo_windows *windows = http->server->queue.windows;
     const uint64_t now_us = quo_mono_us(http->env);
@@ -271,7 +273,8 @@ void quo_admission_init(struct quo_http *http)
 
     queue->fair.bytes_max = http->options.shared->bodies_max / http->options.sources->loops;
     queue->fair.guaranteed = QUO_COST_GUARANTEED;
-    queue->windows = quo_service_get_windows(http->options.service);
-    queue->timed = (struct quo_timed){.deadline = queue_deadline, .expire = serve_queued_requests};
+    queue->windows = quo_service_get_congestion_windows(http->options.service);
+    queue->timed =
+        (struct quo_timed){.deadline = next_queue_wakeup_us, .expire = serve_queued_requests};
     quo_loop_add_timed(http->options.loop, &queue->timed);
 }

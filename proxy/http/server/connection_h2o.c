@@ -41,7 +41,7 @@ static void on_socket_closed(void *data)
     quo_credential_free(connection);
     quo_secure_free(connection);
     if (connection->kept_fd >= 0)
-        quo_linger_begin(http, connection->kept_fd);
+        quo_linger_begin_close(http, connection->kept_fd);
     quo_room_remove_connection(connection);
     free(connection);
 }
@@ -111,9 +111,9 @@ static void on_first_bytes(h2o_socket_t *socket, const char *err)
     }
     connection->version = detect_http_version(connection);
     if (connection->version == QUO_HTTP_1)
-        quo_http1_begin(connection);
+        quo_http1_begin_connection(connection);
     else if (connection->version == QUO_HTTP_2)
-        quo_http2_begin(connection, now);
+        quo_http2_begin_connection(connection, now);
 }
 
 void quo_connection_await_first_bytes(struct quo_connection *connection)
@@ -147,7 +147,7 @@ void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t 
         quo_connection_await_first_bytes(connection);
 }
 
-static void abort_and_count(struct quo_connection *connection, _Atomic uint64_t *counter)
+static void abort_and_count_connection(struct quo_connection *connection, _Atomic uint64_t *counter)
 {
     quo_count(counter, 1);
     quo_connection_abort(connection);
@@ -175,7 +175,7 @@ static void enforce_handshake_timeout(struct quo_connection *connection, uint64_
     if (http->draining)
         quo_connection_abort(connection);
     else if (now_us - connection->quiet_since > (uint64_t)http->options.request_timeout_ms * 1000)
-        abort_and_count(connection, &http->stats.tls_slow);
+        abort_and_count_connection(connection, &http->stats.tls_slow);
 }
 
 /* The library itself ends an idle connection properly, and reads until it does. A connection that
@@ -184,13 +184,13 @@ static void enforce_http2_write_timeout(struct quo_connection *connection, uint6
 {
     struct quo_http *http = connection->http;
 
-    quo_http2_check_at_turn_end(connection);
+    quo_http2_queue_turn_end_check(connection);
     if (h2o_socket_is_reading(connection->socket))
         connection->partial_since = 0;
     else if (connection->partial_since == 0)
         connection->partial_since = now_us;
     else if (now_us - connection->partial_since > (uint64_t)http->options.write_timeout_ms * 1000)
-        abort_and_count(connection, &http->stats.stuck_writes);
+        abort_and_count_connection(connection, &http->stats.stuck_writes);
 }
 
 /* Between requests, ends a connection that is idle too long or sends its request too slowly. */
@@ -210,7 +210,7 @@ static void enforce_idle_and_read_timeouts(struct quo_connection *connection, ui
         connection->partial_since = now_us;
     } else if (now_us - connection->partial_since >
                (uint64_t)http->options.request_timeout_ms * 1000) {
-        abort_and_count(connection, &http->stats.slow_requests);
+        abort_and_count_connection(connection, &http->stats.slow_requests);
     }
 }
 
@@ -234,7 +234,7 @@ uint64_t quo_connection_enforce_timeouts(struct quo_connection *connection, uint
     return held;
 }
 
-void quo_connection_end_cert_expired(struct quo_connection *connection, uint64_t now_us)
+void quo_connection_drain_on_cert_expiry(struct quo_connection *connection, uint64_t now_us)
 {
     if (connection->cut)
         return;

@@ -161,8 +161,8 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
 bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_namespace *ns);
 
 /* Returns whether the sender may read the key now. Requires a route of the access CLUSTER. */
-bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
-                         struct quo_slice key);
+bool quo_access_may_read_key(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
+                             struct quo_slice key);
 
 /* Waiting */
 
@@ -193,22 +193,24 @@ void quo_http_refuse_for_memory(struct quo_http_exchange *exchange);
 /* Responses that are streamed in pieces, for batches */
 
 /* Sends a head with status 200, and wakes the exchange. `type` and `ops` are static. */
-void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
-                      const struct quo_pieces_ops *ops);
+void quo_pieces_begin_streamed_answer(struct quo_http_exchange *exchange, const char *type,
+                                      const struct quo_pieces_ops *ops);
 /* The first has go_on called after the events at hand. The second also lets the loop look for new
  * events first, now and then. */
-void quo_pieces_wake(struct quo_http_exchange *exchange);
-void quo_pieces_yield(struct quo_http_exchange *exchange);
+void quo_pieces_wake_producer(struct quo_http_exchange *exchange);
+void quo_pieces_yield_to_event_loop(struct quo_http_exchange *exchange);
 /* Sends a piece. `bytes` must stay unchanged until the client has taken them. */
-void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes, bool is_last);
+void quo_pieces_send_one_chunk(struct quo_http_exchange *exchange, struct quo_slice bytes,
+                               bool is_last);
 /* Ends the connection: the answer cannot be completed. */
-void quo_pieces_cut(struct quo_http_exchange *exchange);
+void quo_pieces_abort_connection(struct quo_http_exchange *exchange);
 /* Returns an exchange for one line of a batch. It is freed once the line has been answered. */
-struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange, void *line);
+struct quo_http_exchange *quo_pieces_new_batch_line_exchange(struct quo_http_exchange *exchange,
+                                                             void *line);
 
 /* For dispatch.c and the pages about the proxy */
 
-/* Works like quo_http_new, but the server hands all requests to `ops`, which is static. */
+/* Works like quo_http_new_server, but the server hands all requests to `ops`, which is static. */
 struct quo_http *quo_http_new_with_ops(const struct quo_http_options *options,
                                        const struct quo_http_ops *ops);
 /* Publishes how many partitions lack a quorum. */

@@ -33,7 +33,7 @@ static void free_exchange(struct quo_http_exchange *exchange)
 /* Starts the write timeout, so that a client that takes nothing for too long is cut off. */
 static void start_write_timeout(struct quo_http_exchange *exchange)
 {
-    quo_http2_check_at_turn_end(exchange->connection);
+    quo_http2_queue_turn_end_check(exchange->connection);
     exchange->answered_us = quo_mono_us(exchange->http->env);
     exchange->is_unsent = true;
     TAILQ_INSERT_TAIL(&exchange->http->server->unsent, exchange, link);
@@ -80,7 +80,7 @@ static void on_request_freed(void *data)
     if (exchange->is_pending || (exchange->pieces != NULL && exchange->pieces_ops->gone(exchange)))
         count_cancelled_request(exchange, now_us);
     if (exchange->is_pending) {
-        quo_service_end_wait(exchange->http->options.service, exchange->begun.ticket);
+        quo_service_expire_wait(exchange->http->options.service, exchange->begun.ticket);
         return;
     }
     stop_write_timeout(exchange);
@@ -298,7 +298,7 @@ void quo_http_end_long_polls(struct quo_connection *connection)
     const struct quo_http_exchange *exchange;
 
     TAILQ_FOREACH(exchange, &connection->pending, link)
-    quo_service_end_wait(connection->http->options.service, exchange->begun.ticket);
+    quo_service_expire_wait(connection->http->options.service, exchange->begun.ticket);
 }
 
 void quo_http_abandon_pending_work(struct quo_connection *connection)
@@ -452,7 +452,7 @@ static void on_stream_wakeup(h2o_timeout_entry_t *timer)
     exchange->pieces_ops->go_on(exchange, false);
 }
 
-static void on_stream_yield_over(struct quo_deferred *yielded)
+static void resume_stream_after_yield(struct quo_deferred *yielded)
 {
     on_stream_wakeup(&QUO_CONTAINER_OF(yielded, struct quo_pieces, yielded)->timer);
 }
@@ -467,23 +467,23 @@ static void on_stream_chunk_sent(h2o_generator_t *generator, h2o_req_t *request)
     exchange->pieces_ops->go_on(exchange, true);
 }
 
-void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
-                      const struct quo_pieces_ops *ops)
+void quo_pieces_begin_streamed_answer(struct quo_http_exchange *exchange, const char *type,
+                                      const struct quo_pieces_ops *ops)
 {
     exchange->pieces_ops = ops;
     exchange->pieces = quo_http_exchange_alloc(exchange, sizeof *exchange->pieces);
     *exchange->pieces = (struct quo_pieces){.generator.proceed = on_stream_chunk_sent,
                                             .timer.cb = on_stream_wakeup,
-                                            .yielded.run = on_stream_yield_over,
+                                            .yielded.run = resume_stream_after_yield,
                                             .exchange = exchange};
     quo_answer_with_body(200, type, quo_slice(NULL, 0), quo_http_get_answer_facts(exchange),
                          &exchange->http->answer);
     exchange->http->answer.has_length = false;
     send_response_headers(exchange, &exchange->pieces->generator);
-    quo_pieces_wake(exchange);
+    quo_pieces_wake_producer(exchange);
 }
 
-void quo_pieces_wake(struct quo_http_exchange *exchange)
+void quo_pieces_wake_producer(struct quo_http_exchange *exchange)
 {
     h2o_context_t *context = &exchange->http->server->context;
 
@@ -491,12 +491,13 @@ void quo_pieces_wake(struct quo_http_exchange *exchange)
         h2o_timeout_link(context->loop, &context->zero_timeout, &exchange->pieces->timer);
 }
 
-void quo_pieces_yield(struct quo_http_exchange *exchange)
+void quo_pieces_yield_to_event_loop(struct quo_http_exchange *exchange)
 {
     quo_loop_defer(exchange->http->options.loop, &exchange->pieces->yielded);
 }
 
-void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes, bool is_last)
+void quo_pieces_send_one_chunk(struct quo_http_exchange *exchange, struct quo_slice bytes,
+                               bool is_last)
 {
     h2o_iovec_t piece = h2o_iovec_init(bytes.data, bytes.len);
 
@@ -508,13 +509,14 @@ void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes,
              is_last ? H2O_SEND_STATE_FINAL : H2O_SEND_STATE_IN_PROGRESS);
 }
 
-void quo_pieces_cut(struct quo_http_exchange *exchange)
+void quo_pieces_abort_connection(struct quo_http_exchange *exchange)
 {
     if (!exchange->connection->cut)
         quo_connection_abort(exchange->connection);
 }
 
-struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange, void *line)
+struct quo_http_exchange *quo_pieces_new_batch_line_exchange(struct quo_http_exchange *exchange,
+                                                             void *line)
 {
     struct quo_http_exchange *ret =
         alloc_exchange(exchange->http, exchange->connection, exchange->request);

@@ -10,8 +10,9 @@
 #define NO_TABLE 0x20 /* The HPACK instruction that sets the table's size to 0. */
 
 /* This filter precedes the library's own output stream, which writes the headers at once. */
-static void send_headers_without_table(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs,
-                                       size_t count, h2o_send_state_t state)
+static void send_headers_without_hpack_table(h2o_ostream_t *stream, h2o_req_t *request,
+                                             h2o_iovec_t *bufs, size_t count,
+                                             h2o_send_state_t state)
 {
     h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)request->conn;
     h2o_buffer_t **out = &conn->_write.buf;
@@ -46,6 +47,7 @@ void quo_http2_obey_hpack_table_size(h2o_req_t *request)
     if (conn->peer_settings.header_table_size >= table->hpack_capacity || table->num_entries > 0)
         return;
     stream = h2o_mem_alloc_pool(&request->pool, sizeof *stream);
-    *stream = (h2o_ostream_t){.next = request->_ostr_top, .do_send = send_headers_without_table};
+    *stream =
+        (h2o_ostream_t){.next = request->_ostr_top, .do_send = send_headers_without_hpack_table};
     request->_ostr_top = stream;
 }

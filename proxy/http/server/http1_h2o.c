@@ -176,8 +176,8 @@ static void on_chunk_written(h2o_socket_t *socket, const char *err)
         h2o_proceed_response(&self->request);
 }
 
-static void write_response(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs,
-                           size_t count, h2o_send_state_t state)
+static void write_response_chunks(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs,
+                                  size_t count, h2o_send_state_t state)
 {
     struct quo_http1 *self = QUO_CONTAINER_OF(stream, struct quo_http1, last);
     const bool is_last = !h2o_send_state_is_in_progress(state);
@@ -355,7 +355,7 @@ static bool admit_or_park_request(struct quo_http1 *self, const struct quo_head 
         return true;
     self->is_parked = !self->is_dismissed;
     if (self->is_dismissed) {
-        quo_room_set_full_problem(self->connection->http, &problem);
+        quo_room_set_overloaded_problem(self->connection->http, &problem);
         refuse_request(self, head, &problem, UINT64_MAX);
     }
     return false;
@@ -595,7 +595,7 @@ static socklen_t get_peername(h2o_conn_t *conn, struct sockaddr *address)
     return h2o_socket_getpeername(get_socket(conn), address);
 }
 
-void quo_http1_begin(struct quo_connection *connection)
+void quo_http1_begin_connection(struct quo_connection *connection)
 {
     static const h2o_conn_callbacks_t callbacks = {
         .get_sockname = get_sockname,
@@ -609,7 +609,7 @@ void quo_http1_begin(struct quo_connection *connection)
     memset((char *)self + sizeof self->super, 0,
            offsetof(struct quo_http1, request) - sizeof self->super);
     self->connection = connection;
-    self->last.do_send = write_response;
+    self->last.do_send = write_response_chunks;
     connection->http1 = self;
     connection->socket->data = self;
     h2o_socket_read_start(connection->socket, on_socket_read);

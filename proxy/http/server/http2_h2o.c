@@ -69,7 +69,7 @@ static enum quo_flood detect_flood(struct quo_connection *connection, struct quo
     return flood;
 }
 
-void quo_http2_check_at_turn_end(struct quo_connection *connection)
+void quo_http2_queue_turn_end_check(struct quo_connection *connection)
 {
     if (connection->version == QUO_HTTP_2 && !h2o_linklist_is_linked(&connection->attended))
         h2o_linklist_insert(&connection->http->server->attended, &connection->attended);
@@ -134,14 +134,15 @@ static bool admit_body(struct quo_connection *connection, const h2o_http2_stream
         quo_problem_too_large(problem, size, limit);
         return false;
     }
-    if (quo_http_has_body_memory(http, size - come))
+    if (quo_http_has_memory_for_body(http, size - come))
         return true;
     quo_count(&http->stats.refused_bodies, 1);
     quo_problem_no_memory_for_body(problem, http->options.shared->bodies_max);
     return false;
 }
 
-static struct quo_http_request convert_h2o_request(struct quo_http *http, const h2o_req_t *request)
+static struct quo_http_request convert_request_from_h2o(struct quo_http *http,
+                                                        const h2o_req_t *request)
 {
     struct quo_http_request ret = {
         .method = quo_slice(request->input.method.base, request->input.method.len),
@@ -207,7 +208,7 @@ static void refuse_stream(struct quo_connection *connection, const h2o_http2_con
 {
     struct quo_http *http = connection->http;
     h2o_req_t *request = &stream->req;
-    const struct quo_http_request input = convert_h2o_request(http, request);
+    const struct quo_http_request input = convert_request_from_h2o(http, request);
     h2o_ostream_t *early = h2o_mem_alloc_pool(&request->pool, sizeof *early);
 
     *early = (h2o_ostream_t){.do_send = write_early_response};
@@ -307,7 +308,7 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
     if (conn != NULL && may_be_receiving_bodies(connection, conn))
         enforce_body_limits(connection, conn);
     if (socket->_cb.read != on_socket_read || connection->held > 0)
-        quo_http2_check_at_turn_end(connection);
+        quo_http2_queue_turn_end_check(connection);
 }
 
 /* Gives the connection to the library. The input is hidden meanwhile, because the library would
@@ -326,7 +327,7 @@ static void hand_connection_to_h2o(struct quo_connection *connection, struct tim
     socket->_cb.read = on_socket_read;
 }
 
-void quo_http2_begin(struct quo_connection *connection, struct timeval connected_at)
+void quo_http2_begin_connection(struct quo_connection *connection, struct timeval connected_at)
 {
     struct quo_http *http = connection->http;
     h2o_socket_t *socket = connection->socket;
@@ -384,7 +385,7 @@ static void serve_or_reject_request(struct quo_http *http, h2o_req_t *request,
         quo_http_serve_request(http, request, input, request->headers.size);
         return;
     }
-    quo_room_set_full_problem(http, &problem);
+    quo_room_set_overloaded_problem(http, &problem);
     quo_http_refuse_unparsed(http, request, input, &problem);
 }
 
@@ -394,7 +395,7 @@ int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
     const struct quo_connection *connection = quo_connection_of_request(request);
     h2o_http2_stream_t *stream = QUO_CONTAINER_OF(request, h2o_http2_stream_t, req);
     const size_t length = stream->_expected_content_length;
-    const struct quo_http_request input = convert_h2o_request(http, request);
+    const struct quo_http_request input = convert_request_from_h2o(http, request);
 
     if (is_stream_answered(stream)) {
         /* Its body was refused, and has ended now. */

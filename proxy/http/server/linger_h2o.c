@@ -62,7 +62,7 @@ void quo_connection_close_with_linger(struct quo_connection *connection)
     h2o_socket_close(connection->socket);
 }
 
-void quo_linger_begin(struct quo_http *http, int fd)
+void quo_linger_begin_close(struct quo_http *http, int fd)
 {
     struct closing_socket *ending = h2o_mem_alloc(sizeof *ending);
 

@@ -94,7 +94,7 @@ bool quo_room_may_serve_request(const struct quo_connection *connection, struct 
     return route == QUO_ROUTE_LIVE || route == QUO_ROUTE_READY || route == QUO_ROUTE_METRICS;
 }
 
-void quo_room_set_full_problem(const struct quo_http *http, struct quo_problem *ret)
+void quo_room_set_overloaded_problem(const struct quo_http *http, struct quo_problem *ret)
 {
     quo_problem_set(ret, QUO_PROBLEM_OVERLOADED,
                     "All %u connections of this event loop (see connections_max) are taken, and "
@@ -102,7 +102,7 @@ void quo_room_set_full_problem(const struct quo_http *http, struct quo_problem *
                     http->options.connections_max);
 }
 
-static struct quo_connection *oldest_extra_connection(const struct quo_http *http)
+static struct quo_connection *oldest_over_limit_connection(const struct quo_http *http)
 {
     return QUO_CONTAINER_OF(http->server->extras.next, struct quo_connection, extra);
 }
@@ -128,13 +128,13 @@ void quo_room_add_connection(struct quo_connection *connection)
     if (++http->server->extra_count <= http->options.extras_max)
         return;
     /* The oldest extra stays open until it has ended, but leaves the queue now. */
-    connection = oldest_extra_connection(http);
+    connection = oldest_over_limit_connection(http);
     h2o_linklist_unlink(&connection->extra);
     http->server->extra_count--;
     turn_away_connection(connection);
 }
 
-static void dequeue_extra_connection(struct quo_connection *connection)
+static void dequeue_over_limit_connection(struct quo_connection *connection)
 {
     if (!h2o_linklist_is_linked(&connection->extra))
         return;
@@ -147,13 +147,13 @@ void quo_room_remove_connection(struct quo_connection *connection)
     struct quo_http *http = connection->http;
 
     http->server->connection_count--;
-    dequeue_extra_connection(connection);
+    dequeue_over_limit_connection(connection);
     if (http->server->extra_count > 0 &&
         http->server->connection_count - http->server->extra_count <
             http->options.connections_max) {
-        struct quo_connection *next = oldest_extra_connection(http);
+        struct quo_connection *next = oldest_over_limit_connection(http);
 
-        dequeue_extra_connection(next);
+        dequeue_over_limit_connection(next);
         next->is_extra = false;
         if (next->http1 != NULL)
             quo_http1_unpark(next->http1);

@@ -86,7 +86,7 @@ struct quo_http_options {
 
 /* Starts to serve in the next turn. Returns NULL when out of memory. The server lives as long as
  * the process: the library's contexts cannot be disposed of while connections exist. */
-struct quo_http *quo_http_new(const struct quo_http_options *options);
+struct quo_http *quo_http_new_server(const struct quo_http_options *options);
 
 const struct quo_http_stats *quo_http_stats(const struct quo_http *http);
 

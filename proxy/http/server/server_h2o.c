@@ -69,7 +69,7 @@ static void close_on_certificate_expiry(struct quo_http *http, uint64_t now_us)
         at = at->next;
         has_any_ended |= quo_secure_look_at_date(connection, now_s);
         if (quo_secure_has_outlived(connection))
-            quo_connection_end_cert_expired(connection, now_us);
+            quo_connection_drain_on_cert_expiry(connection, now_us);
     }
     if (has_any_ended)
         quo_access_force_reauth(http);
@@ -125,7 +125,7 @@ static uint64_t health_refresh_deadline(struct quo_timed *timed)
 static void log_refused_map_once(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;
-    const uint64_t refused = quo_http_count_map_refusals(http->options.sources);
+    const uint64_t refused = quo_http_count_map_refused_partitions(http->options.sources);
 
     if (refused > 0 && !atomic_flag_test_and_set(&told))
         quo_log(QUO_LOG_ERROR, "map.refused",
@@ -225,7 +225,7 @@ static void on_event_loop_turn_end(struct quo_turn_hook *hook)
     struct quo_http *http = &QUO_CONTAINER_OF(hook, struct quo_http_server, turn)->http;
 
     quo_http2_run_turn_end_checks(http);
-    quo_admission_adjust_windows(http);
+    quo_admission_adjust_inflight_windows(http);
 }
 
 /* Large bodies stay in memory, which is bounded, instead of becoming files in /tmp. */
@@ -287,7 +287,7 @@ const struct quo_http_stats *quo_http_stats(const struct quo_http *http)
 
 /* Memory for bodies */
 
-bool quo_http_has_body_memory(const struct quo_http *http, uint64_t bytes)
+bool quo_http_has_memory_for_body(const struct quo_http *http, uint64_t bytes)
 {
     const struct quo_http_shared *shared = http->options.shared;
 
@@ -328,7 +328,7 @@ void quo_http_drain(struct quo_http *http)
         return;
     http->draining = true;
     http->server->drain_us = now_us;
-    quo_service_end_waits(http->options.service);
+    quo_service_expire_all_waits(http->options.service);
     for (uint32_t i = 0; i < http->server->listener_count; i++)
         quo_room_close_listener(&http->server->listeners[i]);
     drain_connections(http, now_us);

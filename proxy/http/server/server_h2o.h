@@ -138,7 +138,7 @@ struct quo_http_server {
 /* admission_h2o.c */
 
 void quo_admission_init(struct quo_http *http);
-void quo_admission_adjust_windows(struct quo_http *http);
+void quo_admission_adjust_inflight_windows(struct quo_http *http);
 /* Takes a request out of the queue, or gives its room back. Calling it again does nothing. */
 void quo_admission_release_request(struct quo_http_exchange *exchange, size_t answer_bytes);
 
@@ -163,7 +163,7 @@ void quo_connection_abort_for_flood(struct quo_connection *connection, enum quo_
 uint64_t quo_connection_enforce_timeouts(struct quo_connection *connection, uint64_t now_us);
 /* Called each second once the client's certificate has expired. Ends the connection as soon as the
  * requests received so far are answered. The connection may be gone when this returns. */
-void quo_connection_end_cert_expired(struct quo_connection *connection, uint64_t now_us);
+void quo_connection_drain_on_cert_expiry(struct quo_connection *connection, uint64_t now_us);
 /* Called often while the proxy stops. Ends the connection as soon as nothing is under way. */
 void quo_connection_drain(struct quo_connection *connection, uint64_t now_us);
 
@@ -174,7 +174,7 @@ void quo_connection_close_with_linger(struct quo_connection *connection);
 /* Arranges that a later close of the socket happens in stages. */
 void quo_connection_prepare_linger(struct quo_connection *connection);
 /* Begins the lingering close. Takes ownership of `fd`, a duplicate of the closed socket. */
-void quo_linger_begin(struct quo_http *http, int fd);
+void quo_linger_begin_close(struct quo_http *http, int fd);
 void quo_linger_close_expired(struct quo_http *http, uint64_t now_us);
 
 /* room_h2o.c */
@@ -187,7 +187,7 @@ void quo_room_resume_accepting(struct quo_http *http);
 /* The first returns whether the connection may have this request served now. The second sets the
  * problem for a request that is turned away for lack of room. */
 bool quo_room_may_serve_request(const struct quo_connection *connection, struct quo_slice target);
-void quo_room_set_full_problem(const struct quo_http *http, struct quo_problem *ret);
+void quo_room_set_overloaded_problem(const struct quo_http *http, struct quo_problem *ret);
 /* These are called when a connection has opened, and when it has closed. */
 void quo_room_add_connection(struct quo_connection *connection);
 void quo_room_remove_connection(struct quo_connection *connection);
@@ -195,7 +195,7 @@ void quo_room_remove_connection(struct quo_connection *connection);
 /* http1_h2o.c */
 
 /* Begins to serve HTTP/1; bytes may have come. The connection may be gone when it returns. */
-void quo_http1_begin(struct quo_connection *connection);
+void quo_http1_begin_connection(struct quo_connection *connection);
 /* Resumes reading, so that the end of a connection that was cut is noticed. */
 void quo_http1_read_to_detect_close(struct quo_http1 *self);
 /* Gives back the share of bodies_max of a request that was dispatched, and keeps no copy. */
@@ -209,10 +209,10 @@ void quo_http1_refuse_parked(struct quo_http1 *self);
 /* http2_h2o.c */
 
 /* Begins to serve HTTP/2; its first bytes have come. The connection may be gone when it returns. */
-void quo_http2_begin(struct quo_connection *connection, struct timeval connected_at);
+void quo_http2_begin_connection(struct quo_connection *connection, struct timeval connected_at);
 /* Call this after writing to a connection, to have it checked when the turn ends. It does nothing
  * for HTTP/1. */
-void quo_http2_check_at_turn_end(struct quo_connection *connection);
+void quo_http2_queue_turn_end_check(struct quo_connection *connection);
 void quo_http2_run_turn_end_checks(struct quo_http *http);
 /* The library calls this handler for every request. */
 int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request);
@@ -300,7 +300,7 @@ void quo_http_make_request_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX
 /* Reserves bytes of the memory for bodies. Returns false if too little is left. */
 bool quo_http_reserve_body_memory(struct quo_http *http, uint64_t bytes);
 /* Returns whether quo_http_reserve_body_memory would succeed now. */
-bool quo_http_has_body_memory(const struct quo_http *http, uint64_t bytes);
+bool quo_http_has_memory_for_body(const struct quo_http *http, uint64_t bytes);
 /* Reserves bytes even above the limit, for bodies that have already arrived. */
 void quo_http_overcommit_body_memory(struct quo_http *http, uint64_t bytes);
 void quo_http_release_body_memory(struct quo_http *http, uint64_t bytes);

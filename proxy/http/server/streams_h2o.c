@@ -22,8 +22,8 @@ static void patch_max_streams_setting(uint8_t *frame, size_t size)
 
 /* The library refuses a request when it counts more than LIBRARY_MAX, so it is shown fewer than
  * there are. Its decoder never closes the connection, so `conn` stays valid. */
-static ssize_t decode_with_raised_limit(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len,
-                                        const char **err)
+static ssize_t decode_with_raised_stream_limit(h2o_http2_conn_t *conn, const uint8_t *bytes,
+                                               size_t len, const char **err)
 {
     struct quo_connection *connection = quo_connection_of_socket(conn->sock);
     const uint32_t hidden = QUO_MIN(conn->num_streams.pull.open, MORE);
@@ -34,9 +34,9 @@ static ssize_t decode_with_raised_limit(h2o_http2_conn_t *conn, const uint8_t *b
     conn->num_streams.pull.open -= hidden;
     taken = connection->library_decode(conn, bytes, len, err);
     conn->num_streams.pull.open += hidden;
-    if (conn->_read_expect != decode_with_raised_limit) {
+    if (conn->_read_expect != decode_with_raised_stream_limit) {
         connection->library_decode = conn->_read_expect;
-        conn->_read_expect = decode_with_raised_limit;
+        conn->_read_expect = decode_with_raised_stream_limit;
     }
     if (is_greeting && conn->_write.buf->size > written) {
         connection->is_greeted = true;
@@ -49,5 +49,5 @@ static ssize_t decode_with_raised_limit(h2o_http2_conn_t *conn, const uint8_t *b
 void quo_http2_raise_stream_limit(struct quo_connection *connection, h2o_http2_conn_t *conn)
 {
     connection->library_decode = conn->_read_expect;
-    conn->_read_expect = decode_with_raised_limit;
+    conn->_read_expect = decode_with_raised_stream_limit;
 }

@@ -17,8 +17,8 @@ _Static_assert(QUO_NAMESPACES_MAX <= UINT8_MAX + 1, "an exchange notes a namespa
 
 /* Counting */
 
-void quo_http_traffic_note_request(struct quo_http_exchange *exchange,
-                                   const struct quo_parsed *parsed, bool is_allowed)
+void quo_http_traffic_record_request(struct quo_http_exchange *exchange,
+                                     const struct quo_parsed *parsed, bool is_allowed)
 {
     struct quo_http *http = exchange->http;
     struct quo_http_exchange *batch = exchange->admission.batch;
@@ -106,7 +106,8 @@ static enum quo_status ask_nodes_holding_reports(const struct quo_http *http,
     return QUO_OK;
 }
 
-static void ignore_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void ignore_survey_answers(void *context, const struct quo_survey_answer *answers,
+                                  uint32_t count)
 {
     (void)context, (void)answers, (void)count;
 }
@@ -152,9 +153,9 @@ static bool write_traffic_report(const struct quo_http *http, uint64_t now_us, s
     const bool has_requests =
         quo_traffic_put_report(&shared->traffic, options->sources, options->map, now_us, out);
 
-    quo_monitor_get_proxy_facts(&shared->monitor, options->sources, &shared->sights, options->map,
-                                http->began_us, now_us, &facts);
-    quo_traffic_put_proxy_facts(&shared->traffic, &facts, out);
+    quo_monitor_get_own_health_facts(&shared->monitor, options->sources, &shared->sights,
+                                     options->map, http->began_us, now_us, &facts);
+    quo_traffic_put_proxy_health_facts(&shared->traffic, &facts, out);
     return has_requests;
 }
 
@@ -166,22 +167,22 @@ static void add_reports_to_history(void *context, const struct quo_survey_answer
 
     if (sum == NULL)
         return;
-    quo_history_add_point(&http->options.shared->history, sum, http->options.map);
-    quo_monitor_mark_proxy_reports(&http->options.shared->monitor, sum, http->options.map);
+    quo_history_add_traffic_point(&http->options.shared->history, sum, http->options.map);
+    quo_monitor_mark_reporting_proxies(&http->options.shared->monitor, sum, http->options.map);
     free(sum);
 }
 
 /* The first loop does this for the whole proxy. */
-static void update_monitor_and_history(struct quo_http *http, uint64_t now_us)
+static void update_monitor_and_traffic_history(struct quo_http *http, uint64_t now_us)
 {
     const struct quo_http_options *options = &http->options;
     struct quo_http_shared *shared = options->shared;
     const uint64_t every_us = QUO_HISTORY_SECONDS * UINT64_C(1000000);
     quo_ticket ticket;
 
-    quo_monitor_track_map_progress(&shared->monitor, options->sharing, &shared->gauges, now_us);
-    quo_monitor_run_trial_if_failing(&shared->monitor, options->service, options->sources,
-                                     options->map, now_us);
+    quo_monitor_track_epochs_and_plan(&shared->monitor, options->sharing, &shared->gauges, now_us);
+    quo_monitor_run_trial_reads_if_failing(&shared->monitor, options->service, options->sources,
+                                           options->map, now_us);
     if (now_us < shared->history_us)
         return;
     shared->history_us =
@@ -203,13 +204,13 @@ void quo_http_traffic_report_if_due(struct quo_http *http, uint64_t seed, uint64
     const bool has_requests = is_due && write_traffic_report(http, now_us, &report);
     const struct quo_msg_traffic message = {traffic->id, quo_slice(report.data, report.size)};
     if (is_due && !report.failed)
-        (void)ask_nodes_holding_reports(http, &message, BOARDS, POST_TIMEOUT_MS, ignore_answers,
-                                        NULL, &ticket);
+        (void)ask_nodes_holding_reports(http, &message, BOARDS, POST_TIMEOUT_MS,
+                                        ignore_survey_answers, NULL, &ticket);
     if (has_requests && !report.failed)
         log_troubled_namespaces(http, message.report, now_us);
     quo_text_free(&report);
     if (options->sharing != NULL)
-        update_monitor_and_history(http, now_us);
+        update_monitor_and_traffic_history(http, now_us);
 }
 
 void quo_http_traffic_fetch_reports(struct quo_http_exchange *exchange, uint32_t timeout_ms,

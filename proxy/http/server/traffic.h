@@ -10,8 +10,8 @@
 
 /* Notes the namespace of a parsed request, or of a line of an atomic batch. Keys are sampled only
  * from requests that are allowed. */
-void quo_http_traffic_note_request(struct quo_http_exchange *exchange,
-                                   const struct quo_parsed *parsed, bool is_allowed);
+void quo_http_traffic_record_request(struct quo_http_exchange *exchange,
+                                     const struct quo_parsed *parsed, bool is_allowed);
 /* These count what was noted, with http->answer, or as cancelled if it has had no answer. */
 void quo_http_traffic_count_answer(struct quo_http_exchange *exchange);
 void quo_http_traffic_count_cancelled(struct quo_http_exchange *exchange);

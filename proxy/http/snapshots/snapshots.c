@@ -10,8 +10,8 @@
 
 /* ---- the answer ---- */
 
-static void put_snapshot(struct quo_json_writer *w, const struct quo_snapshot_item *item,
-                         uint64_t now_ms)
+static void write_snapshot_json(struct quo_json_writer *w, const struct quo_snapshot_item *item,
+                                uint64_t now_ms)
 {
     char id[QUO_VERSION_TEXT + 1];
 
@@ -33,8 +33,9 @@ static void answer_snapshot_created(struct quo_http_exchange *exchange,
     quo_answer_add_cache_control(answer);
     quo_answer_add_header_copy(answer, "location", path);
     quo_json_begin_in_buffer(w, answer->document, sizeof answer->document);
-    put_snapshot(w, item, quo_service_now_ms(exchange->http->options.service));
-    quo_answer_set_json_body(answer, quo_slice(answer->document, quo_json_finish(w, "\n")));
+    write_snapshot_json(w, item, quo_service_now_ms(exchange->http->options.service));
+    quo_answer_set_json_body(answer,
+                             quo_slice(answer->document, quo_json_finish_document(w, "\n")));
     quo_http_reply(exchange, 0);
 }
 
@@ -44,14 +45,15 @@ static void answer_snapshot_list(struct quo_http_exchange *exchange,
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin(w, &exchange->http->text);
-    quo_json_list(w, "snapshots");
+    quo_json_open_list(w, "snapshots");
     for (uint32_t i = 0; i < found->count; i++) {
-        quo_json_object(w, NULL);
-        put_snapshot(w, &found->items[i], quo_service_now_ms(exchange->http->options.service));
-        quo_json_end(w);
+        quo_json_open_object(w, NULL);
+        write_snapshot_json(w, &found->items[i],
+                            quo_service_now_ms(exchange->http->options.service));
+        quo_json_close(w);
     }
-    quo_json_end(w);
-    quo_json_finish(w, "\n");
+    quo_json_close(w);
+    quo_json_finish_document(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
@@ -132,7 +134,8 @@ static bool find_namespace_quorums(const struct quo_http *http, quo_quorums *ret
     struct quo_query_string query;
     struct quo_slice names;
 
-    if (!quo_query_parse_one(http->parsed.target.query, QUO_PARAMETER_NAMESPACES, &query, problem))
+    if (!quo_query_parse_only_parameter(http->parsed.target.query, QUO_PARAMETER_NAMESPACES, &query,
+                                        problem))
         return false;
     if (!quo_query_has(&query, QUO_PARAMETER_NAMESPACES)) {
         for (const struct quo_namespace *ns = map->namespaces;
@@ -188,11 +191,11 @@ static void begin_snapshot_request(struct quo_http_exchange *exchange)
     if (!quo_http_check_operation_limit(exchange))
         return;
     quo_http_exchange_suspend(exchange);
-    quo_http_track_work_or_refuse(exchange,
-                                  quo_service_manage_snapshots(exchange->http->options.service,
-                                                               &request, on_snapshot_result,
-                                                               exchange, &begun.job),
-                                  &begun);
+    quo_http_track_work_or_refuse(
+        exchange,
+        quo_service_submit_snapshot_request(exchange->http->options.service, &request,
+                                            on_snapshot_result, exchange, &begun.job),
+        &begun);
 }
 
 const struct quo_handler quo_snapshot_handler = {parse_snapshot_request, begin_snapshot_request};

@@ -207,9 +207,9 @@ static bool is_header_named(struct quo_slice name, const char *lower)
 }
 
 /* `name` is in lower case. */
-static const char *dispatch_header(struct quo_slice name, struct quo_slice value,
-                                   struct quo_http_header *headers, size_t max,
-                                   struct framing_fields *seen, struct quo_head *ret)
+static const char *parse_header_by_name(struct quo_slice name, struct quo_slice value,
+                                        struct quo_http_header *headers, size_t max,
+                                        struct framing_fields *seen, struct quo_head *ret)
 {
     switch (name.len) {
     case 4:
@@ -340,7 +340,7 @@ enum quo_framing quo_head_parse(uint8_t *bytes, size_t len, struct quo_http_head
         }
         *ret_why = parse_header_line(line, line_len, &name, &value);
         if (*ret_why == fine)
-            *ret_why = dispatch_header(name, value, headers, max, &seen, ret);
+            *ret_why = parse_header_by_name(name, value, headers, max, &seen, ret);
     }
     return QUO_FRAMING_BAD;
 }

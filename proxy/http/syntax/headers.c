@@ -118,7 +118,7 @@ bool quo_is_media_type(struct quo_slice field, const char *type)
 }
 
 /* Takes the text before the next `end` outside quotes and drops that byte, or else takes it all. */
-static struct quo_slice cut_at_unquoted(struct quo_slice *rest, uint8_t end)
+static struct quo_slice cut_at_unquoted_delimiter(struct quo_slice *rest, uint8_t end)
 {
     struct quo_slice taken = *rest;
     bool quoted = false;
@@ -153,10 +153,10 @@ bool quo_prefers_representation(const struct quo_http_request *request)
         if (!quo_slice_equals_string(request->headers[i].name, "prefer"))
             continue;
         while (field.len > 0) {
-            struct quo_slice preference = cut_at_unquoted(&field, ',');
+            struct quo_slice preference = cut_at_unquoted_delimiter(&field, ',');
             struct quo_slice value =
-                cut_at_unquoted(&preference, ';'); /* Parameters are ignored. */
-            struct quo_slice name = cut_at_unquoted(&value, '=');
+                cut_at_unquoted_delimiter(&preference, ';'); /* Parameters are ignored. */
+            struct quo_slice name = cut_at_unquoted_delimiter(&value, '=');
 
             value = quo_slice_trim(value, " \t");
             /* "If any preference is specified more than once, only the first is considered." */

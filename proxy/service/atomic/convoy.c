@@ -23,13 +23,13 @@ static void release_convoy(struct quo_job *job)
     struct quo_convoy *c = QUO_CONTAINER_OF(job, struct quo_convoy, job);
 
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
-        quo_passage_end(&slot->passage);
+        quo_convoy_free_working_value(&slot->passage);
 }
 
 /* ---- operations ---- */
 
-void quo_convoy_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
-                            quo_answer_fn *answer, void *context)
+void quo_convoy_slot_submit_request(struct quo_convoy_slot *slot, const struct quo_request *request,
+                                    quo_answer_fn *answer, void *context)
 {
     quo_ticket ticket;
 
@@ -43,7 +43,7 @@ void quo_convoy_slot_submit(struct quo_convoy_slot *slot, const struct quo_reque
                                                .receipt.level = QUO_LEVEL_STRONG});
 }
 
-void quo_convoy_slot_end_operation(struct quo_convoy_slot *slot)
+void quo_convoy_slot_end_request(struct quo_convoy_slot *slot)
 {
     struct quo_convoy *c = slot->convoy;
 
@@ -66,8 +66,8 @@ void quo_convoy_slot_fail(struct quo_convoy_slot *slot, const struct quo_respons
     }
 }
 
-static void submit_key_step(struct quo_convoy_slot *slot, const struct quo_part *part,
-                            quo_answer_fn *answer)
+static void submit_consensus_step_on_key(struct quo_convoy_slot *slot, const struct quo_part *part,
+                                         quo_answer_fn *answer)
 {
     const struct quo_convoy *c = slot->convoy;
     struct quo_request request =
@@ -78,7 +78,7 @@ static void submit_key_step(struct quo_convoy_slot *slot, const struct quo_part 
 
     request.consistency = slot->want;
     request.consistency.timeout_ms = QUO_MAX(quo_job_left_ms(&c->job), least_ms);
-    quo_convoy_slot_submit(slot, &request, answer, slot);
+    quo_convoy_slot_submit_request(slot, &request, answer, slot);
 }
 
 static void on_convoy_timer(struct quo_sleeper *sleeper);
@@ -113,7 +113,7 @@ static void on_intent_applied(void *context, const struct quo_response *response
 
     slot->convoy->has_failed_carry |= response->verdict != QUO_VERDICT_WRITTEN;
     slot->held_us = 0;
-    quo_convoy_slot_end_operation(slot);
+    quo_convoy_slot_end_request(slot);
 }
 
 /* Keeps the slot TAKEN while the key has the same intent, and has that settled in the end. */
@@ -128,7 +128,7 @@ static void on_rival_intent_read(void *context, const struct quo_response *respo
         slot->state = QUO_SLOT_CLEARED;
     else if (quo_settle_is_due(service, &intent, slot->rival_us))
         quo_settle_schedule_intent(service, slot->ns, slot->key->name.key, &response->record);
-    quo_convoy_slot_end_operation(slot);
+    quo_convoy_slot_end_request(slot);
 }
 
 static bool must_poll_rival(const struct quo_convoy_slot *slot)
@@ -145,9 +145,9 @@ static void poll_rival_intents(struct quo_sleeper *sleeper)
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
         if (!must_poll_rival(slot) || slot->pending > 0)
             continue;
-        struct quo_request request = quo_convoy_slot_make_read(slot, slot->key->name.key);
+        struct quo_request request = quo_convoy_slot_make_quorum_read(slot, slot->key->name.key);
         request.shows_intent = true;
-        quo_convoy_slot_submit(slot, &request, on_rival_intent_read, slot);
+        quo_convoy_slot_submit_request(slot, &request, on_rival_intent_read, slot);
     }
     convoys->is_advancing = false;
     quo_convoy_schedule_run(c);
@@ -171,13 +171,13 @@ static void schedule_rival_poll(struct quo_convoy *c, const struct quo_convoy_sl
 }
 
 /* Takes the next step on a key that has no operation under way. */
-static void apply_or_release_key(struct quo_convoy *c, struct quo_convoy_slot *slot)
+static void apply_intent_or_release_key(struct quo_convoy *c, struct quo_convoy_slot *slot)
 {
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_CARRY, .verdicts = c->verdicts, .noted = slot->noted};
 
     if (slot->held_us != 0 && !c->is_in_doubt) {
-        submit_key_step(slot, &part, on_intent_applied);
+        submit_consensus_step_on_key(slot, &part, on_intent_applied);
     } else if (must_poll_rival(slot)) {
         schedule_rival_poll(c, slot);
     } else {
@@ -191,7 +191,7 @@ static void finish_keys_and_convoy(struct quo_convoy *c)
 {
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
         if (slot->state != QUO_SLOT_FREE && slot->pending == 0)
-            apply_or_release_key(c, slot);
+            apply_intent_or_release_key(c, slot);
     /* Only a batch at level all is still there, and it is alone. */
     struct quo_convoy_member *m = c->members[0];
     if (c->slot_count > 0 || c->is_due)
@@ -230,7 +230,7 @@ static void on_decision_written(void *context, const struct quo_response *respon
     if (quo_convoy_is_decided(response) && quo_version_is_none(slot->noted))
         slot->held_us = 0;
     quo_convoy_schedule_run(c);
-    quo_convoy_slot_end_operation(slot);
+    quo_convoy_slot_end_request(slot);
     quo_convoys_run_and_gather(service);
 }
 
@@ -283,7 +283,7 @@ static void answer_batches_by_decision(struct quo_convoy *c)
     }
 }
 
-static bool is_key_held(const struct quo_convoy_slot *slot)
+static bool is_key_held_by_own_intent(const struct quo_convoy_slot *slot)
 {
     return slot->state == QUO_SLOT_HELD && slot->has_settled;
 }
@@ -312,7 +312,7 @@ static void retry_or_fail_batch(struct quo_convoy_member *m, uint8_t line)
 /* Returns whether the member can be judged. Otherwise it has left the convoy. */
 static bool keep_batch_if_keys_held(const struct quo_convoy *c, struct quo_convoy_member *m)
 {
-    bool is_whole = is_key_held(c->decider);
+    bool is_whole = is_key_held_by_own_intent(c->decider);
 
     for (uint8_t i = 0; i < m->lines.count; i++) {
         const struct quo_convoy_slot *slot = m->keys[m->lines.order[i]]->owner;
@@ -322,8 +322,8 @@ static bool keep_batch_if_keys_held(const struct quo_convoy *c, struct quo_convo
             return false;
         }
         m->has_met_rival |= slot->state == QUO_SLOT_TAKEN;
-        is_whole &=
-            is_key_held(slot) || (slot->state == QUO_SLOT_TAKEN && QUO_MUTANT(UNHELD_JUDGED));
+        is_whole &= is_key_held_by_own_intent(slot) ||
+                    (slot->state == QUO_SLOT_TAKEN && QUO_MUTANT(UNHELD_JUDGED));
     }
     if (!is_whole)
         requeue_batch(m);
@@ -370,18 +370,19 @@ static void evaluate_batches_and_decide(struct quo_convoy *c)
     c->is_late = false;
     restart_convoy_timer(c);
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
-        if (is_key_held(slot))
-            quo_convoy_slot_store_notes(slot);
+        if (is_key_held_by_own_intent(slot))
+            quo_convoy_slot_store_dedup_notes(slot);
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_DECIDE, .from = c->from, .verdicts = c->verdicts};
-    submit_key_step(c->decider, &part, on_decision_written);
+    submit_consensus_step_on_key(c->decider, &part, on_decision_written);
 }
 
 /* A single batch waits for its late keys, unless others wait for those that it has. */
-static bool must_skip_late_keys(const struct quo_convoy *c)
+static bool must_decide_without_late_keys(const struct quo_convoy *c)
 {
     for (const struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
-        if (slot->has_settled && (c->count > 1 || slot->key->users > 2 || !is_key_held(slot)))
+        if (slot->has_settled &&
+            (c->count > 1 || slot->key->users > 2 || !is_key_held_by_own_intent(slot)))
             return true;
     return false;
 }
@@ -389,7 +390,7 @@ static bool must_skip_late_keys(const struct quo_convoy *c)
 void quo_convoy_run_ready_phases(struct quo_convoy *c)
 {
     if (c->phase == QUO_CONVOY_HOLDING &&
-        (c->unsettled == 0 || (c->ticks > 1 && must_skip_late_keys(c)))) {
+        (c->unsettled == 0 || (c->ticks > 1 && must_decide_without_late_keys(c)))) {
         if (c->unsettled > 0)
             QUO_PROBE(CONVOY_WENT_ON);
         evaluate_batches_and_decide(c);
@@ -415,7 +416,7 @@ static bool copy_held_record(struct quo_convoy_slot *slot, const struct quo_resp
     record->ring = quo_slice_put(&at, record->ring);
     record->content_type = quo_slice_put(&at, record->content_type);
     record->value = quo_slice_put(&at, record->value);
-    quo_passage_begin(&slot->passage, record);
+    quo_convoy_init_working_value(&slot->passage, record);
     return true;
 }
 
@@ -426,7 +427,7 @@ static bool lost_to_rival_ballot(const struct quo_convoy_slot *slot,
     const struct quo_service *service = slot->convoy->job.service;
 
     return response->refusal == QUO_BUSY && service->seats.transport != NULL &&
-           quo_proposer_convoy_seat(
+           quo_proposer_seat_for_convoys(
                service, quo_convoys_rival_of_key(service, slot->key->name.hash)) != UINT32_MAX;
 }
 
@@ -440,7 +441,8 @@ static void forward_waiting_batches(struct quo_convoys *convoys)
     }
 }
 
-static void note_rival_holds_key(struct quo_convoy_slot *slot, const struct quo_response *response)
+static void mark_key_held_by_rival(struct quo_convoy_slot *slot,
+                                   const struct quo_response *response)
 {
     struct quo_service *service = slot->convoy->job.service;
     struct quo_intent intent;
@@ -451,7 +453,7 @@ static void note_rival_holds_key(struct quo_convoy_slot *slot, const struct quo_
         slot->rival = intent.next.version;
     if (QUO_MUTANT(UNHELD_JUDGED) && copy_held_record(slot, response))
         slot->intent.next.version = response->record.version;
-    quo_convoys_mark_if_rival_intent(service, slot->key->name.hash, &response->record);
+    quo_convoys_mark_contended_by_intent(service, slot->key->name.hash, &response->record);
     forward_waiting_batches(&service->convoys);
 }
 
@@ -464,7 +466,7 @@ static void on_intent_write_result(void *context, const struct quo_response *res
         slot->held_us = QUO_MAX(quo_mono_us(slot->convoy->job.env), 1);
     if ((response->verdict == QUO_VERDICT_DECLINED && response->change.code == QUO_CHANGE_HELD) ||
         lost_to_rival_ballot(slot, response)) {
-        note_rival_holds_key(slot, response);
+        mark_key_held_by_rival(slot, response);
     } else if (response->verdict != QUO_VERDICT_WRITTEN) {
         quo_convoy_slot_fail(slot, response);
     } else if (slot->state == QUO_SLOT_HOLDING) {
@@ -472,12 +474,12 @@ static void on_intent_write_result(void *context, const struct quo_response *res
         if (quo_intent_decode_if_opid(&response->record, &slot->convoy->id, &intent) &&
             copy_held_record(slot, response)) {
             slot->intent.next.version = intent.next.version;
-            quo_convoy_slot_recall_notes(slot, &response->record);
+            quo_convoy_slot_recall_dedup_notes(slot, &response->record);
         } else {
             quo_convoy_slot_fail(slot, response);
         }
     }
-    quo_convoy_slot_end_operation(slot);
+    quo_convoy_slot_end_request(slot);
 }
 
 void quo_convoys_on_intent_proposed(struct quo_op *op, const struct quo_record *made,
@@ -486,7 +488,7 @@ void quo_convoys_on_intent_proposed(struct quo_op *op, const struct quo_record *
     struct quo_convoy_slot *slot = op->context;
 
     slot->floor = quo_version_max(slot->floor, floor);
-    quo_convoy_slot_recall_notes(slot, made);
+    quo_convoy_slot_recall_dedup_notes(slot, made);
     slot->has_proposed = true;
 }
 
@@ -571,7 +573,7 @@ static void write_intents_to_keys(struct quo_convoy *c)
 
         slot->intent.ns = c->decider->ns->id;
         slot->intent.key = quo_slice(c->deciding_key, c->decider->key->name.key.len);
-        submit_key_step(slot, &part, on_intent_write_result);
+        submit_consensus_step_on_key(slot, &part, on_intent_write_result);
     }
 }
 

@@ -41,15 +41,16 @@ void quo_convoys_on_intent_proposed(struct quo_op *op, const struct quo_record *
                                     struct quo_version floor);
 
 /* Marks a key, by the hash of its name, as contended. */
-void quo_convoys_mark_contended(struct quo_service *service, uint64_t hash, enum quo_rival rival);
+void quo_convoys_mark_key_contended(struct quo_service *service, uint64_t hash,
+                                    enum quo_rival rival);
 /* Marks the key if its record has the intent of a convoy. */
-void quo_convoys_mark_if_rival_intent(struct quo_service *service, uint64_t hash,
-                                      const struct quo_record *record);
+void quo_convoys_mark_contended_by_intent(struct quo_service *service, uint64_t hash,
+                                          const struct quo_record *record);
 enum quo_rival quo_convoys_rival_of_key(const struct quo_service *service, uint64_t hash);
 
 /* Handles a FORWARD_BATCH or FORWARDED_BATCH frame. */
 void quo_convoys_on_frame(struct quo_service *service, uint64_t peer,
                           const struct quo_frame *frame);
-void quo_convoys_on_seat_down(struct quo_service *service, uint64_t seat);
+void quo_convoys_on_proposer_seat_down(struct quo_service *service, uint64_t seat);
 
 #endif

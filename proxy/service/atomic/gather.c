@@ -89,7 +89,7 @@ bool quo_gather_add_batch(struct quo_convoy_member *m)
         m->shared |= (uint16_t)((m->keys[i]->users > 1) << i);
         /* The key's single writes then stay with its convoys [X11]. */
         if (m->keys[i]->users > 1 && service->seats.loop == 0)
-            quo_convoys_mark_contended(service, m->keys[i]->name.hash, QUO_RIVAL_LOOP);
+            quo_convoys_mark_key_contended(service, m->keys[i]->name.hash, QUO_RIVAL_LOOP);
     }
     QUO_QUEUE_APPEND(convoys->first, convoys->last, m);
     m->place = QUO_MEMBER_HERE;
@@ -152,7 +152,7 @@ static uint32_t mark_unblocked_batches(struct quo_convoys *convoys)
 
 /* Returns whether the batches that could leave with keys that others wait for are the fewer ones.
  * If they left now, the two groups would take turns for good. */
-static bool should_wait_for_blocked(const struct quo_convoys *convoys, uint32_t blocked)
+static bool should_wait_for_blocked_batches(const struct quo_convoys *convoys, uint32_t blocked)
 {
     uint32_t ahead = 0;
 
@@ -197,7 +197,7 @@ static void gather_convoy(struct quo_service *service)
     struct quo_convoys *convoys = &service->convoys;
     struct quo_convoy_member *members[QUO_CONVOY_MAX];
     const uint64_t pass = ++convoys->pass;
-    const bool waits = should_wait_for_blocked(convoys, mark_unblocked_batches(convoys));
+    const bool waits = should_wait_for_blocked_batches(convoys, mark_unblocked_batches(convoys));
     uint8_t count = 0;
 
     convoys->may_gather = false;

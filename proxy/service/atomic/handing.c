@@ -15,19 +15,20 @@
 /* ---- marks ---- */
 
 /* A rival in another proxy has a mark of its own. */
-static uint64_t rival_mark_hash(uint64_t hash, enum quo_rival rival)
+static uint64_t contention_mark_hash(uint64_t hash, enum quo_rival rival)
 {
     return rival == QUO_RIVAL_PROXY ? ~hash : hash;
 }
 
-void quo_convoys_mark_contended(struct quo_service *service, uint64_t hash, enum quo_rival rival)
+void quo_convoys_mark_key_contended(struct quo_service *service, uint64_t hash,
+                                    enum quo_rival rival)
 {
-    quo_contended_mark(&service->convoys.rivals, rival_mark_hash(hash, rival),
+    quo_contended_mark(&service->convoys.rivals, contention_mark_hash(hash, rival),
                        quo_mono_us(service->env));
 }
 
-void quo_convoys_mark_if_rival_intent(struct quo_service *service, uint64_t hash,
-                                      const struct quo_record *record)
+void quo_convoys_mark_contended_by_intent(struct quo_service *service, uint64_t hash,
+                                          const struct quo_record *record)
 {
     struct quo_intent intent;
 
@@ -35,7 +36,7 @@ void quo_convoys_mark_if_rival_intent(struct quo_service *service, uint64_t hash
         return;
     service->convoys.last_rival =
         intent.proxy == service->seats.proxy ? QUO_RIVAL_LOOP : QUO_RIVAL_PROXY;
-    quo_convoys_mark_contended(service, hash, service->convoys.last_rival);
+    quo_convoys_mark_key_contended(service, hash, service->convoys.last_rival);
 }
 
 enum quo_rival quo_convoys_rival_of_key(const struct quo_service *service, uint64_t hash)
@@ -43,7 +44,7 @@ enum quo_rival quo_convoys_rival_of_key(const struct quo_service *service, uint6
     const struct quo_contended *rivals = &service->convoys.rivals;
     const uint64_t now_us = quo_mono_us(service->env);
 
-    if (quo_contended_has(rivals, rival_mark_hash(hash, QUO_RIVAL_PROXY), now_us))
+    if (quo_contended_has(rivals, contention_mark_hash(hash, QUO_RIVAL_PROXY), now_us))
         return QUO_RIVAL_PROXY;
     return quo_contended_has(rivals, hash, now_us) ? QUO_RIVAL_LOOP : QUO_RIVAL_NONE;
 }
@@ -65,10 +66,10 @@ static uint32_t choose_proposer_for_batch(const struct quo_convoy_member *m)
     if (m->must_stay || service->seats.transport == NULL)
         return UINT32_MAX;
     if (m->origin.is_set && m->origin.peer >= service->seats.loops)
-        return quo_proposer_convoy_seat(service, QUO_RIVAL_LOOP);
+        return quo_proposer_seat_for_convoys(service, QUO_RIVAL_LOOP);
     for (uint8_t i = 0; i < m->lines.count; i++)
         rival = QUO_MAX(rival, quo_convoys_rival_of_key(service, hash_key_of_line(m, i)));
-    return quo_proposer_convoy_seat(service, rival);
+    return quo_proposer_seat_for_convoys(service, rival);
 }
 
 /* ---- lists of messages ---- */
@@ -137,7 +138,7 @@ static size_t encode_response(const struct quo_response *response, uint8_t *scra
 
 static void schedule_stall_check(struct quo_convoy_member *m)
 {
-    quo_member_set_timer(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
+    quo_member_set_batch_timer(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
 }
 
 bool quo_handing_try_forward_batch(struct quo_convoy_member *m)
@@ -187,7 +188,7 @@ void quo_handing_requeue_if_stalled(struct quo_convoy_member *m)
         schedule_stall_check(m);
 }
 
-void quo_convoys_on_seat_down(struct quo_service *service, uint64_t seat)
+void quo_convoys_on_proposer_seat_down(struct quo_service *service, uint64_t seat)
 {
     struct quo_convoy_member *m = service->convoys.away;
 
@@ -229,7 +230,7 @@ static void renew_contention_marks(struct quo_convoy_member *m, uint16_t shared)
 
     for (uint8_t i = 0; i < m->lines.count; i++)
         if ((shared >> i & 1) != 0)
-            quo_convoys_mark_contended(service, hash_key_of_line(m, i), rival);
+            quo_convoys_mark_key_contended(service, hash_key_of_line(m, i), rival);
     m->shared |= shared;
     m->has_met_rival |= shared != 0;
 }
@@ -309,7 +310,7 @@ static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
     request.timeout_ms = lines[0].consistency.timeout_ms;
     request.opid = lines[0].write.opid;
     request.digest = lines[0].write.digest;
-    if (quo_member_new(service, &request, &m) != QUO_OK)
+    if (quo_member_new_batch(service, &request, &m) != QUO_OK)
         return false;
     m->since = QUO_MIN(m->since, lines[0].write.since);
     m->must_stay = hops > 0;
@@ -317,7 +318,7 @@ static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
     m->origin.peer = peer;
     m->origin.id = frame->id;
     quo_count(&service->stats.forwarded_in, 1);
-    quo_member_begin_batch(m);
+    quo_member_queue_batch_and_gather(m);
     return true;
 }
 

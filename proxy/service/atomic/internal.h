@@ -127,11 +127,12 @@ struct quo_convoy {
 
 /* member.c */
 
-/* Makes a member of a request, which then needs quo_member_begin_batch. Returns as quo_job_new. */
-enum quo_status quo_member_new(struct quo_service *service,
-                               const struct quo_atomic_request *request,
-                               struct quo_convoy_member **ret);
-void quo_member_begin_batch(struct quo_convoy_member *member);
+/* Makes a member of a request, which then needs quo_member_queue_batch_and_gather. Returns as
+ * quo_job_new. */
+enum quo_status quo_member_new_batch(struct quo_service *service,
+                                     const struct quo_atomic_request *request,
+                                     struct quo_convoy_member **ret);
+void quo_member_queue_batch_and_gather(struct quo_convoy_member *member);
 /* Like quo_service_write_atomic, for reads too. Reads need quo_convoys_are_supported. */
 enum quo_status quo_member_submit_batch(struct quo_service *service,
                                         const struct quo_atomic_request *request,
@@ -142,7 +143,7 @@ bool quo_convoys_are_supported(const struct quo_service *service);
 /* Makes it wait for a convoy, here or at another proposer. It must be in none. */
 void quo_member_queue_batch(struct quo_convoy_member *member);
 /* Sets its timer to this time, or to its deadline if that is earlier. */
-void quo_member_set_timer(struct quo_convoy_member *member, uint64_t until_us);
+void quo_member_set_batch_timer(struct quo_convoy_member *member, uint64_t until_us);
 /* Runs it with the steps of older releases instead. */
 void quo_member_run_older_protocol(struct quo_convoy_member *member);
 /* Answers with the responses of its lines, and ends it. */
@@ -173,10 +174,10 @@ void quo_convoy_begin(struct quo_service *service, struct quo_convoy_member *con
                       uint8_t count);
 void quo_convoy_run_ready_phases(struct quo_convoy *convoy);
 /* Submits an operation of a slot. `answer` is called even if it cannot be started, and must end
- * with quo_convoy_slot_end_operation. */
-void quo_convoy_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
-                            quo_answer_fn *answer, void *context);
-void quo_convoy_slot_end_operation(struct quo_convoy_slot *slot);
+ * with quo_convoy_slot_end_request. */
+void quo_convoy_slot_submit_request(struct quo_convoy_slot *slot, const struct quo_request *request,
+                                    quo_answer_fn *answer, void *context);
+void quo_convoy_slot_end_request(struct quo_convoy_slot *slot);
 /* Its members cannot be judged, because of this response. */
 void quo_convoy_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response);
 
@@ -189,12 +190,13 @@ bool quo_convoy_evaluate_batch(struct quo_convoy_member *member);
 /* notes.c */
 
 /* Returns a quorum read in the slot's namespace. */
-struct quo_request quo_convoy_slot_make_read(const struct quo_convoy_slot *slot,
-                                             struct quo_slice key);
+struct quo_request quo_convoy_slot_make_quorum_read(const struct quo_convoy_slot *slot,
+                                                    struct quo_slice key);
 /* Asks for the notes of the slot's lines, unless that was done for a record with as many [X4]. */
-void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record);
+void quo_convoy_slot_recall_dedup_notes(struct quo_convoy_slot *slot,
+                                        const struct quo_record *record);
 /* Stores notes for the oldest entries of the held record, if it has too many. */
-void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot);
+void quo_convoy_slot_store_dedup_notes(struct quo_convoy_slot *slot);
 
 /* handing.c */
 

@@ -142,7 +142,7 @@ static void on_batch_timer(struct quo_sleeper *sleeper)
     quo_convoys_run_and_gather(service);
 }
 
-void quo_member_set_timer(struct quo_convoy_member *m, uint64_t until_us)
+void quo_member_set_batch_timer(struct quo_convoy_member *m, uint64_t until_us)
 {
     quo_job_cancel_sleep(&m->job);
     quo_job_sleep(&m->job, QUO_MIN(until_us, m->job.deadline_us + STEP_LEAD_US), on_batch_timer);
@@ -199,7 +199,7 @@ void quo_member_queue_batch(struct quo_convoy_member *m)
     } else if (!quo_convoys_are_supported(m->job.service)) {
         quo_member_run_older_protocol(m);
     } else if (!quo_handing_try_forward_batch(m)) {
-        quo_member_set_timer(m, UINT64_MAX);
+        quo_member_set_batch_timer(m, UINT64_MAX);
         if (m->place == QUO_MEMBER_HERE)
             m->job.service->convoys.may_gather = true;
         else if (!quo_gather_add_batch(m))
@@ -207,9 +207,9 @@ void quo_member_queue_batch(struct quo_convoy_member *m)
     }
 }
 
-enum quo_status quo_member_new(struct quo_service *service,
-                               const struct quo_atomic_request *request,
-                               struct quo_convoy_member **ret)
+enum quo_status quo_member_new_batch(struct quo_service *service,
+                                     const struct quo_atomic_request *request,
+                                     struct quo_convoy_member **ret)
 {
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof **ret, quo_atomic_lines_size(request),
@@ -239,7 +239,7 @@ enum quo_status quo_member_new(struct quo_service *service,
     return QUO_OK;
 }
 
-void quo_member_begin_batch(struct quo_convoy_member *m)
+void quo_member_queue_batch_and_gather(struct quo_convoy_member *m)
 {
     struct quo_service *service = m->job.service;
 
@@ -253,14 +253,14 @@ enum quo_status quo_member_submit_batch(struct quo_service *service,
                                         struct quo_job **ret_job)
 {
     struct quo_convoy_member *m = NULL;
-    const enum quo_status status = quo_member_new(service, request, &m);
+    const enum quo_status status = quo_member_new_batch(service, request, &m);
 
     if (status != QUO_OK)
         return status;
     m->answer = answer;
     m->context = context;
     quo_job_begin(&m->job, ret_job);
-    quo_member_begin_batch(m);
+    quo_member_queue_batch_and_gather(m);
     return quo_job_begun(ret_job, QUO_OK);
 }
 

@@ -3,8 +3,8 @@
 #include "proxy/service/intents/decided.h"
 #include "quorate/note.h"
 
-struct quo_request quo_convoy_slot_make_read(const struct quo_convoy_slot *slot,
-                                             struct quo_slice key)
+struct quo_request quo_convoy_slot_make_quorum_read(const struct quo_convoy_slot *slot,
+                                                    struct quo_slice key)
 {
     const uint32_t left_ms = quo_job_left_ms(&slot->convoy->job);
     struct quo_request request = {
@@ -19,7 +19,7 @@ struct quo_request quo_convoy_slot_make_read(const struct quo_convoy_slot *slot,
     return request;
 }
 
-static void on_note_read(void *context, const struct quo_response *response)
+static void on_idempotency_note_read(void *context, const struct quo_response *response)
 {
     struct quo_slot_line *line = context;
     struct quo_convoy_slot *slot = line->slot;
@@ -28,7 +28,7 @@ static void on_note_read(void *context, const struct quo_response *response)
 
     slot->floor = quo_version_max(slot->floor, response->gate);
     if (response->verdict == QUO_VERDICT_FOUND &&
-        quo_note_decode(&response->record, &opid, &line->note) == QUO_OK) {
+        quo_dedup_note_decode_record(&response->record, &opid, &line->note) == QUO_OK) {
         QUO_PROBE(CONVOY_RECALLED);
         line->is_noted = true;
     } else if (response->verdict != QUO_VERDICT_ABSENT && slot->state <= QUO_SLOT_HELD) {
@@ -39,12 +39,13 @@ static void on_note_read(void *context, const struct quo_response *response)
         }
         quo_convoy_slot_fail(slot, &failure);
     }
-    quo_convoy_slot_end_operation(slot);
+    quo_convoy_slot_end_request(slot);
 }
 
 /* The notes of all entries that have left a record were on a write quorum before it was made. So a
  * recall counts for any record that has lost no more entries than the one that it followed. */
-void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record)
+void quo_convoy_slot_recall_dedup_notes(struct quo_convoy_slot *slot,
+                                        const struct quo_record *record)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE];
     struct quo_version from;
@@ -55,31 +56,32 @@ void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo
         (QUO_MUTANT(RECALL_TOO_EARLY) && slot->has_proposed))
         return;
     slot->asked_from = record->keyed_from;
-    struct quo_request request = quo_convoy_slot_make_read(slot, quo_slice(key, sizeof key));
+    struct quo_request request = quo_convoy_slot_make_quorum_read(slot, quo_slice(key, sizeof key));
     request.collection = QUO_COLLECTION_NOTES;
     for (uint8_t i = 0; i < slot->intent.count && !QUO_MUTANT(NOTES_UNASKED); i++) {
-        quo_note_encode_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid, key);
-        quo_convoy_slot_submit(slot, &request, on_note_read, &slot->lines[i]);
+        quo_dedup_note_encode_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid,
+                                  key);
+        quo_convoy_slot_submit_request(slot, &request, on_idempotency_note_read, &slot->lines[i]);
     }
 }
 
-static void on_note_stored(void *context, const struct quo_response *response)
+static void on_idempotency_note_stored(void *context, const struct quo_response *response)
 {
     struct quo_convoy_slot *slot = context;
 
     if (response->verdict != QUO_VERDICT_WRITTEN && !QUO_MUTANT(NOTED_UNSTORED))
         slot->noted = QUO_VERSION_NONE;
-    quo_convoy_slot_end_operation(slot);
+    quo_convoy_slot_end_request(slot);
 }
 
-static void store_note(struct quo_convoy_slot *slot, const struct quo_ring_entry *entry)
+static void store_idempotency_note(struct quo_convoy_slot *slot, const struct quo_ring_entry *entry)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE], bytes[QUO_NOTE_RECORD_SIZE];
-    struct quo_request request = quo_convoy_slot_make_read(slot, quo_slice(key, sizeof key));
+    struct quo_request request = quo_convoy_slot_make_quorum_read(slot, quo_slice(key, sizeof key));
     struct quo_record note;
 
-    quo_note_encode_key(slot->ns->id, slot->key->name.key, &entry->opid, key);
-    quo_note_encode(entry, bytes);
+    quo_dedup_note_encode_key(slot->ns->id, slot->key->name.key, &entry->opid, key);
+    quo_dedup_note_encode_record(entry, bytes);
     QUO_INVARIANT(quo_record_decode(quo_slice(bytes, sizeof bytes), &note) == QUO_OK);
     request.type = QUO_REQUEST_PUT;
     request.collection = QUO_COLLECTION_NOTES;
@@ -88,12 +90,12 @@ static void store_note(struct quo_convoy_slot *slot, const struct quo_ring_entry
     request.write.value = note.value;
     request.write.ttl_ms = note.ttl_ms;
     request.is_for_delete = !slot->brings_data;
-    quo_convoy_slot_submit(slot, &request, on_note_stored, slot);
+    quo_convoy_slot_submit_request(slot, &request, on_idempotency_note_stored, slot);
 }
 
 /* The held record is chosen, so its entries are final. Those above the intent must stay, because
  * the intent's lines will enter the ring below them. */
-void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot)
+void quo_convoy_slot_store_dedup_notes(struct quo_convoy_slot *slot)
 {
     const struct quo_record *record = &slot->response.record;
     const struct quo_version upto =
@@ -105,5 +107,5 @@ void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot)
     slot->noted = upto;
     for (size_t at = 0; quo_ring_next_note(record->ring, upto, record->version,
                                            slot->ns->retention_s, &at, &entry);)
-        store_note(slot, &entry);
+        store_idempotency_note(slot, &entry);
 }

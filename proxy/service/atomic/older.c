@@ -32,7 +32,7 @@ struct older_write {
     struct quo_atomic_lines lines;
     struct key_step steps[QUO_ATOMIC_MAX];
     struct quo_atomic_turn turn;
-    uint32_t depth; /* The nesting depth of perform_effects(). */
+    uint32_t depth; /* The nesting depth of perform_state_machine_effects(). */
     uint8_t ttls;   /* How many lines have a ttl. */
     bool is_answered;
 };
@@ -160,11 +160,13 @@ static void deliver_answer(struct older_write *s, const struct quo_atomic_effect
 
 /* ---- steps ---- */
 
-static void perform_effects(struct older_write *s, const struct quo_atomic_effects *effects);
+static void perform_state_machine_effects(struct older_write *s,
+                                          const struct quo_atomic_effects *effects);
 
 /* A convoy may have refused the batch at this key since its hold failed, and has then answered with
  * the sum of that moment. Later convoys will find that entry first, so it counts. */
-static void use_earlier_refusal_sum(struct older_write *s, const struct quo_response *response)
+static void use_counter_of_earlier_refusal(struct older_write *s,
+                                           const struct quo_response *response)
 {
     struct quo_change_result *decided = &line_of_key(s, s->lines.count - 1)->response.change;
 
@@ -172,7 +174,7 @@ static void use_earlier_refusal_sum(struct older_write *s, const struct quo_resp
         decided->counter = response->change.counter;
 }
 
-static void on_step_response(void *context, const struct quo_response *response)
+static void on_key_step_response(void *context, const struct quo_response *response)
 {
     const struct key_step *step = context;
     struct older_write *s = step->several;
@@ -181,12 +183,12 @@ static void on_step_response(void *context, const struct quo_response *response)
 
     switch (step->type) {
     case QUO_ATOMIC_HOLD:
-        event = quo_atomic_event_of_hold(response);
+        event = quo_atomic_event_of_hold_reply(response);
         event.line = (uint8_t)(s->lines.order[step->key] + 1);
         break;
     case QUO_ATOMIC_DECIDE:
     case QUO_ATOMIC_REFUSE:
-        event = quo_atomic_event_of_decision(response);
+        event = quo_atomic_event_of_decide_reply(response);
         break;
     default:
         event = (struct quo_atomic_event){
@@ -197,26 +199,26 @@ static void on_step_response(void *context, const struct quo_response *response)
     if (!s->is_answered && s->machine.phase != QUO_ATOMIC_REMEMBERING)
         quo_atomic_store_line_response(&s->job, line_of_key(s, step->key), response);
     else if (!s->is_answered && step->type == QUO_ATOMIC_REFUSE)
-        use_earlier_refusal_sum(s, response);
+        use_counter_of_earlier_refusal(s, response);
     /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
-        quo_turns_release_last_key(quo_service_get_atomic_turns(s->job.service), &s->turn);
-    quo_atomic_step(&s->machine, &event, &effects);
-    perform_effects(s, &effects);
+        quo_turns_release_last_key(quo_service_get_atomic_queue(s->job.service), &s->turn);
+    quo_atomic_handle_event(&s->machine, &event, &effects);
+    perform_state_machine_effects(s, &effects);
 }
 
 /* Reports a step that could not be started. */
-static void fail_step(struct key_step *step, enum quo_status status)
+static void fail_key_step(struct key_step *step, enum quo_status status)
 {
     struct quo_response response = {
         .verdict = QUO_VERDICT_REFUSED, .outcome = QUO_NOT_APPLIED, .refusal = status};
 
     response.receipt.level = QUO_LEVEL_STRONG;
-    on_step_response(step, &response);
+    on_key_step_response(step, &response);
 }
 
-static struct quo_part make_step_part(const struct older_write *s,
-                                      const struct quo_atomic_effect *effect)
+static struct quo_part make_key_step_params(const struct older_write *s,
+                                            const struct quo_atomic_effect *effect)
 {
     static const enum quo_part_type types[] = {
         [QUO_ATOMIC_HOLD] = QUO_PART_HOLD,     [QUO_ATOMIC_DECIDE] = QUO_PART_DECIDE,
@@ -244,11 +246,11 @@ static struct quo_part make_step_part(const struct older_write *s,
     };
 }
 
-static void submit_step(struct older_write *s, const struct quo_atomic_effect *effect)
+static void submit_batch_key_step(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     struct key_step *step = &s->steps[effect->key];
     struct quo_request request = line_of_key(s, effect->key)->request;
-    const struct quo_part part = make_step_part(s, effect);
+    const struct quo_part part = make_key_step_params(s, effect);
     const bool is_change = effect->step == QUO_ATOMIC_HOLD || effect->step == QUO_ATOMIC_DECIDE;
     quo_ticket ticket;
 
@@ -271,27 +273,28 @@ static void submit_step(struct older_write *s, const struct quo_atomic_effect *e
         request.above = QUO_MAX(request.above, s->above);
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
     const enum quo_status status =
-        quo_service_submit(s->job.service, &request, on_step_response, step, &ticket);
+        quo_service_submit(s->job.service, &request, on_key_step_response, step, &ticket);
     if (status != QUO_OK)
-        fail_step(step, status);
+        fail_key_step(step, status);
 }
 
 static void retry_batch(struct older_write *s);
 
 /* Steps that end at once call this recursively, so only the outermost call may end the job. */
-static void perform_effects(struct older_write *s, const struct quo_atomic_effects *effects)
+static void perform_state_machine_effects(struct older_write *s,
+                                          const struct quo_atomic_effects *effects)
 {
     s->depth++;
     for (uint8_t i = 0; i < effects->count; i++) {
         if (effects->list[i].step == QUO_ATOMIC_ANSWER)
             deliver_answer(s, &effects->list[i]);
         else
-            submit_step(s, &effects->list[i]);
+            submit_batch_key_step(s, &effects->list[i]);
     }
     s->depth--;
     if (s->depth > 0 || !quo_atomic_is_over(&s->machine))
         return;
-    quo_turns_remove_batch(quo_service_get_atomic_turns(s->job.service), &s->turn);
+    quo_turns_remove_batch(quo_service_get_atomic_queue(s->job.service), &s->turn);
     if (s->is_answered)
         quo_job_end(&s->job);
     else
@@ -308,7 +311,7 @@ static void time_out_batch(struct quo_sleeper *sleeper)
 
     quo_atomic_store_line_failure(&s->job, line_of_key(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
     deliver_answer(s, &effect);
-    quo_turns_remove_batch(quo_service_get_atomic_turns(s->job.service), &s->turn);
+    quo_turns_remove_batch(quo_service_get_atomic_queue(s->job.service), &s->turn);
     quo_job_end(&s->job);
 }
 
@@ -329,7 +332,7 @@ static void start_batch_attempt(struct quo_atomic_turn *turn)
     s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
     quo_atomic_start_attempt(&s->machine, s->lines.count, s->ttls, QUO_MAX(now, s->above),
                              &effects);
-    perform_effects(s, &effects);
+    perform_state_machine_effects(s, &effects);
 }
 
 static void queue_for_keys(struct older_write *s)
@@ -341,7 +344,7 @@ static void queue_for_keys(struct older_write *s)
         s->turn.keys[i] = quo_job_hash(&s->job, request->ns->id, request->key);
     }
     quo_job_sleep(&s->job, s->job.deadline_us, time_out_batch);
-    quo_turns_queue_batch(quo_service_get_atomic_turns(s->job.service), &s->turn);
+    quo_turns_queue_batch(quo_service_get_atomic_queue(s->job.service), &s->turn);
 }
 
 static void retry_batch(struct older_write *s)

@@ -83,7 +83,7 @@ static void start_runnable_batches(struct quo_atomic_turns *turns)
     turns->is_passing = false;
 }
 
-struct quo_atomic_turns *quo_service_get_atomic_turns(struct quo_service *service)
+struct quo_atomic_turns *quo_service_get_atomic_queue(struct quo_service *service)
 {
     return &service->turns;
 }

@@ -31,7 +31,7 @@ struct quo_atomic_turns {
 };
 
 struct quo_service;
-struct quo_atomic_turns *quo_service_get_atomic_turns(struct quo_service *service);
+struct quo_atomic_turns *quo_service_get_atomic_queue(struct quo_service *service);
 
 /* Queues the batch. `come` is called when its turn comes, perhaps before this returns. */
 void quo_turns_queue_batch(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);

@@ -120,8 +120,8 @@ static void note_intent_on_key(struct atomic_read *r, struct quo_atomic_line *li
         quo_settle_schedule_intent(service, line->request.ns, line->request.key, &response->record);
 }
 
-static void store_and_compare_read(struct atomic_read *r, uint8_t number,
-                                   const struct quo_response *response)
+static void store_read_and_detect_change(struct atomic_read *r, uint8_t number,
+                                         const struct quo_response *response)
 {
     struct quo_atomic_line *line = &r->lines.list[number];
     const struct quo_version version = response->record.version;
@@ -144,7 +144,7 @@ static void on_key_read(void *context, const struct quo_response *response)
     const struct read *read = context;
     struct atomic_read *r = read->reading;
 
-    store_and_compare_read(r, read->line, response);
+    store_read_and_detect_change(r, read->line, response);
     if (--r->waiting == 0)
         finish_or_repeat_round(r);
 }

@@ -99,10 +99,9 @@ static uint64_t allowed_staleness_us(const struct quo_op *op, enum quo_level lev
 }
 
 /* Returns the oldest version that the answer may show, or NULL if none is known. */
-static const struct quo_audit_shown *find_oldest_allowed(const struct quo_audit *audit,
-                                                         const struct quo_audit_key *key,
-                                                         const struct quo_op *op,
-                                                         uint64_t allowed_us, uint64_t now_us)
+static const struct quo_audit_shown *
+find_oldest_allowed_version(const struct quo_audit *audit, const struct quo_audit_key *key,
+                            const struct quo_op *op, uint64_t allowed_us, uint64_t now_us)
 {
     const struct quo_audit_shown *const shown[] = {&key->newest, &key->before};
 
@@ -116,8 +115,8 @@ static const struct quo_audit_shown *find_oldest_allowed(const struct quo_audit 
 
 /* Returns whether the answer shows nothing because the version was deleted or has expired, and was
  * collected since. */
-static bool may_version_be_collected(struct quo_version version,
-                                     const struct quo_response *response)
+static bool is_absence_explained_by_gc(struct quo_version version,
+                                       const struct quo_response *response)
 {
     return quo_version_is_none(response->receipt.version) &&
            quo_version_compare(response->gate, version) >= 0;
@@ -128,11 +127,11 @@ static void check_staleness(struct quo_service *service, const struct quo_op *op
                             const struct quo_response *response)
 {
     const uint64_t allowed_us = allowed_staleness_us(op, outcome->receipt.level);
-    const struct quo_audit_shown *least =
-        find_oldest_allowed(&service->audit, key, op, allowed_us, quo_mono_us(service->env));
+    const struct quo_audit_shown *least = find_oldest_allowed_version(
+        &service->audit, key, op, allowed_us, quo_mono_us(service->env));
 
     if (least == NULL || (least->may_vanish && quo_version_is_none(outcome->receipt.version)) ||
-        may_version_be_collected(least->version, response))
+        is_absence_explained_by_gc(least->version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
     if (quo_version_compare(outcome->receipt.version, least->version) < 0)
@@ -197,7 +196,7 @@ static void check_session_guarantee(struct quo_service *service, const struct qu
     const struct quo_audit_shown seen = {.version = op->fresh.least};
 
     if (quo_version_is_none(seen.version) || response->verdict > QUO_VERDICT_ABSENT ||
-        may_version_be_collected(seen.version, response))
+        is_absence_explained_by_gc(seen.version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
     if (quo_version_compare(response->receipt.version, seen.version) < 0)
@@ -236,7 +235,7 @@ bool quo_audit_should_read_all(const struct quo_service *service, uint64_t seed)
 }
 
 /* Returns when the operation began, by our wall clock. */
-static uint64_t start_wall_ms(const struct quo_service *service, const struct quo_op *op)
+static uint64_t operation_start_wall_ms(const struct quo_service *service, const struct quo_op *op)
 {
     return quo_wall_ms(service->env) - (quo_mono_us(service->env) - op->started_us) / 1000;
 }
@@ -251,7 +250,7 @@ void quo_audit_record_read_staleness(struct quo_service *service, const struct q
         return;
     const enum quo_level level = get->outcome.receipt.level;
     const uint64_t newest_ms = quo_version_ms(get->query.newest),
-                   began_ms = start_wall_ms(service, op);
+                   began_ms = operation_start_wall_ms(service, op);
     const bool is_behind =
         quo_version_compare(get->query.newest, get->outcome.receipt.version) > 0 &&
         newest_ms < began_ms;
@@ -305,7 +304,7 @@ static size_t encode_new_versions(struct quo_audit *audit,
     return len;
 }
 
-uint64_t quo_audit_deadline(const struct quo_service *service)
+uint64_t quo_audit_next_send_deadline(const struct quo_service *service)
 {
     return service->audit.tell_us;
 }

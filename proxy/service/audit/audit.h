@@ -61,7 +61,7 @@ void quo_audit_record_read_staleness(struct quo_service *service, const struct q
 /* Handles a SHOWN frame, whose body is borrowed for the call. A malformed one is ignored. */
 void quo_audit_on_frame(struct quo_service *service, const struct quo_frame *frame);
 /* Returns when new versions are to be sent, or UINT64_MAX if there are none. */
-uint64_t quo_audit_deadline(const struct quo_service *service);
+uint64_t quo_audit_next_send_deadline(const struct quo_service *service);
 void quo_audit_send_versions_if_due(struct quo_service *service, uint64_t mono_us);
 
 #endif

@@ -53,7 +53,7 @@ static enum quo_status send_part(struct quo_service *service, const struct quo_o
     if (bytes == NULL)
         return QUO_NO_MEMORY;
     quo_msg_forward_encode(message, bytes);
-    struct quo_msg_forward_part part = quo_forward_encode_part(op->write.part);
+    struct quo_msg_forward_part part = quo_forward_encode_batch_step(op->write.part);
     part.forward = quo_slice(bytes, size);
     const enum quo_status status =
         quo_send_forward_part(service->seats.transport, seat, quo_op_id(op, round), &part);
@@ -94,8 +94,8 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
     bool to_owner = op->forward.route == QUO_PROPOSER_OWNER;
     uint64_t now_us = quo_mono_us(service->env);
     uint64_t deadline_us = op->started_us + op->want.timeout_ms * UINT64_C(1000);
-    uint32_t seat =
-        to_owner ? quo_proposer_owner_seat(service, op) : quo_proposer_preferred_seat(service, op);
+    uint32_t seat = to_owner ? quo_proposer_owner_loop_seat(service, op)
+                             : quo_proposer_preferred_seat(service, op);
 
     if (seat == UINT32_MAX || deadline_us < now_us + 1000)
         return QUO_UNAVAILABLE;

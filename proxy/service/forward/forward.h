@@ -55,8 +55,8 @@ struct quo_write quo_forward_decode_write(const struct quo_msg_forward *message)
 
 /* These convert the extra fields of a write that is part of an atomic batch. The sender must set
  * `forward`. */
-struct quo_msg_forward_part quo_forward_encode_part(const struct quo_part *part);
-struct quo_part quo_forward_decode_part(const struct quo_msg_forward_part *message);
+struct quo_msg_forward_part quo_forward_encode_batch_step(const struct quo_part *part);
+struct quo_part quo_forward_decode_batch_step(const struct quo_msg_forward_part *message);
 
 /* Running operations for other proposers: FORWARD comes in, and FORWARDED goes back. */
 
@@ -84,7 +84,7 @@ void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
  * partition. For a key that proxies contend for, it is the proxy with the highest score. */
 
 /* Returns the seat of the loop that owns the key's partition. Requires that there are seats. */
-uint32_t quo_proposer_owner_seat(const struct quo_service *service, const struct quo_op *op);
+uint32_t quo_proposer_owner_loop_seat(const struct quo_service *service, const struct quo_op *op);
 /* Returns the seat of the key's preferred proxy among those that are reachable and not stalled, or
  * UINT32_MAX if that is this proxy or there is none. Requires that there are seats. */
 uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const struct quo_op *op);
@@ -97,9 +97,10 @@ void quo_proposer_on_write_decided(struct quo_service *service, uint32_t seat);
 bool quo_proposer_is_stalled(const struct quo_service *service, uint32_t seat);
 /* Returns the seat that gathers the batches of a key with such a rival, or UINT32_MAX for this loop
  * [X9]. Requires that there are seats. */
-uint32_t quo_proposer_convoy_seat(const struct quo_service *service, enum quo_rival rival);
+uint32_t quo_proposer_seat_for_convoys(const struct quo_service *service, enum quo_rival rival);
 /* Returns whether a write should go to that seat. */
-bool quo_proposer_follows_convoys(const struct quo_service *service, const struct quo_op *op);
+bool quo_proposer_should_go_to_convoy_seat(const struct quo_service *service,
+                                           const struct quo_op *op);
 
 /* Returns where a consensus write should start, considering only reachable seats. */
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op);

@@ -56,7 +56,7 @@ struct quo_write quo_forward_decode_write(const struct quo_msg_forward *message)
     return ret;
 }
 
-struct quo_msg_forward_part quo_forward_encode_part(const struct quo_part *part)
+struct quo_msg_forward_part quo_forward_encode_batch_step(const struct quo_part *part)
 {
     return (struct quo_msg_forward_part){
         .type = (uint8_t)part->type,
@@ -73,7 +73,7 @@ struct quo_msg_forward_part quo_forward_encode_part(const struct quo_part *part)
     };
 }
 
-struct quo_part quo_forward_decode_part(const struct quo_msg_forward_part *message)
+struct quo_part quo_forward_decode_batch_step(const struct quo_msg_forward_part *message)
 {
     /* The members are not named, for the same reason as in quo_forward_decode_write. */
     struct quo_part ret = {

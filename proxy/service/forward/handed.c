@@ -54,7 +54,7 @@ static bool is_sound_decision(const struct quo_msg_forward *m, const struct quo_
     const bool refuses = part->type == QUO_PART_REFUSE;
 
     QUO_PROBE(DECISION_FORWARDED);
-    return ns->kind == QUO_KIND_CAS && quo_part_is_own_decision(part, m->ns, m->key) &&
+    return ns->kind == QUO_KIND_CAS && quo_part_is_batch_deciding_itself(part, m->ns, m->key) &&
            refuses == (m->type == QUO_REQUEST_RESOLVE) &&
            refuses == (part->code != QUO_CHANGE_DONE) && part->code < QUO_CHANGE_STORED_COUNT &&
            part->line <= QUO_ATOMIC_MAX;
@@ -185,7 +185,7 @@ static enum quo_status take_part(struct quo_service *service, uint64_t peer,
 
     if (quo_msg_forward_part_decode(frame->body, &m) != QUO_OK)
         return QUO_MALFORMED;
-    const struct quo_part part = quo_forward_decode_part(&m);
+    const struct quo_part part = quo_forward_decode_batch_step(&m);
     if (quo_part_is_of_convoy(&part))
         return QUO_MALFORMED;
     return take(service, peer, frame->id, m.forward, &part);

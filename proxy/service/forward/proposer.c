@@ -11,7 +11,8 @@ static bool is_forwarding_on(const struct quo_service *service)
 }
 
 /* Single writes follow the convoys of their key [X11]. */
-static enum quo_rival convoy_rival_of(const struct quo_service *service, const struct quo_op *op)
+static enum quo_rival rival_convoy_location(const struct quo_service *service,
+                                            const struct quo_op *op)
 {
     const enum quo_rival rival =
         op->is_part ? QUO_RIVAL_NONE : quo_convoys_rival_of_key(service, op->name.hash);
@@ -19,9 +20,9 @@ static enum quo_rival convoy_rival_of(const struct quo_service *service, const s
     return op->origin.hops > 0 ? QUO_MIN(rival, QUO_RIVAL_LOOP) : rival;
 }
 
-uint32_t quo_proposer_owner_seat(const struct quo_service *service, const struct quo_op *op)
+uint32_t quo_proposer_owner_loop_seat(const struct quo_service *service, const struct quo_op *op)
 {
-    if (convoy_rival_of(service, op) != QUO_RIVAL_NONE)
+    if (rival_convoy_location(service, op) != QUO_RIVAL_NONE)
         return 0;
     return quo_service_owner(op->partition, service->seats.loops);
 }
@@ -36,7 +37,7 @@ static bool is_owned_by_other_loop(const struct quo_service *service, const stru
     if (!is_forwarding_on(service) || came_from_sibling_loop(service, op) ||
         op->origin.hops >= QUO_FORWARD_HOPS_MAX)
         return false;
-    uint32_t owner = quo_proposer_owner_seat(service, op);
+    uint32_t owner = quo_proposer_owner_loop_seat(service, op);
     return owner != service->seats.loop && service->seat_up[owner];
 }
 
@@ -91,7 +92,7 @@ static bool can_forward_to_proxy(const struct quo_service *service, uint32_t pro
             service->node_knows(service->seats.proxies, proxy, version));
 }
 
-uint32_t quo_proposer_convoy_seat(const struct quo_service *service, enum quo_rival rival)
+uint32_t quo_proposer_seat_for_convoys(const struct quo_service *service, enum quo_rival rival)
 {
     const struct quo_seats *seats = &service->seats;
     const uint32_t before = QUO_MIN(seats->proxy, service->map->proxy_count);
@@ -102,11 +103,12 @@ uint32_t quo_proposer_convoy_seat(const struct quo_service *service, enum quo_ri
     return rival != QUO_RIVAL_NONE && seats->loop != 0 && service->seat_up[0] ? 0 : UINT32_MAX;
 }
 
-bool quo_proposer_follows_convoys(const struct quo_service *service, const struct quo_op *op)
+bool quo_proposer_should_go_to_convoy_seat(const struct quo_service *service,
+                                           const struct quo_op *op)
 {
     return is_forwarding_on(service) && !must_run_locally(op) &&
            op->origin.hops < QUO_FORWARD_HOPS_MAX &&
-           quo_proposer_convoy_seat(service, convoy_rival_of(service, op)) != UINT32_MAX;
+           quo_proposer_seat_for_convoys(service, rival_convoy_location(service, op)) != UINT32_MAX;
 }
 
 uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const struct quo_op *op)
@@ -114,8 +116,8 @@ uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const st
     const struct quo_seats *seats = &service->seats;
     bool is_up[QUO_PROXIES_MAX];
 
-    if (convoy_rival_of(service, op) != QUO_RIVAL_NONE)
-        return quo_proposer_convoy_seat(service, convoy_rival_of(service, op));
+    if (rival_convoy_location(service, op) != QUO_RIVAL_NONE)
+        return quo_proposer_seat_for_convoys(service, rival_convoy_location(service, op));
     for (uint32_t i = 0; i < service->map->proxy_count; i++)
         is_up[i] = i == seats->proxy ||
                    can_forward_to_proxy(service, i, op->is_part ? QUO_PROTOCOL_DECISIONS : 0);
@@ -127,7 +129,7 @@ enum quo_proposer quo_proposer_choose(const struct quo_service *service, const s
 {
     if (must_run_locally(op))
         return QUO_PROPOSER_HERE;
-    if (quo_proposer_follows_convoys(service, op))
+    if (quo_proposer_should_go_to_convoy_seat(service, op))
         return quo_proposer_preferred_seat(service, op) == 0 ? QUO_PROPOSER_OWNER
                                                              : QUO_PROPOSER_AFFINE;
     if (is_owned_by_other_loop(service, op))

@@ -2,7 +2,7 @@
 
 #include "proxy/change/intent.h"
 
-static struct quo_atomic_event event_of_undecided(const struct quo_response *response)
+static struct quo_atomic_event event_of_undecided_response(const struct quo_response *response)
 {
     return (struct quo_atomic_event){.result = response->outcome == QUO_UNKNOWN ? QUO_ATOMIC_MAYBE
                                                                                 : QUO_ATOMIC_OPEN};
@@ -15,7 +15,7 @@ static bool is_refusal_final(enum quo_change_code code)
     return code < QUO_CHANGE_STORED_COUNT || code == QUO_CHANGE_KEY_REUSED;
 }
 
-struct quo_atomic_event quo_atomic_event_of_decision(const struct quo_response *response)
+struct quo_atomic_event quo_atomic_event_of_decide_reply(const struct quo_response *response)
 {
     const struct quo_change_result *change = &response->change;
 
@@ -26,10 +26,10 @@ struct quo_atomic_event quo_atomic_event_of_decision(const struct quo_response *
     if (response->verdict == QUO_VERDICT_DECLINED && is_refusal_final(change->code))
         return (struct quo_atomic_event){
             .result = QUO_ATOMIC_FAILED, .code = (uint8_t)change->code, .line = change->line};
-    return event_of_undecided(response);
+    return event_of_undecided_response(response);
 }
 
-struct quo_atomic_event quo_atomic_event_of_hold(const struct quo_response *response)
+struct quo_atomic_event quo_atomic_event_of_hold_reply(const struct quo_response *response)
 {
     const struct quo_change_result *change = &response->change;
     struct quo_intent intent;
@@ -44,7 +44,7 @@ struct quo_atomic_event quo_atomic_event_of_hold(const struct quo_response *resp
                                          .code = (uint8_t)change->code};
     if (response->verdict == QUO_VERDICT_DECLINED && change->code == QUO_CHANGE_HELD)
         return (struct quo_atomic_event){.result = QUO_ATOMIC_TAKEN};
-    return event_of_undecided(response);
+    return event_of_undecided_response(response);
 }
 
 bool quo_convoy_is_decided(const struct quo_response *response)

@@ -6,9 +6,9 @@
 #include "proxy/service/service.h"
 
 /* Translates the response to a QUO_PART_DECIDE or QUO_PART_REFUSE. */
-struct quo_atomic_event quo_atomic_event_of_decision(const struct quo_response *response);
+struct quo_atomic_event quo_atomic_event_of_decide_reply(const struct quo_response *response);
 /* Translates the response to a QUO_PART_HOLD. */
-struct quo_atomic_event quo_atomic_event_of_hold(const struct quo_response *response);
+struct quo_atomic_event quo_atomic_event_of_hold_reply(const struct quo_response *response);
 
 /* Returns whether the response to a QUO_PART_CONVOY_DECIDE has the decision that stands. */
 bool quo_convoy_is_decided(const struct quo_response *response);

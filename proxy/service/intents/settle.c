@@ -76,7 +76,7 @@ static void on_intent_settled(void *context, const struct quo_response *response
 static void apply_or_drop_intent(void *context, const struct quo_response *response)
 {
     struct quo_settle *settle = context;
-    const struct quo_atomic_event decided = quo_atomic_event_of_decision(response);
+    const struct quo_atomic_event decided = quo_atomic_event_of_decide_reply(response);
     struct quo_part part = {.type = QUO_PART_CARRY, .decided = decided.at};
 
     if (decided.result == QUO_ATOMIC_FAILED)
@@ -167,7 +167,7 @@ void quo_settle_start_scheduled(struct quo_service *service)
         }
         const struct quo_part part = {.type = QUO_PART_REFUSE,
                                       .from = settle->intent.next.version.hlc,
-                                      .code = quo_intent_heeds_cutoff(&settle->intent)
+                                      .code = quo_intent_supports_attempt_cutoff(&settle->intent)
                                                   ? QUO_CHANGE_CUT_OFF
                                                   : QUO_CHANGE_FENCED};
         if (!submit_settling_step(settle, settle->intent.ns, settle->intent.key, &part,
@@ -219,7 +219,7 @@ static void schedule_settlement(struct quo_service *service, uint32_t ns, struct
     struct quo_settle *settle = create_settlement(service, ns, key, record);
     if (settle == NULL)
         return;
-    *until_us = now_us + QUO_MIN(quo_settle_patience_us(service), PUT_OFF_MAX_US);
+    *until_us = now_us + QUO_MIN(quo_settle_intent_grace_us(service), PUT_OFF_MAX_US);
     QUO_LIST_PUSH(settles->first, settle);
     settles->count++;
     if (pause_us > 0)
@@ -238,7 +238,7 @@ void quo_settle_schedule_intent(struct quo_service *service, const struct quo_na
 void quo_settle_schedule_intent_later(struct quo_service *service, const struct quo_namespace *ns,
                                       struct quo_slice key, const struct quo_record *record)
 {
-    const uint64_t longest_us = QUO_MIN(2 * quo_settle_patience_us(service), PUT_OFF_MAX_US);
+    const uint64_t longest_us = QUO_MIN(2 * quo_settle_intent_grace_us(service), PUT_OFF_MAX_US);
 
     schedule_settlement(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
 }
@@ -250,7 +250,7 @@ static uint64_t abandoned_intent_age_us(const struct quo_service *service)
                    QUO_ABANDONED_TRIPS * quo_hedge_typical_us(&service->phases));
 }
 
-uint64_t quo_settle_patience_us(const struct quo_service *service)
+uint64_t quo_settle_intent_grace_us(const struct quo_service *service)
 {
     const uint64_t trips_us = QUO_HELD_PATIENCE_TRIPS * quo_hedge_typical_us(&service->phases);
 
@@ -263,7 +263,7 @@ uint64_t quo_settle_patience_us(const struct quo_service *service)
 bool quo_settle_is_due(const struct quo_service *service, const struct quo_intent *intent,
                        uint64_t met_us)
 {
-    return quo_mono_us(service->env) - met_us >= quo_settle_patience_us(service) ||
+    return quo_mono_us(service->env) - met_us >= quo_settle_intent_grace_us(service) ||
            (intent->is_convoy &&
             intent->begun_ms + abandoned_intent_age_us(service) / 1000 <= quo_now_ms(service));
 }

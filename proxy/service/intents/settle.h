@@ -43,7 +43,7 @@ void quo_settle_schedule_intent_later(struct quo_service *service, const struct 
                                       struct quo_slice key, const struct quo_record *record);
 void quo_settle_start_scheduled(struct quo_service *service);
 /* Returns how long an intent may stay before it counts as abandoned, in microseconds. */
-uint64_t quo_settle_patience_us(const struct quo_service *service);
+uint64_t quo_settle_intent_grace_us(const struct quo_service *service);
 /* Returns whether an intent that was first met at this monotonic time counts as abandoned [X8]. */
 bool quo_settle_is_due(const struct quo_service *service, const struct quo_intent *intent,
                        uint64_t met_us);

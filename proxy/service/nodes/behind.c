@@ -8,7 +8,7 @@
 
 /* A node of an older release does not report this, and counts as caught up. A reply from before the
  * node reconnected is ignored. */
-static void update_behind_flag(struct quo_peer *peer, const struct quo_survey_answer *answer)
+static void update_node_lagging_flag(struct quo_peer *peer, const struct quo_survey_answer *answer)
 {
     uint64_t gauges[QUO_GAUGE_COUNT];
 
@@ -28,7 +28,7 @@ static void on_gauge_replies(void *context, const struct quo_survey_answer *answ
 
     service->behind.is_asking = service->behind.is_waiting = false;
     for (uint32_t i = 0; i < count; i++)
-        update_behind_flag(&service->liveness.peers[answers[i].node], &answers[i]);
+        update_node_lagging_flag(&service->liveness.peers[answers[i].node], &answers[i]);
     for (uint32_t i = 0; i < service->map->node_count; i++) {
         const struct quo_peer *peer = &service->liveness.peers[i];
         service->behind.is_waiting = service->behind.is_waiting || (peer->up && peer->behind);
@@ -68,7 +68,7 @@ void quo_behind_on_write_refused(struct quo_service *service, uint64_t peer)
     service->behind.is_waiting = true;
 }
 
-uint64_t quo_behind_deadline(const struct quo_service *service)
+uint64_t quo_behind_next_poll_deadline(const struct quo_service *service)
 {
     const struct quo_behind *behind = &service->behind;
 
@@ -77,7 +77,7 @@ uint64_t quo_behind_deadline(const struct quo_service *service)
 
 void quo_behind_poll_nodes_if_due(struct quo_service *service, uint64_t mono_us)
 {
-    if (quo_behind_deadline(service) > mono_us)
+    if (quo_behind_next_poll_deadline(service) > mono_us)
         return;
     service->behind.ask_us = mono_us + ASK_AGAIN_US;
     poll_lagging_nodes(service);

@@ -24,7 +24,7 @@ void quo_behind_on_write_refused(struct quo_service *service, uint64_t peer);
 
 /* Returns when quo_behind_poll_nodes_if_due must next be called (monotonic us), or UINT64_MAX for
  * never. */
-uint64_t quo_behind_deadline(const struct quo_service *service);
+uint64_t quo_behind_next_poll_deadline(const struct quo_service *service);
 void quo_behind_poll_nodes_if_due(struct quo_service *service, uint64_t mono_us);
 
 #endif

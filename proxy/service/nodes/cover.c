@@ -21,8 +21,9 @@ static quo_members replicas_among_nodes(const struct quo_service *service,
     return ret;
 }
 
-uint8_t quo_cover_min_replicas(const struct quo_service *service, const struct quo_namespace *ns,
-                               uint8_t r, const bool *nodes)
+uint8_t quo_cover_min_partition_replicas(const struct quo_service *service,
+                                         const struct quo_namespace *ns, uint8_t r,
+                                         const bool *nodes)
 {
     uint8_t least = UINT8_MAX;
     struct quo_plan plan;
@@ -48,8 +49,8 @@ bool quo_cover_has_read_quorum(const struct quo_service *service, const struct q
            QUO_VOTE_WON;
 }
 
-uint32_t quo_cover_count_without_quorum(const struct quo_service *service,
-                                        const struct quo_namespace *ns, const bool *nodes)
+uint32_t quo_cover_count_quorumless_partitions(const struct quo_service *service,
+                                               const struct quo_namespace *ns, const bool *nodes)
 {
     uint32_t count = 0;
 
@@ -123,7 +124,7 @@ static void drop_unneeded_nodes(const struct quo_service *service, const struct 
         if (worst == QUO_NODES_MAX)
             return;
         nodes[worst] = false;
-        is_needed[worst] = quo_cover_min_replicas(service, ns, r, nodes) == 0;
+        is_needed[worst] = quo_cover_min_partition_replicas(service, ns, r, nodes) == 0;
         nodes[worst] = is_needed[worst];
     }
 }
@@ -141,7 +142,7 @@ static uint32_t prefer_own_zone(const struct quo_service *service, const struct 
         near[i] = nodes[i] && liveness->near[i] && !liveness->peers[i].behind;
         count += near[i];
     }
-    if (count == 0 || quo_cover_min_replicas(service, ns, r, near) == 0)
+    if (count == 0 || quo_cover_min_partition_replicas(service, ns, r, near) == 0)
         return service->map->node_count;
     memcpy(nodes, near, sizeof near);
     return count;
@@ -152,7 +153,7 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
 {
     for (uint32_t i = 0; i < service->map->node_count; i++)
         nodes[i] = service->liveness.peers[i].up;
-    if (quo_cover_min_replicas(service, ns, r, nodes) == 0)
+    if (quo_cover_min_partition_replicas(service, ns, r, nodes) == 0)
         return false;
     if (!is_wide && prefer_own_zone(service, ns, r, nodes) <= CHOOSE_NODES_MAX)
         drop_unneeded_nodes(service, ns, r, nodes);
@@ -184,18 +185,18 @@ uint32_t quo_cover_max_keys_per_node(const struct quo_service *service,
     return QUO_MIN(count, mean + 3 * deviation + 1);
 }
 
-void quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
-                              uint64_t ret[QUO_NODES_MAX])
+void quo_cover_digest_map_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                                  uint64_t ret[QUO_NODES_MAX])
 {
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
 
     memset(ret, 0, service->map->node_count * sizeof *ret);
     for (uint32_t p = 0; p < service->map->partition_count; p++) {
         const struct quo_entry *entry = quo_routes_entry(&service->routes, (uint16_t)p);
-        for (uint8_t i = quo_entry_list_members(entry, members); i-- > 0;) {
+        for (uint8_t i = quo_entry_list_all_replicas(entry, members); i-- > 0;) {
             const int node = quo_liveness_find(&service->liveness, members[i]);
-            if (node >= 0 &&
-                quo_entry_has_in_first_n(entry, members[i], quo_entry_count_holders(entry, ns)))
+            if (node >= 0 && quo_entry_has_replica_in_first_n(entry, members[i],
+                                                              quo_entry_count_holders(entry, ns)))
                 ret[node] = quo_entry_add_to_digest(ret[node], (uint16_t)p, entry);
         }
     }
@@ -222,12 +223,12 @@ static void push_newer_epoch_to_node(struct quo_service *service, const struct q
         .key = quo_slice_of("-"),
     };
     if (quo_entry_equal(&theirs, ours))
-        (void)quo_send_query(service->transport, node, quo_asker_make_id(QUO_ASKER_COVER, 0),
-                             &query);
+        (void)quo_send_query(service->transport, node,
+                             quo_asker_make_request_id(QUO_ASKER_COVER, 0), &query);
 }
 
-void quo_cover_reconcile_entries(struct quo_service *service, const struct quo_namespace *ns,
-                                 uint32_t node, struct quo_slice entries)
+void quo_cover_reconcile_map_entries(struct quo_service *service, const struct quo_namespace *ns,
+                                     uint32_t node, struct quo_slice entries)
 {
     for (size_t at = 0; at < entries.len;) {
         const size_t size = entries.data[at++];

@@ -14,14 +14,15 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
 
 /* Returns the smallest number of replicas that any partition has among the nodes, or 0 if some
  * partition has no quorum of r. */
-uint8_t quo_cover_min_replicas(const struct quo_service *service, const struct quo_namespace *ns,
-                               uint8_t r, const bool *nodes);
+uint8_t quo_cover_min_partition_replicas(const struct quo_service *service,
+                                         const struct quo_namespace *ns, uint8_t r,
+                                         const bool *nodes);
 
 /* Returns whether the nodes hold a read quorum of this partition, and in how many they do not. */
 bool quo_cover_has_read_quorum(const struct quo_service *service, const struct quo_namespace *ns,
                                uint16_t partition, const bool *nodes);
-uint32_t quo_cover_count_without_quorum(const struct quo_service *service,
-                                        const struct quo_namespace *ns, const bool *nodes);
+uint32_t quo_cover_count_quorumless_partitions(const struct quo_service *service,
+                                               const struct quo_namespace *ns, const bool *nodes);
 
 /* Returns whether the nodes hold a write quorum of some partition, in either of its lists. */
 bool quo_cover_has_write_quorum(const struct quo_service *service, const struct quo_namespace *ns,
@@ -41,12 +42,12 @@ uint32_t quo_cover_max_keys_per_node(const struct quo_service *service,
                                      const struct quo_namespace *ns, uint32_t count);
 
 /* Writes, for each node of the map, a digest of the entries in which it holds the namespace. */
-void quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
-                              uint64_t ret[QUO_NODES_MAX]);
+void quo_cover_digest_map_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                                  uint64_t ret[QUO_NODES_MAX]);
 
 /* Takes the entries of a node whose digest differed from ours. Adopts those that are newer, and
  * sends ours where only the epoch is higher. The node agrees with us once it has stored them. */
-void quo_cover_reconcile_entries(struct quo_service *service, const struct quo_namespace *ns,
-                                 uint32_t node, struct quo_slice entries);
+void quo_cover_reconcile_map_entries(struct quo_service *service, const struct quo_namespace *ns,
+                                     uint32_t node, struct quo_slice entries);
 
 #endif

@@ -22,9 +22,9 @@ static struct needs largest_quorums_of(const struct quo_map *map)
 }
 
 /* Lowers `reachable`, by n, to how many of the first n replicas of the list can be reached. */
-static void lower_reachable_counts(const struct quo_liveness *liveness,
-                                   const struct quo_entry *entry, const uint64_t *replicas,
-                                   uint8_t count, uint8_t reachable[QUO_REPLICAS_MAX + 1])
+static void update_min_reachable_replicas(const struct quo_liveness *liveness,
+                                          const struct quo_entry *entry, const uint64_t *replicas,
+                                          uint8_t count, uint8_t reachable[QUO_REPLICAS_MAX + 1])
 {
     uint8_t up = 0;
 
@@ -60,9 +60,9 @@ void quo_ready_count_quorum_shortage(const struct quo_routes *routes,
         bool lacks = false;
 
         memset(reachable, QUO_REPLICAS_MAX, sizeof reachable);
-        lower_reachable_counts(liveness, entry, entry->replicas, entry->n, reachable);
+        update_min_reachable_replicas(liveness, entry, entry->replicas, entry->n, reachable);
         if (entry->state != QUO_ENTRY_NORMAL)
-            lower_reachable_counts(liveness, entry, entry->next, entry->n_next, reachable);
+            update_min_reachable_replicas(liveness, entry, entry->next, entry->n_next, reachable);
         for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
             lacks = lacks || reachable[n] < needs.of_n[n];
             ret->below[n][reachable[n]]++;

@@ -13,8 +13,8 @@ struct quo_shortage {
 };
 
 /* How many partitions lack a quorum of this namespace. */
-static inline uint32_t quo_shortage_count_partitions(const struct quo_shortage *shortage,
-                                                     const struct quo_namespace *ns)
+static inline uint32_t quo_shortage_partitions_without_quorum(const struct quo_shortage *shortage,
+                                                              const struct quo_namespace *ns)
 {
     return shortage->below[ns->n][QUO_MAX(ns->rs, ns->ws)];
 }

@@ -119,7 +119,7 @@ enum quo_status quo_service_start_survey(struct quo_service *service,
         calloc(1, sizeof *survey + question->node_count * sizeof survey->answers[0]);
     if (survey == NULL)
         return QUO_NO_MEMORY;
-    survey->id = quo_asker_make_id(QUO_ASKER_SURVEY, ++surveys->last_id);
+    survey->id = quo_asker_make_request_id(QUO_ASKER_SURVEY, ++surveys->last_id);
     survey->answer_type = question->answer_type;
     survey->is_enough = question->is_enough;
     survey->can_spare = question->can_spare;
@@ -144,8 +144,8 @@ enum quo_status quo_service_start_survey(struct quo_service *service,
     return QUO_OK;
 }
 
-const struct quo_entry *quo_service_get_partition_entry(const struct quo_service *service,
-                                                        uint16_t partition)
+const struct quo_entry *quo_service_get_map_entry(const struct quo_service *service,
+                                                  uint16_t partition)
 {
     return quo_routes_entry(&service->routes, partition);
 }
@@ -213,7 +213,8 @@ static void stop_awaiting_node(struct quo_service *service, struct quo_survey *s
 bool quo_surveys_is_reply_frame(const struct quo_frame *frame)
 {
     return frame->type == QUO_MESSAGE_DEBTS || frame->type == QUO_MESSAGE_DIGESTED ||
-           frame->type == QUO_MESSAGE_LISTED || quo_asker_of_id(frame->id) == QUO_ASKER_SURVEY;
+           frame->type == QUO_MESSAGE_LISTED ||
+           quo_asker_of_request_id(frame->id) == QUO_ASKER_SURVEY;
 }
 
 /* When the loop's surveys hold too much, a large page counts as a refusal by a busy node. The

@@ -72,8 +72,8 @@ enum quo_status quo_service_start_survey(struct quo_service *service,
 
 /* Returns the newest known entry of a partition, borrowed until the next call. Requires a partition
  * of the map. */
-const struct quo_entry *quo_service_get_partition_entry(const struct quo_service *service,
-                                                        uint16_t partition);
+const struct quo_entry *quo_service_get_map_entry(const struct quo_service *service,
+                                                  uint16_t partition);
 
 /* Returns a node's latency for this loop, smoothed over its last replies, or 0 if unknown. */
 uint32_t quo_service_node_latency_us(const struct quo_service *service, uint32_t node);

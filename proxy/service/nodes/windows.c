@@ -19,13 +19,13 @@
 /* Reports of two nodes this close together mean that a quorum is slow, and not just one node. */
 #define TOGETHER_US 200000u
 
-struct quo_windows *quo_service_get_windows(struct quo_service *service)
+struct quo_windows *quo_service_get_congestion_windows(struct quo_service *service)
 {
     return &service->windows;
 }
 
-void quo_windows_mark_active(struct quo_windows *windows, const struct quo_fair_item *item,
-                             uint64_t now_us)
+void quo_windows_mark_flow_active(struct quo_windows *windows, const struct quo_fair_item *item,
+                                  uint64_t now_us)
 {
     if (windows->last_flow != item->flow + 1 && windows->last_flow != 0)
         windows->shared_until_us = now_us + ACTIVE_US;
@@ -113,7 +113,8 @@ static bool note_if_quorum_congested(struct quo_window *own, const struct quo_na
     return is_second || ns->ws == ns->n;
 }
 
-void quo_windows_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
+void quo_windows_on_congestion_warning(struct quo_service *service, uint64_t peer,
+                                       const struct quo_frame *frame)
 {
     const uint64_t now_us = QUO_MAX(quo_mono_us(service->env), 1);
     struct quo_msg_congested warning;

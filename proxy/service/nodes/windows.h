@@ -33,11 +33,11 @@ struct quo_windows {
     struct quo_window of[QUO_NAMESPACES_MAX];
 };
 
-struct quo_windows *quo_service_get_windows(struct quo_service *service);
+struct quo_windows *quo_service_get_congestion_windows(struct quo_service *service);
 
 /* Notes that this request has arrived, so that its namespace counts as active. */
-void quo_windows_mark_active(struct quo_windows *windows, const struct quo_fair_item *item,
-                             uint64_t now_us);
+void quo_windows_mark_flow_active(struct quo_windows *windows, const struct quo_fair_item *item,
+                                  uint64_t now_us);
 bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_fair_item *item,
                            uint64_t now_us);
 /* These are called when the item's work begins, and when it ends. */
@@ -53,8 +53,8 @@ void quo_windows_resize_after_probe(struct quo_windows *windows, bool is_delayed
                                     uint32_t distance_us, uint64_t now_us);
 
 /* [B4] Handles CONGESTED from the node `peer`. */
-void quo_windows_on_frame(struct quo_service *service, uint64_t peer,
-                          const struct quo_frame *frame);
+void quo_windows_on_congestion_warning(struct quo_service *service, uint64_t peer,
+                                       const struct quo_frame *frame);
 /* [B5] Keeps an answered blind write in its window until a write quorum has it. Call the first
  * after each event of such a write, and the second when the operation ends. */
 void quo_windows_pace_blind_write(struct quo_service *service, struct quo_op *op);

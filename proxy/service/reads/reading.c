@@ -38,7 +38,7 @@ static void release_reading(struct quo_job *job)
 {
     struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
 
-    quo_passage_end(&r->passage);
+    quo_convoy_free_working_value(&r->passage);
     free(r->kept);
 }
 
@@ -56,7 +56,7 @@ static bool is_successful_read(const struct quo_response *response)
 static bool find_intent(const struct quo_response *response, struct quo_intent *ret)
 {
     return is_successful_read(response) && quo_intent_decode(&response->record, ret) &&
-           !quo_intent_is_check(ret);
+           !quo_intent_is_condition_only(ret);
 }
 
 /* ---- the answer ---- */
@@ -143,7 +143,7 @@ static uint32_t time_left_ms(const struct reading *r)
     return gone_ms < all_ms ? all_ms - (uint32_t)gone_ms : 0;
 }
 
-static void submit_step(struct reading *r, struct quo_request *request, quo_answer_fn *answer)
+static void submit_subrequest(struct reading *r, struct quo_request *request, quo_answer_fn *answer)
 {
     quo_ticket ticket;
 
@@ -166,7 +166,7 @@ static void submit_step(struct reading *r, struct quo_request *request, quo_answ
 }
 
 /* Returns false if the read has failed, and the job is over. */
-static bool check_step_result(struct reading *r, const struct quo_response *response)
+static bool check_subrequest_result(struct reading *r, const struct quo_response *response)
 {
     quo_receipt_count(&r->round_trips, response->receipt.round_trips);
     if (is_successful_read(response))
@@ -192,7 +192,7 @@ static void reread_key(struct quo_sleeper *sleeper)
         request.consistency.strong = false;
     }
     r->looks++;
-    submit_step(r, &request, on_key_reread);
+    submit_subrequest(r, &request, on_key_reread);
 }
 
 static void sleep_then_reread(struct reading *r)
@@ -234,7 +234,7 @@ static void carry_out_intent(struct reading *r)
     };
 
     QUO_PROBE(READ_CARRIED);
-    submit_step(r, &request, on_intent_carried_out);
+    submit_subrequest(r, &request, on_intent_carried_out);
 }
 
 /* The key was read again. If the intent is gone, that read is the answer. So it is if there is a
@@ -244,7 +244,7 @@ static void on_key_reread(void *context, const struct quo_response *response)
     struct reading *r = context;
     struct quo_intent intent;
 
-    if (!check_step_result(r, response))
+    if (!check_subrequest_result(r, response))
         return;
     if (!find_intent(response, &intent) ||
         !quo_version_equal(intent.next.version, r->intent.next.version))
@@ -258,11 +258,13 @@ static void on_key_reread(void *context, const struct quo_response *response)
 /* ---- the decision ---- */
 
 /* A snapshot shows what an applied intent makes of its key [I5]. */
-static void answer_as_if_applied(struct reading *r)
+static void answer_as_if_intent_applied(struct reading *r)
 {
     QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
-    quo_passage_begin(&r->passage, r->intent.is_convoy ? &r->met.record : &r->intent.next);
-    if (!quo_passage_apply_lines(&r->passage, r->job.service->changer, &r->intent, r->verdicts)) {
+    quo_convoy_init_working_value(&r->passage,
+                                  r->intent.is_convoy ? &r->met.record : &r->intent.next);
+    if (!quo_convoy_apply_committed_lines(&r->passage, r->job.service->changer, &r->intent,
+                                          r->verdicts)) {
         fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
         return;
     }
@@ -275,37 +277,39 @@ static bool intent_changes_key(struct reading *r, const struct quo_ring_entry *d
 {
     if (!r->intent.is_convoy)
         return quo_intent_is_committed(&r->intent, decision);
-    r->verdicts = quo_verdicts_from_ring_entry(decision);
-    return quo_convoy_has_line_of_members(&r->intent, r->verdicts.judged);
+    r->verdicts = quo_convoy_verdicts_from_dedup_entry(decision);
+    return quo_convoy_has_line_from_batches(&r->intent, r->verdicts.judged);
 }
 
 /* `decision` is NULL if there is none yet. */
-static void follow_decision(struct reading *r, const struct quo_ring_entry *decision)
+static void act_on_batch_decision(struct reading *r, const struct quo_ring_entry *decision)
 {
     if (decision == NULL || !intent_changes_key(r, decision)) {
         finish_reading(r, &r->met);
     } else if (is_snapshot_read(r)) {
-        answer_as_if_applied(r);
+        answer_as_if_intent_applied(r);
     } else {
         r->decided = decision->at;
         reread_key(&r->job.sleeper);
     }
 }
 
-static void on_decision_note_read(void *context, const struct quo_response *response)
+static void on_decision_dedup_note_read(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
     struct quo_ring_entry entry;
 
-    if (!check_step_result(r, response))
+    if (!check_subrequest_result(r, response))
         return;
-    const bool is_noted = response->verdict == QUO_VERDICT_FOUND &&
-                          quo_note_decode(&response->record, &r->intent.opid, &entry) == QUO_OK;
-    follow_decision(r, is_noted ? &entry : NULL);
+    const bool is_noted =
+        response->verdict == QUO_VERDICT_FOUND &&
+        quo_dedup_note_decode_record(&response->record, &r->intent.opid, &entry) == QUO_OK;
+    act_on_batch_decision(r, is_noted ? &entry : NULL);
 }
 
 /* Reads the deciding key, or its note for the operation [X10]. */
-static void read_decision(struct reading *r, enum quo_collection collection, quo_answer_fn *answer)
+static void read_batch_decision(struct reading *r, enum quo_collection collection,
+                                quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(r->job.service->map, r->intent.ns);
 
@@ -320,12 +324,12 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
                                   .consistency = quo_strong_consistency(ns, 0),
                                   .settles_batch = true};
     if (collection == QUO_COLLECTION_NOTES) {
-        quo_note_encode_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
+        quo_dedup_note_encode_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
         request.key = quo_slice(r->note_key, sizeof r->note_key);
         request.consistency.level = QUO_LEVEL_QUORUM;
         request.consistency.strong = false;
     }
-    submit_step(r, &request, answer);
+    submit_subrequest(r, &request, answer);
 }
 
 /* The deciding key was read. A decision that applies to the intent is newer than the intent, so it
@@ -335,18 +339,18 @@ static void on_deciding_key_read(void *context, const struct quo_response *respo
     struct reading *r = context;
     struct quo_ring_entry entry;
 
-    if (!check_step_result(r, response))
+    if (!check_subrequest_result(r, response))
         return;
     if (quo_ring_find(response->record.ring, &r->intent.opid, &entry))
-        follow_decision(r, &entry);
+        act_on_batch_decision(r, &entry);
     else if (response->record.keyed_from.hlc >
              (r->intent.is_convoy ? r->intent.from : r->intent.next.version.hlc))
-        read_decision(r, QUO_COLLECTION_NOTES, on_decision_note_read);
+        read_batch_decision(r, QUO_COLLECTION_NOTES, on_decision_dedup_note_read);
     else
-        follow_decision(r, NULL);
+        act_on_batch_decision(r, NULL);
 }
 
-static void begin_following_intent(struct reading *r, const struct quo_response *response)
+static void begin_intent_outcome_lookup(struct reading *r, const struct quo_response *response)
 {
     struct quo_record *record = &r->met.record;
     struct quo_slice *parts[] = {&record->ring, &record->content_type, &record->value,
@@ -366,7 +370,7 @@ static void begin_following_intent(struct reading *r, const struct quo_response 
     }
     QUO_INVARIANT(quo_intent_decode(record, &r->intent));
     quo_count(&r->job.service->stats.intents_read, 1);
-    read_decision(r, QUO_COLLECTION_NONE, on_deciding_key_read);
+    read_batch_decision(r, QUO_COLLECTION_NONE, on_deciding_key_read);
 }
 
 /* ---- beginning ---- */
@@ -394,8 +398,9 @@ static enum quo_status create_read_job(struct quo_service *service,
 
 /* Returns whether the read must learn what became of the intent [X10]. A convoy answers before it
  * carries its intents out, so the weaker levels that promise to show answered writes ask too. */
-static bool must_follow_intent(const struct quo_op *op, const struct quo_response *response,
-                               const struct quo_intent *intent)
+static bool must_look_up_intent_outcome(const struct quo_op *op,
+                                        const struct quo_response *response,
+                                        const struct quo_intent *intent)
 {
     const enum quo_level level = response->receipt.level;
 
@@ -408,14 +413,15 @@ static bool must_follow_intent(const struct quo_op *op, const struct quo_respons
            (intent->ns != op->ns || !quo_slice_equal(intent->key, op->part[QUO_OP_KEY]));
 }
 
-bool quo_reading_try_follow_intent(struct quo_service *service, const struct quo_op *op,
-                                   quo_answer_fn *answer, const struct quo_response *response)
+bool quo_reading_try_look_up_intent_outcome(struct quo_service *service, const struct quo_op *op,
+                                            quo_answer_fn *answer,
+                                            const struct quo_response *response)
 {
     struct quo_intent intent;
     struct reading *r = NULL;
 
     if (op->type != QUO_REQUEST_GET || op->shows_intent || !find_intent(response, &intent) ||
-        !must_follow_intent(op, response, &intent))
+        !must_look_up_intent_outcome(op, response, &intent))
         return false;
     const struct quo_request request = {
         .type = QUO_REQUEST_GET,
@@ -435,7 +441,7 @@ bool quo_reading_try_follow_intent(struct quo_service *service, const struct quo
     r->round_trips = response->receipt.round_trips;
     r->job.deadline_us -= r->job.started_us - op->started_us;
     r->job.started_us = op->started_us;
-    begin_following_intent(r, response);
+    begin_intent_outcome_lookup(r, response);
     return true;
 }
 
@@ -444,10 +450,10 @@ static void on_snapshot_fetched(void *context, const struct quo_response *respon
     struct reading *r = context;
     struct quo_intent intent;
 
-    if (!check_step_result(r, response))
+    if (!check_subrequest_result(r, response))
         return;
     if (find_intent(response, &intent) && !QUO_MUTANT(SNAPSHOT_IGNORES_INTENT))
-        begin_following_intent(r, response);
+        begin_intent_outcome_lookup(r, response);
     else
         finish_reading(r, response);
 }
@@ -464,10 +470,11 @@ enum quo_status quo_reading_submit_snapshot_get(struct quo_service *service,
     QUO_REQUIRE(request->type == QUO_REQUEST_GET && request->consistency.fallback == 0);
     if (status != QUO_OK)
         return status;
-    const quo_ticket ticket = r->ticket = quo_asker_make_id(QUO_ASKER_READING, ++service->readings);
+    const quo_ticket ticket = r->ticket =
+        quo_asker_make_request_id(QUO_ASKER_READING, ++service->readings);
     struct quo_request first = r->request;
     quo_job_begin(&r->job, &job);
-    submit_step(r, &first, on_snapshot_fetched);
+    submit_subrequest(r, &first, on_snapshot_fetched);
     quo_job_begun(&job, QUO_OK);
     *ret_ticket = job != NULL ? ticket : 0;
     return QUO_OK;

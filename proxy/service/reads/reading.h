@@ -7,8 +7,9 @@
 
 /* If a GET's response has an intent that matters, takes over the answer and the ticket, and returns
  * true. */
-bool quo_reading_try_follow_intent(struct quo_service *service, const struct quo_op *op,
-                                   quo_answer_fn *answer, const struct quo_response *response);
+bool quo_reading_try_look_up_intent_outcome(struct quo_service *service, const struct quo_op *op,
+                                            quo_answer_fn *answer,
+                                            const struct quo_response *response);
 
 /* Like quo_service_submit, for a GET that names a snapshot. */
 enum quo_status quo_reading_submit_snapshot_get(struct quo_service *service,

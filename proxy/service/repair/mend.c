@@ -67,7 +67,7 @@ static bool has_abandoned_intent(const struct quo_service *service, const struct
            quo_version_ms(intent.next.version) + QUO_INTENT_ASK_MS / 2 < quo_now_ms(service);
 }
 
-static bool has_succeeded(const struct quo_response *response)
+static bool is_successful_read(const struct quo_response *response)
 {
     return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
 }
@@ -97,7 +97,8 @@ static void submit_read(struct quo_mend_request *mend, enum quo_request_type typ
         end_mend(mend, QUO_BUSY);
 }
 
-static void settle_old_intent(const struct quo_mend_request *mend, const struct quo_record *record)
+static void schedule_settle_if_intent_old(const struct quo_mend_request *mend,
+                                          const struct quo_record *record)
 {
     const struct quo_namespace *ns = find_consensus_ns(mend->service, mend->ns);
 
@@ -108,13 +109,13 @@ static void settle_old_intent(const struct quo_mend_request *mend, const struct 
 
 static void on_intent_read(void *context, const struct quo_response *response)
 {
-    settle_old_intent(context, &response->record);
+    schedule_settle_if_intent_old(context, &response->record);
     end_mend(context, QUO_UNAVAILABLE);
 }
 
 /* While a release without intents is connected, nodes accept no record that has one, not even
  * again. Reading it is enough to have the intent settled. */
-static void on_key_settled(void *context, const struct quo_response *response)
+static void on_key_settled_by_paxos(void *context, const struct quo_response *response)
 {
     struct quo_mend_request *mend = context;
 
@@ -122,9 +123,9 @@ static void on_key_settled(void *context, const struct quo_response *response)
         submit_read(mend, QUO_REQUEST_GET, on_intent_read);
         return;
     }
-    quo_count(&mend->service->stats.mends, has_succeeded(response));
-    settle_old_intent(mend, &response->record);
-    end_mend(mend, has_succeeded(response) ? QUO_OK : QUO_UNAVAILABLE);
+    quo_count(&mend->service->stats.mends, is_successful_read(response));
+    schedule_settle_if_intent_old(mend, &response->record);
+    end_mend(mend, is_successful_read(response) ? QUO_OK : QUO_UNAVAILABLE);
 }
 
 static void on_addition_folded(void *context, const struct quo_response *response)
@@ -162,7 +163,7 @@ static void start_queued_mends(struct quo_service *service)
         if (quo_collection_of(mend->ns) == QUO_COLLECTION_COUNTER)
             fold_deferred_addition(mend);
         else
-            submit_read(mend, QUO_REQUEST_SETTLE, on_key_settled);
+            submit_read(mend, QUO_REQUEST_SETTLE, on_key_settled_by_paxos);
     }
     mends->is_starting = false;
 }
@@ -192,7 +193,7 @@ void quo_mend_on_request(struct quo_service *service, uint64_t peer, const struc
     if (quo_msg_mend_decode(frame->body, &message) != QUO_OK || message.key.len == 0)
         return;
     if ((find_consensus_ns(service, message.ns) != NULL ||
-         quo_deferred_type_of(message.ns, message.key) != QUO_DEFERRED_NONE) &&
+         quo_deferred_add_type_of_key(message.ns, message.key) != QUO_DEFERRED_NONE) &&
         admit_mend(service, message.ns, message.key))
         mend = malloc(sizeof *mend + message.key.len);
     if (mend == NULL) {

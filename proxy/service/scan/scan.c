@@ -19,9 +19,9 @@ _Static_assert(QUO_SCAN_ROUNDS_MAX + EPOCHS_MAX + 1 < 1u << ROUND_BITS,
 
 static uint64_t name_of(const struct quo_scanning *scanning)
 {
-    return quo_asker_make_id(QUO_ASKER_SCAN,
-                             (uint64_t)scanning->generation << (SLOT_BITS + ROUND_BITS) |
-                                 (uint64_t)scanning->slot << ROUND_BITS);
+    return quo_asker_make_request_id(QUO_ASKER_SCAN,
+                                     (uint64_t)scanning->generation << (SLOT_BITS + ROUND_BITS) |
+                                         (uint64_t)scanning->slot << ROUND_BITS);
 }
 
 static uint64_t id_of(const struct quo_scanning *scanning)

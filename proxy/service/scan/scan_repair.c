@@ -14,7 +14,7 @@ bool quo_scan_may_repair(const struct quo_service *service)
     return service->ops.in_use <= service->ops.max / 4 && service->scans.repairs < QUO_REPAIRS_MAX;
 }
 
-void quo_scan_count_repair(struct quo_service *service, bool begins)
+void quo_scan_adjust_running_repairs(struct quo_service *service, bool begins)
 {
     service->scans.repairs = begins ? service->scans.repairs + 1 : service->scans.repairs - 1;
 }

@@ -91,7 +91,7 @@ void quo_scans_free(struct quo_service *service);
 /* Whether the id of a frame is a scan's. */
 static inline bool quo_scans_own(uint64_t id)
 {
-    return quo_asker_of_id(id) == QUO_ASKER_SCAN;
+    return quo_asker_of_request_id(id) == QUO_ASKER_SCAN;
 }
 /* A frame of a scan's id came; its body is borrowed until the return. */
 void quo_scans_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
@@ -133,6 +133,6 @@ void quo_scan_repair_differing_keys(struct quo_service *service,
 /* Whether the loop has room for one more repair in the background. */
 bool quo_scan_may_repair(const struct quo_service *service);
 /* Counts a repair that begins or ends against that limit. */
-void quo_scan_count_repair(struct quo_service *service, bool begins);
+void quo_scan_adjust_running_repairs(struct quo_service *service, bool begins);
 
 #endif

@@ -17,11 +17,11 @@ static bool reply_has_read_set(struct quo_slice body)
     return quo_msg_snapshots_decode(body, &message) == QUO_OK && message.status == QUO_OK;
 }
 
-enum quo_status quo_snapshot_send_step_and_await(struct quo_service *service,
-                                                 const struct quo_msg_snapshot *step,
-                                                 const bool *nodes, uint32_t timeout_ms,
-                                                 quo_survey_fn *done, void *context,
-                                                 quo_ticket *ret_ticket)
+enum quo_status quo_snapshot_send_command_and_await(struct quo_service *service,
+                                                    const struct quo_msg_snapshot *step,
+                                                    const bool *nodes, uint32_t timeout_ms,
+                                                    quo_survey_fn *done, void *context,
+                                                    quo_ticket *ret_ticket)
 {
     uint32_t asked[QUO_NODES_MAX];
     struct quo_survey_question question = {
@@ -38,14 +38,14 @@ enum quo_status quo_snapshot_send_step_and_await(struct quo_service *service,
     return quo_survey_snapshot(service, question, step, done, context, ret_ticket);
 }
 
-void quo_snapshot_broadcast_step(struct quo_service *service, enum quo_snapshot_step step,
-                                 struct quo_version id, const bool *spared)
+void quo_snapshot_broadcast_command(struct quo_service *service, enum quo_snapshot_step step,
+                                    struct quo_version id, const bool *spared)
 {
     const struct quo_msg_snapshot message = {.step = (uint8_t)step, .snapshot = id};
 
     for (uint32_t i = 0; i < service->map->node_count; i++) {
         if (spared == NULL || !spared[i])
-            quo_send_snapshot(service->transport, i, quo_asker_make_id(QUO_ASKER_SURVEY, 0),
+            quo_send_snapshot(service->transport, i, quo_asker_make_request_id(QUO_ASKER_SURVEY, 0),
                               &message);
     }
 }
@@ -92,7 +92,7 @@ const struct quo_read_set_row *quo_snapshot_find_read_set(struct quo_service *se
         known->used_us = quo_mono_us(service->env);
         if (known->used_us - known->renewed_us >= RENEW_EVERY_US) {
             known->renewed_us = known->used_us;
-            quo_snapshot_broadcast_step(service, QUO_SNAPSHOT_RENEW, id, NULL);
+            quo_snapshot_broadcast_command(service, QUO_SNAPSHOT_RENEW, id, NULL);
         }
         return known->rows;
     }
@@ -105,8 +105,8 @@ enum quo_status quo_snapshot_request_read_set(struct quo_service *service, struc
 {
     const struct quo_msg_snapshot step = {.step = QUO_SNAPSHOT_OPEN, .snapshot = id};
 
-    return quo_snapshot_send_step_and_await(service, &step, NULL, timeout_ms, done, context,
-                                            ret_ticket);
+    return quo_snapshot_send_command_and_await(service, &step, NULL, timeout_ms, done, context,
+                                               ret_ticket);
 }
 
 /* Caches the read set, replacing the least recently used one. */
@@ -180,7 +180,7 @@ enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_
     struct quo_plan plan = {
         .entry = row->entry, .kind = ns->kind, .n = ns->n, .rs = ns->rs, .ws = ns->ws};
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_list_members(&row->entry, members);
+    const uint8_t count = quo_entry_list_all_replicas(&row->entry, members);
 
     if (row->entry.growth.needs_map > service->map->epoch)
         return QUO_UNAVAILABLE;

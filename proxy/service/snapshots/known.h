@@ -44,14 +44,14 @@ enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_
                                             const struct quo_namespace *ns, struct quo_plan *ret);
 
 /* Sends a step to these nodes of the map, or with NULL to all, as quo_service_start_survey does. */
-enum quo_status quo_snapshot_send_step_and_await(struct quo_service *service,
-                                                 const struct quo_msg_snapshot *step,
-                                                 const bool *nodes, uint32_t timeout_ms,
-                                                 quo_survey_fn *done, void *context,
-                                                 quo_ticket *ret_ticket);
+enum quo_status quo_snapshot_send_command_and_await(struct quo_service *service,
+                                                    const struct quo_msg_snapshot *step,
+                                                    const bool *nodes, uint32_t timeout_ms,
+                                                    quo_survey_fn *done, void *context,
+                                                    quo_ticket *ret_ticket);
 /* Sends a step to all nodes but those in `spared`, which may be NULL, and awaits no answer. */
-void quo_snapshot_broadcast_step(struct quo_service *service, enum quo_snapshot_step step,
-                                 struct quo_version id, const bool *spared);
+void quo_snapshot_broadcast_command(struct quo_service *service, enum quo_snapshot_step step,
+                                    struct quo_version id, const bool *spared);
 /* Returns a reply's status, and sets *ret_bytes for QUO_OK. Returns QUO_UNAVAILABLE if there was no
  * reply, and QUO_UNSUPPORTED if the node's release has no snapshots. */
 enum quo_status quo_snapshot_decode_reply(const struct quo_survey_answer *answer,

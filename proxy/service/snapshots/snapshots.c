@@ -31,7 +31,7 @@ static void finish_job(struct snapshot_job *s, enum quo_status status)
                                    : &service->stats.snapshots_failed,
                   1);
         if (status != QUO_OK || !is_wanted)
-            quo_snapshot_broadcast_step(service, QUO_SNAPSHOT_END, s->request.id, NULL);
+            quo_snapshot_broadcast_command(service, QUO_SNAPSHOT_END, s->request.id, NULL);
     }
     s->found.status = status;
     if (is_wanted)
@@ -40,23 +40,24 @@ static void finish_job(struct snapshot_job *s, enum quo_status status)
 }
 
 /* The job may be over afterwards. */
-static void send_step_to_nodes(struct snapshot_job *s, enum quo_snapshot_step step,
-                               struct quo_slice read_set, uint32_t timeout_ms, quo_survey_fn *done)
+static void send_snapshot_command(struct snapshot_job *s, enum quo_snapshot_step step,
+                                  struct quo_slice read_set, uint32_t timeout_ms,
+                                  quo_survey_fn *done)
 {
     const struct quo_msg_snapshot message = {(uint8_t)step, s->request.id, read_set};
     const bool *nodes = step == QUO_SNAPSHOT_RESUME || step == QUO_SNAPSHOT_KEEP ? s->nodes : NULL;
 
     if (nodes != NULL)
-        quo_snapshot_broadcast_step(s->job.service, QUO_SNAPSHOT_END, s->request.id, nodes);
-    const enum quo_status status = quo_snapshot_send_step_and_await(s->job.service, &message, nodes,
-                                                                    timeout_ms, done, s, NULL);
+        quo_snapshot_broadcast_command(s->job.service, QUO_SNAPSHOT_END, s->request.id, nodes);
+    const enum quo_status status = quo_snapshot_send_command_and_await(
+        s->job.service, &message, nodes, timeout_ms, done, s, NULL);
     if (status != QUO_OK)
         finish_job(s, status);
 }
 
 /* ---- taking ---- */
 
-static void begin_attempt(struct quo_sleeper *sleeper);
+static void begin_snapshot_attempt(struct quo_sleeper *sleeper);
 
 /* Before the next attempt, writes may run for as long as they may have been paused. */
 static void retry_snapshot(struct snapshot_job *s)
@@ -68,9 +69,9 @@ static void retry_snapshot(struct snapshot_job *s)
         finish_job(s, s->blame);
         return;
     }
-    quo_snapshot_broadcast_step(service, QUO_SNAPSHOT_END, s->request.id, NULL);
+    quo_snapshot_broadcast_command(service, QUO_SNAPSHOT_END, s->request.id, NULL);
     s->patience_ms = QUO_MIN(2 * s->patience_ms, PATIENCE_MAX_MS);
-    quo_job_sleep(&s->job, at_us, begin_attempt);
+    quo_job_sleep(&s->job, at_us, begin_snapshot_attempt);
 }
 
 /* Keeps only the nodes that have completed the step, and returns their number. */
@@ -117,7 +118,7 @@ static void add_node_to_read_set(const struct quo_map *map, const struct quo_sur
         return;
     for (uint32_t i = 0; i < map->partition_count && quo_read_set_row_decode_next(bytes, &at, &own);
          i++)
-        quo_read_set_merge_row(&rows[i], &own, quorums);
+        quo_read_set_merge_partition_row(&rows[i], &own, quorums);
 }
 
 /* Every counted replica must answer every read, so as few as possible are counted. The fastest are
@@ -153,7 +154,7 @@ static size_t encode_read_set(struct snapshot_job *s, const struct quo_read_set_
         if (!quo_read_set_has_quorums(&rows[i], s->request.quorums))
             return 0;
         len += quo_read_set_row_encode(&rows[i], out + len);
-        for (uint8_t k = quo_entry_list_members(&rows[i].entry, members); k-- > 0;) {
+        for (uint8_t k = quo_entry_list_all_replicas(&rows[i].entry, members); k-- > 0;) {
             const int node = quo_liveness_find(&service->liveness, members[k]);
             if (node >= 0 && (rows[i].counted >> k & 1) != 0)
                 s->nodes[node] = true;
@@ -182,8 +183,8 @@ static void on_nodes_resumed(void *context, const struct quo_survey_answer *answ
     choose_read_set(map, answers, count, rows);
     const size_t len = encode_read_set(s, rows, read_set);
     if (len > 0)
-        send_step_to_nodes(s, QUO_SNAPSHOT_KEEP, quo_slice(read_set, len), half_of_time_left_ms(s),
-                           on_read_set_stored);
+        send_snapshot_command(s, QUO_SNAPSHOT_KEEP, quo_slice(read_set, len),
+                              half_of_time_left_ms(s), on_read_set_stored);
     else
         retry_snapshot(s);
     free(rows);
@@ -195,13 +196,13 @@ static void on_nodes_paused(void *context, const struct quo_survey_answer *answe
     struct snapshot_job *s = context;
 
     if (keep_successful_nodes(s, answers, count) > 0)
-        send_step_to_nodes(s, QUO_SNAPSHOT_RESUME, quo_slice(NULL, 0), half_of_time_left_ms(s),
-                           on_nodes_resumed);
+        send_snapshot_command(s, QUO_SNAPSHOT_RESUME, quo_slice(NULL, 0), half_of_time_left_ms(s),
+                              on_nodes_resumed);
     else
         retry_snapshot(s);
 }
 
-static void begin_attempt(struct quo_sleeper *sleeper)
+static void begin_snapshot_attempt(struct quo_sleeper *sleeper)
 {
     struct snapshot_job *s = QUO_CONTAINER_OF(sleeper, struct snapshot_job, job.sleeper);
     struct quo_service *service = s->job.service;
@@ -212,7 +213,8 @@ static void begin_attempt(struct quo_sleeper *sleeper)
         quo_now_ms(service) << 16, (uint64_t)s->request.owner << QUO_SNAPSHOT_OWNER_SHIFT |
                                        quo_random(service->env) >> (64 - QUO_SNAPSHOT_OWNER_SHIFT)};
     quo_count(&service->stats.snapshot_pauses, 1);
-    send_step_to_nodes(s, QUO_SNAPSHOT_PAUSE, quo_slice(NULL, 0), s->patience_ms, on_nodes_paused);
+    send_snapshot_command(s, QUO_SNAPSHOT_PAUSE, quo_slice(NULL, 0), s->patience_ms,
+                          on_nodes_paused);
 }
 
 /* ---- listing and ending ---- */
@@ -250,10 +252,10 @@ static void on_list_or_end_replies(void *context, const struct quo_survey_answer
     finish_job(s, is_heard ? QUO_OK : QUO_UNAVAILABLE);
 }
 
-enum quo_status quo_service_manage_snapshots(struct quo_service *service,
-                                             const struct quo_snapshot_request *request,
-                                             quo_snapshot_fn *answer, void *context,
-                                             struct quo_job **ret_job)
+enum quo_status quo_service_submit_snapshot_request(struct quo_service *service,
+                                                    const struct quo_snapshot_request *request,
+                                                    quo_snapshot_fn *answer, void *context,
+                                                    struct quo_job **ret_job)
 {
     const uint64_t usual_ms = 4 * quo_hedge_typical_us(&service->phases) / 1000;
     struct quo_job *job = NULL;
@@ -269,9 +271,9 @@ enum quo_status quo_service_manage_snapshots(struct quo_service *service,
     s->patience_ms = (uint32_t)QUO_MIN(QUO_MAX(usual_ms, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
     quo_job_begin(job, ret_job);
     if (request->step == QUO_SNAPSHOT_PAUSE)
-        begin_attempt(&s->job.sleeper);
+        begin_snapshot_attempt(&s->job.sleeper);
     else
-        send_step_to_nodes(s, request->step, quo_slice(NULL, 0), request->timeout_ms,
-                           on_list_or_end_replies);
+        send_snapshot_command(s, request->step, quo_slice(NULL, 0), request->timeout_ms,
+                              on_list_or_end_replies);
     return quo_job_begun(ret_job, QUO_OK);
 }

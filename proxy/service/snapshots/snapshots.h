@@ -31,9 +31,9 @@ struct quo_snapshot_answer {
 typedef void quo_snapshot_fn(void *context, const struct quo_snapshot_answer *answer);
 
 /* Works like quo_service_submit, but starts a job. */
-enum quo_status quo_service_manage_snapshots(struct quo_service *service,
-                                             const struct quo_snapshot_request *request,
-                                             quo_snapshot_fn *answer, void *context,
-                                             struct quo_job **ret_job);
+enum quo_status quo_service_submit_snapshot_request(struct quo_service *service,
+                                                    const struct quo_snapshot_request *request,
+                                                    quo_snapshot_fn *answer, void *context,
+                                                    struct quo_job **ret_job);
 
 #endif

@@ -60,5 +60,5 @@ enum quo_status quo_service_wait_for_key(struct quo_service *service,
     memcpy(w->key, request->key.data, request->key.len);
     w->request.key = w->wait.name;
     w->request.write = (struct quo_write){0};
-    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+    return quo_wait_begin_long_poll(&w->wait, wait_ms, ret_ticket);
 }

@@ -22,7 +22,7 @@ static uint32_t bucket_of(const struct quo_service *service, uint32_t ns, struct
 
 static struct quo_wait **find_bucket_link(const struct quo_waits *waits, quo_ticket id)
 {
-    struct quo_wait **link = &waits->buckets[quo_asker_number_of_id(id) % BUCKETS];
+    struct quo_wait **link = &waits->buckets[quo_asker_strip_from_request_id(id) % BUCKETS];
 
     while (*link != NULL && (*link)->id != id)
         link = &(*link)->in_bucket;
@@ -31,7 +31,7 @@ static struct quo_wait **find_bucket_link(const struct quo_waits *waits, quo_tic
 
 bool quo_waits_is_wait_ticket(quo_ticket ticket)
 {
-    return quo_asker_of_id(ticket) == QUO_ASKER_WAIT;
+    return quo_asker_of_request_id(ticket) == QUO_ASKER_WAIT;
 }
 
 static struct quo_wait *find_wait(const struct quo_service *service, quo_ticket ticket)
@@ -102,8 +102,8 @@ static void send_watch_to_node(const struct quo_wait *wait, uint64_t node)
         .key = wait->name,
     };
 
-    (void)quo_send_watch(wait->service->transport, node, quo_asker_make_id(QUO_ASKER_WAIT, 0),
-                         &message);
+    (void)quo_send_watch(wait->service->transport, node,
+                         quo_asker_make_request_id(QUO_ASKER_WAIT, 0), &message);
 }
 
 /* Asks all replicas of the key or collection, or all nodes, to report the next change. */
@@ -193,7 +193,7 @@ static enum quo_status register_wait(struct quo_wait *wait, uint32_t wait_ms)
     if (waits->buckets == NULL)
         return QUO_NO_MEMORY;
     const uint32_t bucket = bucket_of(service, wait->storage_ns, wait->name);
-    wait->id = quo_asker_make_id(QUO_ASKER_WAIT, ++waits->last_id << BUCKET_BITS | bucket);
+    wait->id = quo_asker_make_request_id(QUO_ASKER_WAIT, ++waits->last_id << BUCKET_BITS | bucket);
     wait->is_first = true;
     wait->until_us = quo_mono_us(service->env) + wait_ms * MS;
     wait->in_bucket = waits->buckets[bucket];
@@ -243,7 +243,8 @@ uint64_t quo_wait_ms_until_expiry(const struct quo_wait *wait, uint64_t expires_
     return expires_ms > now_ms ? expires_ms - now_ms : 1;
 }
 
-enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_ticket *ret_ticket)
+enum quo_status quo_wait_begin_long_poll(struct quo_wait *wait, uint32_t wait_ms,
+                                         quo_ticket *ret_ticket)
 {
     const struct quo_service *service = wait->service;
     enum quo_status status = register_wait(wait, wait_ms);
@@ -265,7 +266,7 @@ enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_tick
     return QUO_OK;
 }
 
-void quo_waits_abandon(struct quo_service *service, quo_ticket ticket)
+void quo_waits_abandon_by_ticket(struct quo_service *service, quo_ticket ticket)
 {
     struct quo_wait *wait = find_wait(service, ticket);
 
@@ -301,7 +302,7 @@ static void expire_wait_now(struct quo_wait *wait)
     move_to_queue_front(wait);
 }
 
-void quo_service_end_wait(struct quo_service *service, quo_ticket ticket)
+void quo_service_expire_wait(struct quo_service *service, quo_ticket ticket)
 {
     struct quo_wait *wait = find_wait(service, ticket);
 
@@ -309,7 +310,7 @@ void quo_service_end_wait(struct quo_service *service, quo_ticket ticket)
         expire_wait_now(wait);
 }
 
-void quo_service_end_waits(struct quo_service *service)
+void quo_service_expire_all_waits(struct quo_service *service)
 {
     for (uint32_t i = 0; i < BUCKETS && service->waits.count > 0; i++) {
         for (struct quo_wait *at = service->waits.buckets[i]; at != NULL; at = at->in_bucket)

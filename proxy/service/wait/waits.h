@@ -55,10 +55,11 @@ struct quo_waits {
 
 /* For owners */
 
-/* Registers the wait and starts its first read. On QUO_OK, *ret_ticket is for quo_waits_abandon, or
- * 0 if the wait is already answered. On failure the wait is freed; QUO_BUSY means that there are
- * already QUO_WAITS_MAX. */
-enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_ticket *ret_ticket);
+/* Registers the wait and starts its first read. On QUO_OK, *ret_ticket is for
+ * quo_waits_abandon_by_ticket, or 0 if the wait is already answered. On failure the wait is freed;
+ * QUO_BUSY means that there are already QUO_WAITS_MAX. */
+enum quo_status quo_wait_begin_long_poll(struct quo_wait *wait, uint32_t wait_ms,
+                                         quo_ticket *ret_ticket);
 
 /* Call when a read has ended. Returns whether its result is the answer; if so, the wait is over,
  * and the owner answers and frees itself. `has_seen` means that the read succeeded. Then `is_news`
@@ -77,7 +78,7 @@ void quo_waits_free(struct quo_service *service);
 void quo_waits_on_frame(struct quo_service *service, const struct quo_frame *frame);
 /* Returns whether the ticket belongs to a waiting read. */
 bool quo_waits_is_wait_ticket(quo_ticket ticket);
-void quo_waits_abandon(struct quo_service *service, quo_ticket ticket);
+void quo_waits_abandon_by_ticket(struct quo_service *service, quo_ticket ticket);
 /* The next deadline, monotonic us; UINT64_MAX: none. */
 uint64_t quo_waits_deadline(const struct quo_service *service);
 void quo_waits_start_due_reads(struct quo_service *service, uint64_t mono_us);

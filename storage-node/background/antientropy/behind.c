@@ -4,7 +4,7 @@
 
 #include "storage-node/background/internal.h"
 
-uint64_t *quo_behind_times_new(const struct quo_server *server)
+uint64_t *quo_behind_alloc_since_times(const struct quo_server *server)
 {
     const uint64_t now_us = QUO_MAX(quo_mono_us(server->env), 1);
     uint64_t *behind_us = calloc(server->partition_count, sizeof *behind_us);
@@ -14,7 +14,7 @@ uint64_t *quo_behind_times_new(const struct quo_server *server)
 }
 
 /* Only the replicas from before a move count, because a joining one has no data to offer yet. */
-static bool is_in_minority(const struct quo_server *server, const struct quo_entry *entry)
+static bool reaches_only_minority(const struct quo_server *server, const struct quo_entry *entry)
 {
     uint32_t reached = 0;
     uint64_t up_us;
@@ -30,7 +30,7 @@ void quo_behind_on_replica_down(struct quo_server *server, uint64_t replica)
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         if (quo_entry_has_replica(entry, replica) &&
-            quo_entry_has_replica(entry, server->replica) && is_in_minority(server, entry)) {
+            quo_entry_has_replica(entry, server->replica) && reaches_only_minority(server, entry)) {
             server->background->exchanges->behind_us[i] = now_us;
             quo_missed_schedule_fetch(server, i);
         }
@@ -50,7 +50,7 @@ static bool has_partition_caught_up(const struct quo_server *server, uint32_t pa
             quo_exchanges_equal_us(server, partition, replica) < since_us)
             return false;
     }
-    return !is_in_minority(server, entry);
+    return !reaches_only_minority(server, entry);
 }
 
 uint32_t quo_server_count_partitions_behind(const struct quo_server *server)

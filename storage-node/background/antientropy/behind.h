@@ -10,7 +10,7 @@
 struct quo_server;
 
 /* Returns an array that marks each partition as behind since now, or NULL when out of memory. */
-uint64_t *quo_behind_times_new(const struct quo_server *server);
+uint64_t *quo_behind_alloc_since_times(const struct quo_server *server);
 
 /* Must be called after a replica has been marked as down. */
 void quo_behind_on_replica_down(struct quo_server *server, uint64_t replica);

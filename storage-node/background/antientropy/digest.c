@@ -141,7 +141,7 @@ static void begin(struct quo_digesting *digesting, const struct quo_msg_digest *
 {
     digesting->partition = asked->partition;
     digesting->replicas = asked->replicas;
-    digesting->sealed = quo_server_sealed_floor(digesting->server, asked->partition);
+    digesting->sealed = quo_server_sealed_gc_floor(digesting->server, asked->partition);
     digesting->root = quo_trees_root_hash(digesting->server, asked->partition, 1);
     XXH3_128bits_reset(&digesting->hash);
     quo_put_u16(digesting->lo, asked->partition);

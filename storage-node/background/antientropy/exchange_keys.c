@@ -12,8 +12,8 @@ static bool may_compare_keys(struct quo_copy *copy)
 static enum quo_mend choose_mend_if_peer_lacks(const struct quo_copy *copy,
                                                const struct quo_listed *ours)
 {
-    if (!quo_returning_has_peer_collected(copy->server, copy->partition, copy->sides[0].replica,
-                                          ours->version))
+    if (!quo_returning_is_covered_by_peer_gc_seal(copy->server, copy->partition,
+                                                  copy->sides[0].replica, ours->version))
         return QUO_MEND_PUSH;
     return (ours->flags & QUO_RECORD_TOMBSTONE) != 0 ? QUO_MEND_NOTHING : QUO_MEND_DROP;
 }

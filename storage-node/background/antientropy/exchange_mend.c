@@ -29,7 +29,8 @@ static void end_mend_as_succeeded(struct quo_copying *copying)
 
 /* Asking a proxy */
 
-static bool send_mend(struct quo_server *server, uint64_t id, uint32_t ns, struct quo_slice key)
+static bool send_mend_request_to_proxy(struct quo_server *server, uint64_t id, uint32_t ns,
+                                       struct quo_slice key)
 {
     const struct quo_msg_mend message = {.ns = ns, .key = key};
     uint64_t peer;
@@ -45,7 +46,7 @@ static bool send_mend(struct quo_server *server, uint64_t id, uint32_t ns, struc
 
 void quo_mend_send_to_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key)
 {
-    (void)send_mend(server, 0, ns, key);
+    (void)send_mend_request_to_proxy(server, 0, ns, key);
 }
 
 bool quo_mend_send_to_proxy_and_await(struct quo_server *server, struct quo_question *question,
@@ -54,7 +55,7 @@ bool quo_mend_send_to_proxy_and_await(struct quo_server *server, struct quo_ques
     const bool is_answered = quo_server_oldest_peer(server) >= QUO_PROTOCOL_MENDED;
     const uint64_t id = quo_ask_begin_question(server, question, QUO_MESH_MENDS, answered,
                                                QUO_EXCHANGE_TIMEOUT_MS * UINT64_C(1000));
-    if (send_mend(server, is_answered ? id : 0, ns, key) && is_answered)
+    if (send_mend_request_to_proxy(server, is_answered ? id : 0, ns, key) && is_answered)
         return true;
     quo_ask_end_question(server, question);
     return false;
@@ -62,7 +63,8 @@ bool quo_mend_send_to_proxy_and_await(struct quo_server *server, struct quo_ques
 
 /* A late answer to this node's previous process may have the id of a new question. It is ignored
  * unless that id belongs to a MEND. */
-void quo_handle_mended(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+void quo_handle_mended_reply(struct quo_server *server, uint64_t peer, uint64_t id,
+                             struct quo_slice body)
 {
     (void)peer;
     if (id >> QUO_MESH_PART_SHIFT == QUO_MESH_MENDS)
@@ -72,8 +74,8 @@ void quo_handle_mended(struct quo_server *server, uint64_t peer, uint64_t id, st
 
 /* The proxy's quorum may have left out either replica, so the key is mended once more. Only that
  * shows that both have its record, which a replica that is catching up needs before it votes. */
-static void on_proxy_settled_key(struct quo_server *server, struct quo_question *question,
-                                 const struct quo_peer_answer *answer)
+static void on_key_settled_by_paxos(struct quo_server *server, struct quo_question *question,
+                                    const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     struct quo_msg_mended mended;
@@ -87,11 +89,11 @@ static void on_proxy_settled_key(struct quo_server *server, struct quo_question 
     quo_mend_start(copying);
 }
 
-static void ask_proxy_to_settle(struct quo_copying *copying)
+static void ask_proxy_to_settle_by_paxos(struct quo_copying *copying)
 {
     if (copying->key->is_settled ||
         !quo_mend_send_to_proxy_and_await(copying->copy->server, &copying->question,
-                                          on_proxy_settled_key, quo_copying_ns(copying),
+                                          on_key_settled_by_paxos, quo_copying_ns(copying),
                                           quo_copying_user_key(copying)))
         end_mend_as_failed(copying);
 }
@@ -122,7 +124,7 @@ static bool abort_if_wrong_epoch(const struct quo_copying *copying,
     struct quo_copy *copy = copying->copy;
     if (answer->body.len == 0 || answer->reply == NULL || answer->reply->status != QUO_WRONG_EPOCH)
         return false;
-    quo_ask_adopt_entry_if_newer(copy->server, copy->partition, answer->reply->entry);
+    quo_ask_adopt_map_entry_if_newer(copy->server, copy->partition, answer->reply->entry);
     copy->rules->give_up(copy);
     return true;
 }
@@ -142,15 +144,15 @@ static void on_write_reply(struct quo_server *server, struct quo_question *quest
         (status == QUO_NACK && (copying->dropped || peer_has_newer(copying, reply))))
         end_mend_as_succeeded(copying);
     else if (status == QUO_NACK)
-        ask_proxy_to_settle(copying);
+        ask_proxy_to_settle_by_paxos(copying);
     else
         end_mend_as_failed(copying);
 }
 
 /* Sending */
 
-static bool send_store(struct quo_copying *copying, const struct quo_namespace *ns,
-                       struct quo_slice record)
+static bool send_blind_store(struct quo_copying *copying, const struct quo_namespace *ns,
+                             struct quo_slice record)
 {
     const struct quo_copy *copy = copying->copy;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
@@ -167,8 +169,8 @@ static bool send_store(struct quo_copying *copying, const struct quo_namespace *
                               &message);
 }
 
-static bool send_acc(struct quo_copying *copying, const struct quo_namespace *ns,
-                     struct quo_slice record)
+static bool send_paxos_accept(struct quo_copying *copying, const struct quo_namespace *ns,
+                              struct quo_slice record)
 {
     const struct quo_copy *copy = copying->copy;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
@@ -201,12 +203,13 @@ static void send_record_to_peer(struct quo_copying *copying, const struct quo_fo
         quo_request_namespace(copying->copy->server, quo_copying_ns(copying));
     const struct quo_slice record = found->record.bytes;
     if (may_peer_not_know_format(copying->copy->server, record)) {
-        ask_proxy_to_settle(copying);
+        ask_proxy_to_settle_by_paxos(copying);
         return;
     }
     note_record_in_flight(copying, found->view.version, record);
     if (ns == NULL || record.len == 0 ||
-        !(found->view.blind ? send_store(copying, ns, record) : send_acc(copying, ns, record)))
+        !(found->view.blind ? send_blind_store(copying, ns, record)
+                            : send_paxos_accept(copying, ns, record)))
         end_mend_as_failed(copying);
 }
 
@@ -217,15 +220,15 @@ static void drop_stale_record(struct quo_copying *copying, const struct quo_foun
     struct quo_data_request request = quo_write_own(copy->server, copying->question.id, QUO_OP_DROP,
                                                     &copy->entry, quo_copying_storage_key(copying));
     request.version = found->view.version;
-    if (quo_returning_has_peer_collected(copy->server, copy->partition, copy->sides[0].replica,
-                                         request.version))
+    if (quo_returning_is_covered_by_peer_gc_seal(copy->server, copy->partition,
+                                                 copy->sides[0].replica, request.version))
         quo_write_start(copy->server, &request, 0);
     else
         end_mend_as_failed(copying);
 }
 
-static void push_or_drop(struct quo_copying *copying, enum quo_status status,
-                         const struct quo_found *found)
+static void push_or_drop_local_record(struct quo_copying *copying, enum quo_status status,
+                                      const struct quo_found *found)
 {
     if (status != QUO_OK)
         end_mend_as_failed(copying);
@@ -242,7 +245,8 @@ static void on_local_record_read(struct quo_reading *reading, enum quo_status st
     struct quo_question *question = quo_ask_find_question(server, reading->request.id);
     quo_reading_recycle(reading);
     if (question != NULL)
-        push_or_drop(QUO_CONTAINER_OF(question, struct quo_copying, question), status, found);
+        push_or_drop_local_record(QUO_CONTAINER_OF(question, struct quo_copying, question), status,
+                                  found);
     if (status == QUO_OK)
         quo_found_release(server, found);
 }
@@ -264,7 +268,7 @@ static void read_record_to_push_or_drop(struct quo_copying *copying)
         quo_reading_start(reading);
         return;
     }
-    push_or_drop(copying, status, &found);
+    push_or_drop_local_record(copying, status, &found);
     if (status == QUO_OK)
         quo_found_release(server, &found);
 }

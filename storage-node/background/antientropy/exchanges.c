@@ -55,7 +55,7 @@ static enum quo_status open_exchanges(struct quo_server *server,
     x->keys.server = server;
     x->peers = calloc(QUO_NODES_MAX, sizeof *x->peers);
     x->pairs_known = calloc(server->partition_count, sizeof *x->pairs_known);
-    x->behind_us = quo_behind_times_new(server);
+    x->behind_us = quo_behind_alloc_since_times(server);
     if (x->peers == NULL || x->pairs_known == NULL || x->behind_us == NULL)
         return QUO_NO_MEMORY;
     x->every_us = us_of(options->exchange_every_ms, QUO_EXCHANGE_EVERY_MS);
@@ -99,9 +99,9 @@ bool quo_exchanges_may_work(struct quo_server *server)
     uint64_t now_us = quo_mono_us(server->env);
     if (now_us < x->rest_us)
         return false;
-    x->rest_us =
-        now_us + (quo_tasks_should_delay_writes(server) ? QUO_EXCHANGE_REST_US
-                                                        : quo_pace_wait_us(&x->pace, now_us));
+    x->rest_us = now_us + (quo_tasks_should_delay_writes(server)
+                               ? QUO_EXCHANGE_REST_US
+                               : quo_pace_compute_delay_us(&x->pace, now_us));
     return x->rest_us == now_us;
 }
 
@@ -229,7 +229,8 @@ static uint32_t count_pairs(const struct quo_server *server)
     uint32_t count = 0;
     for (uint32_t i = 0; i < server->partition_count; i++) {
         uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-        const uint8_t member_count = quo_entry_list_members(&server->partitions[i].entry, members);
+        const uint8_t member_count =
+            quo_entry_list_all_replicas(&server->partitions[i].entry, members);
         for (uint8_t member = 0; member < member_count; member++)
             count += quo_pairs_share(server, i, members[member]);
     }
@@ -259,7 +260,7 @@ static void follow_entries(struct quo_server *server)
     const uint64_t now_us = quo_mono_us(server->env);
     x->pairs = 0;
     x->wake_us = QUO_MIN(x->wake_us, now_us + idle_us(x));
-    quo_sums_on_entries_changed(server, now_us);
+    quo_sums_on_map_entries_changed(server, now_us);
 }
 
 static void take_group(struct quo_group *group)
@@ -280,8 +281,9 @@ static bool take_turn(struct quo_server *server, uint64_t now_us, struct quo_rec
     for (uint32_t i = 0; i <= server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[x->partition].entry;
         uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-        const uint8_t count =
-            quo_entry_is_voter(entry, server->replica) ? quo_entry_list_members(entry, members) : 0;
+        const uint8_t count = quo_entry_is_voter(entry, server->replica)
+                                  ? quo_entry_list_all_replicas(entry, members)
+                                  : 0;
         while (x->member < count) {
             int peer = peer_of(x, members[x->member++]);
             if (peer >= 0 && !quo_sums_may_skip_comparison(server, x->partition, (uint32_t)peer) &&
@@ -460,7 +462,7 @@ static void on_hashes(struct quo_server *server, struct quo_comparison *c,
     uint64_t theirs[64] = {0}, ours[64] = {0};
     size_t count = c->asked == QUO_EXCHANGE_ASK_ROOT ? 1 : 64;
     if (message->status == QUO_WRONG_EPOCH)
-        quo_ask_adopt_entry_if_newer(server, c->partition, message->entry);
+        quo_ask_adopt_map_entry_if_newer(server, c->partition, message->entry);
     if (c->tells) {
         finish(server, c);
         return;
@@ -592,7 +594,7 @@ static void end_turn(struct quo_server *server)
     }
     if (resting)
         return;
-    quo_sums_end_turn(server, now_us);
+    quo_sums_ask_due_peers(server, now_us);
     grant_keys(server);
     start_what_is_due(server, now_us);
 }
@@ -646,9 +648,9 @@ static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_EQUAL, quo_handle_equal},
     {QUO_MESSAGE_FRESH, quo_handle_fresh},
     {QUO_MESSAGE_SUMS, quo_handle_sums},
-    {QUO_MESSAGE_ALIKE, quo_handle_alike},
+    {QUO_MESSAGE_ALIKE, quo_handle_sums_alike},
     {QUO_MESSAGE_DIGEST, quo_handle_digest},
-    {QUO_MESSAGE_MENDED, quo_handle_mended},
+    {QUO_MESSAGE_MENDED, quo_handle_mended_reply},
     {0, NULL},
 };
 

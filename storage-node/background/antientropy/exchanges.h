@@ -128,15 +128,15 @@ void quo_exchanges_hurry(struct quo_server *server, uint32_t partition, uint64_t
 
 /* sums.c */
 
-void quo_sums_end_turn(struct quo_server *server, uint64_t now_us);
+void quo_sums_ask_due_peers(struct quo_server *server, uint64_t now_us);
 /* Called when the partitions' entries have changed. */
-void quo_sums_on_entries_changed(struct quo_server *server, uint64_t now_us);
+void quo_sums_on_map_entries_changed(struct quo_server *server, uint64_t now_us);
 uint64_t quo_sums_deadline(const struct quo_server *server);
 /* Whether the pair was found equal so recently that its turn can be skipped. */
 bool quo_sums_may_skip_comparison(const struct quo_server *server, uint32_t partition,
                                   uint32_t peer);
 /* One handler per message; the body is borrowed until the return. */
-quo_message_fn quo_handle_sums, quo_handle_alike;
+quo_message_fn quo_handle_sums, quo_handle_sums_alike;
 
 /* exchange_keys.c */
 
@@ -155,7 +155,7 @@ void quo_mend_send_to_proxy(struct quo_server *server, uint32_t ns, struct quo_s
  * keys goes at the proxies' pace. Returns false, and ends the question, if no answer will come. */
 bool quo_mend_send_to_proxy_and_await(struct quo_server *server, struct quo_question *question,
                                       quo_answered_fn *answered, uint32_t ns, struct quo_slice key);
-quo_message_fn quo_handle_mended;
+quo_message_fn quo_handle_mended_reply;
 
 /* tree_answers.c: one handler per message; the body is borrowed until the return. */
 

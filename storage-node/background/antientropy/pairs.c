@@ -101,7 +101,7 @@ struct quo_pairs_sum quo_pairs_sum(const struct quo_server *server)
     uint64_t oldest_us = UINT64_MAX;
     for (uint32_t i = 0; x != NULL && i < server->partition_count; i++) {
         uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-        const uint8_t count = quo_entry_list_members(&server->partitions[i].entry, members);
+        const uint8_t count = quo_entry_list_all_replicas(&server->partitions[i].entry, members);
         for (uint8_t member = 0; member < count; member++) {
             if (!quo_pairs_is(server, i, members[member]))
                 continue;

@@ -35,7 +35,7 @@ static bool both_vote_in(const struct quo_server *server, uint32_t partition, ui
     return quo_entry_is_voter(entry, server->replica) && quo_entry_is_voter(entry, replica);
 }
 
-static struct sums sum_shared_trees(const struct quo_server *server, uint64_t replica)
+static struct sums checksum_shared_trees(const struct quo_server *server, uint64_t replica)
 {
     struct sums sums = {.known = UINT64_MAX};
     for (uint32_t i = 0; i < server->partition_count; i++) {
@@ -68,7 +68,8 @@ static void mark_partitions_equal(struct quo_server *server, uint64_t replica, u
 
 /* Asking */
 
-static bool should_ask_peer(const struct quo_server *server, const struct quo_exchange_peer *peer)
+static bool should_ask_peer_for_sums(const struct quo_server *server,
+                                     const struct quo_exchange_peer *peer)
 {
     return peer->up && peer->replica > server->replica;
 }
@@ -88,15 +89,15 @@ static void ask_peer_for_sums(struct quo_server *server, uint32_t number, uint64
         quo_ask_end_question(server, &peer->sums);
 }
 
-void quo_sums_end_turn(struct quo_server *server, uint64_t now_us)
+void quo_sums_ask_due_peers(struct quo_server *server, uint64_t now_us)
 {
     const struct quo_exchanges *x = server->background->exchanges;
     for (uint32_t i = 0; i < x->peer_count; i++)
-        if (should_ask_peer(server, &x->peers[i]) && now_us >= x->peers[i].sums_due_us)
+        if (should_ask_peer_for_sums(server, &x->peers[i]) && now_us >= x->peers[i].sums_due_us)
             ask_peer_for_sums(server, i, now_us);
 }
 
-void quo_sums_on_entries_changed(struct quo_server *server, uint64_t now_us)
+void quo_sums_on_map_entries_changed(struct quo_server *server, uint64_t now_us)
 {
     const struct quo_exchanges *x = server->background->exchanges;
     for (uint32_t i = 0; i < x->peer_count; i++)
@@ -109,7 +110,7 @@ uint64_t quo_sums_deadline(const struct quo_server *server)
     const struct quo_exchanges *x = server->background->exchanges;
     uint64_t deadline = UINT64_MAX;
     for (uint32_t i = 0; i < x->peer_count; i++)
-        if (should_ask_peer(server, &x->peers[i]))
+        if (should_ask_peer_for_sums(server, &x->peers[i]))
             deadline = QUO_MIN(deadline, x->peers[i].sums_due_us);
     return deadline;
 }
@@ -122,7 +123,7 @@ static void compare_peer_sums(struct quo_server *server, struct quo_question *qu
     if (answer->type != QUO_MESSAGE_SUMMED || !server->serving ||
         quo_msg_summed_decode(answer->body, &theirs) != QUO_OK || theirs.sums.len != QUO_SUMS_SIZE)
         return;
-    const struct sums ours = sum_shared_trees(server, peer->replica);
+    const struct sums ours = checksum_shared_trees(server, peer->replica);
     uint64_t equal = ours.known & theirs.known;
     if (ours.shared < SHARED_MIN)
         peer->sums_due_us += MUCH_LATER * server->background->exchanges->every_us / SUMS_IN_A_ROUND;
@@ -163,7 +164,7 @@ void quo_handle_sums(struct quo_server *server, uint64_t peer, uint64_t id, stru
         quo_msg_sums_decode(body, &asked) != QUO_OK)
         return; /* the asker does not wait for an answer */
     const uint64_t now_us = quo_mono_us(server->env);
-    const struct sums sums = sum_shared_trees(server, asked.replica);
+    const struct sums sums = checksum_shared_trees(server, asked.replica);
     for (uint32_t i = 0; i < 64; i++)
         quo_put_u64(bytes + 8 * i, sums.of[i]);
     const struct quo_msg_summed answer = {
@@ -171,7 +172,8 @@ void quo_handle_sums(struct quo_server *server, uint64_t peer, uint64_t id, stru
     quo_send_summed(server->transport, peer, id, &answer);
 }
 
-void quo_handle_alike(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+void quo_handle_sums_alike(struct quo_server *server, uint64_t peer, uint64_t id,
+                           struct quo_slice body)
 {
     (void)peer;
     (void)id;
@@ -181,6 +183,6 @@ void quo_handle_alike(struct quo_server *server, uint64_t peer, uint64_t id, str
         quo_exchanges_peer(server, told.replica) < 0 || told.since_us > quo_mono_us(server->env))
         return;
     /* The result counts only if no partition's entry has changed since the sums were taken. */
-    if (sum_shared_trees(server, told.replica).entries == told.entries)
+    if (checksum_shared_trees(server, told.replica).entries == told.entries)
         mark_partitions_equal(server, told.replica, told.equal, told.since_us);
 }

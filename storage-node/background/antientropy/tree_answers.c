@@ -244,7 +244,7 @@ static bool is_empty(const struct quo_server *server, const struct quo_msg_leaf 
 static bool is_proper(const struct quo_msg_leaf *asked)
 {
     return asked->leaves.len == QUO_LEAF_BITS_MAX &&
-           quo_key_is_cursor(asked->partition, asked->after);
+           quo_key_is_valid_cursor(asked->partition, asked->after);
 }
 
 void quo_handle_leaf(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)

@@ -11,7 +11,7 @@ static bool is_own_node(const struct quo_server *server, uint32_t peer)
     return server->background->voting->peers[peer].replica == server->replica;
 }
 
-static void update_voting_doubts(struct quo_server *server)
+static void update_unheard_and_duplicate_flags(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     struct quo_doubts *doubts = &server->doubts;
@@ -37,7 +37,7 @@ static void learn_own_boot_from_peer(struct quo_server *server, struct quo_acqua
 {
     struct quo_voting *v = server->background->voting;
     peer->knows = boot;
-    if (quo_boots_has(&v->boots, boot))
+    if (quo_boots_has_seen(&v->boots, boot))
         return;
     quo_boots_add(&v->boots, boot);
     v->boot = quo_boots_increment_number(&v->boots, v->boot);
@@ -82,7 +82,7 @@ static void on_boot_reply(struct quo_server *server, struct quo_question *questi
     /* The peer runs an older release, which does not number its boots. */
     if (reply->status == QUO_MALFORMED && quo_boot_is_none(peer->boot))
         quo_voting_save_peer_boot(server, peer, QUO_BOOT_UNNUMBERED);
-    update_voting_doubts(server);
+    update_unheard_and_duplicate_flags(server);
 }
 
 static void announce_boot_to_peer(struct quo_server *server, uint32_t index, uint64_t now_us)
@@ -110,7 +110,7 @@ void quo_boots_on_peer_up(struct quo_server *server, uint32_t index)
     server->background->voting->peers[index].up = true;
     quo_ask_end_question(server, &server->background->voting->peers[index].question);
     server->background->voting->peers[index].ask_us = 0;
-    update_voting_doubts(server);
+    update_unheard_and_duplicate_flags(server);
 }
 
 /* The peer's earlier answer stays valid, so `heard` is kept. */
@@ -120,11 +120,11 @@ void quo_boots_on_peer_down(struct quo_server *server, uint32_t index)
         return;
     server->background->voting->peers[index].up = false;
     server->background->voting->peers[index].met_twin = false;
-    update_voting_doubts(server);
+    update_unheard_and_duplicate_flags(server);
 }
 
 /* A boot is announced only once it is on disk, so that a crash cannot make the store forget it. */
-void quo_boots_end_turn(struct quo_server *server)
+void quo_boots_announce_to_due_peers(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     uint64_t now_us = quo_mono_us(server->env);

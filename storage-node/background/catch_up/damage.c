@@ -30,7 +30,8 @@ static bool can_peers_heal_hole(const struct quo_server *server, const struct qu
     bool any = false;
     for (uint32_t i = 0; i < server->namespace_count; i++) {
         const struct quo_namespace *ns = server->namespaces[i];
-        if (!quo_holes_overlaps_namespace(partition, quo_lost_lo(lost), quo_lost_hi(lost), ns))
+        if (!quo_holes_overlaps_namespace(partition, quo_hole_part_lo_key(lost),
+                                          quo_hole_part_hi_key(lost), ns))
             continue;
         if (quo_heal_quorum_size(ns) == UINT8_MAX)
             return false;
@@ -99,7 +100,7 @@ static void register_new_hole(struct quo_hole_watcher *watcher, uint64_t id,
     quo_count(&server->stats.holes, 1);
 }
 
-void quo_holes_watch_store(struct quo_server *server)
+void quo_holes_watch_store_for_damage(struct quo_server *server)
 {
     struct quo_store *store = server->store;
     server->background->healing.watcher.on_hole = register_new_hole;
@@ -143,13 +144,13 @@ void quo_holes_forget_partition(struct quo_server *server, uint32_t partition)
     const struct quo_slice hi = quo_slice(past, quo_partition_end_key(partition, past));
     for (struct quo_lost *at = server->holes, *next; at != NULL; at = next) {
         next = at->next;
-        if (quo_storage_key_compare(quo_lost_lo(at), hi) >= 0 ||
-            quo_storage_key_compare(lo, quo_lost_hi(at)) >= 0)
+        if (quo_storage_key_compare(quo_hole_part_lo_key(at), hi) >= 0 ||
+            quo_storage_key_compare(lo, quo_hole_part_hi_key(at)) >= 0)
             continue;
         quo_heal_postpone_hole(server, at);
-        if (quo_storage_key_compare(hi, quo_lost_hi(at)) < 0)
+        if (quo_storage_key_compare(hi, quo_hole_part_hi_key(at)) < 0)
             split_hole(server, at, hi);
-        if (quo_storage_key_compare(quo_lost_lo(at), lo) < 0) {
+        if (quo_storage_key_compare(quo_hole_part_lo_key(at), lo) < 0) {
             memcpy(at->hi, lo.data, lo.len);
             at->hi_len = lo.len;
         } else {

@@ -37,7 +37,8 @@ static bool holds_namespace(const struct quo_copy *copy, uint64_t replica,
 }
 
 /* Whether enough others have told which keys of the namespace they hold. */
-static bool have_enough_listed_keys(const struct quo_copy *copy, const struct quo_namespace *ns)
+static bool have_enough_peers_listed_keys(const struct quo_copy *copy,
+                                          const struct quo_namespace *ns)
 {
     const struct quo_namespace held =
         quo_namespace_resized(ns, quo_entry_count_holders(&copy->entry, ns));
@@ -57,7 +58,7 @@ static bool may_compare_key_lists(struct quo_copy *copy)
         if (holds_namespace(copy, server->replica, ns) &&
             quo_holes_overlaps_namespace(copy->partition, quo_copy_page_lo(copy),
                                          quo_copy_page_hi(copy), ns) &&
-            !have_enough_listed_keys(copy, ns))
+            !have_enough_peers_listed_keys(copy, ns))
             return false;
     }
     return partition->adopting == NULL && copy->entry.state == QUO_ENTRY_NORMAL &&
@@ -73,7 +74,7 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
             ? quo_request_namespace(copy->server, quo_get_u32(key.data + 2))
             : NULL;
     struct quo_heal_votes votes = {
-        .sealed = quo_server_sealed_floor(copy->server, (uint16_t)copy->partition)};
+        .sealed = quo_server_sealed_gc_floor(copy->server, (uint16_t)copy->partition)};
     struct quo_listed listed;
     uint32_t peer = 0;
     uint8_t flags;
@@ -186,7 +187,7 @@ static void shrink_hole_after_page(struct quo_copy *copy)
     lost->lo_len = copy->hi_len;
     quo_copy_stop(copy);
     h->of = NULL;
-    if (quo_storage_key_compare(quo_lost_lo(lost), quo_lost_hi(lost)) >= 0)
+    if (quo_storage_key_compare(quo_hole_part_lo_key(lost), quo_hole_part_hi_key(lost)) >= 0)
         quo_holes_close_healed(h->server, lost);
 }
 
@@ -210,7 +211,7 @@ static void start_healing_hole(struct quo_server *server, struct quo_lost *lost)
     h->of = lost;
     h->incomplete = false;
     h->copy.partition = partition;
-    quo_copy_begin_page(&h->copy, quo_lost_lo(lost), quo_lost_hi(lost));
+    quo_copy_begin_page(&h->copy, quo_hole_part_lo_key(lost), quo_hole_part_hi_key(lost));
     if (!is_held) {
         shrink_hole_after_page(&h->copy);
         return;
@@ -275,7 +276,7 @@ static enum quo_status init_healing(struct quo_server *server,
     h->copy.replicas = 1;
     h->after_us =
         (options->heal_after_ms != 0 ? options->heal_after_ms : QUO_HEAL_AFTER_MS) * UINT64_C(1000);
-    quo_holes_watch_store(server);
+    quo_holes_watch_store_for_damage(server);
     return QUO_OK;
 }
 

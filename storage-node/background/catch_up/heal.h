@@ -42,7 +42,7 @@ bool quo_holes_has_healable(const struct quo_server *server);
 void quo_holes_forget_partition(struct quo_server *server, uint32_t partition);
 /* Frees the hole, and has the store forget it when none of its parts is left. */
 void quo_holes_close_healed(struct quo_server *server, struct quo_lost *lost);
-void quo_holes_watch_store(struct quo_server *server);
+void quo_holes_watch_store_for_damage(struct quo_server *server);
 
 /* heal.c */
 

@@ -17,7 +17,7 @@
 
 /* Partitions */
 
-static bool is_held_not_moving(const struct quo_server *server, uint32_t partition)
+static bool holds_partition_not_moving(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&
@@ -30,7 +30,7 @@ static bool may_fetch_into_partition(const struct quo_server *server, uint32_t p
     const struct quo_partition *ours = &server->partitions[partition];
     const bool fills = quo_arrivals_is_filling(server, partition) && ours->adopting == NULL &&
                        !quo_partition_has_leftovers(server, partition);
-    return (fills || is_held_not_moving(server, partition)) &&
+    return (fills || holds_partition_not_moving(server, partition)) &&
            quo_trees_are_ready(server, partition);
 }
 
@@ -46,7 +46,7 @@ static bool can_fetch_partition(const struct quo_server *server, uint32_t partit
     const struct quo_entry *entry = &server->partitions[partition].entry;
     if (!may_fetch_into_partition(server, partition))
         return false;
-    for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++)
+    for (uint8_t i = 0; i < quo_replica_count_fill_sources(entry); i++)
         if (is_reachable_voter(server, entry, entry->replicas[i]))
             return true;
     return false;
@@ -103,8 +103,9 @@ static void skip_rest_from_peer(struct quo_missed_lane *lane)
 
 /* Every write that this node lacked at a crash is below its horizon, and only a proxy can settle
  * it. A comparison would read the whole partition to find that out. */
-static bool blocked_by_horizon(const struct quo_server *server, const struct quo_missed_slot *slot,
-                               const struct quo_msg_reply *reply)
+static bool is_blocked_by_promise_horizon(const struct quo_server *server,
+                                          const struct quo_missed_slot *slot,
+                                          const struct quo_msg_reply *reply)
 {
     const struct quo_partition *ours = &server->partitions[slot->lane->partition];
     return slot->version.hlc <= ours->horizon &&
@@ -113,8 +114,8 @@ static bool blocked_by_horizon(const struct quo_server *server, const struct quo
 }
 
 /* If the proxy has failed, the comparison that follows finds the key again. */
-static void on_proxy_settled_key(struct quo_server *server, struct quo_question *question,
-                                 const struct quo_peer_answer *answer)
+static void on_key_settled_by_paxos(struct quo_server *server, struct quo_question *question,
+                                    const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     if (answer->type != QUO_MESSAGE_MENDED)
@@ -135,9 +136,9 @@ static void on_fetched_record_written(struct quo_server *server, struct quo_ques
     } else if (reply->status == QUO_OK) {
         quo_count(&server->stats.differences, 1);
         quo_count(&server->stats.mends_pulled, 1);
-    } else if (reply->status == QUO_NACK && blocked_by_horizon(server, slot, reply)) {
+    } else if (reply->status == QUO_NACK && is_blocked_by_promise_horizon(server, slot, reply)) {
         quo_count(&server->stats.differences, 1);
-        if (quo_mend_send_to_proxy_and_await(server, question, on_proxy_settled_key,
+        if (quo_mend_send_to_proxy_and_await(server, question, on_key_settled_by_paxos,
                                              quo_get_u32(key.data + 2), quo_user_key(key)))
             return;
     }
@@ -209,7 +210,7 @@ static bool is_valid_page(const struct quo_missed_lane *lane, const struct quo_m
         if (quo_get_u16(item.key.data) != lane->partition)
             return false;
     return page->status == QUO_OK && at == page->items.len &&
-           quo_key_is_cursor(lane->partition, page->upto);
+           quo_key_is_valid_cursor(lane->partition, page->upto);
 }
 
 static void on_page_received(struct quo_server *server, struct quo_question *question,
@@ -296,7 +297,7 @@ static void end_partition_fetch(struct quo_server *server, struct quo_missed_lan
  * replicas are asked, their roots usually equal ours. */
 static void switch_to_next_replica(struct quo_server *server, struct quo_missed_lane *lane)
 {
-    const uint32_t n = quo_replica_count_sources(&lane->entry),
+    const uint32_t n = quo_replica_count_fill_sources(&lane->entry),
                    others = is_new_replica(lane) ? n : n - 1;
     const uint32_t rounds = is_new_replica(lane) && !lane->is_served ? FILL_ROUNDS : 1;
     const uint32_t place = (uint32_t)quo_pairs_place(&lane->entry, server->replica);
@@ -377,7 +378,7 @@ static void fetch_next_wanted_partition(struct quo_server *server, struct quo_mi
     struct quo_missed *missed = &server->background->missed;
     while (!lane->active && may_start_another_fetch(server)) {
         const uint32_t partition = missed->next++;
-        if (!is_held_not_moving(server, partition))
+        if (!holds_partition_not_moving(server, partition))
             missed->wanted[partition] = false;
         if (!missed->wanted[partition] || !can_fetch_partition(server, partition) ||
             is_fetching_partition(missed, partition))
@@ -481,7 +482,7 @@ const struct quo_node_task quo_missed_task = {
     .messages = messages,
     .open = init_missed_task,
     .free = free_missed_task,
-    .on_disk = quo_recent_keys_add_group,
+    .on_disk = quo_recent_keys_add_from_commit,
     .turn = advance_all_fetches,
     .deadline = next_fetch_us,
     .idle = has_no_pending_answers,

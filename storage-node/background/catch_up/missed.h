@@ -105,7 +105,7 @@ size_t quo_missed_encode_item(const struct quo_missed_item *item, uint8_t *out);
 /* Returns false when out of memory. */
 bool quo_recent_keys_init(struct quo_server *server);
 /* Remembers the keys that a group has written. Called once the group is on disk. */
-void quo_recent_keys_add_group(struct quo_group *group);
+void quo_recent_keys_add_from_commit(struct quo_group *group);
 /* Returns items without records, in which a key may repeat. They are valid until the next group. */
 struct quo_slice quo_recent_keys_of_partition(const struct quo_server *server, uint32_t partition);
 

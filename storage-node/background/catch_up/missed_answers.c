@@ -225,7 +225,7 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
     struct quo_entry carried;
     if (quo_msg_missed_decode(body, &asked) == QUO_OK &&
         (asked.leaves.len == 0 || asked.leaves.len == QUO_MISSED_LEAVES_SIZE) &&
-        quo_key_is_cursor(asked.partition, asked.after) &&
+        quo_key_is_valid_cursor(asked.partition, asked.after) &&
         quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried))
         answer.status = (uint8_t)check_partition_may_answer(server, asked.partition, &carried);
     if (answer.status == QUO_OK)

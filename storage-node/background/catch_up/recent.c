@@ -72,7 +72,7 @@ static void remember_written_key(struct quo_missed *missed, const struct quo_mis
     missed->recent_lens[partition] = (uint32_t)(len + quo_missed_encode_item(item, keys + len));
 }
 
-void quo_recent_keys_add_group(struct quo_group *group)
+void quo_recent_keys_add_from_commit(struct quo_group *group)
 {
     struct quo_missed *missed = &group->server->background->missed;
     if (missed->recent == NULL)

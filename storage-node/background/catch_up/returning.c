@@ -12,10 +12,10 @@ bool quo_returning_is_ready_to_vote(const struct quo_server *server, uint32_t pa
            server->background->voting->returning[partition].is_due;
 }
 
-bool quo_returning_has_peer_collected(struct quo_server *server, uint32_t partition,
-                                      uint64_t replica, struct quo_version version)
+bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server, uint32_t partition,
+                                              uint64_t replica, struct quo_version version)
 {
-    const struct quo_told_floors told = quo_told_floors_get(server, partition, replica);
+    const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
     return server->partitions[partition].has_forgotten && told.has_sealed &&
            quo_version_compare(version, told.sealed) <= 0;
 }
@@ -26,7 +26,7 @@ bool quo_returning_has_peer_collected(struct quo_server *server, uint32_t partit
  * what all have sealed is cleared. The first replica does not clear: the others clear only when it
  * tells them to, and only its own floor shows that it has yet to do so. Returns false if the floors
  * cannot be written now. */
-static bool adopt_peer_floors(struct quo_server *server, uint32_t partition)
+static bool adopt_peer_gc_floors(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_floors theirs = {.cleared = {UINT64_MAX, UINT64_MAX}};
@@ -34,7 +34,7 @@ static bool adopt_peer_floors(struct quo_server *server, uint32_t partition)
         if (entry->replicas[i] == server->replica)
             continue;
         const struct quo_told_floors told =
-            quo_told_floors_get(server, partition, entry->replicas[i]);
+            quo_peer_gc_floors_get(server, partition, entry->replicas[i]);
         theirs.gate = quo_version_max(theirs.gate, told.gate);
         theirs.sealed = quo_version_max(theirs.sealed, told.sealed);
         if (quo_version_compare(told.sealed, theirs.cleared) < 0)
@@ -66,7 +66,7 @@ static void resume_voting_if_caught_up(struct quo_server *server, uint32_t parti
 {
     if (!quo_return_has_caught_up_with_all(&server->background->voting->returning[partition].caught,
                                            &server->partitions[partition].entry, server->replica) ||
-        !adopt_peer_floors(server, partition))
+        !adopt_peer_gc_floors(server, partition))
         return;
     quo_returning_resume_voting(server, partition);
 }
@@ -79,7 +79,7 @@ void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partiti
         began_us < server->background->voting->since_us)
         return;
     struct quo_returning *r = &server->background->voting->returning[partition];
-    const struct quo_told_floors told = quo_told_floors_get(server, partition, replica);
+    const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
     if (entry->epoch != server->partitions[partition].entry.epoch || !told.has_sealed ||
         !told.has_gate)
         return;
@@ -108,11 +108,11 @@ static bool request_needed_comparisons(struct quo_server *server, uint32_t parti
             !quo_exchanges_is_up(server, replica, &up_us))
             continue;
         any = true;
-        const struct quo_told_floors told = quo_told_floors_get(server, partition, replica);
+        const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
         if (told.has_sealed && told.has_gate)
             quo_exchanges_hurry(server, partition, replica);
         else
-            quo_told_floors_ask(server, partition, replica, told.has_sealed);
+            quo_peer_gc_floors_ask(server, partition, replica, told.has_sealed);
     }
     return any;
 }
@@ -120,10 +120,10 @@ static bool request_needed_comparisons(struct quo_server *server, uint32_t parti
 static bool can_queue_more_requests(const struct quo_server *server)
 {
     return server->background->exchanges->recheck_count + QUO_REPLICAS_MAX <= QUO_RECHECKS_MAX &&
-           quo_told_floors_may_ask(server);
+           quo_peer_gc_floors_may_ask(server);
 }
 
-void quo_returning_end_turn(struct quo_server *server)
+void quo_returning_advance_catch_up(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     uint64_t now_us = quo_mono_us(server->env);

@@ -4,8 +4,8 @@
 
 #define ANSWER_US 5000000u
 
-struct quo_told_floors quo_told_floors_get(const struct quo_server *server, uint32_t partition,
-                                           uint64_t replica)
+struct quo_told_floors quo_peer_gc_floors_get(const struct quo_server *server, uint32_t partition,
+                                              uint64_t replica)
 {
     const struct quo_pair *pair = quo_pairs_find(server, partition, replica);
     const bool counts =
@@ -13,7 +13,7 @@ struct quo_told_floors quo_told_floors_get(const struct quo_server *server, uint
     return counts ? pair->told : (struct quo_told_floors){.epoch = 0};
 }
 
-void quo_told_floors_forget(struct quo_server *server)
+void quo_peer_gc_floors_forget_all(struct quo_server *server)
 {
     struct quo_exchanges *x = server->background->exchanges;
     for (uint32_t i = 0; x != NULL && i < server->partition_count; i++)
@@ -30,7 +30,7 @@ static struct quo_floor_question *find_unused_question(const struct quo_server *
     return NULL;
 }
 
-bool quo_told_floors_may_ask(const struct quo_server *server)
+bool quo_peer_gc_floors_may_ask(const struct quo_server *server)
 {
     return find_unused_question(server) != NULL;
 }
@@ -48,8 +48,8 @@ static bool is_question_pending(const struct quo_server *server, uint32_t partit
 /* Any scanned page shows the partition's seal, and any reply shows its gate. A replica whose first
  * keys are damaged reports no gate. A partition that has forgotten data does without it; a new
  * replica waits, because no partition moves before those keys are healed. */
-static void record_peer_floor(struct quo_server *server, struct quo_question *question,
-                              const struct quo_peer_answer *answer)
+static void record_peer_gc_floor(struct quo_server *server, struct quo_question *question,
+                                 const struct quo_peer_answer *answer)
 {
     const struct quo_floor_question *asked =
         QUO_CONTAINER_OF(question, struct quo_floor_question, question);
@@ -58,7 +58,7 @@ static void record_peer_floor(struct quo_server *server, struct quo_question *qu
     struct quo_msg_scanned scanned;
     if (ours->entry.epoch != asked->epoch)
         return;
-    struct quo_told_floors told = quo_told_floors_get(server, asked->partition, asked->replica);
+    struct quo_told_floors told = quo_peer_gc_floors_get(server, asked->partition, asked->replica);
     if (answer->type == QUO_MESSAGE_SCANNED &&
         quo_msg_scanned_decode(answer->body, &scanned) == QUO_OK) {
         told.has_sealed = true;
@@ -77,8 +77,8 @@ static void record_peer_floor(struct quo_server *server, struct quo_question *qu
         server->background->voting->look_us = 0;
 }
 
-void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t replica,
-                         bool is_of_gate)
+void quo_peer_gc_floors_ask(struct quo_server *server, uint32_t partition, uint64_t replica,
+                            bool is_of_gate)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     const uint64_t peer = (uint64_t)quo_exchanges_peer(server, replica);
@@ -97,7 +97,7 @@ void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t
     const struct quo_msg_query query = {
         .partition = scan.partition, .ns = scan.ns, .kind = scan.kind, .entry = scan.entry};
     const uint64_t id = quo_ask_begin_question(server, &asked->question, QUO_MESH_FLOORS,
-                                               record_peer_floor, ANSWER_US);
+                                               record_peer_gc_floor, ANSWER_US);
     asked->partition = partition;
     asked->epoch = entry->epoch;
     asked->replica = replica;

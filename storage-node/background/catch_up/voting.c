@@ -100,7 +100,7 @@ static void save_voting_state(struct quo_group *group)
     v->unstored = false;
 }
 
-static void on_group_stored(struct quo_group *group)
+static void on_commit_group_stored(struct quo_group *group)
 {
     if (group->boots)
         group->server->background->voting->is_stored = !group->server->background->voting->unstored;
@@ -197,7 +197,7 @@ void quo_voting_stop_until_caught_up(struct quo_server *server, enum quo_loss lo
         return;
     v->since_us = quo_mono_us(server->env) + v->wait_us;
     memset(v->returning, 0, server->partition_count * sizeof *v->returning);
-    quo_told_floors_forget(server);
+    quo_peer_gc_floors_forget_all(server);
     v->unstored = true;
     v->is_stored = false;
     v->store_us = 0;
@@ -222,7 +222,7 @@ static void start_boot_and_check_loss(struct quo_server *server,
 {
     struct quo_voting *v = server->background->voting;
     const bool has_epochs = !server->fresh, has_served = has_epochs || v->boots.count > 0;
-    enum quo_loss loss = quo_boots_detect_loss(options->mark, &v->boots, has_epochs);
+    enum quo_loss loss = quo_boots_detect_data_loss(options->mark, &v->boots, has_epochs);
     uint64_t now_us = quo_mono_us(server->env);
     if (has_epochs && v->boots.count == 0)
         quo_boots_add(&v->boots, QUO_BOOT_UNNUMBERED);
@@ -352,7 +352,7 @@ static void collapse_earlier_boots(struct quo_server *server)
  * that time. (A clock that is merely behind at the start is soon corrected.) By now, promises from
  * before the crash no longer count anywhere. So the node acts as if it had forgotten them: it
  * catches up, and votes again. */
-static void stop_voting_if_horizon_far(struct quo_server *server, uint64_t now_us)
+static void stop_voting_if_promise_horizon_far(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
     if (v->clock_us == 0 || now_us < v->clock_us || server->draining)
@@ -383,11 +383,11 @@ static void run_due_voting_work(struct quo_server *server)
         v->sure_us = 0;
         server->doubts.asks = false;
     }
-    stop_voting_if_horizon_far(server, now_us);
+    stop_voting_if_promise_horizon_far(server, now_us);
     if (now_us >= next_boot_renewal_us(server))
         renew_boot_number(server, now_us);
-    quo_boots_end_turn(server);
-    quo_returning_end_turn(server);
+    quo_boots_announce_to_due_peers(server);
+    quo_returning_advance_catch_up(server);
     collapse_earlier_boots(server);
     if (!needs_own_commit(server) || now_us < next_state_save_us(server))
         return;
@@ -422,7 +422,7 @@ const struct quo_node_task quo_voting_task = {
     .free = free_voting,
     .follow_map = on_new_map,
     .commit = save_voting_state,
-    .on_disk = on_group_stored,
+    .on_disk = on_commit_group_stored,
     .lost = on_commit_failed,
     .turn = run_due_voting_work,
     .deadline = next_voting_work_us,

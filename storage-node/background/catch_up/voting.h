@@ -105,7 +105,7 @@ void quo_boots_on_peer_up(struct quo_server *server, uint32_t peer);
 void quo_boots_on_peer_down(struct quo_server *server, uint32_t peer);
 /* Called when an incoming connection has closed. */
 void quo_boots_on_connection_closed(struct quo_server *server, uint64_t conn);
-void quo_boots_end_turn(struct quo_server *server);
+void quo_boots_announce_to_due_peers(struct quo_server *server);
 uint64_t quo_boots_deadline(const struct quo_server *server);
 
 /* returning.c */
@@ -117,25 +117,25 @@ void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partiti
                                      const struct quo_entry *entry, uint64_t replica,
                                      uint64_t began_us);
 /* Whether the replica lacks a record of this version because it has collected the key's delete. */
-bool quo_returning_has_peer_collected(struct quo_server *server, uint32_t partition,
-                                      uint64_t replica, struct quo_version version);
+bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server, uint32_t partition,
+                                              uint64_t replica, struct quo_version version);
 /* Lets a partition vote again, because it has caught up or was emptied. */
 void quo_returning_resume_voting(struct quo_server *server, uint32_t partition);
-void quo_returning_end_turn(struct quo_server *server);
+void quo_returning_advance_catch_up(struct quo_server *server);
 uint64_t quo_returning_deadline(const struct quo_server *server);
 void quo_returning_get_status(const struct quo_server *server, struct quo_server_voting *ret);
 
 /* told_floors.c */
 
 /* Returns the floors that the replica has reported under the current entry, or all zeros. */
-struct quo_told_floors quo_told_floors_get(const struct quo_server *server, uint32_t partition,
-                                           uint64_t replica);
+struct quo_told_floors quo_peer_gc_floors_get(const struct quo_server *server, uint32_t partition,
+                                              uint64_t replica);
 /* Asks the replica for its gate, or for what it has sealed, unless it is being asked. */
-void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t replica,
-                         bool is_of_gate);
+void quo_peer_gc_floors_ask(struct quo_server *server, uint32_t partition, uint64_t replica,
+                            bool is_of_gate);
 /* Whether one more question can be asked now. */
-bool quo_told_floors_may_ask(const struct quo_server *server);
+bool quo_peer_gc_floors_may_ask(const struct quo_server *server);
 /* Discards all reported floors, so that they are requested again. */
-void quo_told_floors_forget(struct quo_server *server);
+void quo_peer_gc_floors_forget_all(struct quo_server *server);
 
 #endif

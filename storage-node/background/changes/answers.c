@@ -25,14 +25,15 @@ struct quo_changes_read {
     uint8_t prefix[];
 };
 
-static size_t encode_line(uint8_t *out, struct quo_line_cursor cursor, const struct quo_line *line)
+static size_t encode_change_line(uint8_t *out, struct quo_line_cursor cursor,
+                                 const struct quo_line *line)
 {
-    quo_line_cursor_encode(out, cursor);
-    return QUO_CURSOR_SIZE + quo_line_encode(line, out + QUO_CURSOR_SIZE);
+    quo_change_line_cursor_encode(out, cursor);
+    return QUO_CURSOR_SIZE + quo_change_line_encode(line, out + QUO_CURSOR_SIZE);
 }
 
-static void send_lines(struct quo_server *server, uint64_t peer, uint64_t id,
-                       struct quo_slice lines, bool more, uint64_t now_ms)
+static void send_change_lines(struct quo_server *server, uint64_t peer, uint64_t id,
+                              struct quo_slice lines, bool more, uint64_t now_ms)
 {
     const struct quo_msg_listed message = {
         .status = QUO_OK, .more = more, .now_ms = now_ms, .items = lines};
@@ -44,8 +45,9 @@ static void reply_with_cursor_only(struct quo_server *server, uint64_t peer, uin
                                    struct quo_line_cursor cursor, bool more)
 {
     uint8_t out[SENT_HEAD];
-    send_lines(server, peer, id, quo_slice(out, encode_line(out, cursor, &(struct quo_line){0})),
-               more, quo_wall_ms(server->env));
+    send_change_lines(server, peer, id,
+                      quo_slice(out, encode_change_line(out, cursor, &(struct quo_line){0})), more,
+                      quo_wall_ms(server->env));
 }
 
 /* Sends the position back to the beginning of the list. If its cursor is void although this node
@@ -59,9 +61,9 @@ static void reply_with_rewound_cursor(struct quo_server *server, uint64_t peer, 
     uint8_t out[SENT_HEAD];
     if (is_void)
         QUO_PROBE(CURSOR_VOID);
-    send_lines(server, peer, id,
-               quo_slice(out, encode_line(out, (struct quo_line_cursor){0}, &line)), true,
-               quo_wall_ms(server->env));
+    send_change_lines(server, peer, id,
+                      quo_slice(out, encode_change_line(out, (struct quo_line_cursor){0}, &line)),
+                      true, quo_wall_ms(server->env));
 }
 
 /* ---- reading entries ---- */
@@ -120,8 +122,8 @@ static void start_list_read(struct quo_changes_read *read, uint32_t count_max,
 
 /* Returns the next entry's lines, and in *ret_before the number of the line before its first one,
  * with the entry's boot. Returns false at the end. */
-static bool parse_next_entry(const struct quo_range *range, size_t *at, struct quo_slice *ret,
-                             struct quo_line_cursor *ret_before)
+static bool parse_next_change_block(const struct quo_range *range, size_t *at,
+                                    struct quo_slice *ret, struct quo_line_cursor *ret_before)
 {
     struct quo_range_entry entry;
     if (!quo_range_next(range, at, &entry) || entry.key.len != 8 ||
@@ -136,13 +138,13 @@ static bool parse_next_entry(const struct quo_range *range, size_t *at, struct q
 
 /* ---- how far the list reaches back ---- */
 
-static void on_oldest_entry_read(struct quo_load *load)
+static void on_oldest_change_block_read(struct quo_load *load)
 {
     struct quo_changes_read *read = load->context;
     struct quo_line_cursor before;
     struct quo_slice entry;
     size_t at = 0;
-    if (load->status == QUO_OK && parse_next_entry(&read->range, &at, &entry, &before)) {
+    if (load->status == QUO_OK && parse_next_change_block(&read->range, &at, &entry, &before)) {
         read->server->background->changes.oldest_ms = quo_get_u32(entry.data + 4) * UINT64_C(1000);
         atomic_store_explicit(&read->server->stats.changes_trimmed, before.number,
                               memory_order_relaxed);
@@ -150,14 +152,14 @@ static void on_oldest_entry_read(struct quo_load *load)
     free_list_read(read);
 }
 
-void quo_changes_read_oldest_entry(struct quo_server *server)
+void quo_changes_read_oldest_block(struct quo_server *server)
 {
     struct quo_changes_read *read =
         quo_tasks_must_stop(server) ? NULL : allocate_list_read(server, 0);
     if (read == NULL)
         return;
     server->background->changes.look_us = quo_mono_us(server->env) + LOOK_EVERY_US;
-    start_list_read(read, 1, on_oldest_entry_read);
+    start_list_read(read, 1, on_oldest_change_block_read);
 }
 
 uint64_t quo_server_oldest_change_age_ms(const struct quo_server *server)
@@ -172,18 +174,19 @@ uint64_t quo_server_oldest_change_age_ms(const struct quo_server *server)
 static bool has_quorum_lost_data(const struct quo_server *server, uint32_t ns_id, uint64_t losses)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
-    return losses != 0 && ns != NULL && quo_line_count_lost_replicas(losses, ns->n) >= ns->ws;
+    return losses != 0 && ns != NULL && quo_change_line_lost_replica_count(losses, ns->n) >= ns->ws;
 }
 
 /* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
-static enum quo_status collect_entry_lines(struct quo_changes_read *read, struct quo_slice entry,
-                                           struct quo_line_cursor cursor)
+static enum quo_status collect_change_lines_of_block(struct quo_changes_read *read,
+                                                     struct quo_slice entry,
+                                                     struct quo_line_cursor cursor)
 {
     struct quo_msg_changes *asked = &read->asked;
     struct quo_line line;
     if (cursor.number > read->at.number && !QUO_MUTANT(TRIM_UNNOTICED))
         return QUO_TOO_OLD;
-    for (size_t at = QUO_CHANGES_ENTRY_HEAD; quo_line_decode_next(entry, &at, &line);) {
+    for (size_t at = QUO_CHANGES_ENTRY_HEAD; quo_change_line_decode_next(entry, &at, &line);) {
         if (++cursor.number <= read->at.number)
             continue;
         if (cursor.number > read->end || asked->count_max == 0 ||
@@ -194,11 +197,11 @@ static enum quo_status collect_entry_lines(struct quo_changes_read *read, struct
              has_quorum_lost_data(read->server, asked->ns, line.version.hlc)))
             return QUO_TOO_OLD;
         read->at = cursor;
-        if (!quo_changes_is_record_followed(asked->ns, asked->prefix, line.ns, line.key) ||
+        if (!quo_changes_does_record_match_feed(asked->ns, asked->prefix, line.ns, line.key) ||
             (QUO_MUTANT(POSITION_IS_TIME) &&
              quo_version_ms(line.version) + 100 < asked->complete_ms))
             continue;
-        read->len += encode_line(read->out + read->len, cursor, &line);
+        read->len += encode_change_line(read->out + read->len, cursor, &line);
         asked->count_max--;
     }
     return QUO_MORE;
@@ -214,31 +217,33 @@ static enum cursor_state classify_cursor(const struct quo_changes_read *read)
     size_t at = 0;
     if (read->at.number == 0)
         return CURSOR_VALID;
-    if (!parse_next_entry(&read->range, &at, &entry, &before) || before.number >= read->at.number)
+    if (!parse_next_change_block(&read->range, &at, &entry, &before) ||
+        before.number >= read->at.number)
         return CURSOR_TRIMMED;
     return before.boot == read->at.boot || QUO_MUTANT(CURSOR_WITHOUT_BOOT) ? CURSOR_VALID
                                                                            : CURSOR_OF_OTHER_BOOT;
 }
 
-static void reply_with_read_lines(struct quo_changes_read *read)
+static void reply_with_change_lines(struct quo_changes_read *read)
 {
     enum quo_status status = QUO_MORE;
     struct quo_line_cursor before;
     struct quo_slice entry;
-    for (size_t at = 0; status == QUO_MORE && parse_next_entry(&read->range, &at, &entry, &before);)
-        status = collect_entry_lines(read, entry, before);
+    for (size_t at = 0;
+         status == QUO_MORE && parse_next_change_block(&read->range, &at, &entry, &before);)
+        status = collect_change_lines_of_block(read, entry, before);
     const bool more = read->at.number < read->end;
     if (status == QUO_TOO_OLD || (status == QUO_MORE && more && !read->range.more)) {
         QUO_PROBE(POSITION_TOO_OLD);
         quo_list_refuse_request(read->server, read->peer, read->id, QUO_TOO_OLD);
         return;
     }
-    read->len += encode_line(read->out + read->len, read->at, &(struct quo_line){0});
-    send_lines(read->server, read->peer, read->id, quo_slice(read->out, read->len), more,
-               read->asked_ms);
+    read->len += encode_change_line(read->out + read->len, read->at, &(struct quo_line){0});
+    send_change_lines(read->server, read->peer, read->id, quo_slice(read->out, read->len), more,
+                      read->asked_ms);
 }
 
-static void on_list_entries_read(struct quo_load *load)
+static void on_change_blocks_read(struct quo_load *load)
 {
     struct quo_changes_read *read = load->context;
     /* If the end of the list is damaged, the next start has to notice that lines are missing. */
@@ -248,7 +253,7 @@ static void on_list_entries_read(struct quo_load *load)
     if (read->out == NULL) {
         quo_list_refuse_request(read->server, read->peer, read->id, QUO_BUSY);
     } else if (classify_cursor(read) == CURSOR_VALID && read->at.number <= read->end) {
-        reply_with_read_lines(read);
+        reply_with_change_lines(read);
     } else {
         reply_with_rewound_cursor(read->server, read->peer, read->id, &read->asked,
                                   classify_cursor(read) == CURSOR_OF_OTHER_BOOT);
@@ -258,8 +263,8 @@ static void on_list_entries_read(struct quo_load *load)
 
 /* [Y6] Deletes that were collected before a gap are missing from the list. If the namespace has
  * only one replica, what that one forgot is lost. */
-static uint8_t impassable_line_flags(const struct quo_server *server,
-                                     const struct quo_msg_changes *asked)
+static uint8_t cursor_invalidating_line_flags(const struct quo_server *server,
+                                              const struct quo_msg_changes *asked)
 {
     const struct quo_collector *collector = server->background->collector;
     const uint64_t grace_ms = collector != NULL ? collector->grace_ms : QUO_DELETE_GRACE_MS;
@@ -293,11 +298,11 @@ static void answer_from_cursor(struct quo_server *server, uint64_t peer, uint64_
     read->id = id;
     read->asked = *asked;
     read->asked.prefix = quo_slice_copy(read->prefix, asked->prefix);
-    read->refused = impassable_line_flags(server, asked);
+    read->refused = cursor_invalidating_line_flags(server, asked);
     read->at = cursor;
     read->end = end;
     read->asked_ms = quo_wall_ms(server->env);
-    start_list_read(read, READ_ENTRIES_MAX, on_list_entries_read);
+    start_list_read(read, READ_ENTRIES_MAX, on_change_blocks_read);
 }
 
 /* ---- settling ---- */
@@ -309,8 +314,9 @@ static bool check_replicas_equal_since(struct quo_server *server, uint32_t parti
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count =
-        quo_entry_is_voter(entry, server->replica) ? quo_entry_list_members(entry, members) : 0;
+    const uint8_t count = quo_entry_is_voter(entry, server->replica)
+                              ? quo_entry_list_all_replicas(entry, members)
+                              : 0;
     bool is_equal = true;
     for (uint8_t i = 0; i < count; i++) {
         if (members[i] == server->replica || !quo_entry_is_voter(entry, members[i]))
@@ -327,7 +333,7 @@ static bool check_replicas_equal_since(struct quo_server *server, uint32_t parti
 
 /* Returns whether each record up to this line, or a newer one, is on all its replicas and has no
  * intent. All who ask share one check, which each question takes a little further. */
-static bool check_replicated_up_to(struct quo_server *server, uint64_t line)
+static bool check_replicated_up_to_line(struct quo_server *server, uint64_t line)
 {
     struct quo_changes *changes = &server->background->changes;
     uint32_t open = 0;
@@ -374,7 +380,7 @@ static void answer_changes_request(struct quo_server *server, uint64_t peer, uin
     else
         reply_with_cursor_only(server, peer, id, at,
                                asked->mode != QUO_CHANGES_NOW &&
-                                   !check_replicated_up_to(server, at.number));
+                                   !check_replicated_up_to_line(server, at.number));
 }
 
 /* [Y8] A node without a vote shows no lines. But it can tell that a cursor from before its start
@@ -403,10 +409,10 @@ void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
     struct quo_snapshot *snapshot = quo_snapshot_acquire(server, asked.snapshot);
     if (snapshot == NULL && !quo_version_is_none(asked.snapshot))
         quo_list_refuse_request(server, peer, id, QUO_GONE);
-    else if (cursor_predates_loss(server, &asked, quo_line_cursor_decode(own + 8)))
+    else if (cursor_predates_loss(server, &asked, quo_change_line_cursor_decode(own + 8)))
         quo_list_refuse_request(server, peer, id, QUO_TOO_OLD);
     else if (quo_list_admit_changes_request(server, peer, id, &asked, quo_get_u64(own), snapshot))
-        answer_changes_request(server, peer, id, &asked, quo_line_cursor_decode(own + 8),
+        answer_changes_request(server, peer, id, &asked, quo_change_line_cursor_decode(own + 8),
                                snapshot != NULL ? snapshot->last_line : server->last_line);
     quo_snapshot_release(server, snapshot);
 }

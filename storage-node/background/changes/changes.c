@@ -16,7 +16,7 @@
 #define CLAIM_MARK 2u
 
 /* A pending gap counts as the next line, because a snapshot's tail has to include it. */
-static void publish_last_line_number(struct quo_server *server)
+static void publish_last_change_line_number(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
     server->last_line = changes->stored.number + (changes->due != 0);
@@ -26,7 +26,7 @@ void quo_changes_queue_gap_or_break(struct quo_server *server, enum quo_line_fla
 {
     server->background->changes.due |= (uint8_t)flag;
     server->background->changes.must_note = true;
-    publish_last_line_number(server);
+    publish_last_change_line_number(server);
 }
 
 void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1])
@@ -34,7 +34,7 @@ void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO
     _Static_assert(QUO_REPLICAS_MAX < 8, "each number of replicas has a byte");
     struct quo_changes *changes = &server->background->changes;
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
-        const uint8_t known = quo_line_count_lost_replicas(changes->losses, n);
+        const uint8_t known = quo_change_line_lost_replica_count(changes->losses, n);
         if (lost[n] <= known)
             continue;
         changes->losses += (uint64_t)(lost[n] - known) << 8 * n;
@@ -61,7 +61,7 @@ struct line_writer {
     uint16_t count;
 };
 
-static void flush_lines_to_group(struct line_writer *w)
+static void flush_change_lines_to_group(struct line_writer *w)
 {
     uint8_t key[8], *entry = w->changes->entry;
     if (w->count == 0)
@@ -77,15 +77,15 @@ static void flush_lines_to_group(struct line_writer *w)
     w->count = 0;
 }
 
-static void append_line(struct line_writer *w, const struct quo_line *line)
+static void append_change_line(struct line_writer *w, const struct quo_line *line)
 {
     if (w->len + QUO_LINE_HEAD + line->key.len > ENTRY_MAX)
-        flush_lines_to_group(w);
-    w->len += quo_line_encode(line, w->changes->entry + w->len);
+        flush_change_lines_to_group(w);
+    w->len += quo_change_line_encode(line, w->changes->entry + w->len);
     w->count++;
 }
 
-static bool is_timeline_claim(const struct quo_line *line)
+static bool is_timeline_dedup_claim(const struct quo_line *line)
 {
     return quo_collection_of(line->ns) == QUO_COLLECTION_TIMELINE &&
            line->key.len == 2 + quo_collection_name(line->key).len + CLAIM_TAIL &&
@@ -94,7 +94,7 @@ static bool is_timeline_claim(const struct quo_line *line)
 
 /* When a claim replaces another, the entry that the old one named vanishes without a write. So the
  * old claim gets a line too. */
-static void append_lines_for_record(struct line_writer *w, const struct quo_unsynced *record)
+static void append_record_change_lines(struct line_writer *w, const struct quo_unsynced *record)
 {
     const struct quo_slice key = record->entry.key;
     const bool is_dropped = quo_version_is_none(record->view.version);
@@ -104,12 +104,12 @@ static void append_lines_for_record(struct line_writer *w, const struct quo_unsy
         .version = is_dropped ? record->replaced : record->view.version,
         .key = quo_user_key(key),
     };
-    append_line(w, &line);
-    if (is_dropped || !is_timeline_claim(&line) || quo_version_is_none(record->replaced) ||
+    append_change_line(w, &line);
+    if (is_dropped || !is_timeline_dedup_claim(&line) || quo_version_is_none(record->replaced) ||
         QUO_MUTANT(REPLACED_CLAIM_UNLISTED))
         return;
     line.version = record->replaced;
-    append_line(w, &line);
+    append_change_line(w, &line);
 }
 
 static uint64_t hash_boot(struct quo_boot boot)
@@ -150,13 +150,14 @@ static void add_change_lines_to_group(struct quo_group *group)
     if (changes->entry == NULL)
         return;
     if (changes->due != 0)
-        append_line(&w, &(struct quo_line){.flags = changes->due, .version.hlc = changes->losses});
+        append_change_line(
+            &w, &(struct quo_line){.flags = changes->due, .version.hlc = changes->losses});
     changes->committing = changes->due;
     changes->due = 0;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
         if (at->is_change)
-            append_lines_for_record(&w, at);
-    flush_lines_to_group(&w);
+            append_record_change_lines(&w, at);
+    flush_change_lines_to_group(&w);
     clamp_loss_time_to_now(group->server);
     const bool has_boots = group->boots || (voting != NULL && voting->unstored);
     if (changes->must_note || has_boots || changes->committed >= changes->noted + NOTE_EVERY)
@@ -164,7 +165,7 @@ static void add_change_lines_to_group(struct quo_group *group)
     changes->must_note = false;
 }
 
-static void on_group_stored(struct quo_group *group)
+static void on_commit_group_stored(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     if (changes->entry == NULL)
@@ -172,9 +173,9 @@ static void on_group_stored(struct quo_group *group)
     if (changes->committed != changes->stored.number)
         changes->stored = (struct quo_line_cursor){changes->committed, changes->boot};
     changes->committing = 0;
-    publish_last_line_number(group->server);
+    publish_last_change_line_number(group->server);
     if (group->started_us >= changes->look_us)
-        quo_changes_read_oldest_entry(group->server);
+        quo_changes_read_oldest_block(group->server);
 }
 
 static void revert_failed_commit(struct quo_group *group)
@@ -184,7 +185,7 @@ static void revert_failed_commit(struct quo_group *group)
     changes->due |= changes->committing;
     changes->committing = 0;
     changes->must_note = true;
-    publish_last_line_number(group->server);
+    publish_last_change_line_number(group->server);
 }
 
 /* Proxies get no answer until a gap is on disk, so it does not wait for other writes. */
@@ -207,7 +208,8 @@ static void add_gap_if_joining(struct quo_group *group, uint32_t partition,
     (void)partition;
     const uint64_t self = group->server->replica;
     if (quo_replica_must_start_empty(previous, next, self) ||
-        (quo_entry_is_growth_replica(next, self) && !quo_entry_is_growth_replica(previous, self)))
+        (quo_entry_is_new_in_namespace_growth(next, self) &&
+         !quo_entry_is_new_in_namespace_growth(previous, self)))
         quo_changes_queue_gap_or_break(group->server, QUO_LINE_JOINED);
 }
 
@@ -215,7 +217,7 @@ static void add_gap_if_joining_at_start(struct quo_group *group, uint32_t partit
 {
     const struct quo_partition *ours = &group->server->partitions[partition];
     if (group->server->fresh || ours->has_leftovers ||
-        quo_entry_is_growth_replica(&ours->entry, group->server->replica))
+        quo_entry_is_new_in_namespace_growth(&ours->entry, group->server->replica))
         quo_changes_queue_gap_or_break(group->server, QUO_LINE_JOINED);
 }
 
@@ -256,7 +258,7 @@ static bool load_loss_time(void *context, struct quo_slice key, struct quo_slice
     return false;
 }
 
-static bool track_last_line(void *context, struct quo_slice key, struct quo_slice value)
+static bool track_last_change_line(void *context, struct quo_slice key, struct quo_slice value)
 {
     if (key.len == 8 && value.len >= QUO_CHANGES_ENTRY_HEAD)
         *(struct quo_line_cursor *)context =
@@ -265,13 +267,13 @@ static bool track_last_line(void *context, struct quo_slice key, struct quo_slic
 }
 
 /* Finds the last line. Returns false if it is lost; then the numbers go on after a gap. */
-static bool find_last_stored_line(struct quo_server *server, uint64_t noted)
+static bool find_last_stored_change_line(struct quo_server *server, uint64_t noted)
 {
     struct quo_line_cursor *end = &server->background->changes.stored;
     uint8_t lo[8];
     quo_put_u64(lo, noted);
     if (server->store->ops->scan(server->store, QUO_FAMILY_CHANGES, quo_slice(lo, sizeof lo),
-                                 quo_slice_of("\xff"), track_last_line, end) == QUO_OK &&
+                                 quo_slice_of("\xff"), track_last_change_line, end) == QUO_OK &&
         end->number >= noted)
         return true;
     *end = (struct quo_line_cursor){.number = noted + LOST_MAX};
@@ -306,12 +308,12 @@ static enum quo_status open_change_list(struct quo_server *server,
     /* If META cannot be read, the list gets a break. */
     (void)quo_tasks_scan_meta_prefix(server, NOTE, load_list_checkpoint, &note);
     (void)quo_tasks_scan_meta_prefix(server, FORGOT, load_loss_time, changes);
-    if (!find_last_stored_line(server, note.line) || !was_list_kept_last_boot(server, &note) ||
-        options->accepts_loss)
+    if (!find_last_stored_change_line(server, note.line) ||
+        !was_list_kept_last_boot(server, &note) || options->accepts_loss)
         quo_changes_queue_gap_or_break(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;
     add_break_if_plan_lossy(server, &options->map->plan);
-    publish_last_line_number(server);
+    publish_last_change_line_number(server);
     return QUO_OK;
 }
 
@@ -339,7 +341,7 @@ const struct quo_node_task quo_changes_task = {
     .follow_entry = add_gap_if_joining,
     .start_entry = add_gap_if_joining_at_start,
     .commit = add_change_lines_to_group,
-    .on_disk = on_group_stored,
+    .on_disk = on_commit_group_stored,
     .lost = revert_failed_commit,
     .turn = start_commit_for_gap,
     .idle = has_no_read_running,

@@ -25,7 +25,7 @@ struct quo_changes {
     uint64_t noted;                /* The line that META names. */
     bool must_note;                /* META has to be written with the next group. */
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
-    uint64_t losses;    /* The next FORGOT says this, for quo_line_count_lost_replicas. */
+    uint64_t losses;    /* The next FORGOT says this, for quo_change_line_lost_replica_count. */
     uint64_t forgot_ms; /* When the node last lost its vote or got it back [Y9]. */
 
     struct quo_changes_read *reads;
@@ -54,7 +54,7 @@ void quo_changes_on_voting_changed(struct quo_server *server);
 
 quo_message_fn quo_handle_changes;
 /* Starts a read of the oldest entry, if the last one was long enough ago. */
-void quo_changes_read_oldest_entry(struct quo_server *server);
+void quo_changes_read_oldest_block(struct quo_server *server);
 /* Requires that no read will call back. */
 void quo_changes_free_reads(struct quo_server *server);
 

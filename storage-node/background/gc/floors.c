@@ -186,7 +186,8 @@ static bool is_equal(struct quo_server *server, uint32_t partition, uint64_t rep
 /* [Q8] Notes below a seal are dropped, and deferred additions need them. */
 static uint64_t unheld_us(const struct quo_server *server, uint32_t partition)
 {
-    return QUO_MUTANT(DEFERRED_NOTE_DROPPED) ? 0 : quo_deferred_all_done_at_us(server, partition);
+    return QUO_MUTANT(DEFERRED_NOTE_DROPPED) ? 0
+                                             : quo_deferred_add_all_done_at_us(server, partition);
 }
 
 /* What a replica missed while it was away can only be brought to it in full while there is no gate
@@ -230,7 +231,7 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
                    enum quo_status status)
 {
     struct quo_waiter waiter = {.status = status};
-    quo_partition_add_floors_to_view(server, request->partition, &waiter.view);
+    quo_partition_add_gc_floors_to_view(server, request->partition, &waiter.view);
     quo_reply_after(server, request, &waiter, NULL, false);
 }
 
@@ -251,7 +252,7 @@ static void raise_floors(struct quo_server *server, const struct quo_data_reques
     quo_group_account(group, need);
     quo_collector_wake(server);
     struct quo_waiter waiter = {.status = QUO_OK};
-    quo_partition_add_floors_to_view(server, request->partition, &waiter.view);
+    quo_partition_add_gc_floors_to_view(server, request->partition, &waiter.view);
     quo_reply_after(server, request, &waiter, group, true);
 }
 

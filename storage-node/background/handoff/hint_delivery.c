@@ -104,7 +104,7 @@ static bool is_holder(const struct quo_entry *entry, uint64_t replica,
                       const struct quo_namespace *ns)
 {
     return quo_entry_is_voter(entry, replica) &&
-           quo_entry_has_in_first_n(entry, replica, quo_entry_count_holders(entry, ns));
+           quo_entry_has_replica_in_first_n(entry, replica, quo_entry_count_holders(entry, ns));
 }
 
 /* What was kept for one that has left goes to a replica of now, ourselves if need be: what only the
@@ -115,7 +115,7 @@ static uint64_t find_heir(const struct quo_server *server, const struct quo_hint
 {
     const struct quo_entry *entry = &server->partitions[quo_get_u16(hint->key.data)].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX], up_us;
-    const uint8_t count = quo_entry_list_members(entry, members);
+    const uint8_t count = quo_entry_list_all_replicas(entry, members);
     for (uint8_t i = 0; i < count; i++) {
         const uint64_t replica = members[(hint->version.hlc + i) % count];
         if (is_holder(entry, replica, ns) &&
@@ -161,7 +161,7 @@ static bool go_through(struct quo_server *server, struct quo_hint_lane *lane,
                                quo_wall_ms(server->env))) {
         drop(server, lane, entry, &lane->target->expired);
     } else if (partition == NULL || ns == NULL ||
-               quo_keyed_has_slot_owner_left(&partition->entry, hint.key)) {
+               quo_keyed_has_counter_slot_owner_left(&partition->entry, hint.key)) {
         /* Hints of deferred additions, whose keys name no replica, end here too [Q8]. */
         drop(server, lane, entry, &lane->target->useless);
     } else if (partition->adopting != NULL) {
@@ -303,8 +303,8 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     const struct quo_msg_reply *reply = answer->reply;
     const bool is_of_peer = answer->body.len > 0;
     if (is_of_peer && reply != NULL && reply->status == QUO_WRONG_EPOCH)
-        quo_ask_adopt_entry_if_newer(server, quo_get_u16(sent->key.data + QUO_HINT_KEY_PREFIX),
-                                     reply->entry);
+        quo_ask_adopt_map_entry_if_newer(server, quo_get_u16(sent->key.data + QUO_HINT_KEY_PREFIX),
+                                         reply->entry);
     take_answer(server, lane, sent,
                 reply != NULL ? (enum quo_status)reply->status : QUO_UNAVAILABLE);
     if (is_of_peer)

@@ -32,8 +32,8 @@ static struct quo_intent_note *find_tracked_key(const struct quo_intents *intent
 
 /* ---- the table ---- */
 
-static void queue_for_settling(struct quo_intents *intents, struct quo_intent_note *note,
-                               uint64_t ask_us)
+static void queue_intent_for_settling(struct quo_intents *intents, struct quo_intent_note *note,
+                                      uint64_t ask_us)
 {
     note->ask_us = ask_us;
     QUO_QUEUE_APPEND(intents->oldest, intents->newest, note);
@@ -47,7 +47,7 @@ static void track_held_key(struct quo_server *server, struct quo_slice key)
     struct quo_intent_note *note = find_tracked_key(intents, key);
     if (note != NULL) {
         QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
-        queue_for_settling(intents, note, ask_us);
+        queue_intent_for_settling(intents, note, ask_us);
         return;
     }
     if (intents->table.count >= QUO_NODE_INTENTS_MAX)
@@ -60,7 +60,7 @@ static void track_held_key(struct quo_server *server, struct quo_slice key)
     note->asks = 0;
     note->entry = (struct quo_overlay_entry){.key = quo_slice(note->bytes, key.len)};
     quo_overlay_insert(&intents->table, &note->entry);
-    queue_for_settling(intents, note, ask_us);
+    queue_intent_for_settling(intents, note, ask_us);
 }
 
 static void untrack_key(struct quo_server *server, struct quo_intent_note *note)
@@ -214,7 +214,8 @@ static bool delete_intent_marker(struct quo_server *server, struct quo_intent_no
     return true;
 }
 
-static void ask_proxy_to_settle(struct quo_server *server, const struct quo_intent_note *note)
+static void ask_proxy_to_settle_intent(struct quo_server *server,
+                                       const struct quo_intent_note *note)
 {
     const struct quo_slice key = note->entry.key;
     if (QUO_MUTANT(INTENT_LEFT))
@@ -222,7 +223,7 @@ static void ask_proxy_to_settle(struct quo_server *server, const struct quo_inte
     quo_mend_send_to_proxy(server, quo_get_u32(key.data + 2), quo_user_key(key));
 }
 
-static void ask_to_settle_overdue_keys(struct quo_server *server)
+static void ask_to_settle_overdue_intents(struct quo_server *server)
 {
     struct quo_intents *intents = &server->background->intents;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -236,14 +237,14 @@ static void ask_to_settle_overdue_keys(struct quo_server *server)
             delete_intent_marker(server, note))
             return; /* the next turn comes at once */
         QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
-        queue_for_settling(intents, note, now_us + ASK_AFTER_US);
+        queue_intent_for_settling(intents, note, now_us + ASK_AFTER_US);
         note->asks = has_ended ? 0 : note->asks + 1;
         if (!has_ended)
-            ask_proxy_to_settle(server, note);
+            ask_proxy_to_settle_intent(server, note);
     }
 }
 
-static uint64_t next_settle_request_us(const struct quo_server *server)
+static uint64_t next_settle_intent_request_us(const struct quo_server *server)
 {
     const struct quo_intent_note *oldest = server->background->intents.oldest;
     return oldest != NULL ? oldest->ask_us : UINT64_MAX;
@@ -254,6 +255,6 @@ const struct quo_node_task quo_intents_task = {
     .free = free_intents,
     .commit = save_intent_markers,
     .on_disk = untrack_released_keys,
-    .turn = ask_to_settle_overdue_keys,
-    .deadline = next_settle_request_us,
+    .turn = ask_to_settle_overdue_intents,
+    .deadline = next_settle_intent_request_us,
 };

@@ -45,14 +45,14 @@ static struct quo_arrival *current_arrival_state(struct quo_server *server, uint
 /* Adopts the old replicas' highest gate, so that this replica refuses what they refuse [J3]. With
  * the gate it could not have copied their older records, so this comes last. Gates do not rise
  * under a joint entry. */
-static void adopt_highest_gate(struct quo_server *server, uint32_t partition,
-                               struct quo_arrival *arrival)
+static void adopt_highest_gc_gate(struct quo_server *server, uint32_t partition,
+                                  struct quo_arrival *arrival)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_version gate = QUO_VERSION_NONE;
-    for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++)
-        gate =
-            quo_version_max(gate, quo_told_floors_get(server, partition, entry->replicas[i]).gate);
+    for (uint8_t i = 0; i < quo_replica_count_fill_sources(entry); i++)
+        gate = quo_version_max(gate,
+                               quo_peer_gc_floors_get(server, partition, entry->replicas[i]).gate);
     if (arrival->sequence == 0 && !quo_version_is_none(gate) && !QUO_MUTANT(GATE_LEFT_BEHIND))
         arrival->sequence = quo_floors_take_gate(server, partition, gate);
     else
@@ -72,7 +72,8 @@ void quo_arrivals_mark_all_copied_from(struct quo_server *server, uint32_t parti
             current_arrival_state(server, partition)->covered |= (uint16_t)(1u << i);
 }
 
-static bool was_found_equal(const struct quo_server *server, uint32_t partition, uint64_t replica)
+static bool was_found_equal_with_replica(const struct quo_server *server, uint32_t partition,
+                                         uint64_t replica)
 {
     if (QUO_MUTANT(FILLED_ACROSS_EPOCHS)) {
         const struct quo_pair *pair = quo_pairs_find(server, partition, replica);
@@ -88,14 +89,14 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint32_t equal = 0, known = 0, count = 0;
     uint64_t up_us;
-    for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++) {
+    for (uint8_t i = 0; i < quo_replica_count_fill_sources(entry); i++) {
         const uint64_t replica = entry->replicas[i];
         if (!quo_entry_is_voter(entry, replica))
             continue;
         const bool up = quo_exchanges_is_up(server, replica, &up_us);
-        const bool is_same = was_found_equal(server, partition, replica) ||
+        const bool is_same = was_found_equal_with_replica(server, partition, replica) ||
                              (current_arrival_state(server, partition)->covered >> i & 1) != 0;
-        const bool gate = quo_told_floors_get(server, partition, replica).has_gate ||
+        const bool gate = quo_peer_gc_floors_get(server, partition, replica).has_gate ||
                           server->namespace_count == 0;
         count++;
         equal += is_same;
@@ -103,7 +104,7 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
         if (up && !is_same)
             quo_exchanges_hurry(server, partition, replica);
         if (up && !gate)
-            quo_told_floors_ask(server, partition, replica, true);
+            quo_peer_gc_floors_ask(server, partition, replica, true);
     }
     if (QUO_MUTANT(FILLED_FROM_ONE))
         return equal > 0;
@@ -133,7 +134,7 @@ static bool advance_partition_filling(struct quo_server *server, uint32_t partit
     if (!arrival->filled)
         quo_missed_try_start_filling(server, partition);
     else if (check_equal_with_old_replicas(server, partition))
-        adopt_highest_gate(server, partition, arrival);
+        adopt_highest_gc_gate(server, partition, arrival);
     return !arrival->ready;
 }
 
@@ -144,7 +145,7 @@ static bool can_queue_comparisons(const struct quo_server *server)
     return server->background->exchanges->recheck_count + QUO_REPLICAS_MAX <= QUO_RECHECKS_MAX;
 }
 
-void quo_arrivals_end_turn(struct quo_server *server)
+void quo_arrivals_advance_filling(struct quo_server *server)
 {
     struct quo_moves *moves = &server->background->moves;
     const uint64_t now_us = quo_mono_us(server->env);

@@ -19,8 +19,8 @@ static bool should_keep_key(const struct quo_server *server, const uint8_t *key)
     const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key + 2));
     const uint16_t partition = quo_get_u16(key);
     return keeps_partition(server, partition) &&
-           (ns == NULL ||
-            quo_entry_has_in_first_n(&server->partitions[partition].entry, server->replica, ns->n));
+           (ns == NULL || quo_entry_has_replica_in_first_n(&server->partitions[partition].entry,
+                                                           server->replica, ns->n));
 }
 
 static void rewind_to_partition_start(struct quo_emptying *emptying)
@@ -158,7 +158,7 @@ static void reset_emptied_partition(struct quo_server *server, uint32_t partitio
 
 /* Deletes the floors and the "arrive" mark, no earlier than the last of the data. A new replica
  * serves nothing until that is on disk; meanwhile other partitions are emptied. */
-static void queue_final_deletes(struct quo_server *server)
+static void queue_final_metadata_deletes(struct quo_server *server)
 {
     struct quo_moves *moves = &server->background->moves;
     struct quo_emptying *emptying = &moves->emptying;
@@ -203,7 +203,7 @@ bool quo_emptying_is_awaiting_commit(const struct quo_server *server, uint32_t p
     return false;
 }
 
-void quo_emptying_on_entry_changed(struct quo_server *server, uint32_t partition)
+void quo_emptying_on_map_entry_changed(struct quo_server *server, uint32_t partition)
 {
     struct quo_moves *moves = &server->background->moves;
     if (moves->emptying.active && moves->emptying.partition == partition)
@@ -245,7 +245,7 @@ static void read_next_page_or_finish(struct quo_server *server)
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else if (emptying->found || ours->has_leftovers || ours->has_strays ||
              !quo_version_is_none(ours->floors.gate))
-        queue_final_deletes(server);
+        queue_final_metadata_deletes(server);
     else {
         emptying->active = false;
         reset_emptied_partition(server, emptying->partition);

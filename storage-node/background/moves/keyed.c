@@ -73,14 +73,15 @@ enum quo_status quo_keyed_load_former_replicas(struct quo_server *server)
 
 /* Compares only the common start of the lists, because the number of replicas changes only while no
  * namespace uses more than the shorter list. */
-static bool have_same_adders(const struct quo_entry *a, const struct quo_entry *b)
+static bool have_same_counter_slot_owners(const struct quo_entry *a, const struct quo_entry *b)
 {
     return memcmp(a->replicas, b->replicas, QUO_MIN(a->n, b->n) * sizeof *a->replicas) == 0;
 }
 
 /* Returns whether a namespace with counters has new replicas that add from now on. */
-static bool has_gained_adders(const struct quo_server *server, const struct quo_growth *previous,
-                              const struct quo_growth *next)
+static bool has_gained_counter_slot_owners(const struct quo_server *server,
+                                           const struct quo_growth *previous,
+                                           const struct quo_growth *next)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, next->ns);
     const bool ends = next->ns != 0 && next->from == 0 &&
@@ -90,11 +91,11 @@ static bool has_gained_adders(const struct quo_server *server, const struct quo_
     return has_missed || (ends && (ns == NULL || ns->kind == QUO_KIND_CRDT));
 }
 
-void quo_keyed_on_entry_changed(struct quo_server *server, uint32_t partition,
-                                const struct quo_entry *previous, const struct quo_entry *next)
+void quo_keyed_on_map_entry_changed(struct quo_server *server, uint32_t partition,
+                                    const struct quo_entry *previous, const struct quo_entry *next)
 {
-    const bool grows = has_gained_adders(server, &previous->growth, &next->growth);
-    if (previous->epoch == 0 || (have_same_adders(previous, next) && !grows))
+    const bool grows = has_gained_counter_slot_owners(server, &previous->growth, &next->growth);
+    if (previous->epoch == 0 || (have_same_counter_slot_owners(previous, next) && !grows))
         return;
     struct quo_former *former = &server->background->moves.formers[partition];
     const uint64_t now_ms = quo_wall_ms(server->env);
@@ -106,7 +107,7 @@ void quo_keyed_on_entry_changed(struct quo_server *server, uint32_t partition,
     memcpy(former->replicas, previous->replicas, former->n * sizeof *former->replicas);
 }
 
-bool quo_keyed_has_slot_owner_left(const struct quo_entry *entry, struct quo_slice key)
+bool quo_keyed_has_counter_slot_owner_left(const struct quo_entry *entry, struct quo_slice key)
 {
     const bool is_slot = quo_collection_of(quo_get_u32(key.data + 2)) == QUO_COLLECTION_COUNTER &&
                          key.len >= QUO_STORAGE_KEY_PREFIX + QUO_SLOT_KEY_SUFFIX;
@@ -128,7 +129,8 @@ static bool check_equal_or_compare_soon(struct quo_server *server, uint32_t part
 
 /* Returns whether this replica has everything that the Idempotency-Key's former owner had. If that
  * owner has left or is unknown, this replica must be equal with all others. */
-static bool has_old_owners_data(struct quo_server *server, const struct quo_data_request *request)
+static bool has_former_slot_owners_data(struct quo_server *server,
+                                        const struct quo_data_request *request)
 {
     const struct quo_entry *entry = &server->partitions[request->partition].entry;
     const struct quo_former *former = &server->background->moves.formers[request->partition];
@@ -154,8 +156,9 @@ static bool has_old_owners_data(struct quo_server *server, const struct quo_data
 /* Searching */
 
 /* Answers the request if this slot contains its Idempotency-Key, and returns whether it did. */
-static bool answer_if_in_slot(struct quo_server *server, const struct quo_data_request *request,
-                              const struct quo_range_entry *entry)
+static bool answer_if_in_counter_slot(struct quo_server *server,
+                                      const struct quo_data_request *request,
+                                      const struct quo_range_entry *entry)
 {
     struct quo_record record;
     struct quo_slot slot;
@@ -175,7 +178,7 @@ static bool answer_if_in_slot(struct quo_server *server, const struct quo_data_r
     return true;
 }
 
-static void answer_or_start_write(struct quo_slot_search *search)
+static void answer_duplicate_or_start_add(struct quo_slot_search *search)
 {
     struct quo_server *server = search->server;
     struct quo_data_request *request = &search->parked->request;
@@ -188,7 +191,7 @@ static void answer_or_start_write(struct quo_slot_search *search)
     if (!quo_request_admit(server, request))
         return;
     while (quo_range_next(&search->range, &at, &entry))
-        if (answer_if_in_slot(server, request, &entry))
+        if (answer_if_in_counter_slot(server, request, &entry))
             return;
     request->addition.has_moved = true;
     if (search->equal)
@@ -205,17 +208,18 @@ static void free_search(struct quo_slot_search *search)
     free(search);
 }
 
-static void on_slots_read(struct quo_load *load)
+static void on_counter_slots_read(struct quo_load *load)
 {
     struct quo_slot_search *search = load->context;
     struct quo_server *server = search->server;
-    answer_or_start_write(search);
+    answer_duplicate_or_start_add(search);
     QUO_CHAIN_REMOVE(server->background->moves.searches, search);
     server->background->moves.search_count--;
     free_search(search);
 }
 
-static void begin_slot_search(struct quo_server *server, const struct quo_data_request *request)
+static void begin_counter_slot_search(struct quo_server *server,
+                                      const struct quo_data_request *request)
 {
     struct quo_slot_search *search = NULL;
     /* The search answers from the disk, so it is refused while the entry is not on disk. */
@@ -237,9 +241,9 @@ static void begin_slot_search(struct quo_server *server, const struct quo_data_r
     memcpy(search->hi, key.data, len);
     memset(search->hi + len, 0xff, QUO_SLOT_KEY_SUFFIX);
     search->server = server;
-    search->equal = has_old_owners_data(server, request);
+    search->equal = has_former_slot_owners_data(server, request);
     search->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = on_slots_read, .context = search},
+        .load = {.family = QUO_FAMILY_DATA, .done = on_counter_slots_read, .context = search},
         .lo = quo_slice(search->lo, key.len),
         .hi = quo_slice(search->hi, key.len),
         .count_max = SLOTS_MAX,
@@ -252,26 +256,27 @@ static void begin_slot_search(struct quo_server *server, const struct quo_data_r
     server->store->ops->range(server->store, &search->range);
 }
 
-bool quo_keyed_may_have_former_owner(const struct quo_server *server, uint32_t partition,
-                                     const struct quo_namespace *ns)
+bool quo_keyed_may_have_former_slot_owner(const struct quo_server *server, uint32_t partition,
+                                          const struct quo_namespace *ns)
 {
     const uint64_t since_ms = server->background->moves.formers[partition].since_ms;
     /* A deferred addition is a repetition that can come after the retention. */
     return since_ms != 0 &&
-           QUO_MIN(quo_wall_ms(server->env), quo_deferred_oldest_ms(server, partition)) <
+           QUO_MIN(quo_wall_ms(server->env), quo_deferred_add_oldest_ms(server, partition)) <
                since_ms + quo_ring_keyed_ms(ns->retention_s);
 }
 
-bool quo_keyed_search_slots_if_moved(struct quo_server *server, struct quo_data_request *request)
+bool quo_keyed_search_counter_slots_if_moved(struct quo_server *server,
+                                             struct quo_data_request *request)
 {
     if (server->background->moves.formers[request->partition].since_ms == 0 ||
         QUO_MUTANT(KEY_IN_OWN_SLOT_ONLY))
         return false;
     if (!quo_request_admit(server, request))
         return true;
-    if (!quo_keyed_may_have_former_owner(server, request->partition, request->ns))
+    if (!quo_keyed_may_have_former_slot_owner(server, request->partition, request->ns))
         return false;
-    begin_slot_search(server, request);
+    begin_counter_slot_search(server, request);
     return true;
 }
 

@@ -61,13 +61,14 @@ static void schedule_emptying_after_leave(struct quo_server *server)
     server->background->moves.look_us = 0;
 }
 
-/* Handles the entries that the map replaced at start-up, which on_entry_changed() never sees. */
-static void apply_startup_entry_changes(struct quo_server *server)
+/* Handles the entries that the map replaced at start-up, which on_map_entry_changed() never sees.
+ */
+static void apply_startup_map_entry_changes(struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->partition_count; i++)
         if (server->partitions[i].unstored)
-            quo_keyed_on_entry_changed(server, i, &server->replaced[i],
-                                       &server->partitions[i].entry);
+            quo_keyed_on_map_entry_changed(server, i, &server->replaced[i],
+                                           &server->partitions[i].entry);
 }
 
 static enum quo_status load_moves_state(struct quo_server *server,
@@ -84,7 +85,7 @@ static enum quo_status load_moves_state(struct quo_server *server,
         (server->mesh != NULL && moves->arrivals == NULL))
         return QUO_NO_MEMORY;
     schedule_emptying_after_leave(server);
-    apply_startup_entry_changes(server);
+    apply_startup_map_entry_changes(server);
     enum quo_status status = quo_keyed_load_former_replicas(server);
     if (status == QUO_OK)
         status = quo_tasks_scan_meta_prefix(server, PREFIX, load_leftovers_mark, server);
@@ -110,12 +111,12 @@ static void save_move_state_at_start(struct quo_group *group, uint32_t partition
     save_leftovers_mark(group, partition);
 }
 
-static void on_entry_changed(struct quo_group *group, uint32_t partition,
-                             const struct quo_entry *previous, const struct quo_entry *next)
+static void on_map_entry_changed(struct quo_group *group, uint32_t partition,
+                                 const struct quo_entry *previous, const struct quo_entry *next)
 {
     struct quo_server *server = group->server;
     struct quo_moves *moves = &server->background->moves;
-    quo_keyed_on_entry_changed(server, partition, previous, next);
+    quo_keyed_on_map_entry_changed(server, partition, previous, next);
     quo_keyed_save_former_replicas(group, partition);
     const bool leaves =
         server->followed.digest != 0 && !quo_entry_has_replica(next, server->replica);
@@ -129,11 +130,11 @@ static void on_entry_changed(struct quo_group *group, uint32_t partition,
         moves->leave_us[partition] = 0;
     else if (moves->leave_us[partition] == 0)
         moves->leave_us[partition] = quo_mono_us(server->env) + moves->keep_us;
-    quo_emptying_on_entry_changed(server, partition);
+    quo_emptying_on_map_entry_changed(server, partition);
 }
 
 /* A newly stored entry may have added or removed a partition, so check them again. */
-static void recheck_if_entries_stored(struct quo_group *group)
+static void recheck_if_map_entries_stored(struct quo_group *group)
 {
     if (group->adoptions != NULL || group->starts)
         group->server->background->moves.look_us = group->server->background->moves.arrive_us = 0;
@@ -196,7 +197,7 @@ static void advance_emptying_and_filling(struct quo_server *server)
     if (!server->background->moves.emptying.active && now_us >= server->background->moves.look_us)
         start_next_emptying(server, now_us);
     quo_emptying_continue(server);
-    quo_arrivals_end_turn(server);
+    quo_arrivals_advance_filling(server);
 }
 
 static uint64_t next_move_work_us(const struct quo_server *server)
@@ -225,12 +226,12 @@ const struct quo_node_task quo_moves_task = {
     .open = load_moves_state,
     .free = free_moves,
     .map_followed = schedule_emptying_after_leave,
-    .follow_entry = on_entry_changed,
+    .follow_entry = on_map_entry_changed,
     .start_entry = save_move_state_at_start,
-    .on_disk = recheck_if_entries_stored,
+    .on_disk = recheck_if_map_entries_stored,
     .lost = revert_failed_commit,
     .turn = advance_emptying_and_filling,
     .deadline = next_move_work_us,
     .idle = has_no_read_running,
-    .take_addition = quo_keyed_search_slots_if_moved,
+    .take_addition = quo_keyed_search_counter_slots_if_moved,
 };

@@ -102,7 +102,7 @@ void quo_emptying_continue(struct quo_server *server);
 /* Returns whether the partition has been emptied, and only waits for the commit. */
 bool quo_emptying_is_awaiting_commit(const struct quo_server *server, uint32_t partition);
 /* Called when the partition's entry changes. Restarts its emptying, if that is still needed. */
-void quo_emptying_on_entry_changed(struct quo_server *server, uint32_t partition);
+void quo_emptying_on_map_entry_changed(struct quo_server *server, uint32_t partition);
 /* Called when groups are lost. Their deletions never reach the disk, so emptying starts again. */
 void quo_emptying_on_commit_failed(struct quo_server *server);
 uint64_t quo_emptying_deadline(const struct quo_server *server);
@@ -121,7 +121,7 @@ void quo_arrivals_mark_all_copied_from(struct quo_server *server, uint32_t parti
 void quo_arrivals_mark_filled(struct quo_server *server, uint32_t partition);
 /* Called when the partition's leftovers have been deleted. */
 void quo_arrivals_on_emptied(struct quo_server *server, uint32_t partition);
-void quo_arrivals_end_turn(struct quo_server *server);
+void quo_arrivals_advance_filling(struct quo_server *server);
 uint64_t quo_arrivals_deadline(const struct quo_server *server);
 
 /* keyed.c */
@@ -130,18 +130,19 @@ uint64_t quo_arrivals_deadline(const struct quo_server *server);
  * QUO_CORRUPT. */
 enum quo_status quo_keyed_load_former_replicas(struct quo_server *server);
 /* Returns whether a retained Idempotency-Key may have belonged to another replica. */
-bool quo_keyed_may_have_former_owner(const struct quo_server *server, uint32_t partition,
-                                     const struct quo_namespace *ns);
+bool quo_keyed_may_have_former_slot_owner(const struct quo_server *server, uint32_t partition,
+                                          const struct quo_namespace *ns);
 /* Requires that no range is being read, or that its callback will never run. */
 void quo_keyed_free(struct quo_server *server);
 /* `follow` records the former replicas when the entry changes; `put` stores them with the group. */
-void quo_keyed_on_entry_changed(struct quo_server *server, uint32_t partition,
-                                const struct quo_entry *previous, const struct quo_entry *next);
+void quo_keyed_on_map_entry_changed(struct quo_server *server, uint32_t partition,
+                                    const struct quo_entry *previous, const struct quo_entry *next);
 void quo_keyed_save_former_replicas(struct quo_group *group, uint32_t partition);
 /* Takes over a SLOT request if its Idempotency-Key may be in another slot, and searches all slots
  * before answering. Returns whether it took the request. */
-bool quo_keyed_search_slots_if_moved(struct quo_server *server, struct quo_data_request *request);
+bool quo_keyed_search_counter_slots_if_moved(struct quo_server *server,
+                                             struct quo_data_request *request);
 /* Whether the key is that of a slot whose replica has left. */
-bool quo_keyed_has_slot_owner_left(const struct quo_entry *entry, struct quo_slice key);
+bool quo_keyed_has_counter_slot_owner_left(const struct quo_entry *entry, struct quo_slice key);
 
 #endif

@@ -8,7 +8,7 @@ static uint16_t unequal_replicas_mask(const struct quo_server *server, uint32_t 
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    uint8_t count = quo_entry_list_members(entry, members);
+    uint8_t count = quo_entry_list_all_replicas(entry, members);
     uint16_t waits = 0;
     for (uint8_t i = 0; i < count; i++)
         if (members[i] != server->replica && quo_entry_is_voter(entry, members[i]) &&
@@ -87,7 +87,7 @@ void quo_server_build_moves_report(const struct quo_server *server, uint32_t fro
                            ? server->background->moves.arrivals[i].records
                            : 0,
         };
-        quo_moving_encode(&item, items + len);
+        quo_moving_encode_progress(&item, items + len);
         len += QUO_MOVING_SIZE;
     }
     ret->items = quo_slice(items, len);

@@ -122,7 +122,7 @@ static bool take_entries(struct quo_server *server)
     while (quo_range_next(&rebuild->range, &at, &entry)) {
         struct quo_touched *touched =
             QUO_MUTANT(REBUILD_MISSES_WRITES) ? NULL : find_touched(rebuild, entry.key);
-        struct quo_share share = quo_share_of_record(entry.key, entry.value);
+        struct quo_share share = quo_record_tree_and_usage_share(entry.key, entry.value);
         if (share.hash == 0 || entry.key.len < QUO_STORAGE_KEY_PREFIX ||
             entry.key.len > QUO_STORAGE_KEY_MAX)
             return false;

@@ -142,7 +142,7 @@ static void save_oldest_dirty_trees(struct quo_group *group)
     saved->credit = QUO_MIN(saved->credit, 0);
 }
 
-void quo_saved_trees_add_to_group(struct quo_group *group)
+void quo_saved_trees_write_in_group(struct quo_group *group)
 {
     struct quo_background *background = group->server->background;
     if (background->trees == NULL) {

@@ -24,8 +24,9 @@ void quo_trees_free_partition(struct quo_trees *trees, struct quo_forest *forest
 }
 
 /* A growth moves its namespace's records to another tree, and so does taking it back. */
-static void invalidate_on_growth(struct quo_server *server, uint32_t partition,
-                                 const struct quo_entry *previous, const struct quo_entry *next)
+static void invalidate_on_replica_growth(struct quo_server *server, uint32_t partition,
+                                         const struct quo_entry *previous,
+                                         const struct quo_entry *next)
 {
     if (previous->growth.ns != next->growth.ns || previous->growth.to != next->growth.to)
         quo_trees_invalidate(server, partition);
@@ -65,7 +66,8 @@ static enum quo_status create_or_load_trees(struct quo_server *server,
     status = quo_saved_trees_load(server);
     for (uint32_t i = 0; i < server->partition_count && status == QUO_OK; i++)
         if (server->partitions[i].unstored)
-            invalidate_on_growth(server, i, &server->replaced[i], &server->partitions[i].entry);
+            invalidate_on_replica_growth(server, i, &server->replaced[i],
+                                         &server->partitions[i].entry);
     return status;
 }
 
@@ -230,13 +232,13 @@ static void invalidate_all_trees(struct quo_server *server)
 }
 
 /* The end of a growth changes the map's numbers, which the mark of the saved trees covers. */
-static void on_entry_changed(struct quo_group *group, uint32_t partition,
-                             const struct quo_entry *previous, const struct quo_entry *next)
+static void on_map_entry_changed(struct quo_group *group, uint32_t partition,
+                                 const struct quo_entry *previous, const struct quo_entry *next)
 {
     struct quo_trees *trees = group->server->background->trees;
     if (trees == NULL)
         return;
-    invalidate_on_growth(group->server, partition, previous, next);
+    invalidate_on_replica_growth(group->server, partition, previous, next);
     if (previous->growth.from != next->growth.from)
         trees->saved.is_marked = false;
 }
@@ -298,8 +300,8 @@ const struct quo_node_task quo_trees_task = {
     .open = create_or_load_trees,
     .free = free_trees,
     .follow_map = invalidate_on_new_namespaces,
-    .follow_entry = on_entry_changed,
-    .commit = quo_saved_trees_add_to_group,
+    .follow_entry = on_map_entry_changed,
+    .commit = quo_saved_trees_write_in_group,
     .on_disk = apply_stored_group_to_trees,
     .lost = invalidate_on_failed_commit,
     .turn = advance_rebuild_and_save,

@@ -150,7 +150,7 @@ void quo_rebuild_forget(struct quo_rebuild *rebuild);
 /* Loads the saved trees. Returns QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or QUO_CORRUPT. */
 enum quo_status quo_saved_trees_load(struct quo_server *server);
 /* Adds the writes that keep the saved trees correct to a group that is about to be committed. */
-void quo_saved_trees_add_to_group(struct quo_group *group);
+void quo_saved_trees_write_in_group(struct quo_group *group);
 /* `settle` is called when that group is on disk, and `revert` when it is lost. */
 void quo_saved_trees_on_group_stored(struct quo_server *server);
 void quo_saved_trees_on_commit_failed(struct quo_server *server);

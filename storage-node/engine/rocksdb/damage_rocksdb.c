@@ -297,7 +297,8 @@ static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *ho
 
 /* Corrects a block that no other replica can replace, or that its table needs in order to be read.
  * Returns whether that succeeded. */
-static bool repair_block_and_log(struct quo_damage *damage, const struct quo_table_block *block)
+static bool repair_block_and_log_event(struct quo_damage *damage,
+                                       const struct quo_table_block *block)
 {
     if (quo_table_block_try_repair(damage->directory, block) != QUO_OK)
         return false;
@@ -314,7 +315,7 @@ bool quo_damage_repair_index_or_filter(struct quo_damage *damage, const char *me
 
     return quo_damage_parse_error(message, &block) &&
            !quo_table_block_is_data(damage->directory, &block) &&
-           repair_block_and_log(damage, &block);
+           repair_block_and_log_event(damage, &block);
 }
 
 /* Returns whether the block is a new hole that can be repaired in place. If it cannot be repaired,
@@ -324,7 +325,7 @@ static bool triage_damaged_block(struct quo_damage *damage, enum quo_family fami
 {
     bool is_data = quo_table_block_is_data(damage->directory, block), ret = false;
 
-    if ((!is_data || family == QUO_FAMILY_META) && repair_block_and_log(damage, block))
+    if ((!is_data || family == QUO_FAMILY_META) && repair_block_and_log_event(damage, block))
         return false;
     pthread_mutex_lock(&damage->mutex);
     if (block->size == 0)
@@ -444,7 +445,7 @@ static bool needs_no_healing(const struct quo_hole *hole)
     return hole->family == QUO_FAMILY_HINTS || hole->family == QUO_FAMILY_CHANGES;
 }
 
-static void drop_best_effort_holes(struct quo_hole_list *holes)
+static void drop_hint_and_change_list_holes(struct quo_hole_list *holes)
 {
     struct quo_hole_entry *next;
 
@@ -474,7 +475,7 @@ void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all)
         else
             report_unrepairable(damage, at->block.file, why);
     }
-    drop_best_effort_holes(&damage->holes);
+    drop_hint_and_change_list_holes(&damage->holes);
     if (changed)
         quo_holes_write_file(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);
@@ -495,7 +496,7 @@ static const struct quo_hole_entry *take_unannounced_hole(struct quo_damage *dam
     return at;
 }
 
-void quo_damage_announce_holes(struct quo_damage *damage, struct quo_hole_watcher *watcher)
+void quo_damage_notify_hole_watcher(struct quo_damage *damage, struct quo_hole_watcher *watcher)
 {
     const struct quo_hole_entry *entry;
 
@@ -505,7 +506,7 @@ void quo_damage_announce_holes(struct quo_damage *damage, struct quo_hole_watche
     }
 }
 
-void quo_damage_close_hole(struct quo_damage *damage, uint64_t id)
+void quo_damage_forget_healed_hole(struct quo_damage *damage, uint64_t id)
 {
     pthread_mutex_lock(&damage->mutex);
     quo_holes_remove(&damage->holes, id);
@@ -515,9 +516,10 @@ void quo_damage_close_hole(struct quo_damage *damage, uint64_t id)
 
 /* Opening and freeing */
 
-enum quo_status quo_damage_open(struct quo_damage *damage, int directory, const char *path,
-                                void (*tell_them)(const char *event, const char *sentence),
-                                char *why, size_t why_size)
+enum quo_status
+quo_damage_init_and_load_holes(struct quo_damage *damage, int directory, const char *path,
+                               void (*tell_them)(const char *event, const char *sentence),
+                               char *why, size_t why_size)
 {
     enum quo_status status;
 

@@ -30,9 +30,10 @@ struct quo_damage {
 
 /* Reads the holes that earlier runs found. Returns QUO_OK, or QUO_CORRUPT, QUO_IO_ERROR or
  * QUO_NO_MEMORY with a sentence in `why`. Call quo_damage_free in any case. */
-enum quo_status quo_damage_open(struct quo_damage *damage, int directory, const char *path,
-                                void (*tell)(const char *event, const char *sentence), char *why,
-                                size_t why_size);
+enum quo_status
+quo_damage_init_and_load_holes(struct quo_damage *damage, int directory, const char *path,
+                               void (*tell)(const char *event, const char *sentence), char *why,
+                               size_t why_size);
 void quo_damage_free(struct quo_damage *damage);
 
 /* Returns whether RocksDB's message is about a damaged table block, and if so, which one. If the
@@ -54,12 +55,12 @@ bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_datab
 bool quo_damage_repair_index_or_filter(struct quo_damage *damage, const char *message);
 
 /* Tells the watcher of all holes that it has not been told of. */
-void quo_damage_announce_holes(struct quo_damage *damage, struct quo_hole_watcher *watcher);
+void quo_damage_notify_hole_watcher(struct quo_damage *damage, struct quo_hole_watcher *watcher);
 /* Takes damaged blocks out of their tables: those whose holes were announced, or all. Requires that
  * the database is closed. */
 void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all);
 /* Forgets a hole whose keys have been healed. */
-void quo_damage_close_hole(struct quo_damage *damage, uint64_t id);
+void quo_damage_forget_healed_hole(struct quo_damage *damage, uint64_t id);
 /* Returns whether some table cannot be repaired in place, so compactions would always fail on
  * it. */
 bool quo_damage_is_unrepairable(struct quo_damage *damage);

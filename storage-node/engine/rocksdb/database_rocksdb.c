@@ -125,7 +125,7 @@ static void set_db_options(rocksdb_options_t *options, const struct quo_engine_o
  * for this many bytes. */
 #define PROMISE_BUCKET_BYTES 128u
 
-static void set_promise_memtable(struct quo_database *database, uint64_t table_bytes)
+static void configure_promise_memtable(struct quo_database *database, uint64_t table_bytes)
 {
     rocksdb_options_t *options = database->family_options[QUO_FAMILY_PROMISE];
 
@@ -188,7 +188,8 @@ enum quo_status quo_database_build_options(struct quo_database *database,
     /* Only tables below level 0 can be trimmed (trim_rocksdb.h). */
     rocksdb_options_set_level0_file_num_compaction_trigger(
         database->family_options[QUO_FAMILY_CHANGES], 1);
-    set_promise_memtable(database, wanted->write_buffer_bytes / family_share[QUO_FAMILY_PROMISE]);
+    configure_promise_memtable(database,
+                               wanted->write_buffer_bytes / family_share[QUO_FAMILY_PROMISE]);
     return QUO_OK;
 }
 

@@ -12,14 +12,14 @@
 /* Room for a manifest, a log and a small table, on top of what recovery writes out. */
 #define REOPEN_SLACK_BYTES (8u * 1024 * 1024)
 
-static bool has_text(const char *text, const char *what)
+static bool contains_substring(const char *text, const char *what)
 {
     return strstr(text, what) != NULL;
 }
 
 bool quo_full_disk_is_in_message(const char *message)
 {
-    return has_text(message, QUO_NO_SPACE) || has_text(message, NO_QUOTA);
+    return contains_substring(message, QUO_NO_SPACE) || contains_substring(message, NO_QUOTA);
 }
 
 /* Parses the messages of RocksDB 7.8.3, because the C interface offers nothing else. DISK_FULL
@@ -31,17 +31,19 @@ enum quo_attempt quo_classify_write_error(const char *message)
 {
     const char *file = strrchr(message, '/');
     struct quo_table_block block;
-    bool append =
-        has_text(message, "While appending to file") || has_text(message, "While open a file");
+    bool append = contains_substring(message, "While appending to file") ||
+                  contains_substring(message, "While open a file");
 
     if (quo_damage_parse_error(message, &block))
         return QUO_ATTEMPT_DAMAGED;
-    if (!quo_full_disk_is_in_message(message) || file == NULL || has_text(file, "MANIFEST"))
+    if (!quo_full_disk_is_in_message(message) || file == NULL ||
+        contains_substring(file, "MANIFEST"))
         return QUO_ATTEMPT_UNKNOWN;
     /* RocksDB recovers from a full disk by itself, but treats an exceeded quota as permanent. */
-    if (has_text(file, ".sst"))
-        return has_text(message, NO_QUOTA) ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_NO_ROOM;
-    return append && has_text(file, ".log") ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
+    if (contains_substring(file, ".sst"))
+        return contains_substring(message, NO_QUOTA) ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_NO_ROOM;
+    return append && contains_substring(file, ".log") ? QUO_ATTEMPT_LOG_BROKEN
+                                                      : QUO_ATTEMPT_UNKNOWN;
 }
 
 bool quo_full_disk_measure_space(int directory, uint64_t *ret_free, uint64_t *ret_size)

@@ -41,7 +41,7 @@ static bool has_read_failed(const struct walk *walk)
     return walk->message != NULL || walk->reading->merge.range->load.status != QUO_OK;
 }
 
-static void update_step_count(struct walk *walk)
+static void update_iterator_step_count(struct walk *walk)
 {
     struct quo_rocksdb_merge *reading = walk->reading;
     const uint64_t marks =
@@ -55,7 +55,7 @@ static void update_step_count(struct walk *walk)
 
 static void stop_if_over_step_budget(struct walk *walk)
 {
-    update_step_count(walk);
+    update_iterator_step_count(walk);
     if (!has_read_failed(walk) && !walk->reading->may_go_on(walk->reading))
         walk->reading->merge.range->load.status = QUO_BUSY;
 }
@@ -224,11 +224,11 @@ static void end_range_among_tombstones(struct walk *walk)
         end = reading->merge.range->hi;
     copy_key_suffix(&hi, end.len > 0 ? end : quo_slice_of("\xff\xff\xff\xff\xff\xff\xff\xff"));
     for (uint32_t i = 0; i < HALVINGS_MAX && !is_far && make_midpoint_key(&lo, &hi, &middle); i++) {
-        update_step_count(walk);
+        update_iterator_step_count(walk);
         const uint64_t before = walk->marks;
         set_upper_bound(walk, quo_slice(middle.bytes, middle.len), true);
         seek_key(walk, quo_slice(from.bytes, from.len));
-        update_step_count(walk);
+        update_iterator_step_count(walk);
         if (clear_skip_limit_error(walk) ||
             (!has_read_failed(walk) && rocksdb_iter_valid(walk->iterator))) {
             hi = middle;
@@ -246,7 +246,7 @@ static void end_range_among_tombstones(struct walk *walk)
         return;
     }
     memcpy(from.bytes + head_len, lo.bytes, lo.len);
-    quo_merge_end_run_with_stand_in(&reading->merge, quo_slice(from.bytes, head_len + lo.len));
+    quo_merge_end_run_with_placeholder(&reading->merge, quo_slice(from.bytes, head_len + lo.len));
 }
 
 /* Returns false when out of memory. */
@@ -273,7 +273,7 @@ static void merge_run_entries(struct walk *walk, uint32_t run, const struct stop
     key = quo_slice(from, quo_merge_begin_run(merge, run, from));
     seek_key(walk, stop != NULL ? quo_slice(stop->key, stop->len) : key);
     while (read_key_value(walk, &key, &value) && quo_merge_is_key_in_run(merge, walk->head, key)) {
-        const size_t len = quo_merge_key_after_gap(merge, key, from);
+        const size_t len = quo_merge_key_after_skip_range(merge, key, from);
         if (len > 0) {
             seek_key(walk, quo_slice(from, len));
             continue;
@@ -286,7 +286,7 @@ static void merge_run_entries(struct walk *walk, uint32_t run, const struct stop
     if (!clear_skip_limit_error(walk))
         return;
     /* If the range is already full, most of the marks may lie beyond its end. */
-    if (!quo_merge_cut_if_full(merge) ||
+    if (!quo_merge_set_cutoff_if_full(merge) ||
         !save_run_resume_key(walk, run, quo_slice(walk->reading->at, walk->reading->at_len)))
         end_range_among_tombstones(walk);
 }
@@ -312,7 +312,7 @@ static void merge_runs_in_two_passes(struct walk *walk)
             break;
         set_run_upper_bound(walk, run);
         if (merge->range->names != NULL)
-            quo_names_read_into_merge(merge, run, &cursor);
+            quo_names_merge_collection_names(merge, run, &cursor);
         else
             merge_run_entries(walk, run, NULL);
         if (run + 1 < merge->range->head_count)
@@ -350,9 +350,9 @@ char *quo_merge_rocksdb_runs(struct quo_rocksdb_merge *reading)
     rocksdb_perfcontext_reset(walk.counters);
     /* All runs share one iterator, because creating one costs more than a seek. */
     walk.iterator = rocksdb_create_iterator_cf(reading->db, walk.options, reading->family);
-    if (quo_merge_look_up_filter_keys(&reading->merge, look_up_exact_key, &walk))
+    if (quo_merge_look_up_listed_keys(&reading->merge, look_up_exact_key, &walk))
         merge_runs_in_two_passes(&walk);
-    update_step_count(&walk);
+    update_iterator_step_count(&walk);
     rocksdb_iter_destroy(walk.iterator);
     rocksdb_perfcontext_destroy(walk.counters);
     rocksdb_set_perf_level(rocksdb_disable);

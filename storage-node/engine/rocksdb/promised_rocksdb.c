@@ -90,9 +90,9 @@ bool quo_promise_filter_lacks_key(const struct quo_promise_filter *promised, str
            !has_bit(promised->keys, filter_bit_for_key(key));
 }
 
-bool quo_promise_filter_may_have_any(struct quo_promise_filter *promised, rocksdb_t *db,
-                                     rocksdb_column_family_handle_t *promises, struct quo_slice lo,
-                                     struct quo_slice hi)
+bool quo_promise_filter_may_have_in_range(struct quo_promise_filter *promised, rocksdb_t *db,
+                                          rocksdb_column_family_handle_t *promises,
+                                          struct quo_slice lo, struct quo_slice hi)
 {
     /* If hi is just a partition number, no key of that partition is below it. */
     const uint32_t end = quo_database_partition_of_key(hi) + (hi.len > 2);

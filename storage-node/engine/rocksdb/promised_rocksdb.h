@@ -38,8 +38,8 @@ bool quo_promise_filter_lacks_key(const struct quo_promise_filter *promised, str
 
 /* Returns whether there may be promises in [lo, hi). Calls quo_promise_filter_load if that has not
  * succeeded yet, and returns true if it fails. */
-bool quo_promise_filter_may_have_any(struct quo_promise_filter *promised, rocksdb_t *db,
-                                     rocksdb_column_family_handle_t *promises, struct quo_slice lo,
-                                     struct quo_slice hi);
+bool quo_promise_filter_may_have_in_range(struct quo_promise_filter *promised, rocksdb_t *db,
+                                          rocksdb_column_family_handle_t *promises,
+                                          struct quo_slice lo, struct quo_slice hi);
 
 #endif

@@ -11,7 +11,7 @@
  * compacted. */
 #define MARKS_PER_STEP 4u
 
-/* See should_try_cached_read(). */
+/* See should_try_cache_only_read(). */
 #define MISSES_MAX 64u
 #define MISSES_TRUSTED 48u
 #define HIT_WEIGHT 3u
@@ -70,7 +70,7 @@ static enum quo_status get_pinned_value(struct rocks_store *s, const rocksdb_rea
 
 /* If the loop finds that a record is not in memory, a reader looks it up a second time. While that
  * happens to more than three reads in four, the loop tries only now and then. */
-static bool should_try_cached_read(struct rocks_store *s)
+static bool should_try_cache_only_read(struct rocks_store *s)
 {
     return s->misses < MISSES_TRUSTED || ++s->untried % TRY_EVERY == 0;
 }
@@ -82,7 +82,7 @@ enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, s
 
     if (family != QUO_FAMILY_DATA)
         return get_pinned_value(s, s->read_cached, family, key, ret);
-    if (!should_try_cached_read(s))
+    if (!should_try_cache_only_read(s))
         return QUO_WOULD_BLOCK;
     const enum quo_status status = get_pinned_value(s, s->read_cached, family, key, ret);
     if (status == QUO_WOULD_BLOCK)
@@ -225,8 +225,8 @@ static bool may_continue_range_read(const struct quo_rocksdb_merge *reading)
            (reading->steps < s->range_steps_max || !quo_readers_have_backlog(&s->range_readers));
 }
 
-static void note_skipped_tombstones(const struct quo_rocksdb_merge *reading, struct quo_slice head,
-                                    uint64_t count)
+static void report_skipped_tombstones(const struct quo_rocksdb_merge *reading,
+                                      struct quo_slice head, uint64_t count)
 {
     quo_reclaim_count_skipped_deletes(&((struct rocks_store *)reading->context)->reclaim, head,
                                       count);
@@ -241,7 +241,7 @@ static bool read_merged_range(struct rocks_store *s, struct quo_range *range, bo
         .snapshot = native_snapshot_of(range),
         .marks_max = max_skipped_tombstones(s),
         .may_go_on = may_continue_range_read,
-        .note_marks = note_skipped_tombstones,
+        .note_marks = report_skipped_tombstones,
         .context = s,
         .needs_all_marks = needs_all_marks,
     };
@@ -301,9 +301,9 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         return;
     }
     if (range->load.family == QUO_FAMILY_PROMISE && s->database.db != NULL &&
-        !quo_promise_filter_may_have_any(&s->promised, s->database.db,
-                                         s->database.families[QUO_FAMILY_PROMISE], range->lo,
-                                         range->hi))
+        !quo_promise_filter_may_have_in_range(&s->promised, s->database.db,
+                                              s->database.families[QUO_FAMILY_PROMISE], range->lo,
+                                              range->hi))
         return;
     struct quo_rocksdb_scan scan = {.lo = range->lo,
                                     .hi = range->hi,
@@ -346,7 +346,7 @@ static void run_finished_load_callbacks(struct rocks_store *s, struct quo_reader
 {
     struct quo_load *load = quo_readers_take_finished_loads(readers), *next;
 
-    quo_rocks_announce_damage(s);
+    quo_rocks_notify_damage_watcher(s);
     for (; load != NULL; load = next) {
         next = load->engine;
         s->loads_under_way--;

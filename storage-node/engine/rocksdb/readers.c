@@ -3,7 +3,8 @@
 #include <sys/resource.h>
 
 /* Moves the first `count` loads, at least one, to the end of another list. */
-static void move_loads(struct quo_load_list *from, uint32_t count, struct quo_load_list *to)
+static void move_loads_between_lists(struct quo_load_list *from, uint32_t count,
+                                     struct quo_load_list *to)
 {
     struct quo_load *first = from->first, *last = count == from->count ? from->last : first;
 
@@ -45,8 +46,8 @@ static bool wait_and_take_loads(struct quo_readers *readers, struct quo_load_lis
         pthread_cond_wait(&readers->came, &readers->mutex);
     readers->idle--;
     if (readers->waiting.count > 0)
-        move_loads(&readers->waiting,
-                   QUO_MIN(readers->waiting.count, max_loads_per_thread(readers)), ret);
+        move_loads_between_lists(
+            &readers->waiting, QUO_MIN(readers->waiting.count, max_loads_per_thread(readers)), ret);
     const bool wakes_next = readers->waiting.count > 0 && readers->idle > 0;
     pthread_mutex_unlock(&readers->mutex);
     if (wakes_next)
@@ -59,7 +60,7 @@ static void post_finished_loads(struct quo_readers *readers, struct quo_load_lis
 {
     pthread_mutex_lock(&readers->mutex);
     const bool is_first = readers->done.count == 0;
-    move_loads(group, group->count, &readers->done);
+    move_loads_between_lists(group, group->count, &readers->done);
     readers->is_from_disk = is_from_disk;
     pthread_mutex_unlock(&readers->mutex);
     /* One message wakes the loop for all that is done by then. */
@@ -113,7 +114,7 @@ void quo_readers_stop(struct quo_readers *readers)
 void quo_readers_stage_load(struct quo_readers *readers, struct quo_load *load)
 {
     load->engine = NULL;
-    move_loads(&(struct quo_load_list){load, load, 1}, 1, &readers->gathered);
+    move_loads_between_lists(&(struct quo_load_list){load, load, 1}, 1, &readers->gathered);
 }
 
 void quo_readers_submit_staged_loads(struct quo_readers *readers)
@@ -121,7 +122,7 @@ void quo_readers_submit_staged_loads(struct quo_readers *readers)
     if (readers->gathered.count == 0)
         return;
     pthread_mutex_lock(&readers->mutex);
-    move_loads(&readers->gathered, readers->gathered.count, &readers->waiting);
+    move_loads_between_lists(&readers->gathered, readers->gathered.count, &readers->waiting);
     pthread_mutex_unlock(&readers->mutex);
     /* Signal outside the lock, or the reader would wake only to wait for it. A reader that leaves
      * loads in the queue wakes the next one. */

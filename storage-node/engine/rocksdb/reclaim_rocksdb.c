@@ -27,13 +27,13 @@
 
 /* Accounting */
 
-static uint32_t garbage_account_of(enum quo_family family, struct quo_slice key)
+static uint32_t garbage_counter_index(enum quo_family family, struct quo_slice key)
 {
     return family == QUO_FAMILY_DATA ? QUO_FAMILY_COUNT + quo_database_partition_of_key(key)
                                      : (uint32_t)family;
 }
 
-static _Atomic uint64_t *use_garbage_account(struct quo_reclaim *reclaim, uint32_t account)
+static _Atomic uint64_t *get_or_add_garbage_counter(struct quo_reclaim *reclaim, uint32_t account)
 {
     uint32_t count = atomic_load(&reclaim->account_count);
 
@@ -60,7 +60,7 @@ void quo_reclaim_count_deleted_bytes(struct quo_reclaim *reclaim, enum quo_famil
         return;
     if (is_data)
         atomic_fetch_add(&reclaim->total, bytes);
-    atomic_fetch_add(use_garbage_account(reclaim, garbage_account_of(family, key)),
+    atomic_fetch_add(get_or_add_garbage_counter(reclaim, garbage_counter_index(family, key)),
                      is_data ? bytes : 1);
     wake_if_enough_new_garbage(reclaim, is_data ? bytes : reclaim->least / ENTRIES_LEAST);
 }
@@ -76,7 +76,8 @@ void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family
 {
     if (reclaim->accounts == NULL)
         return;
-    atomic_fetch_or(use_garbage_account(reclaim, garbage_account_of(family, key)), URGENT);
+    atomic_fetch_or(get_or_add_garbage_counter(reclaim, garbage_counter_index(family, key)),
+                    URGENT);
     wake_if_enough_new_garbage(reclaim, reclaim->least);
 }
 
@@ -109,7 +110,7 @@ static void load_garbage_counts(struct quo_reclaim *reclaim)
     for (uint32_t i = 0; len > 0 && i < (size_t)len / sizeof(uint64_t); i++) {
         const uint64_t amount =
             QUO_MIN(quo_get_u64(bytes + i * sizeof(uint64_t)), URGENT / ACCOUNTS);
-        atomic_store(use_garbage_account(reclaim, i), amount);
+        atomic_store(get_or_add_garbage_counter(reclaim, i), amount);
         atomic_fetch_add(&reclaim->total, i >= QUO_FAMILY_COUNT ? amount : 0);
     }
     free(bytes);
@@ -126,7 +127,7 @@ struct table {
     uint32_t first, last; /* the accounts of its first and last keys */
 };
 
-static struct table describe_table(const rocksdb_livefiles_t *files, int number)
+static struct table get_table_file_info(const rocksdb_livefiles_t *files, int number)
 {
     const char *name = rocksdb_livefiles_name(files, number);
     struct table table = {
@@ -137,9 +138,9 @@ static struct table describe_table(const rocksdb_livefiles_t *files, int number)
     struct quo_slice key;
 
     key.data = (const uint8_t *)rocksdb_livefiles_smallestkey(files, number, &key.len);
-    table.first = garbage_account_of((enum quo_family)table.family, key);
+    table.first = garbage_counter_index((enum quo_family)table.family, key);
     key.data = (const uint8_t *)rocksdb_livefiles_largestkey(files, number, &key.len);
-    table.last = garbage_account_of((enum quo_family)table.family, key);
+    table.last = garbage_counter_index((enum quo_family)table.family, key);
     return table;
 }
 
@@ -152,13 +153,13 @@ static void count_old_format_tables(struct quo_reclaim *reclaim,
     uint64_t count = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        const struct table table = describe_table(files, i);
+        const struct table table = get_table_file_info(files, i);
         if (table.family >= QUO_FAMILY_COUNT ||
             !quo_table_read_metadata(reclaim->directory, table.file, &facts) || !facts.is_old)
             continue;
         count++;
         for (uint32_t account = table.first; urges && account <= table.last; account++)
-            atomic_fetch_or(use_garbage_account(reclaim, account), URGENT);
+            atomic_fetch_or(get_or_add_garbage_counter(reclaim, account), URGENT);
     }
     rocksdb_livefiles_destroy(files);
     atomic_store(&reclaim->old_tables, count);
@@ -176,8 +177,8 @@ struct layout {
     uint64_t bytes, raw_bytes; /* a span's size, on disk and before compression */
 };
 
-static struct layout divide_data_into_spans(const struct quo_reclaim *reclaim,
-                                            const struct quo_database *database)
+static struct layout compute_compaction_spans(const struct quo_reclaim *reclaim,
+                                              const struct quo_database *database)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
     struct layout layout = {
@@ -187,7 +188,7 @@ static struct layout divide_data_into_spans(const struct quo_reclaim *reclaim,
     uint64_t bytes = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        const struct table table = describe_table(files, i);
+        const struct table table = get_table_file_info(files, i);
         if (table.family != QUO_FAMILY_DATA)
             continue;
         bytes += table.bytes;
@@ -221,7 +222,7 @@ static bool choose_partitions_to_compact(const struct quo_reclaim *reclaim,
                                          const struct quo_database *database, bool is_settled,
                                          struct compacted_span *ret)
 {
-    const struct layout layout = divide_data_into_spans(reclaim, database);
+    const struct layout layout = compute_compaction_spans(reclaim, database);
     const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / reclaim->share);
 
     for (uint32_t first = QUO_MAX(reclaim->next, (uint32_t)QUO_FAMILY_COUNT); first < layout.end;
@@ -312,7 +313,7 @@ static void run_manual_compaction(const struct quo_database *database, struct co
 static bool has_disk_room_to_compact(const struct quo_reclaim *reclaim,
                                      const struct quo_database *database)
 {
-    const struct layout layout = divide_data_into_spans(reclaim, database);
+    const struct layout layout = compute_compaction_spans(reclaim, database);
     const double raw_bytes =
         (double)layout.raw_bytes * (layout.end - QUO_FAMILY_COUNT) / layout.width;
     const double stays = 1 - (double)atomic_load(&reclaim->total) / (raw_bytes + 1);

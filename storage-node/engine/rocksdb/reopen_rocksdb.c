@@ -94,11 +94,11 @@ enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s)
     return status;
 }
 
-void quo_rocks_announce_damage(struct rocks_store *s)
+void quo_rocks_notify_damage_watcher(struct rocks_store *s)
 {
     if (s->watcher == NULL || !atomic_exchange(&s->damage_found, false))
         return;
-    quo_damage_announce_holes(&s->damage, s->watcher);
+    quo_damage_notify_hole_watcher(&s->damage, s->watcher);
     s->wants_mending = true;
 }
 

@@ -13,7 +13,7 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
 enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s);
 
 /* Tells the watcher of new damage, and schedules its removal. */
-void quo_rocks_announce_damage(struct rocks_store *s);
+void quo_rocks_notify_damage_watcher(struct rocks_store *s);
 
 /* Removes damaged blocks from the tables, closing and reopening the database for that. While a
  * commit is running or a value is pinned, it leaves the work to a later call. */

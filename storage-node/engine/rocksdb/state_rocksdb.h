@@ -51,7 +51,7 @@ struct rocks_store {
     pthread_t writer;
     bool writer_runs;
     sem_t commit_came;        /* a condition variable would cost two more system calls per commit */
-    uint64_t unchecked_bytes; /* written since update_backlog_flag() last asked RocksDB */
+    uint64_t unchecked_bytes; /* written since RocksDB was last asked for its backlog */
     bool is_behind;           /* the result of that check */
     uint64_t allowance;       /* bytes that it may write before it looks at the disk again */
     enum quo_attempt attempt; /* the writer's result, handed over with the task */
@@ -72,7 +72,7 @@ struct rocks_store {
     bool has_turns;
     uint32_t range_steps_max;
     size_t loads_under_way;   /* used only by the loop */
-    uint32_t misses, untried; /* used only by the loop; see should_try_cached_read() */
+    uint32_t misses, untried; /* used only by the loop; see should_try_cache_only_read() */
 
     /* The keeper thread does slow work that nobody waits for. */
     pthread_t keeper;

@@ -79,7 +79,7 @@ static void *run_maintenance_thread(void *store)
     eventfd_t rings;
     int wait_ms = 0;
 
-    count_nothing();
+    disable_perf_counters();
     pthread_rwlock_rdlock(&s->gate);
     if (s->database.db != NULL)
         quo_promise_filter_load(&s->promised, s->database.db,
@@ -98,7 +98,7 @@ static void *run_maintenance_thread(void *store)
     }
 }
 
-static void rocks_note_dead_bytes(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+static void rocks_add_garbage_bytes(struct quo_store *store, struct quo_slice key, uint64_t bytes)
 {
     quo_reclaim_count_deleted_bytes(&rocks_of(store)->reclaim, QUO_FAMILY_DATA, key, bytes);
 }
@@ -125,12 +125,12 @@ static void rocks_set_hole_watcher(struct quo_store *store, struct quo_hole_watc
     struct rocks_store *s = rocks_of(store);
 
     s->watcher = watcher;
-    quo_damage_announce_holes(&s->damage, watcher);
+    quo_damage_notify_hole_watcher(&s->damage, watcher);
 }
 
 static void rocks_forget_healed_hole(struct quo_store *store, uint64_t id)
 {
-    quo_damage_close_hole(&rocks_of(store)->damage, id);
+    quo_damage_forget_healed_hole(&rocks_of(store)->damage, id);
 }
 
 /* Space. */
@@ -240,7 +240,7 @@ static const struct quo_store_ops rocks_ops = {
     .watch_holes = rocks_set_hole_watcher,
     .close_hole = rocks_forget_healed_hole,
     .space = rocks_measure_space,
-    .outdate = rocks_note_dead_bytes,
+    .outdate = rocks_add_garbage_bytes,
     .end_turn = quo_rocks_end_turn,
     .close = rocks_close,
 };
@@ -296,12 +296,12 @@ static struct rocks_store *allocate_store(const struct quo_engine_options *optio
     pthread_mutex_init(&s->mutex, NULL);
     sem_init(&s->commit_came, 0, 0);
     s->commit_task.run = quo_rocks_finish_commit;
-    s->key_readers = (struct quo_readers){.begin = count_nothing,
+    s->key_readers = (struct quo_readers){.begin = disable_perf_counters,
                                           .serve = quo_rocks_run_key_loads,
                                           .mailbox = s->mailbox,
                                           .done_task.run = quo_rocks_finish_key_loads,
                                           .group_max = LOADS_AT_ONCE};
-    s->range_readers = (struct quo_readers){.begin = count_nothing,
+    s->range_readers = (struct quo_readers){.begin = disable_perf_counters,
                                             .serve = quo_rocks_run_range_load,
                                             .mailbox = s->mailbox,
                                             .done_task.run = quo_rocks_finish_range_loads,
@@ -317,7 +317,7 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     struct rocks_store *s;
     enum quo_status status;
 
-    count_nothing();
+    disable_perf_counters();
     s = allocate_store(options);
     if (s == NULL) {
         snprintf(why, why_size, "out of memory");
@@ -325,8 +325,8 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     }
     status = quo_directory_create_and_lock(s->path, &s->directory, s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
-        status =
-            quo_damage_open(&s->damage, s->directory, s->path, s->tell, s->failure, MESSAGE_MAX);
+        status = quo_damage_init_and_load_holes(&s->damage, s->directory, s->path, s->tell,
+                                                s->failure, MESSAGE_MAX);
     if (status == QUO_OK)
         status = quo_database_build_options(&s->database, options, s->failure, MESSAGE_MAX);
     if (status == QUO_OK) {

@@ -160,7 +160,8 @@ static bool write_block_with_trailer(int fd, const struct quo_table_block *block
 
 /* Finds the block's first entry whose key begins with `name`, and reads `count` varints from its
  * value. Returns false if there is none. */
-static bool read_named_ints(struct quo_slice block, const char *name, size_t count, uint64_t *ret)
+static bool read_varints_by_key_prefix(struct quo_slice block, const char *name, size_t count,
+                                       uint64_t *ret)
 {
     const size_t name_len = strlen(name);
     size_t at = 0, matched = 0; /* bytes of the name that the last key begins with */
@@ -195,13 +196,14 @@ static bool read_properties(int fd, const struct quo_table_block *block,
     uint8_t *bytes = block->size <= CORRECTED_MAX ? read_verified_block(fd, block) : NULL;
     const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block->size : 0);
     uint64_t keys, values, parts;
-    const bool is_read = read_named_ints(entries, OWN ".data.size", 1, &facts->data_end) &&
-                         read_named_ints(entries, OWN ".raw.key.size", 1, &keys) &&
-                         read_named_ints(entries, OWN ".raw.value.size", 1, &values);
+    const bool is_read =
+        read_varints_by_key_prefix(entries, OWN ".data.size", 1, &facts->data_end) &&
+        read_varints_by_key_prefix(entries, OWN ".raw.key.size", 1, &keys) &&
+        read_varints_by_key_prefix(entries, OWN ".raw.value.size", 1, &values);
 
     if (is_read) {
         facts->raw_bytes = keys + values;
-        facts->is_old = !read_named_ints(entries, OWN ".index.partitions", 1, &parts);
+        facts->is_old = !read_varints_by_key_prefix(entries, OWN ".index.partitions", 1, &parts);
     }
     free(bytes);
     return is_read;
@@ -218,8 +220,8 @@ static bool read_table_metadata(int fd, struct quo_table_facts *ret)
     uint8_t *bytes = read_verified_block(fd, &block);
     const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block.size : 0);
     /* The index of a filter's parts comes right after them, so its offset is their end. */
-    (void)read_named_ints(entries, "partitionedfilter.", 1, &facts.filters_end);
-    const bool has_properties = read_named_ints(entries, OWN ".properties", 2, place);
+    (void)read_varints_by_key_prefix(entries, "partitionedfilter.", 1, &facts.filters_end);
+    const bool has_properties = read_varints_by_key_prefix(entries, OWN ".properties", 2, place);
     free(bytes);
     if (!has_properties ||
         !read_properties(fd, &(struct quo_table_block){.offset = place[0], .size = place[1]},
@@ -239,7 +241,8 @@ bool quo_table_read_metadata(int directory, const char *file, struct quo_table_f
     return is_read;
 }
 
-static bool is_block_in_range(const struct quo_table_block *block, uint64_t begin, uint64_t end)
+static bool is_block_within_offsets(const struct quo_table_block *block, uint64_t begin,
+                                    uint64_t end)
 {
     return block->size > 0 && block->size <= UINT32_MAX && block->offset >= begin &&
            block->offset < end && block->size + TRAILER <= end - block->offset;
@@ -266,8 +269,8 @@ static size_t find_flipped_bit(uint8_t *bytes, size_t size)
 }
 
 /* A damaged part of a filter is zeroed, which RocksDB reads as "any key may be there". */
-static enum quo_status fix_bit_or_zero_filter(int fd, const struct quo_table_block *block,
-                                              uint8_t *bytes)
+static enum quo_status fix_bit_flip_or_zero_filter(int fd, const struct quo_table_block *block,
+                                                   uint8_t *bytes)
 {
     struct quo_table_facts facts;
     size_t bit;
@@ -275,7 +278,7 @@ static enum quo_status fix_bit_or_zero_filter(int fd, const struct quo_table_blo
     if (checksum_of(bytes, block->size) == stored_checksum(bytes, block->size))
         return QUO_OK;
     if (read_table_metadata(fd, &facts) &&
-        is_block_in_range(block, facts.data_end, facts.filters_end)) {
+        is_block_within_offsets(block, facts.data_end, facts.filters_end)) {
         memset(bytes, 0, block->size);
         return write_block_with_trailer(fd, block, bytes) ? QUO_OK : QUO_IO_ERROR;
     }
@@ -301,7 +304,7 @@ enum quo_status quo_table_block_try_repair(int directory, const struct quo_table
     if (block->size > 0 && block->size <= CORRECTED_MAX && read_footer(fd, &list))
         bytes = read_block(fd, block);
     if (bytes != NULL)
-        status = fix_bit_or_zero_filter(fd, block, bytes);
+        status = fix_bit_flip_or_zero_filter(fd, block, bytes);
     free(bytes);
     close(fd);
     return status;
@@ -312,7 +315,7 @@ bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
     struct quo_table_facts facts;
 
     return quo_table_read_metadata(directory, block->file, &facts) &&
-           is_block_in_range(block, 0, facts.data_end);
+           is_block_within_offsets(block, 0, facts.data_end);
 }
 
 static enum quo_status overwrite_damaged_block(int fd, const struct quo_table_block *block,
@@ -323,7 +326,7 @@ static enum quo_status overwrite_damaged_block(int fd, const struct quo_table_bl
     bool written;
 
     *ret_why = "it is not in a data block";
-    if (!read_table_metadata(fd, &facts) || !is_block_in_range(block, 0, facts.data_end))
+    if (!read_table_metadata(fd, &facts) || !is_block_within_offsets(block, 0, facts.data_end))
         return QUO_UNSUPPORTED;
     if (is_block_intact_on_disk(fd, block))
         return QUO_OK;

@@ -102,7 +102,7 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 #define BEHIND_TABLES 14u
 #define BEHIND_CHECK_BYTES (1u << 20)
 
-static void update_backlog_flag(struct rocks_store *s)
+static void update_compaction_backlog_flag(struct rocks_store *s)
 {
     rocksdb_column_family_handle_t *data = s->database.families[QUO_FAMILY_DATA];
     uint64_t memtables = 0;
@@ -126,7 +126,7 @@ void *quo_rocks_run_writer(void *store)
 {
     struct rocks_store *s = store;
 
-    count_nothing();
+    disable_perf_counters();
     for (;;) {
         while (sem_wait(&s->commit_came) != 0)
             continue; /* a signal interrupted the wait */
@@ -135,7 +135,7 @@ void *quo_rocks_run_writer(void *store)
             return NULL;
         s->attempt = write_batch(s, s->commit);
         if (s->attempt == QUO_ATTEMPT_OK)
-            update_backlog_flag(s);
+            update_compaction_backlog_flag(s);
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
     }
 }
@@ -146,7 +146,7 @@ void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit)
     enum quo_status status;
 
     QUO_REQUIRE(s->commit == NULL);
-    quo_rocks_announce_damage(s);
+    quo_rocks_notify_damage_watcher(s);
     quo_rocks_remove_bad_blocks(s);
     status = s->failed ? QUO_IO_ERROR : QUO_OK;
     s->commit = commit;
@@ -202,7 +202,7 @@ void quo_rocks_finish_commit(struct quo_task *task)
     atomic_fetch_add_explicit(&s->commits, status == QUO_OK, memory_order_relaxed);
     atomic_fetch_add_explicit(&s->syncs, status == QUO_OK && commit->sync, memory_order_relaxed);
     s->commit = NULL;
-    quo_rocks_announce_damage(s);
+    quo_rocks_notify_damage_watcher(s);
     quo_rocks_remove_bad_blocks(s);
     commit->status = status;
     commit->done(commit);

@@ -25,7 +25,7 @@ static uint64_t run_world(struct world *w, uint64_t seconds)
     w->slow = 0;
     for (uint64_t ms = 0; ms < seconds * 1000; ms++, w->now_us += 1000) {
         uint64_t *now = &w->lately[ms % 10], lately = 0;
-        for (*now = 0; quo_pace_wait_us(&w->pace, w->now_us) == 0; *now += 500)
+        for (*now = 0; quo_pace_compute_delay_us(&w->pace, w->now_us) == 0; *now += 500)
             quo_pace_spend_bytes(&w->pace, 500);
         spent += *now;
         for (size_t i = 0; i < 10; i++)
@@ -82,7 +82,7 @@ TEST(a_debt_is_waited_for)
     struct world w = make_world(MIB, 0);
     uint64_t wait_us;
     quo_pace_spend_bytes(&w.pace, 16 * MIB);
-    while ((wait_us = quo_pace_wait_us(&w.pace, w.now_us)) > 0)
+    while ((wait_us = quo_pace_compute_delay_us(&w.pace, w.now_us)) > 0)
         w.now_us += wait_us;
     assert_in_range(w.now_us - SECOND_US, 159 * SECOND_US / 10, 161 * SECOND_US / 10);
 }

@@ -60,7 +60,7 @@ TEST(a_namespace_alone_gets_every_turn_in_order)
     for (uint32_t i = 0; i < 100; i++)
         assert_ptr_equal(take_item(), &items[i]);
     assert_null(take_item());
-    assert_int_equal(quo_fair_deadline(&queue), UINT64_MAX);
+    assert_int_equal(quo_fair_next_expiry_check_us(&queue), UINT64_MAX);
 }
 
 TEST(a_quiet_namespace_goes_before_a_backlog)
@@ -221,7 +221,8 @@ TEST(expired_items_leave_wherever_they_stand)
     assert_ptr_equal(expired->next, &items[3]);
     assert_null(expired->next->next);
     assert_null(quo_fair_take_expired(&queue, NOW_US + 1));
-    assert_ptr_equal(quo_fair_take_expired(&queue, quo_fair_deadline(&queue)), &items[4]);
+    assert_ptr_equal(quo_fair_take_expired(&queue, quo_fair_next_expiry_check_us(&queue)),
+                     &items[4]);
     assert_ptr_equal(take_item(), &items[0]);
     assert_ptr_equal(take_item(), &items[2]);
     assert_null(take_item());
@@ -232,10 +233,12 @@ TEST(a_long_queue_is_searched_less_often_than_its_fronts)
     add_items(1000, 0, 1, 4096);
     assert_null(quo_fair_take_expired(&queue, NOW_US));
     items[0].expires_us = items[500].expires_us = NOW_US + 1;
-    const struct quo_fair_item *expired = quo_fair_take_expired(&queue, quo_fair_deadline(&queue));
+    const struct quo_fair_item *expired =
+        quo_fair_take_expired(&queue, quo_fair_next_expiry_check_us(&queue));
     assert_ptr_equal(expired, &items[0]);
     assert_null(expired->next);
-    assert_ptr_equal(quo_fair_take_expired(&queue, quo_fair_deadline(&queue)), &items[500]);
+    assert_ptr_equal(quo_fair_take_expired(&queue, quo_fair_next_expiry_check_us(&queue)),
+                     &items[500]);
 }
 
 TEST(all_expired_fronts_leave_at_once)
@@ -245,7 +248,8 @@ TEST(all_expired_fronts_leave_at_once)
     assert_null(quo_fair_take_expired(&queue, NOW_US));
     items[0].expires_us = items[1].expires_us = items[1000].expires_us = NOW_US + 1;
     uint32_t count = 0;
-    for (const struct quo_fair_item *at = quo_fair_take_expired(&queue, quo_fair_deadline(&queue));
+    for (const struct quo_fair_item *at =
+             quo_fair_take_expired(&queue, quo_fair_next_expiry_check_us(&queue));
          at != NULL; at = at->next)
         count++;
     assert_int_equal(count, 3);

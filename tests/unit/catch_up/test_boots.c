@@ -18,7 +18,7 @@ static struct quo_boots boots_up_to(uint64_t number)
 static enum quo_loss judge(struct quo_mark mark, uint64_t stored, bool has_epochs)
 {
     struct quo_boots boots = boots_up_to(stored);
-    return quo_boots_detect_loss(&mark, &boots, has_epochs);
+    return quo_boots_detect_data_loss(&mark, &boots, has_epochs);
 }
 
 TEST(test_ordinary_starts_lose_nothing)
@@ -55,11 +55,11 @@ TEST(test_what_is_missing_shows)
 TEST(test_another_boot_of_the_same_number_is_another)
 {
     struct quo_boots boots = boots_up_to(5);
-    assert_true(quo_boots_has(&boots, nth_boot(5)));
-    assert_true(quo_boots_has(&boots, QUO_BOOT_NONE));
-    assert_false(quo_boots_has(&boots, (struct quo_boot){5, 7}));
-    assert_false(quo_boots_has(&boots, nth_boot(6)));
-    assert_false(quo_boots_has(&boots, QUO_BOOT_UNNUMBERED));
+    assert_true(quo_boots_has_seen(&boots, nth_boot(5)));
+    assert_true(quo_boots_has_seen(&boots, QUO_BOOT_NONE));
+    assert_false(quo_boots_has_seen(&boots, (struct quo_boot){5, 7}));
+    assert_false(quo_boots_has_seen(&boots, nth_boot(6)));
+    assert_false(quo_boots_has_seen(&boots, QUO_BOOT_UNNUMBERED));
 }
 
 TEST(test_a_boot_goes_on)
@@ -69,9 +69,9 @@ TEST(test_a_boot_goes_on)
     assert_int_equal(boots.count, 3);
     assert_true(quo_boot_is_continued_by(nth_boot(3), later));
     assert_false(quo_boot_is_continued_by(later, nth_boot(3)));
-    assert_true(quo_boots_has(&boots, later));
-    assert_true(quo_boots_has(&boots, nth_boot(3)));
-    assert_false(quo_boots_has(&older, later));
+    assert_true(quo_boots_has_seen(&boots, later));
+    assert_true(quo_boots_has_seen(&boots, nth_boot(3)));
+    assert_false(quo_boots_has_seen(&older, later));
     /* Somebody remembers it further on than the store that came back. */
     quo_boots_add(&older, later);
     assert_true(quo_boot_is_continued_by(later, quo_boots_increment_number(&older, nth_boot(3))));
@@ -82,8 +82,8 @@ TEST(test_the_latest_boots_are_remembered)
     static uint8_t bytes[QUO_BOOTS_MAX * QUO_BOOT_SIZE];
     struct quo_boots boots = boots_up_to(QUO_BOOTS_MAX + 2), again;
     assert_int_equal(boots.count, QUO_BOOTS_MAX);
-    assert_false(quo_boots_has(&boots, nth_boot(2)));
-    assert_true(quo_boots_has(&boots, nth_boot(3)));
+    assert_false(quo_boots_has_seen(&boots, nth_boot(2)));
+    assert_true(quo_boots_has_seen(&boots, nth_boot(3)));
     assert_true(quo_boot_equal(quo_boots_last(&boots), nth_boot(QUO_BOOTS_MAX + 2)));
     size_t len = quo_boots_encode(&boots, bytes);
     assert_int_equal(quo_boots_decode(quo_slice(bytes, len), &again), QUO_OK);
@@ -99,15 +99,15 @@ TEST(test_what_is_settled_is_missed_by_nobody)
     struct quo_boots boots = boots_up_to(5);
     quo_boots_mark_seen_up_to(&boots, 4);
     assert_int_equal(boots.count, 2);
-    assert_true(quo_boots_has(&boots, (struct quo_boot){4, 7}));
-    assert_true(quo_boots_has(&boots, QUO_BOOT_UNNUMBERED));
-    assert_true(quo_boots_has(&boots, nth_boot(5)));
-    assert_false(quo_boots_has(&boots, (struct quo_boot){5, 7}));
-    assert_false(quo_boots_has(&boots, nth_boot(6)));
+    assert_true(quo_boots_has_seen(&boots, (struct quo_boot){4, 7}));
+    assert_true(quo_boots_has_seen(&boots, QUO_BOOT_UNNUMBERED));
+    assert_true(quo_boots_has_seen(&boots, nth_boot(5)));
+    assert_false(quo_boots_has_seen(&boots, (struct quo_boot){5, 7}));
+    assert_false(quo_boots_has_seen(&boots, nth_boot(6)));
     assert_true(quo_boot_equal(quo_boots_last(&boots), nth_boot(5)));
     quo_boots_mark_seen_up_to(&boots, 5);
     assert_int_equal(boots.count, 1);
-    assert_true(quo_boots_has(&boots, nth_boot(5)));
+    assert_true(quo_boots_has_seen(&boots, nth_boot(5)));
 }
 
 TEST(test_it_votes_when_it_has_caught_up_with_all)

@@ -90,7 +90,8 @@ TEST(what_is_said_decides_when_nobody_knows)
     assert_int_equal(result.code, QUO_CHANGE_DONE);
     assert_int_equal(ask_for_decision(50), QUO_DECISION_FOUND);
     assert_int_equal(result.code, QUO_CHANGE_DONE);
-    assert_true(quo_part_is_set_before_commit((struct quo_version){hlc_at(1), 1}, result.changed));
+    assert_true(
+        quo_part_is_intent_before_commit((struct quo_version){hlc_at(1), 1}, result.changed));
 }
 
 /* The proxy that settles the intent would otherwise wait for itself. */

@@ -77,8 +77,8 @@ static inline struct quo_line write_key(const char *key, const char *value)
 
 static inline size_t put_line(uint8_t *out, uint64_t number, const struct quo_line *line)
 {
-    quo_line_cursor_encode(out, (struct quo_line_cursor){number, BOOT});
-    return QUO_CURSOR_SIZE + quo_line_encode(line, out + QUO_CURSOR_SIZE);
+    quo_change_line_cursor_encode(out, (struct quo_line_cursor){number, BOOT});
+    return QUO_CURSOR_SIZE + quo_change_line_encode(line, out + QUO_CURSOR_SIZE);
 }
 
 static inline uint64_t cursor_of(int node)
@@ -98,7 +98,7 @@ static inline void answer_question(struct world_frame frame)
     assert_int_equal(quo_msg_changes_decode(quo_slice(frame.body, frame.len), asked), QUO_OK);
     for (size_t i = 0; i < asked->nodes.len; i += QUO_CHANGES_NODE_SIZE)
         if (quo_get_u64(asked->nodes.data + i) == w.replicas[node].id)
-            at = quo_line_cursor_decode(asked->nodes.data + i + 16).number;
+            at = quo_change_line_cursor_decode(asked->nodes.data + i + 16).number;
     assert_true(at <= list->count);
     assert_true(quo_slice_equal(asked->prefix, request.prefix));
     free(frame.body);

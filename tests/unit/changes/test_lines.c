@@ -19,31 +19,31 @@ TEST(a_read_that_missed_the_record_counts_only_if_its_node_took_part)
 {
     const struct quo_line line = {.version = listed};
 
-    assert_int_equal(quo_line_judge_by_read(&line, newer, false), QUO_LINE_PASSES);
-    assert_int_equal(quo_line_judge_by_read(&line, listed, false), QUO_LINE_PASSES);
-    assert_int_equal(quo_line_judge_by_read(&line, older, false), QUO_LINE_IS_UNSEEN);
-    assert_int_equal(quo_line_judge_by_read(&line, older, true), QUO_LINE_PASSES);
+    assert_int_equal(quo_change_line_check_against_read(&line, newer, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_change_line_check_against_read(&line, listed, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_change_line_check_against_read(&line, older, false), QUO_LINE_IS_UNSEEN);
+    assert_int_equal(quo_change_line_check_against_read(&line, older, true), QUO_LINE_PASSES);
     quo_mutant_planted = QUO_MUTANT_ANY_READ_PASSES;
-    assert_int_equal(quo_line_judge_by_read(&line, older, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_change_line_check_against_read(&line, older, false), QUO_LINE_PASSES);
 }
 
 TEST(a_line_is_held_while_its_record_has_an_intent)
 {
     const struct quo_line line = {.flags = QUO_LINE_INTENT, .version = listed};
 
-    assert_int_equal(quo_line_judge_by_read(&line, newer, false), QUO_LINE_PASSES);
-    assert_int_equal(quo_line_judge_by_read(&line, listed, true), QUO_LINE_IS_HELD);
+    assert_int_equal(quo_change_line_check_against_read(&line, newer, false), QUO_LINE_PASSES);
+    assert_int_equal(quo_change_line_check_against_read(&line, listed, true), QUO_LINE_IS_HELD);
     quo_mutant_planted = QUO_MUTANT_INTENT_PASSED;
-    assert_int_equal(quo_line_judge_by_read(&line, listed, true), QUO_LINE_PASSES);
+    assert_int_equal(quo_change_line_check_against_read(&line, listed, true), QUO_LINE_PASSES);
 }
 
 static bool name_key(enum quo_collection collection, const uint8_t *key, size_t len,
                      struct quo_changed *ret)
 {
-    return quo_line_parse_changed_item(&(struct quo_line){.ns = quo_collection_ns(1, collection),
-                                                          .version = listed,
-                                                          .key = quo_slice(key, len)},
-                                       ret);
+    return quo_change_line_parse_item(&(struct quo_line){.ns = quo_collection_ns(1, collection),
+                                                         .version = listed,
+                                                         .key = quo_slice(key, len)},
+                                      ret);
 }
 
 TEST(a_claim_names_the_entry_of_its_own_version)

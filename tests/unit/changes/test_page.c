@@ -82,7 +82,7 @@ static void answer_with_ends(void)
     const struct quo_msg_listed message = {.now_ms = f.wall_ms,
                                            .items = quo_slice(line, sizeof line)};
 
-    quo_line_cursor_encode(line, (struct quo_line_cursor){LAST_LINE, 1});
+    quo_change_line_cursor_encode(line, (struct quo_line_cursor){LAST_LINE, 1});
     quo_msg_listed_encode(&message, body);
     while (f.first < f.count) {
         const struct fake_frame asked = fake_next(&f, QUO_MESSAGE_CHANGES);

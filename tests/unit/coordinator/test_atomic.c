@@ -23,7 +23,7 @@ static void report_step(uint8_t key, enum quo_atomic_result result)
         .line = result == QUO_ATOMIC_FAILED ? (uint8_t)(key + 1) : 0,
     };
 
-    quo_atomic_step(&batch, &event, &effects);
+    quo_atomic_handle_event(&batch, &event, &effects);
 }
 
 /* Each effect is written as a word and its key. A HOLD that must not wait is written as "try". */
@@ -138,7 +138,7 @@ TEST(the_first_key_that_fails_is_named_and_later_intents_are_removed)
     assert_int_equal(effects.list[0].line, 2);
     const struct quo_atomic_event refused = {
         .key = 4, .result = QUO_ATOMIC_FAILED, .code = QUO_CHANGE_BOUND, .line = 2};
-    quo_atomic_step(&batch, &refused, &effects);
+    quo_atomic_handle_event(&batch, &refused, &effects);
     expect_steps("refuse1 drop0 drop2");
 }
 

@@ -7,7 +7,7 @@ static struct quo_plan plan_for(const struct quo_distance distances[3], quo_memb
 {
     struct quo_plan plan = {.count = 3, .rs = 2, .ws = 2, .sets = {.of = {7}}, .up = up};
 
-    quo_distance_fill_plan(&plan, distances, up & 1);
+    quo_distance_set_plan_latency_hints(&plan, distances, up & 1);
     return plan;
 }
 

@@ -18,7 +18,7 @@ static bool report_replica(struct quo_entry entry, uint32_t epoch, uint64_t repl
     const quo_quorums quorums = quo_quorums_of_namespace(&(struct quo_namespace){.n = 3, .rs = 2});
 
     entry.epoch = epoch;
-    quo_read_set_merge_row(
+    quo_read_set_merge_partition_row(
         &row, &(struct quo_read_set_row){entry, quo_read_set_replica_bit(&entry, replica)},
         quorums);
     return quo_read_set_has_quorums(&row, quorums);

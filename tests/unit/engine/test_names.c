@@ -75,7 +75,7 @@ TEST(a_name_costs_the_same_however_many_records_it_has)
 
     quo_range_begin(&range);
     assert_true(quo_merge_begin(&merge, &range));
-    quo_names_read_into_merge(&merge, 0, &of);
+    quo_names_merge_collection_names(&merge, 0, &of);
     quo_merge_end(&merge);
     assert_int_equal(range.count, NAMES);
     assert_in_range(cursor.steps, NAMES, 3 * NAMES + LOOKS);

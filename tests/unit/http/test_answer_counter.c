@@ -102,7 +102,7 @@ static void sum_to(struct quo_operation op, struct quo_response res, const int64
 
     for (size_t i = 0; i < count; i++)
         quo_slot_sum_add(&sum, values[i]);
-    quo_answer_for_slot_sum(&op, &res, &sum, map, &facts, &answer);
+    quo_answer_for_counter_sum(&op, &res, &sum, map, &facts, &answer);
 }
 
 TEST(a_sum_is_a_value)
@@ -137,7 +137,7 @@ static bool is_news(struct quo_operation op, enum quo_verdict verdict, const cha
 
     op.if_none_match = quo_slice_of(known);
     quo_slot_sum_add(&sum, value);
-    return quo_slot_sum_is_new_to_client(&op, &res, &sum);
+    return quo_counter_sum_is_new_to_client(&op, &res, &sum);
 }
 
 /* Whatever the parts are that make it. */

@@ -9,7 +9,7 @@ static bool parse_query(const char *text, struct quo_ask *ret, struct quo_proble
     struct quo_query_string query;
 
     return quo_query_parse(quo_slice_of(text), QUO_PARAMETERS_OF_ASK, &query, problem) &&
-           quo_ask_parse_query(&query, ret, problem);
+           quo_ask_parse_consistency_query(&query, ret, problem);
 }
 
 TEST(queries_are_read)
@@ -18,9 +18,9 @@ TEST(queries_are_read)
     struct quo_ask ask;
 
     assert_true(parse_query("", &ask, &problem));
-    assert_true(quo_ask_is_empty(&ask));
+    assert_true(quo_ask_is_consistency_unset(&ask));
     assert_true(parse_query("&&", &ask, &problem));
-    assert_true(quo_ask_is_empty(&ask));
+    assert_true(quo_ask_is_consistency_unset(&ask));
     assert_true(parse_query("level=all&r=0&w=12&dw=3&timeout=2s", &ask, &problem));
     assert_true(ask.has_level && ask.level == QUO_LEVEL_ALL);
     assert_int_equal(ask.r, 0);
@@ -134,7 +134,7 @@ TEST(times_to_live_are_read)
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_true(parse_query(rows[i].query, &ask, &problem));
         assert_int_equal(ask.ttl_ms, rows[i].ms);
-        assert_true(quo_ask_is_empty(&ask)); /* of consistency */
+        assert_true(quo_ask_is_consistency_unset(&ask)); /* of consistency */
     }
 }
 
@@ -172,7 +172,7 @@ TEST(an_end_is_a_moment)
     assert_true(ask.expires_ms == 1766084409828);
     assert_true(parse_query("expires=1970-01-01T00:00:00Z", &ask, &problem));
     assert_true(ask.expires_ms != 0); /* which would be for ever */
-    assert_true(quo_ask_is_empty(&ask));
+    assert_true(quo_ask_is_consistency_unset(&ask));
 }
 
 TEST(headers_are_read)
@@ -180,30 +180,33 @@ TEST(headers_are_read)
     struct quo_problem problem;
     struct quo_ask header, query;
 
-    assert_true(
-        quo_ask_parse_header(quo_slice_of("strong;timeout=250;r=2;w=2;dw=1"), &header, &problem));
+    assert_true(quo_ask_parse_consistency_header(quo_slice_of("strong;timeout=250;r=2;w=2;dw=1"),
+                                                 &header, &problem));
     assert_true(parse_query("dw=1&w=2&r=2&timeout=250ms&level=strong", &query, &problem));
-    assert_true(quo_ask_equal(&header, &query));
-    assert_true(quo_ask_parse_header(quo_slice_of("bounded;max-stale=500"), &header, &problem));
+    assert_true(quo_ask_is_same_consistency(&header, &query));
+    assert_true(
+        quo_ask_parse_consistency_header(quo_slice_of("bounded;max-stale=500"), &header, &problem));
     assert_int_equal(header.stale_ms, 500);
     query = header;
     query.stale_ms = 400;
-    assert_false(quo_ask_equal(&header, &query));
-    assert_true(
-        quo_ask_parse_header(quo_slice_of("strong;else=session;within=50"), &header, &problem));
+    assert_false(quo_ask_is_same_consistency(&header, &query));
+    assert_true(quo_ask_parse_consistency_header(quo_slice_of("strong;else=session;within=50"),
+                                                 &header, &problem));
     assert_true(parse_query("level=strong&else=session&within=50ms", &query, &problem));
-    assert_true(quo_ask_equal(&header, &query));
+    assert_true(quo_ask_is_same_consistency(&header, &query));
     query.fallback = QUO_LEVEL_EVENTUAL;
-    assert_false(quo_ask_equal(&header, &query));
-    assert_true(quo_ask_parse_header(quo_slice_of("eventual;w=2;sloppy"), &header, &problem));
+    assert_false(quo_ask_is_same_consistency(&header, &query));
+    assert_true(
+        quo_ask_parse_consistency_header(quo_slice_of("eventual;w=2;sloppy"), &header, &problem));
     assert_true(parse_query("level=eventual&w=2&sloppy=1", &query, &problem));
     assert_true(header.sloppy);
-    assert_true(quo_ask_equal(&header, &query));
-    assert_true(quo_ask_parse_header(quo_slice_of("eventual;w=2;sloppy=?0"), &header, &problem));
-    assert_false(quo_ask_equal(&header, &query));
-    assert_true(quo_ask_parse_header(quo_slice_of(" eventual "), &header, &problem));
+    assert_true(quo_ask_is_same_consistency(&header, &query));
+    assert_true(quo_ask_parse_consistency_header(quo_slice_of("eventual;w=2;sloppy=?0"), &header,
+                                                 &problem));
+    assert_false(quo_ask_is_same_consistency(&header, &query));
+    assert_true(quo_ask_parse_consistency_header(quo_slice_of(" eventual "), &header, &problem));
     assert_int_equal(header.level, QUO_LEVEL_EVENTUAL);
-    assert_false(quo_ask_equal(&header, &query));
+    assert_false(quo_ask_is_same_consistency(&header, &query));
 }
 
 TEST(bad_headers_are_refused)
@@ -243,7 +246,7 @@ TEST(bad_headers_are_refused)
         struct quo_ask ask = {.r = 55};
         struct quo_problem problem = {0};
 
-        if (quo_ask_parse_header(quo_slice_of(rows[i].field), &ask, &problem))
+        if (quo_ask_parse_consistency_header(quo_slice_of(rows[i].field), &ask, &problem))
             fail_msg("accepted: %s", rows[i].field);
         if (problem.type != (enum quo_problem_type)rows[i].type ||
             strstr(problem.detail, rows[i].word) == NULL)

@@ -10,7 +10,7 @@ static struct quo_batch_sum sum;
 static const char *line(bool is_write)
 {
     quo_text_free(&out);
-    quo_batch_put_line_answer(&answer, is_write, &out, &sum);
+    quo_batch_write_line_answer_json(&answer, is_write, &out, &sum);
     assert_false(out.failed);
     assert_ptr_equal(strchr(out.data, '\n'), out.data + out.size - 1);
     return out.data;
@@ -126,7 +126,7 @@ TEST(all_are_counted)
     answer_to(operation(QUO_METHOD_PUT), response(QUO_VERDICT_WRITTEN));
     line(true);
     quo_text_free(&out);
-    quo_batch_put_summary(&sum, &out);
+    quo_batch_write_summary_json(&sum, &out);
     assert_string_equal(out.data,
                         "{\"summary\":{\"lines\":4,\"succeeded\":2,\"failed\":2,\"unknown\":1}}\n");
     quo_text_free(&out);

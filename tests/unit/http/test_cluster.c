@@ -27,7 +27,7 @@ static struct quo_node_debt debt_of(uint32_t node, const struct quo_msg_debts *s
     static uint8_t bodies[3][512];
 
     quo_msg_debts_encode(says, bodies[node]);
-    return quo_debt_decode(node, quo_slice(bodies[node], quo_msg_debts_size(says)));
+    return quo_repair_debt_decode(node, quo_slice(bodies[node], quo_msg_debts_size(says)));
 }
 
 static void expect_document(struct quo_text *text, const char *const parts[], size_t count)
@@ -75,8 +75,8 @@ TEST(debts_are_read_and_added_up)
     const struct quo_msg_debts third = {
         .unequal_ms = 5000, .pairs = 20, .trees = 3, .tombstones = 9};
     const struct quo_node_debt debts[] = {
-        debt_of(0, &first), quo_debt_decode(1, quo_slice(NULL, 0)), debt_of(2, &third)};
-    quo_debt_render(debts, 3, &map, &text);
+        debt_of(0, &first), quo_repair_debt_decode(1, quo_slice(NULL, 0)), debt_of(2, &third)};
+    quo_repair_debt_render_json(debts, 3, &map, &text);
     expect_document(&text, parts, QUO_COUNT(parts));
 }
 
@@ -89,7 +89,7 @@ TEST(only_proper_answers_count)
     assert_true(debt_of(0, &says).is_known);
     says.hints = quo_slice_of("no whole number of targets");
     assert_false(debt_of(0, &says).is_known);
-    assert_false(quo_debt_decode(0, quo_slice_of("x")).is_known);
+    assert_false(quo_repair_debt_decode(0, quo_slice_of("x")).is_known);
 }
 
 TEST(time_to_converge_is_told_where_it_can_be)
@@ -99,34 +99,34 @@ TEST(time_to_converge_is_told_where_it_can_be)
     uint64_t seconds = 99;
 
     struct quo_node_debt debts[] = {debt_of(0, &says), debt_of(1, &says)};
-    assert_true(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
     assert_int_equal(seconds, 0);
     says.differing = 1;
     debts[1] = debt_of(1, &says);
-    assert_true(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
     assert_int_equal(seconds, 61);
     quo_put_u64(hints + 8, 1000);
     says.hints = quo_slice(hints, sizeof hints);
     says.drained = 100;
     debts[0] = debt_of(0, &says);
-    assert_true(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
     assert_int_equal(seconds, 601);
     quo_put_u64(hints + 8, UINT64_MAX);
     debts[0] = debt_of(0, &says);
-    assert_true(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
     says.drained = 0;
     debts[0] = debt_of(0, &says);
-    assert_false(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_false(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
     /* Nodes that measure their speed are believed, also about hints. */
     says.round_ms = 1234567;
     debts[0] = debt_of(0, &says);
-    assert_true(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
     assert_int_equal(seconds, 1235);
     says.round_ms = 0;
     debts[0] = debt_of(0, &says);
-    assert_false(quo_debt_estimate_repair_time(debts, 2, &seconds));
-    debts[0] = quo_debt_decode(0, quo_slice(NULL, 0));
-    assert_false(quo_debt_estimate_repair_time(debts, 2, &seconds));
+    assert_false(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
+    debts[0] = quo_repair_debt_decode(0, quo_slice(NULL, 0));
+    assert_false(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
 }
 
 /* Equality */

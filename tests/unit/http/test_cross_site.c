@@ -20,7 +20,7 @@ static bool passes(const struct row *row, struct quo_problem *problem)
         .header_count = split_headers(row->headers, fields),
     };
 
-    return quo_cross_site_check(&request, problem);
+    return quo_request_check_csrf(&request, problem);
 }
 
 TEST(pages_that_are_let_in_write)
@@ -38,9 +38,9 @@ TEST(pages_that_are_let_in_write)
     char why[100];
 
     assert_int_equal(quo_origins_parse("https://app.example", &origins, why, sizeof why), QUO_OK);
-    assert_true(quo_cross_site_check(&request, &problem));
+    assert_true(quo_request_check_csrf(&request, &problem));
     assert_int_equal(quo_origins_parse("https://other.example", &origins, why, sizeof why), QUO_OK);
-    assert_false(quo_cross_site_check(&request, &problem));
+    assert_false(quo_request_check_csrf(&request, &problem));
 }
 
 TEST(programs_and_own_pages_write)

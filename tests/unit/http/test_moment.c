@@ -20,14 +20,14 @@ TEST(a_moment_and_its_text)
     uint64_t ms = 1;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        quo_moment_format(rows[i].ms, text);
+        quo_moment_format_rfc3339(rows[i].ms, text);
         assert_string_equal(text, rows[i].text);
-        assert_true(quo_moment_parse(quo_slice_of(text), &ms));
+        assert_true(quo_moment_parse_rfc3339(quo_slice_of(text), &ms));
         assert_true(ms == rows[i].ms);
     }
-    quo_moment_format(UINT64_MAX, text);
+    quo_moment_format_rfc3339(UINT64_MAX, text);
     assert_string_equal(text, "9999-12-31T23:59:59.999Z");
-    assert_true(quo_moment_parse(quo_slice_of("2000-02-29T00:00:00Z"), &ms));
+    assert_true(quo_moment_parse_rfc3339(quo_slice_of("2000-02-29T00:00:00Z"), &ms));
     assert_true(ms == 951782400000);
 }
 
@@ -50,7 +50,7 @@ TEST(fractions_and_zones)
     uint64_t ms;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        if (!quo_moment_parse(quo_slice_of(rows[i].text), &ms) || ms != rows[i].ms)
+        if (!quo_moment_parse_rfc3339(quo_slice_of(rows[i].text), &ms) || ms != rows[i].ms)
             fail_msg("%s", rows[i].text);
     }
 }
@@ -88,7 +88,7 @@ TEST(nothing_else_is_one)
     uint64_t ms = 7;
 
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
-        if (quo_moment_parse(quo_slice_of(texts[i]), &ms))
+        if (quo_moment_parse_rfc3339(quo_slice_of(texts[i]), &ms))
             fail_msg("%s was taken", texts[i]);
     }
     assert_true(ms == 7);

@@ -383,7 +383,7 @@ TEST(what_waits_for_a_node_is_added_up)
         quo_put_u64(hints[i] + 24, 30000 + 1000 * i);
         const struct quo_msg_debts says = {.now_ms = 100000, .hints = quo_slice(hints[i], 32)};
         quo_msg_debts_encode(&says, bodies[i]);
-        debts[i] = quo_debt_decode(i, quo_slice(bodies[i], quo_msg_debts_size(&says)));
+        debts[i] = quo_repair_debt_decode(i, quo_slice(bodies[i], quo_msg_debts_size(&says)));
     }
     overview.debts = debts;
     overview.debt_count = 2;

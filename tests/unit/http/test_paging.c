@@ -32,7 +32,7 @@ TEST(all_of_a_query_is_read)
     assert_int_equal(paging.limit, 7);
     assert_true(quo_slice_equal(paging.cursor, quo_slice_of("Zm9v")));
     assert_int_equal(paging.before.len, 0);
-    assert_true(quo_ask_parse_query(&query, &ask, &problem));
+    assert_true(quo_ask_parse_consistency_query(&query, &ask, &problem));
     assert_true(ask.level == QUO_LEVEL_QUORUM && ask.r == 2);
     assert_true(parse("before=01-02", QUO_PARAMETER_BIT(BEFORE)));
     assert_true(quo_slice_equal(paging.before, quo_slice_of("01-02")));
@@ -131,9 +131,9 @@ TEST(requests_are_written_as_they_are_read)
     struct quo_ask ask = {
         .has_level = true, .level = QUO_LEVEL_EVENTUAL, .r = INT32_MAX, .timeout_ms = UINT32_MAX};
 
-    assert_int_equal(quo_ask_format(&ask, text), sizeof longest - 1);
+    assert_int_equal(quo_ask_format_consistency_query(&ask, text), sizeof longest - 1);
     assert_string_equal(text, longest);
     ask = QUO_ASK_NOTHING;
-    assert_int_equal(quo_ask_format(&ask, text), 0);
+    assert_int_equal(quo_ask_format_consistency_query(&ask, text), 0);
     assert_string_equal(text, "");
 }

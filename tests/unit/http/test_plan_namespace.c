@@ -176,8 +176,8 @@ TEST(more_replicas_take_a_plan)
     assert_int_equal(quo_map_check_successor(&map, &next, true, why, sizeof why), QUO_INVALID);
     next.namespaces[1] = map.namespaces[1];
     for (uint32_t i = 0; i < map.partition_count; i++)
-        next.entries[i].growth = quo_growth_for_joint_entry(&map, &map.entries[i]);
-    quo_growth_end(&next);
+        next.entries[i].growth = quo_ns_growth_for_joint_entry(&map, &map.entries[i]);
+    quo_ns_growth_commit_in_map(&next);
     assert_int_equal(next.namespaces[1].ws, 2);
     assert_null(quo_map_find_growing(&next));
     assert_int_equal(quo_map_check_successor(&map, &next, true, why, sizeof why), QUO_OK);

@@ -632,13 +632,14 @@ TEST(a_value_can_end_at_a_moment)
 
     assert_true(
         parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &parsed, &problem));
-    assert_true(quo_request_resolve_times(&parsed, end - 30000, &problem));
+    assert_true(quo_request_resolve_expiry_and_age(&parsed, end - 30000, &problem));
     assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
     assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ends_ms, end);
     /* One that is over is gone at once, whenever the request is sent again. */
-    assert_true(quo_request_resolve_times(&parsed, end + 30000, &problem));
+    assert_true(quo_request_resolve_expiry_and_age(&parsed, end + 30000, &problem));
     assert_int_equal(quo_request_from_parsed(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 1);
-    assert_false(quo_request_resolve_times(&parsed, end - QUO_TTL_MAX_MS - 86400000, &problem));
+    assert_false(
+        quo_request_resolve_expiry_and_age(&parsed, end - QUO_TTL_MAX_MS - 86400000, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
     assert_non_null(strstr(problem.detail, "3654 days from now; it must be within 3653"));
     assert_false(parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z&ttl=1s", NULL, 0,

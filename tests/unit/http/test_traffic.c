@@ -99,9 +99,9 @@ TEST(the_history_goes_round)
     add_report(1, "a");
     add_report(2, "b");
     for (uint32_t i = 0; i < QUO_HISTORY_POINTS; i++)
-        quo_history_add_point(&history, &sum, &map);
+        quo_history_add_traffic_point(&history, &sum, &map);
     sum.namespace_count = 0;
-    quo_history_add_point(&history, &sum, &map);
+    quo_history_add_traffic_point(&history, &sum, &map);
     assert_int_equal(history.points[SOCIAL][0].requests, 0);
     assert_int_equal(history.points[SOCIAL][1].requests, 32 * QUO_TRAFFIC_SECONDS);
     assert_int_equal(history.points[SOCIAL][1].errors, 8 * QUO_TRAFFIC_SECONDS);
@@ -117,14 +117,14 @@ TEST(a_plan_makes_progress_while_nodes_copy)
 
     map.plan.id = 1;
     gauges.more[0][QUO_GAUGE_COPIED] = 5;
-    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 10 * SECOND);
-    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 20 * SECOND);
+    quo_monitor_track_epochs_and_plan(&monitor, &sharing, &gauges, 10 * SECOND);
+    quo_monitor_track_epochs_and_plan(&monitor, &sharing, &gauges, 20 * SECOND);
     assert_int_equal(monitor.progress_us, 10 * SECOND);
     gauges.more[0][QUO_GAUGE_COPIED]++;
-    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 30 * SECOND);
+    quo_monitor_track_epochs_and_plan(&monitor, &sharing, &gauges, 30 * SECOND);
     assert_int_equal(monitor.progress_us, 30 * SECOND);
     map.epoch++;
-    quo_monitor_track_map_progress(&monitor, &sharing, &gauges, 40 * SECOND);
+    quo_monitor_track_epochs_and_plan(&monitor, &sharing, &gauges, 40 * SECOND);
     assert_int_equal(monitor.progress_us, 40 * SECOND);
     assert_int_equal(monitor.due_epoch, map.epoch - 1);
 }
@@ -176,7 +176,7 @@ TEST(the_largest_report_fits_its_message)
     quo_traffic_put_report(&traffic, &sources, &map, now_us, &report);
     memset(facts.build, 'b', sizeof facts.build - 1);
     memset(facts.name, 'n', sizeof facts.name - 1);
-    quo_traffic_put_proxy_facts(&traffic, &facts, &report);
+    quo_traffic_put_proxy_health_facts(&traffic, &facts, &report);
     assert_in_range(report.size, 1, QUO_TRAFFIC_REPORT_MAX);
     quo_traffic_add_reports(&sum, &map, quo_slice(report.data, report.size));
     assert_int_equal(sum.namespace_count, QUO_NAMESPACES_MAX);

@@ -92,7 +92,7 @@ static struct result carry_out(bool evenly)
     count_held(held);
     share_out(shares);
     map.plan.id = ++map.epoch;
-    quo_map_compute_targets(&map, evenly);
+    quo_map_compute_target_replicas(&map, evenly);
     for (uint32_t i = 0; i < map.partition_count; i++) {
         quo_map_get_target_entry(&map, i, &target);
         for (uint8_t place = 0; place < map.replicas; place++) {

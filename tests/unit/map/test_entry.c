@@ -175,7 +175,7 @@ TEST(members_and_votes)
                               .replicas = {11, 12, 13},
                               .next = {11, 14, 13}};
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    assert_int_equal(quo_entry_list_members(&entry, members), 4);
+    assert_int_equal(quo_entry_list_all_replicas(&entry, members), 4);
     assert_memory_equal(members, ((uint64_t[]){11, 12, 13, 14}), 4 * sizeof *members);
     assert_true(quo_entry_is_voter(&entry, 12) && quo_entry_is_voter(&entry, 14));
     entry.state = QUO_ENTRY_GONE;

@@ -281,14 +281,14 @@ TEST(a_step_of_a_plan_changes_entries_alone)
     fill(&newer, 3);
     map.entries_digest = 7;
     newer.entries_digest = 8;
-    assert_false(quo_map_is_plan_step(&map, &newer));
+    assert_false(quo_map_is_step_of_same_plan(&map, &newer));
     map.plan.id = newer.plan.id = 2;
-    assert_true(quo_map_is_plan_step(&map, &newer));
+    assert_true(quo_map_is_step_of_same_plan(&map, &newer));
     newer.nodes[1].leaving = true;
-    assert_false(quo_map_is_plan_step(&map, &newer));
+    assert_false(quo_map_is_step_of_same_plan(&map, &newer));
     newer.nodes[1].leaving = false;
     newer.plan.id = 3;
-    assert_false(quo_map_is_plan_step(&map, &newer));
+    assert_false(quo_map_is_step_of_same_plan(&map, &newer));
 }
 
 TEST(a_copy_is_the_same)

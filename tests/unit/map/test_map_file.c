@@ -489,7 +489,7 @@ static void fill_moving(void)
         memcpy(map->entries[i].next, (uint64_t[]){100, 103, 109}, 3 * sizeof(uint64_t));
     }
     map->entries_digest = quo_map_digest_entries(map);
-    quo_map_compute_targets(map, true);
+    quo_map_compute_target_replicas(map, true);
     assert_int_equal(quo_map_check(map, why_not, sizeof why_not), QUO_OK);
 }
 
@@ -528,7 +528,7 @@ TEST(what_is_written_is_read)
         longer->replicas[3]++;
     longer->n++;
     map->entries_digest = quo_map_digest_entries(map);
-    quo_map_compute_targets(map, false);
+    quo_map_compute_target_replicas(map, false);
     expect_read_as_written();
 }
 

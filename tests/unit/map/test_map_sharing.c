@@ -258,10 +258,10 @@ TEST_WITH(a_proxy_knows_whether_nodes_have_its_map, set_up_proxy, tear_down)
 {
     up(0);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 4, false);
-    assert_true(quo_map_sharing_is_unconfirmed(&bed.sharing));
+    assert_true(quo_map_sharing_is_ahead_of_nodes(&bed.sharing));
     assert_int_equal(bed.shared, 0);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 5, true);
-    assert_false(quo_map_sharing_is_unconfirmed(&bed.sharing));
+    assert_false(quo_map_sharing_is_ahead_of_nodes(&bed.sharing));
     assert_int_equal(bed.shared, 1);
     up(1);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 6, true);

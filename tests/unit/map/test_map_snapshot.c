@@ -144,7 +144,7 @@ static struct quo_map_snapshot *make_large(void)
     map->proxy_count = 1;
     map->plan = (struct quo_map_plan){.id = 1, .destroyed = true};
     map->entries_digest = quo_map_digest_entries(map);
-    quo_map_compute_targets(map, true);
+    quo_map_compute_target_replicas(map, true);
     quo_map_write(map, &text);
     quo_map_free(map);
     if (quo_map_snapshot_parse(quo_slice(text.data, text.size), &large, why, sizeof why) != QUO_OK)

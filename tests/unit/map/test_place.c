@@ -145,12 +145,12 @@ TEST(notes_are_where_their_key_is)
     map.partition_count = 65536;
     for (uint32_t i = 0; i < 1000; i++) {
         const struct quo_slice key = quo_slice(&i, sizeof i);
-        quo_note_encode_key(7, key, &opid, note);
+        quo_dedup_note_encode_key(7, key, &opid, note);
         assert_int_equal(quo_map_partition(&map, id, quo_slice(note, sizeof note)),
                          quo_map_partition(&map, 7, key));
     }
-    quo_note_encode_key(7, quo_slice_of("a"), &opid, note);
-    quo_note_encode_key(7, quo_slice_of("b"), &opid, second);
+    quo_dedup_note_encode_key(7, quo_slice_of("a"), &opid, note);
+    quo_dedup_note_encode_key(7, quo_slice_of("b"), &opid, second);
     assert_memory_not_equal(note, second, sizeof note);
     assert_int_equal(quo_map_partition(&map, id, quo_slice_of("short")), 0);
 }
@@ -358,7 +358,7 @@ TEST(a_seat_moves_nothing_else)
     map.nodes[2].leaving = true;
     map.node_count = 8;
     map.plan.id = 10;
-    quo_map_compute_targets(&map, false);
+    quo_map_compute_target_replicas(&map, false);
     for (uint32_t p = 0; p < map.partition_count; p++) {
         const struct quo_entry *entry = &map.entries[p];
         struct quo_entry target;
@@ -377,7 +377,7 @@ TEST(who_stays_keeps_its_position)
     make(&other, 1024, 3, 6, NULL);
     memcpy(other.entries, map.entries, map.partition_count * sizeof *map.entries);
     other.plan.id = 10;
-    quo_map_compute_targets(&other, true);
+    quo_map_compute_target_replicas(&other, true);
     uint32_t came = 0;
     for (uint32_t p = 0; p < map.partition_count; p++) {
         struct quo_entry target;

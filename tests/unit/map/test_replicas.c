@@ -11,7 +11,7 @@ static struct quo_entry first[QUO_PARTITIONS_MAX];
 static void carry_out_plan(bool evenly)
 {
     map.plan.id = ++map.epoch;
-    quo_map_compute_targets(&map, evenly);
+    quo_map_compute_target_replicas(&map, evenly);
     for (uint32_t i = 0; i < map.partition_count; i++) {
         struct quo_entry target;
         quo_map_get_target_entry(&map, i, &target);

@@ -53,7 +53,7 @@ static uint32_t carry_out_plan(bool evenly)
     uint32_t moved = 0;
 
     map.plan.id = ++map.epoch;
-    quo_map_compute_targets(&map, evenly);
+    quo_map_compute_target_replicas(&map, evenly);
     for (uint32_t i = 0; i < map.partition_count; i++) {
         before[i] = map.entries[i];
         quo_map_get_target_entry(&map, i, &map.entries[i]);

@@ -56,7 +56,7 @@ static inline void plan(struct quo_map *map, uint64_t leaves, uint64_t comes)
     }
     if (comes != 0)
         add_node(map, comes, seat);
-    quo_map_compute_targets(map, seat == 0);
+    quo_map_compute_target_replicas(map, seat == 0);
 }
 
 /* A plan for more replicas, or fewer. */
@@ -67,7 +67,7 @@ static inline void plan_replicas(struct quo_map *map, uint8_t replicas)
         map->plan.replicas = replicas;
     else
         map->replicas = replicas;
-    quo_map_compute_targets(map, false);
+    quo_map_compute_target_replicas(map, false);
 }
 
 /* Says the same as a node on the wire. */
@@ -81,7 +81,7 @@ static inline void hear(struct quo_move_reports *reports, const struct quo_map *
                                       .waits = waits,
                                       .records = 1000};
     uint8_t bytes[QUO_MOVING_SIZE];
-    quo_moving_encode(&moving, bytes);
+    quo_moving_encode_progress(&moving, bytes);
     assert_int_equal(
         quo_move_store_node_reports(reports, map, replica, epoch, quo_slice(bytes, sizeof bytes)),
         QUO_OK);

@@ -29,7 +29,7 @@ static void everybody_is_ready(struct quo_move_reports *reports, const struct qu
         const struct quo_entry *entry = &map->entries[i];
         if (entry->state == QUO_ENTRY_NORMAL)
             continue;
-        const uint8_t count = quo_entry_list_members(entry, members);
+        const uint8_t count = quo_entry_list_all_replicas(entry, members);
         for (uint8_t m = 0; m < count; m++)
             hear(reports, map, members[m], i, entry->epoch, QUO_MOVING_READY, 0);
     }

@@ -61,7 +61,7 @@ static void fill(uint64_t replica, uint32_t partition)
 {
     struct held *held = &w.held[replica][partition];
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_list_members(&held->entry, members);
+    const uint8_t count = quo_entry_list_all_replicas(&held->entry, members);
     if (held->entry.state == QUO_ENTRY_NORMAL || held->stage == QUO_MOVING_READY)
         return;
     if (held->stage < QUO_MOVING_FILLING) {
@@ -125,7 +125,7 @@ static void listen(struct mover *mover)
 static bool may_end(const struct quo_entry *entry, uint32_t partition)
 {
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
-    const uint8_t count = quo_entry_list_members(entry, members);
+    const uint8_t count = quo_entry_list_all_replicas(entry, members);
     for (uint8_t i = 0; i < count; i++) {
         if (!quo_entry_is_voter(entry, members[i]))
             continue;

@@ -125,7 +125,7 @@ TEST(sizes_follow_the_machine)
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         const struct quo_node_sizes sizes =
-            quo_machine_choose_node_sizes(rows[i].machine, &settings);
+            quo_machine_size_caches_and_threads(rows[i].machine, &settings);
         assert_int_equal(sizes.record_cache_bytes, rows[i].record_mib * MIB);
         assert_int_equal(sizes.cache_bytes, rows[i].block_mib * MIB);
         assert_int_equal(sizes.reader_threads, rows[i].readers);
@@ -140,7 +140,7 @@ TEST(what_is_set_counts)
     settings.memory_bytes = 2 * GIB;
     settings.record_cache_bytes = 0;
     settings.reader_threads = 64;
-    const struct quo_node_sizes sizes = quo_machine_choose_node_sizes(large, &settings);
+    const struct quo_node_sizes sizes = quo_machine_size_caches_and_threads(large, &settings);
     assert_int_equal(sizes.record_cache_bytes, 0);
     assert_int_equal(sizes.cache_bytes, 192 * MIB);
     assert_int_equal(sizes.reader_threads, 64);

@@ -51,7 +51,7 @@ SERVER_TEST(slow_commits_count_even_with_fast_ones_between)
     for (int i = 0; i < 100; i++)
         commit_one_write(h, 2000);
     h->mono_us += 19000000;
-    assert_int_equal(quo_server_slow_commit_ms(h->server), 2000);
+    assert_int_equal(quo_server_commit_ms_if_slow(h->server), 2000);
     h->mono_us += 2000000;
     expect_readiness(h, "ready\n");
 }
@@ -62,7 +62,7 @@ SERVER_TEST(rare_stalls_and_a_busy_disk_do_not_count)
 
     for (int stall = 0; stall < 5; stall++) {
         commit_one_write(h, 3000);
-        assert_int_equal(quo_server_slow_commit_ms(h->server), 0);
+        assert_int_equal(quo_server_commit_ms_if_slow(h->server), 0);
         for (int i = 0; i < 150; i++)
             commit_one_write(h, 200);
     }
@@ -75,5 +75,5 @@ SERVER_TEST(a_commit_that_does_not_end_counts)
     put_synced(h, "a", 1);
     turn(h);
     h->mono_us += 6000000;
-    assert_int_equal(quo_server_slow_commit_ms(h->server), 6000);
+    assert_int_equal(quo_server_commit_ms_if_slow(h->server), 6000);
 }

@@ -74,14 +74,14 @@ TEST(a_smaller_change_proves_nothing)
 
 TEST(a_change_is_tried_now_and_then)
 {
-    assert_int_equal(quo_etcd_condition_probe_size(&condition, now_us), 0);
+    assert_int_equal(quo_etcd_condition_due_probe_size(&condition, now_us), 0);
     refused(9, "no space");
     good(0);
-    assert_int_equal(quo_etcd_condition_probe_size(&condition, now_us), 0);
+    assert_int_equal(quo_etcd_condition_due_probe_size(&condition, now_us), 0);
     now_us += 5 * SECOND;
-    assert_int_equal(quo_etcd_condition_probe_size(&condition, now_us), 9);
+    assert_int_equal(quo_etcd_condition_due_probe_size(&condition, now_us), 9);
     refused(9, "no space");
-    assert_int_equal(quo_etcd_condition_probe_size(&condition, now_us), 0);
+    assert_int_equal(quo_etcd_condition_due_probe_size(&condition, now_us), 0);
 }
 
 TEST(who_was_away_need_not_refuse_changes)
@@ -89,10 +89,10 @@ TEST(who_was_away_need_not_refuse_changes)
     assert_int_equal(silent(9, "no route"), QUO_ETCD_IS_AWAY);
     assert_false(describe().answers);
     now_us += 60 * SECOND;
-    assert_int_equal(quo_etcd_condition_probe_size(&condition, now_us), 0);
+    assert_int_equal(quo_etcd_condition_due_probe_size(&condition, now_us), 0);
     silent(9, "no route");
     assert_int_equal(good(0), QUO_ETCD_NO_NEWS);
-    assert_int_equal(quo_etcd_condition_probe_size(&condition, now_us), 9);
+    assert_int_equal(quo_etcd_condition_due_probe_size(&condition, now_us), 9);
     assert_int_equal(good(9), QUO_ETCD_IS_BACK);
     /* After a read alone, the next one says enough. */
     assert_int_equal(silent(0, "no route"), QUO_ETCD_IS_AWAY);

@@ -127,7 +127,7 @@ TEST(it_stays_unknown_when_the_next_attempt_is_refused)
 TEST(a_service_needs_no_namespace)
 {
     map->namespace_count = 0;
-    assert_false(quo_updates_is_map_in_state(&updates));
+    assert_false(quo_updates_is_map_in_state_store(&updates));
     fake.state.service = "etcd";
     change();
     assert_int_equal(done.result, QUO_UPDATE_DONE);
@@ -171,8 +171,8 @@ static void pass(uint32_t ms, int first, int last)
     for (uint32_t i = 0; i < ms; i += 10) {
         world_pass(&w, 10);
         for (int at = first; at <= last; at++) {
-            if (quo_mover_deadline(&movers[at]) <= w.mono_us)
-                quo_mover_expire(&movers[at], w.mono_us);
+            if (quo_mover_next_run_us(&movers[at]) <= w.mono_us)
+                quo_mover_run_if_due(&movers[at], w.mono_us);
         }
     }
 }

@@ -55,7 +55,7 @@ TEST(zones_are_for_those_who_know_them)
     known[1] = QUO_PROTOCOL_NOTES;
     assert_false(is_understood());
     assert_non_null(strstr(why, "node-2 is connected with a proxy or node of a release without"));
-    known[1] = quo_release_from_gauges(QUO_GAUGE_UNKNOWN, 1);
+    known[1] = quo_release_oldest_peer_version(QUO_GAUGE_UNKNOWN, 1);
     assert_false(is_understood());
     assert_string_equal(why, "node-2 is of a release without zones.");
 }
@@ -115,7 +115,7 @@ TEST(who_is_away_holds_up_no_return_to_fewer_replicas)
 TEST(who_is_away_holds_up_the_first_zones_alone)
 {
     name_zones(&next);
-    known[2] = quo_release_from_gauges(QUO_GAUGE_UNKNOWN, QUO_GAUGE_UNKNOWN);
+    known[2] = quo_release_oldest_peer_version(QUO_GAUGE_UNKNOWN, QUO_GAUGE_UNKNOWN);
     assert_false(is_understood());
     assert_int_equal(fault, QUO_PLAN_SILENT_NODE);
     assert_non_null(strstr(why, "node-3 does not answer"));

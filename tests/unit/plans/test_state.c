@@ -207,7 +207,7 @@ TEST_ON_EMBEDDED(one_of_two_places_has_the_last_word)
     assert_int_equal(said.result, QUO_STATE_CHANGED);
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
-    assert_true(quo_state_is_elsewhere(tested));
+    assert_true(quo_state_do_peers_use_other_store(tested));
     /* Who uses the service says so again and again. */
     for (int i = 0; i < 3; i++) {
         world_pass(&w, QUO_STATE_RENEW_MS + 1);
@@ -221,7 +221,7 @@ TEST_ON_EMBEDDED(one_of_two_places_has_the_last_word)
     /* When it is gone, the nodes have the last word again; and what they have is taken over. */
     tested = &embedded.state;
     world_pass(&w, QUO_STATE_FRESH_MS);
-    assert_false(quo_state_is_elsewhere(tested));
+    assert_false(quo_state_do_peers_use_other_store(tested));
     put_map(&embedded.state, 9);
     assert_int_equal(said.result, QUO_STATE_DONE);
     tested = &handover.state;
@@ -237,14 +237,14 @@ TEST_ON_EMBEDDED(of_two_services_one_is_refused)
     tested = &handover_too.state;
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
-    assert_true(quo_state_is_elsewhere(tested));
+    assert_true(quo_state_do_peers_use_other_store(tested));
     get(QUO_STATE_MOVER);
     assert_int_equal(said.result, QUO_STATE_AWAY);
     world_pass(&w, QUO_STATE_RENEW_MS + 1);
     tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_map(7);
-    assert_false(quo_state_is_elsewhere(tested));
+    assert_false(quo_state_do_peers_use_other_store(tested));
     /* When nobody uses the first one any more, the second one has the last word. */
     world_pass(&w, QUO_STATE_FRESH_MS + 1);
     put_map(&handover_too.state, 8);
@@ -261,7 +261,7 @@ TEST_ON_EMBEDDED(a_mark_without_an_id_counts_until_it_is_old)
     assert_int_equal(said.result, QUO_STATE_DONE);
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
-    assert_true(quo_state_is_elsewhere(tested));
+    assert_true(quo_state_do_peers_use_other_store(tested));
     tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);

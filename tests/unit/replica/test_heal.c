@@ -33,7 +33,7 @@ TEST(what_is_newer_than_the_loss_is_known)
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         const struct quo_replica_view view = {.version = at(cases[i].held)};
         assert_int_equal(
-            quo_replica_may_answer_in_hole(&view, cases[i].op, at(cases[i].request), at(BELOW)),
+            quo_replica_may_answer_damaged_key(&view, cases[i].op, at(cases[i].request), at(BELOW)),
             cases[i].knows);
     }
 }
@@ -91,7 +91,8 @@ TEST(healing_writes_what_is_not_older)
 {
     struct quo_replica_view view = {.version = at(50), .blind = true, .record_size = 9};
     struct quo_replica_incoming incoming = {.version = at(60), .record_size = 10, .promises = true};
-    struct quo_replica_verdict verdict = quo_replica_heal(&view, &incoming, false, at(BELOW));
+    struct quo_replica_verdict verdict =
+        quo_replica_judge_heal_write(&view, &incoming, false, at(BELOW));
 
     assert_int_equal(verdict.status, QUO_OK);
     assert_true(verdict.write);
@@ -103,18 +104,18 @@ TEST(healing_writes_what_is_not_older)
     /* Something newer came meanwhile, under a promise of its own. */
     view.version = at(70);
     view.promised = at(BELOW + 1);
-    verdict = quo_replica_heal(&view, &incoming, false, at(BELOW));
+    verdict = quo_replica_judge_heal_write(&view, &incoming, false, at(BELOW));
     assert_int_equal(verdict.status, QUO_SUPERSEDED);
     assert_false(verdict.write || verdict.drop);
     assert_int_equal(verdict.promise, QUO_PROMISE_LEAVE);
 
     /* What was deleted everywhere goes, and nothing else in its place. */
     incoming = (struct quo_replica_incoming){.version = at(70)};
-    verdict = quo_replica_heal(&view, &incoming, false, at(BELOW));
+    verdict = quo_replica_judge_heal_write(&view, &incoming, false, at(BELOW));
     assert_true(verdict.drop);
     assert_true(quo_version_is_none(verdict.reply.version));
     incoming.version = at(69);
-    verdict = quo_replica_heal(&view, &incoming, false, at(BELOW));
+    verdict = quo_replica_judge_heal_write(&view, &incoming, false, at(BELOW));
     assert_false(verdict.drop);
     assert_int_equal(verdict.status, QUO_SUPERSEDED);
 }
@@ -145,7 +146,7 @@ TEST(each_condition_of_healing_counts_by_itself)
                                                       .record_size = cases[i].size,
                                                       .promises = cases[i].has_promises};
         const struct quo_replica_verdict verdict =
-            quo_replica_heal(&view, &incoming, true, at(BELOW));
+            quo_replica_judge_heal_write(&view, &incoming, true, at(BELOW));
         assert_int_equal(verdict.status, what == REFUSE ? QUO_SUPERSEDED : QUO_OK);
         assert_int_equal(verdict.write, what == WRITE);
         assert_int_equal(verdict.drop, what == DROP);

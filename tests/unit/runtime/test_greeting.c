@@ -65,7 +65,7 @@ static void greet(uint64_t cluster, uint64_t replica)
     quo_acceptor_transport(acceptor)->events = &events;
     quo_acceptor_transport(acceptor)->receiver = quo_acceptor_transport(acceptor);
     said.calls = 0;
-    assert_true(quo_greet_node(&greeting, keep, NULL));
+    assert_true(quo_greet_node_for_id_and_gauges(&greeting, keep, NULL));
     while (said.calls == 0)
         quo_loop_turn(loop, 10);
     quo_acceptor_free(acceptor);

@@ -51,7 +51,7 @@ static inline struct quo_moving moves_report(const struct cluster *c, uint32_t n
     size_t at = 0;
     quo_server_build_moves_report(c->nodes[node].server, MOVED, items, &report);
     assert_int_equal(report.status, QUO_OK);
-    if (quo_moving_decode_next(report.items, &at, &item))
+    if (quo_moving_decode_next_progress(report.items, &at, &item))
         assert_int_equal(item.partition, MOVED);
     return item;
 }

@@ -136,8 +136,8 @@ TEST(records_that_merge_are_sealed_although_nothing_is_deleted)
     for (uint32_t i = 0; i < NODES; i++)
         client_put(&c, i, 2, NS_CRDT, "k", version_now(), quo_slice_of("v"));
     RUN_UNTIL(SUM(&c, collections_done) > 0);
-    assert_false(quo_version_is_none(quo_server_sealed_floor(c.nodes[2].server, 2)));
-    assert_true(quo_version_is_none(quo_server_sealed_floor(c.nodes[2].server, 3)));
+    assert_false(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 2)));
+    assert_true(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 3)));
 }
 
 static void expect_waiting_for_link(uint32_t from, uint32_t to)

@@ -369,11 +369,13 @@ TEST(test_fixed_replicas)
 
     map_fill(h.map, 9);
     h.map->entries[6] = entry_of(9, SELF, SECOND, STRANGER);
-    assert_int_equal(quo_server_check_map(h.store, h.map, SELF, false, why, sizeof why),
-                     QUO_INVALID);
+    assert_int_equal(
+        quo_server_check_map_against_store(h.store, h.map, SELF, false, why, sizeof why),
+        QUO_INVALID);
     start_with(&h, QUO_INVALID, "partition 6: the map names other replicas");
     map_fill(h.map, 9);
-    assert_int_equal(quo_server_check_map(h.store, h.map, SELF, false, why, sizeof why), QUO_OK);
+    assert_int_equal(
+        quo_server_check_map_against_store(h.store, h.map, SELF, false, why, sizeof why), QUO_OK);
     start_with(&h, QUO_OK, NULL);
     harness_stop(&h);
 }
@@ -385,7 +387,9 @@ static void expect_taken(struct harness *h, struct quo_entry entry, enum quo_sta
     for (uint32_t i = 0; i < h->map->namespace_count; i++)
         h->map->namespaces[i].ws = h->map->namespaces[i].n / 2 + 1;
     h->map->entries[6] = entry;
-    assert_int_equal(quo_server_check_map(h->store, h->map, SELF, true, why, sizeof why), expected);
+    assert_int_equal(
+        quo_server_check_map_against_store(h->store, h->map, SELF, true, why, sizeof why),
+        expected);
 }
 
 /* Other replicas are taken at the operator's word if one that stays has each strong write. */
@@ -400,8 +404,9 @@ SERVER_TEST(test_new_replicas)
     /* The only replica of a namespace is the first of the partition. */
     expect_taken(h, entry_of(9, STRANGER, SELF, SECOND), QUO_OK);
     h->map->namespaces[1].n = h->map->namespaces[1].ws = 1;
-    assert_int_equal(quo_server_check_map(h->store, h->map, SELF, true, why, sizeof why),
-                     QUO_INVALID);
+    assert_int_equal(
+        quo_server_check_map_against_store(h->store, h->map, SELF, true, why, sizeof why),
+        QUO_INVALID);
 }
 
 /* A joint entry says that quorums of both sets are asked: it may come. */

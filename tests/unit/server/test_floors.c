@@ -94,7 +94,7 @@ static void bury(struct harness *h, uint32_t ns, const char *key, uint64_t n)
 
 static struct quo_version sealed_of(const struct harness *h)
 {
-    return quo_server_sealed_floor(h->server, h->partition);
+    return quo_server_sealed_gc_floor(h->server, h->partition);
 }
 
 TEST(test_the_gate_is_answered_when_it_is_on_disk)

@@ -404,7 +404,7 @@ TEST(test_an_emptied_store_does_not_hold_up_a_move)
     run(w, 60 * S);
     assert_false(quo_server_is_voting_in(w->c.nodes[0].server, 0));
     quo_server_build_moves_report(w->c.nodes[2].server, 0, items, &report);
-    assert_true(quo_moving_decode_next(report.items, &at, &item));
+    assert_true(quo_moving_decode_next_progress(report.items, &at, &item));
     assert_int_equal(item.stage, QUO_MOVING_READY);
     /* After the move has ended, the first node votes again. */
     *entry = (struct quo_entry){

@@ -109,8 +109,8 @@ static void wait_for_page(int64_t known)
 
     a.known = known;
     a.calls = 0;
-    assert_int_equal(quo_service_wait_for_timeline(w.services[0].service, &request, WAIT_MS,
-                                                   is_other_page, on_page, &a, &ticket),
+    assert_int_equal(quo_service_long_poll_timeline(w.services[0].service, &request, WAIT_MS,
+                                                    is_other_page, on_page, &a, &ticket),
                      QUO_OK);
     assert_int_not_equal(ticket, 0);
     name[0] = '?'; /* it was copied */
@@ -188,8 +188,8 @@ static void wait_for_set(const char *element, const char *after, size_t after_le
     world_lose(&w, QUO_MESSAGE_WATCH); /* of the last wait */
     a.known = known;
     a.calls = 0;
-    assert_int_equal(quo_service_wait_for_set(w.services[0].service, &request, WAIT_MS,
-                                              is_other_set, on_set, &a, &ticket),
+    assert_int_equal(quo_service_long_poll_set(w.services[0].service, &request, WAIT_MS,
+                                               is_other_set, on_set, &a, &ticket),
                      QUO_OK);
 }
 
@@ -272,8 +272,8 @@ TEST(a_counter)
     };
     quo_ticket ticket = 0;
 
-    assert_int_equal(quo_service_wait_for_counter(w.services[0].service, &request, WAIT_MS,
-                                                  is_other_sum, on_sum, &a, &ticket),
+    assert_int_equal(quo_service_long_poll_counter(w.services[0].service, &request, WAIT_MS,
+                                                   is_other_sum, on_sum, &a, &ticket),
                      QUO_OK);
     expect_told(QUO_COLLECTION_COUNTER, "\0\1c", 3, store_slot, 5);
 }

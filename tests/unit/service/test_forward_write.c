@@ -100,7 +100,7 @@ TEST(a_part_arrives_whole)
         .code = QUO_CHANGE_FENCED,
         .line = 16,
     };
-    struct quo_msg_forward_part sent = quo_forward_encode_part(&part), received;
+    struct quo_msg_forward_part sent = quo_forward_encode_batch_step(&part), received;
     uint8_t body[512];
 
     sent.forward = quo_slice_of("a FORWARD");
@@ -109,7 +109,7 @@ TEST(a_part_arrives_whole)
     assert_int_equal(
         quo_msg_forward_part_decode(quo_slice(body, quo_msg_forward_part_size(&sent)), &received),
         QUO_OK);
-    const struct quo_part arrived = quo_forward_decode_part(&received);
+    const struct quo_part arrived = quo_forward_decode_batch_step(&received);
     assert_int_equal(arrived.type, part.type);
     assert_true(quo_opid_equal(&arrived.attempt, &part.attempt));
     assert_true(quo_version_equal(arrived.set, part.set));

@@ -123,8 +123,8 @@ static enum quo_status wait_for_page(struct quo_job **job)
     quo_ticket ticket;
 
     (void)job;
-    return quo_service_wait_for_timeline(w.services[0].service, &request, 1000, is_news, on_page,
-                                         NULL, &ticket);
+    return quo_service_long_poll_timeline(w.services[0].service, &request, 1000, is_news, on_page,
+                                          NULL, &ticket);
 }
 
 static void on_sum(void *context, const struct quo_sum_answer *found)

@@ -422,8 +422,8 @@ TEST(readiness_counts_partitions_without_a_quorum)
     assert_true(quo_service_ready(f.service, &shortage));
     f.map.namespaces[1].ws = 3; /* of these only one lacks its quorum */
     assert_false(quo_service_ready(f.service, &shortage));
-    assert_int_equal(quo_shortage_count_partitions(&shortage, &f.map.namespaces[0]), 0);
-    assert_int_equal(quo_shortage_count_partitions(&shortage, &f.map.namespaces[1]), 1);
+    assert_int_equal(quo_shortage_partitions_without_quorum(&shortage, &f.map.namespaces[0]), 0);
+    assert_int_equal(quo_shortage_partitions_without_quorum(&shortage, &f.map.namespaces[1]), 1);
     f.map.namespaces[1].ws = 2;
     f.transport.events->on_down(f.transport.receiver, 0);
     assert_false(quo_service_ready(f.service, &shortage));

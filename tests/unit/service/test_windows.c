@@ -11,7 +11,7 @@ static int start(void **state)
 {
     (void)state;
     world_init(&w, 1, 1);
-    windows = quo_service_get_windows(w.services[0].service);
+    windows = quo_service_get_congestion_windows(w.services[0].service);
     return 0;
 }
 
@@ -100,9 +100,10 @@ TEST(one_node_is_enough_for_reads_which_may_go_only_there)
 
 static void make_both_active(uint16_t bank_weight)
 {
-    quo_windows_mark_active(windows, &(struct quo_fair_item){.flow = BANK, .weight = bank_weight},
-                            w.mono_us);
-    quo_windows_mark_active(windows, &(struct quo_fair_item){.flow = FEED, .weight = 1}, w.mono_us);
+    quo_windows_mark_flow_active(
+        windows, &(struct quo_fair_item){.flow = BANK, .weight = bank_weight}, w.mono_us);
+    quo_windows_mark_flow_active(windows, &(struct quo_fair_item){.flow = FEED, .weight = 1},
+                                 w.mono_us);
 }
 
 TEST(the_smallest_windows_follow_the_weights_too)

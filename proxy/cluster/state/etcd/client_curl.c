@@ -280,7 +280,7 @@ static bool url_part_is(CURLU *url, CURLUPart part, const char *wanted)
 }
 
 /* Returns what is wrong, or NULL. */
-static const char *find_endpoint_fault(CURLU *url, const char *text)
+static const char *find_endpoint_url_error(CURLU *url, const char *text)
 {
     if (libcurl.url_set(url, CURLUPART_URL, text, 0) != CURLUE_OK ||
         !(url_part_is(url, CURLUPART_SCHEME, "http") ||
@@ -310,7 +310,7 @@ static bool add_endpoint(struct quo_etcd_client *client, CURLU *url, struct quo_
     if (text.len < ENDPOINT_MAX) {
         memcpy(endpoint, text.data, text.len);
         endpoint[text.len] = '\0';
-        fault = find_endpoint_fault(url, endpoint);
+        fault = find_endpoint_url_error(url, endpoint);
     }
     if (fault != NULL) {
         snprintf(why, why_size, "number %u %s", (unsigned)(client->endpoint_count + 1), fault);

@@ -14,7 +14,7 @@ static uint64_t hash_failure_reason(const char *why)
     return hash;
 }
 
-static bool remember_reason_if_new(struct quo_etcd_condition *condition, const char *why)
+static bool remember_failure_reason_if_new(struct quo_etcd_condition *condition, const char *why)
 {
     const uint64_t hash = hash_failure_reason(why);
 
@@ -29,7 +29,7 @@ static bool remember_reason_if_new(struct quo_etcd_condition *condition, const c
 }
 
 /* The text comes from outside and appears in our responses, so only printable ASCII is kept. */
-static void store_printable_reason(struct quo_etcd_condition *condition, const char *why)
+static void store_printable_failure_reason(struct quo_etcd_condition *condition, const char *why)
 {
     size_t len = 0;
 
@@ -71,13 +71,14 @@ enum quo_etcd_news quo_etcd_condition_record_call(struct quo_etcd_condition *con
         condition->change_size = QUO_MAX(condition->change_size, end->change_size);
         condition->tried_us = now_us;
     }
-    store_printable_reason(condition, end->why);
-    if (!remember_reason_if_new(condition, end->why))
+    store_printable_failure_reason(condition, end->why);
+    if (!remember_failure_reason_if_new(condition, end->why))
         return QUO_ETCD_NO_NEWS;
     return condition->answers ? QUO_ETCD_TAKES_NO_CHANGES : QUO_ETCD_IS_AWAY;
 }
 
-size_t quo_etcd_condition_probe_size(const struct quo_etcd_condition *condition, uint64_t now_us)
+size_t quo_etcd_condition_due_probe_size(const struct quo_etcd_condition *condition,
+                                         uint64_t now_us)
 {
     return condition->answers && now_us - condition->tried_us >= TRY_US ? condition->change_size
                                                                         : 0;

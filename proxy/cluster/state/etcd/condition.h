@@ -41,7 +41,8 @@ enum quo_etcd_news quo_etcd_condition_record_call(struct quo_etcd_condition *con
 
 /* Returns the size of a test change to send now, or 0 for none. Nothing else would show that etcd
  * accepts changes again. */
-size_t quo_etcd_condition_probe_size(const struct quo_etcd_condition *condition, uint64_t now_us);
+size_t quo_etcd_condition_due_probe_size(const struct quo_etcd_condition *condition,
+                                         uint64_t now_us);
 
 void quo_etcd_condition_describe(const struct quo_etcd_condition *condition, uint64_t now_us,
                                  struct quo_state_trouble *ret);

@@ -204,7 +204,7 @@ static void probe_etcd_with_write(struct quo_etcd *etcd)
     struct quo_etcd_end end;
 
     pthread_mutex_lock(&etcd->mutex);
-    call.len = quo_etcd_condition_probe_size(&etcd->condition, now_us());
+    call.len = quo_etcd_condition_due_probe_size(&etcd->condition, now_us());
     pthread_mutex_unlock(&etcd->mutex);
     if (call.len == 0 || (call.bytes = calloc(1, call.len)) == NULL)
         return;

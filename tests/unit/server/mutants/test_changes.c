@@ -22,7 +22,7 @@ static void send_question(void)
             digest = quo_entry_add_to_digest(digest, p, &h.map->entries[p]);
     quo_put_u64(nodes, SELF);
     quo_put_u64(nodes + 8, digest);
-    quo_line_cursor_encode(nodes + 16, cursor);
+    quo_change_line_cursor_encode(nodes + 16, cursor);
     asked.nodes = quo_slice(nodes, sizeof nodes);
     asked.kind = kind_of(asked.ns);
     quo_msg_changes_encode(&asked, body);
@@ -42,8 +42,8 @@ static enum quo_status ask_changes(void)
     assert_int_equal(last_other(&h)->id, h.last_id);
     const struct quo_slice lines = last_other(&h)->listed.items;
     for (size_t at = QUO_CURSOR_SIZE; at < lines.len; at += QUO_CURSOR_SIZE) {
-        cursor = quo_line_cursor_decode(lines.data + at - QUO_CURSOR_SIZE);
-        assert_true(quo_line_decode_next(lines, &at, &line));
+        cursor = quo_change_line_cursor_decode(lines.data + at - QUO_CURSOR_SIZE);
+        assert_true(quo_change_line_decode_next(lines, &at, &line));
         if (line.key.len == 0)
             break;
         keys[count++] = (char)line.key.data[0];

@@ -331,12 +331,13 @@ TEST(a_promise_since_is_kept)
     const struct quo_replica_incoming copy = {
         .version = version_of(300), .record_size = 10, .promises = true};
 
-    assert_int_equal(quo_replica_heal(&view, &copy, false, below).status, QUO_SUPERSEDED);
+    assert_int_equal(quo_replica_judge_heal_write(&view, &copy, false, below).status,
+                     QUO_SUPERSEDED);
     view.promised = view.version;
-    assert_true(quo_replica_heal(&view, &copy, false, below).write);
+    assert_true(quo_replica_judge_heal_write(&view, &copy, false, below).write);
     /* Nobody else can tell what came of one that may be from before the damage. */
     view = (struct quo_replica_view){.version = version_of(50), .promised = version_of(400)};
-    assert_true(quo_replica_heal(&view, &copy, false, below).write);
+    assert_true(quo_replica_judge_heal_write(&view, &copy, false, below).write);
 }
 
 static enum quo_status says_to_movers(const struct world *w)

@@ -583,8 +583,8 @@ static void mark_key(int service, const char *key)
 {
     struct quo_service *its = w.services[service].service;
 
-    quo_convoys_mark_contended(its, quo_name_of(its->name_seed, 1, quo_slice_of(key)).hash,
-                               QUO_RIVAL_PROXY);
+    quo_convoys_mark_key_contended(its, quo_name_of(its->name_seed, 1, quo_slice_of(key)).hash,
+                                   QUO_RIVAL_PROXY);
 }
 
 TEST(contended_batches_and_writes_go_to_the_first_loop_of_the_first_proxy)

@@ -109,7 +109,7 @@ static bool has_the_same_entries(int node, const struct quo_msg_list *asked)
 
     for (uint32_t p = 0; p < PARTITIONS; p++) {
         const struct quo_entry entry = entry_at(node, (uint16_t)p);
-        if (quo_entry_has_in_first_n(&entry, replica, 3))
+        if (quo_entry_has_replica_in_first_n(&entry, replica, 3))
             digest = quo_entry_add_to_digest(digest, (uint16_t)p, &entry);
     }
     /* At the end stands how long the proxy waits. */
@@ -605,9 +605,9 @@ TEST(only_so_many_are_under_way)
                          QUO_OK);
     assert_int_equal(quo_service_list_sorted(f.service, &request, 0, count_answer, NULL, &job),
                      QUO_BUSY);
-    assert_int_equal(
-        quo_service_wait_for_listing(f.service, &request, 0, 60000, is_news, take, NULL, &ticket),
-        QUO_OK);
+    assert_int_equal(quo_service_wait_for_list_change(f.service, &request, 0, 60000, is_news, take,
+                                                      NULL, &ticket),
+                     QUO_OK);
     assert_int_equal(got.calls, 0);
     serve();
     assert_int_equal(got.calls, QUO_SURVEYS_MAX);
@@ -627,8 +627,8 @@ static quo_ticket wait_for_keys(const char *prefix, quo_list_news_fn *news)
     quo_ticket ticket = 0;
 
     assert_int_equal(quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0), QUO_OK);
-    assert_int_equal(quo_service_wait_for_listing(f.service, &request, 0, 60000, news, count_answer,
-                                                  NULL, &ticket),
+    assert_int_equal(quo_service_wait_for_list_change(f.service, &request, 0, 60000, news,
+                                                      count_answer, NULL, &ticket),
                      QUO_OK);
     return ticket;
 }

@@ -152,8 +152,9 @@ static void list(enum quo_collection collection)
             w.services[1].service->liveness.peers[i].latency_us = (uint32_t)world_draw(&w, 1000);
         request.after = quo_slice(got.after, got.after_len);
         got.calls = 0;
-        assert_int_equal(quo_service_list_names(w.services[1].service, &request, take, NULL, &job),
-                         QUO_OK);
+        assert_int_equal(
+            quo_service_list_collection_names(w.services[1].service, &request, take, NULL, &job),
+            QUO_OK);
         for (int i = 0; i < 500 && got.calls == 0; i++)
             world_pass(&w, 1);
         assert_int_equal(got.calls, 1);

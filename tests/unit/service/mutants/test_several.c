@@ -205,14 +205,14 @@ static void step_attempt(struct attempt *attempt)
     }
     attempt->steps[i] = attempt->steps[--attempt->pending];
     if (effect.step == QUO_ATOMIC_HOLD)
-        event = quo_atomic_event_of_hold(&response);
+        event = quo_atomic_event_of_hold_reply(&response);
     else if (effect.step == QUO_ATOMIC_DECIDE || effect.step == QUO_ATOMIC_REFUSE)
-        event = quo_atomic_event_of_decision(&response);
+        event = quo_atomic_event_of_decide_reply(&response);
     else
         event = (struct quo_atomic_event){
             .result = response.verdict == QUO_VERDICT_WRITTEN ? QUO_ATOMIC_DONE : QUO_ATOMIC_OPEN};
     event.key = effect.key;
-    quo_atomic_step(&attempt->course, &event, &effects);
+    quo_atomic_handle_event(&attempt->course, &event, &effects);
     take_effects(attempt, &effects);
 }
 
@@ -230,10 +230,11 @@ static void begin_settler(unsigned key)
     assert_true(quo_intent_decode(&record, &settler->intent));
     settler->is_live = true;
     settler->key = key;
-    settler->part = (struct quo_part){
-        .type = QUO_PART_REFUSE,
-        .from = settler->intent.next.version.hlc,
-        .code = quo_intent_heeds_cutoff(&settler->intent) ? QUO_CHANGE_CUT_OFF : QUO_CHANGE_FENCED};
+    settler->part = (struct quo_part){.type = QUO_PART_REFUSE,
+                                      .from = settler->intent.next.version.hlc,
+                                      .code = quo_intent_supports_attempt_cutoff(&settler->intent)
+                                                  ? QUO_CHANGE_CUT_OFF
+                                                  : QUO_CHANGE_FENCED};
 }
 
 static void step_settler(struct settler *settler, enum fate fate)
@@ -251,7 +252,7 @@ static void step_settler(struct settler *settler, enum fate fate)
     settler->is_live = change_key(key, &write, settler->part.from, 0, fate, &response) && decides;
     if (!settler->is_live)
         return;
-    const struct quo_atomic_event event = quo_atomic_event_of_decision(&response);
+    const struct quo_atomic_event event = quo_atomic_event_of_decide_reply(&response);
     if (event.result == QUO_ATOMIC_DONE)
         settler->part = (struct quo_part){.type = QUO_PART_CARRY, .decided = event.at};
     else if (event.result == QUO_ATOMIC_CUT_OFF)

@@ -281,7 +281,7 @@ TEST(waits_can_be_ended)
     w.held = 7;
     quo_ticket ticket = wait_for_change(7, WAIT_MS);
     pass(500);
-    quo_service_end_wait(f.service, ticket);
+    quo_service_expire_wait(f.service, ticket);
     pass(0);
     assert_int_equal(a.calls, 1);
 
@@ -295,7 +295,7 @@ TEST(waits_can_be_ended)
 
     wait_for_change(8, WAIT_MS);
     pass(500);
-    quo_service_end_waits(f.service);
+    quo_service_expire_all_waits(f.service);
     pass(0);
     assert_int_equal(a.calls, 1);
 }
