@@ -69,14 +69,14 @@ class Growth(unittest.TestCase):
     def grows(self, number):
         return any(f"+{number}," in entry for entry in self.map().get("entries", ()))
 
-    def grown_epochs(self):
-        """Returns the epochs of the entries in which the likes have all their replicas."""
+    def filled_epochs(self):
+        """Returns the epochs of the entries whose new replicas have all the likes."""
         return {int(entry.split(":")[0]) for entry in self.map().get("entries", ())
-                if "+2,0,5," in entry}
+                if "+2," in entry and ">" not in entry}
 
     def check_snapshot_of_other_namespace(self):
         """Its reads are stable even in partitions where the likes have more replicas."""
-        epochs = self.grown_epochs()
+        epochs = self.filled_epochs()
         snapshot = self.client.request("POST", "/v1/snapshots?timeout=10s").json["id"]
         answers = (self.client.get(f"other-{number}", f"snapshot={snapshot}", namespace="other")
                    for number in range(KEYS))
@@ -90,7 +90,7 @@ class Growth(unittest.TestCase):
             self.assertEqual(answer.status, 204, answer)
         self.cluster.nodes[6].kill()
         self.grow("is under way", "likes", "--no-wait")
-        wait_until(self.grown_epochs, 60, "a partition has grown")
+        wait_until(self.filled_epochs, 60, "a partition is filled")
         self.check_snapshot_of_other_namespace()
         number = str(self.map()["plan"]["id"])
         self.expect("is under way", "remove", "node-7", "--yes", status=1)
