@@ -93,7 +93,7 @@ static uint32_t count_records_after_two_attempts(bool is_down)
     return count;
 }
 
-/* The entry says that an earlier growth has ended in a map that this node does not have yet. */
+/* The node has stored an entry, and then starts with a map that is older than the entry needs. */
 TEST(strays_stay_while_the_node_lacks_the_map_of_an_earlier_growth)
 {
     struct cluster c;
@@ -102,12 +102,17 @@ TEST(strays_stay_while_the_node_lacks_the_map_of_an_earlier_growth)
     begin_growth(&c, NS_LWW);
     client_put(&c, COMER, MOVED, NS_LWW, "stray", 1, quo_slice_of("v"));
     cluster_run(&c, SECOND_US / 100);
-    set_growth(&c, QUO_ENTRY_NORMAL,
-               (struct quo_growth){.ns = NS_MIXED, .needs_map = c.map->epoch + 2, .to = NODES});
-    moves_tell_all(&c);
+    const struct quo_growth filling = c.map->entries[MOVED].growth;
+    const struct quo_growth ended = {.ns = NS_MIXED, .needs_map = c.map->epoch + 1, .to = NODES};
+    set_growth(&c, QUO_ENTRY_NORMAL, ended);
+    moves_follow(&c, COMER);
+    node_close(&c.nodes[COMER]);
+    c.map->epoch -= 2;
+    set_growth(&c, QUO_ENTRY_JOINT, filling);
+    node_open(&c.nodes[COMER]);
     cluster_run(&c, MINUTE_US);
     assert_int_equal(contents_of(&c.nodes[COMER]).records, 1);
-    c.map->epoch++;
+    set_growth(&c, QUO_ENTRY_NORMAL, ended);
     moves_tell_all(&c);
     cluster_run(&c, MINUTE_US);
     assert_int_equal(contents_of(&c.nodes[COMER]).records, 0);
