@@ -139,6 +139,7 @@ class FirstRelease(unittest.TestCase):
             # Only two of three have these.
             for number in range(10):
                 assert client.put(f"late-{number}", b"late", "level=strong").status == 204
+            cls.write_late(client)
             for node in cluster.nodes[1:]:
                 assert node.terminate() == 0
             (cluster.folder / "answers.json").write_text(json.dumps(answers, indent=1))
@@ -151,6 +152,10 @@ class FirstRelease(unittest.TestCase):
     def write_more(cluster, client):
         """Uses the features of a later release. Returns the names of further files to keep."""
         return []
+
+    @classmethod
+    def write_late(cls, client):
+        """Uses the features of a later release while the first node is down."""
 
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-first-"))
@@ -265,15 +270,49 @@ class FifthRelease(FirstRelease):
         super().take_over({**document, "epoch": document["epoch"] + 1})
 
 
+class SixthRelease(FifthRelease):
+    """This archive adds what release 0.3.0 stores in new ways: a namespace that has grown, and
+    additions that wait for their replica."""
+
+    archive = GOLDEN / "sixth_release.tar.xz"
+    more_targets = [*FifthRelease.more_targets, "/v1/kv/grown/item?level=all"]
+    late_additions = 30
+
+    @staticmethod
+    def write_more(cluster, client):
+        run_command(cluster, "namespace", "add", "grown", "--kind=cas", "--n=1")
+        succeeds(client.put("item", b"x", "level=all", "grown"))
+        run_command(cluster, "namespace", "set", "grown", "--n=3", "--yes")
+        return FifthRelease.write_more(cluster, client)
+
+    @classmethod
+    def write_late(cls, client):
+        for _ in range(cls.late_additions):
+            succeeds(client.add("late", 1, "level=quorum", "social", new_key()))
+
+    def go_on(self, client):
+        def has_folded(node):
+            return b"\nquorate_node_partitions_deferring 0\n" in node.get("/metrics")[2]
+
+        wait_until(lambda: all(map(has_folded, self.cluster.nodes)), 60, "additions are folded")
+        self.assertEqual(client.counter("late", "level=all", "social").json,
+                         {"value": self.late_additions})
+        super().go_on(client)
+
+
 class FifthReleaseBackup(unittest.TestCase):
+    release = FifthRelease
+    namespaces = ["shop"]
+
     def test_its_chain_is_restored(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        with tarfile.open(FifthRelease.archive) as archive:
+        with tarfile.open(self.release.archive) as archive:
             archive.extractall(folder)
         with Cluster(nodes=1) as cluster:
-            run_command(cluster, "namespace", "add", "shop", "--kind=cas")
+            for name in self.namespaces:
+                run_command(cluster, "namespace", "add", name, "--kind=cas")
             run_command(cluster, "restore", folder / "increment")
-            found = read(cluster.client(), FifthRelease.more_targets)
+            found = read(cluster.client(), self.release.more_targets)
         for path, (status, _, body) in json.loads((folder / "answers.json").read_text()).items():
             # Restored keys have new ETags, in listings too.
             if isinstance(body, dict) and "keys" in body:
@@ -281,6 +320,11 @@ class FifthReleaseBackup(unittest.TestCase):
             with self.subTest(path=path):
                 self.assertTrue(holds(found[path], [status, None, body]),
                                 f"{found[path]}, not {body}")
+
+
+class SixthReleaseBackup(FifthReleaseBackup):
+    release = SixthRelease
+    namespaces = ["shop", "grown"]
 
 
 if __name__ == "__main__":

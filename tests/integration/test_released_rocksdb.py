@@ -34,7 +34,7 @@ class Suites(unittest.TestCase):
                    "-R", r"^(conformance\.|unit\.engine\.)|" + WHOLE_PROGRAMS + "$"))
 
 
-class WayBack(test_first_release.FifthRelease):
+class WayBack(test_first_release.SixthRelease):
     def setUp(self):
         self.archive = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "data.tar.xz")
         self.make(self.archive, BUILD)
