@@ -92,16 +92,19 @@ enum quo_status quo_ring_check(struct quo_slice ring)
     if (ring.len > QUO_RING_BYTES_MAX || ring.len % QUO_RING_ENTRY_SIZE != 0)
         return QUO_MALFORMED;
 
-    struct quo_version last = QUO_VERSION_NONE;
+    uint64_t last_hlc = 0;
     const size_t count = quo_ring_count(ring);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *entry = entry_bytes(ring, i);
         if (entry[AT_FLAGS] != 0 || entry[AT_CODE] >= QUO_CHANGE_STORED_COUNT)
             return QUO_MALFORMED;
-        struct quo_version at = version_of(entry);
-        if (quo_version_compare(at, last) <= 0)
+        /* The clocks nearly always settle the order, and then the rest need not be decoded. */
+        const uint64_t hlc = version_of(entry).hlc;
+        if (hlc <= last_hlc &&
+            quo_version_compare(version_of(entry), i > 0 ? version_of(entry_bytes(ring, i - 1))
+                                                         : QUO_VERSION_NONE) <= 0)
             return QUO_MALFORMED;
-        last = at;
+        last_hlc = hlc;
     }
     return QUO_OK;
 }

@@ -16,8 +16,13 @@ static int compare_id(const void *key, const void *element)
 const struct quo_namespace *quo_request_namespace(const struct quo_server *server, uint32_t id)
 {
     const uint32_t base = quo_collection_base(id);
-    const struct quo_namespace *const *found = bsearch(
-        &base, server->namespaces, server->namespace_count, sizeof *server->namespaces, compare_id);
+    /* Ids usually count up from 1 without gaps, which spares the search. */
+    const bool is_in_place =
+        base - 1 < server->namespace_count && server->namespaces[base - 1]->id == base;
+    const struct quo_namespace *const *found =
+        is_in_place ? &server->namespaces[base - 1]
+                    : bsearch(&base, server->namespaces, server->namespace_count,
+                              sizeof *server->namespaces, compare_id);
 
     if (found == NULL || !quo_collection_fits(id, (*found)->kind))
         return NULL;

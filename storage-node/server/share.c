@@ -21,7 +21,8 @@ struct quo_share quo_record_tree_and_usage_share(struct quo_slice key, struct qu
     uint8_t flags;
     if (record.len == 0 || quo_record_peek(record, &version, &flags) != QUO_OK)
         return QUO_SHARE_NONE;
-    const uint64_t gone_ms = quo_floors_gone_ms(record);
+    const bool ends = (flags & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) != 0;
+    const uint64_t gone_ms = ends ? quo_floors_gone_ms(record) : UINT64_MAX;
     return (struct quo_share){
         .hash = quo_tree_hash(key, version, flags),
         .gone_ms = gone_ms,
