@@ -10,7 +10,8 @@ import unittest
 from typing import Any, Dict, List, Optional, Tuple
 
 import beat
-from cluster import PATIENCE, ROOT, Ports, Process, die_with_parent, wait_until
+from cluster import Ports, Process, die_with_parent, wait_until
+from command import run_unattended
 
 PASSWORD = "not in any log"
 # What members say to who asks again for what an unanswered request has done after all.
@@ -22,11 +23,7 @@ needs_etcd = unittest.skipUnless(shutil.which("etcd"),
 
 def change(proxy: Process, *arguments: str) -> Tuple[int, str]:
     """Runs the operators' command; returns its exit status and what it said."""
-    command = [str(ROOT / "deploy" / "quorate"), "--url", f"http://127.0.0.1:{proxy.http_port}",
-               *arguments, "--yes"]
-    run = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                         stderr=subprocess.STDOUT, timeout=60 * PATIENCE, check=False)
-    return run.returncode, run.stdout
+    return run_unattended(proxy, *arguments, "--yes")
 
 
 def error_of(answer: Dict[str, Any]) -> str:

@@ -4,11 +4,11 @@
 import json
 import os
 import shutil
-import subprocess
 import unittest
 
 from client import new_key
-from cluster import ROOT, Cluster, wait_until
+from cluster import Cluster, wait_until
+from command import run_command
 from own_network import INSIDE, run_inside
 from test_status import await_trouble
 
@@ -32,10 +32,7 @@ class FullDisks(unittest.TestCase):
 @unittest.skipUnless(INSIDE, "only with a small disk")
 class Inside(unittest.TestCase):
     def quorate(self, *words):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *words], check=False,
-                             capture_output=True, text=True)
-        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+        run_command(self.cluster.proxies[0], *words, status=0)
 
     def succeed(self, method, path, body=None, headers=None):
         answer = self.client.request(method, path, body, headers)

@@ -7,7 +7,8 @@ import subprocess
 import unittest
 
 from client import new_key
-from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
+from cluster import PATIENCE, Cluster, Threads, wait_until
+from command import run_command
 
 KEYS, ACCOUNTS, CLIENTS = 300, 8, 2
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "n": 3, "timeout_ms": 10000},
@@ -26,10 +27,8 @@ class Growth(unittest.TestCase):
         self.paid = [0] * CLIENTS
 
     def expect(self, words, *arguments, status=0):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        done = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *arguments], text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, check=False,
-                              timeout=120 * PATIENCE)
+        done = run_command(self.cluster.proxies[0], *arguments, stdin=subprocess.DEVNULL,
+                           timeout=120 * PATIENCE)
         said = " ".join((done.stdout + done.stderr).split())
         self.assertEqual(done.returncode, status, said)
         self.assertIn(words, said)

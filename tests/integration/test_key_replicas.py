@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # labels: integration
 """What each replica has of a key, for those who wonder why they have read an old value."""
-import subprocess
 import unittest
 
-from client import ROOT, target
+from client import target
 from cluster import ClusterTest, wait_until
+from command import run_command
 
 
 class KeyReplicas(ClusterTest):
@@ -20,9 +20,7 @@ class KeyReplicas(ClusterTest):
         return {one["node"]: one["state"] for one in self.look(key)["replicas"]}
 
     def command(self, *arguments):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "key", *arguments],
-                             capture_output=True, text=True, check=False)
+        run = run_command(self.cluster.proxies[0], "key", *arguments)
         return run.returncode, run.stdout + run.stderr
 
     def test_one_that_was_away_has_the_old_value(self):

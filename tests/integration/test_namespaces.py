@@ -9,6 +9,7 @@ import unittest
 
 from client import ROOT
 from cluster import Cluster, wait_until
+from command import run_command
 
 
 class Namespaces(unittest.TestCase):
@@ -112,9 +113,7 @@ class Removals(unittest.TestCase):
     """With one replica for each key, a single node that misses a removal is a quorum."""
 
     def run_it(self, *arguments):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "namespace", *arguments],
-                             check=False, capture_output=True, text=True)
+        run = run_command(self.cluster.proxies[0], "namespace", *arguments)
         return run.returncode, " ".join((run.stdout + run.stderr).split())
 
     def test_a_name_is_not_given_again_while_the_old_namespace_may_be_served(self):

@@ -8,7 +8,8 @@ import signal
 import subprocess
 import unittest
 
-from cluster import BIN, PATIENCE, ROOT, Cluster, wait_until
+from cluster import BIN, PATIENCE, Cluster, wait_until
+from command import run_command
 
 REASON = "entries: the map does not say where partitions have moved; take the newest"
 
@@ -36,9 +37,7 @@ class OldMapFiles(unittest.TestCase):
         wait_until(lambda: f"epoch={newest} " in self.forgets.log(), 30, "the other one has it")
 
     def change(self, *arguments):
-        subprocess.run([ROOT / "deploy" / "quorate", "--url",
-                        f"http://127.0.0.1:{self.keeps.http_port}", *arguments, "--yes"],
-                       check=True, timeout=60 * PATIENCE, stdout=subprocess.DEVNULL)
+        run_command(self.keeps, *arguments, "--yes", status=0, timeout=60 * PATIENCE)
 
     def read_again(self, event):
         """All processes read the file, and log so."""

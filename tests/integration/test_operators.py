@@ -1,19 +1,14 @@
 #!/usr/bin/env python3
 # labels: integration
 """What happens to people who change a cluster in a hurry: wrong names, Ctrl-C, and once more."""
-import subprocess
 import unittest
 
-from cluster import PATIENCE, ROOT, Cluster, wait_until
+from cluster import Cluster, wait_until
+from command import run_unattended
 
 
 def quorate(cluster, *arguments):
-    """Returns the exit status, and all that was said."""
-    url = f"http://127.0.0.1:{cluster.proxies[0].http_port}"
-    run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *arguments],
-                         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                         stderr=subprocess.STDOUT, timeout=60 * PATIENCE, check=False)
-    return run.returncode, run.stdout
+    return run_unattended(cluster.proxies[0], *arguments)
 
 
 class Operators(unittest.TestCase):

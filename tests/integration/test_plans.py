@@ -7,11 +7,11 @@ import itertools
 import json
 import os
 import shutil
-import subprocess
 import time
 import unittest
 
-from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
+from cluster import PATIENCE, Cluster, Threads, wait_until
+from command import begin_command
 from test_hints import hints
 
 KEYS = 60
@@ -65,11 +65,7 @@ class Plans(unittest.TestCase):
         return self.cluster.start_waiting_node(self.numbers)
 
     def operate(self, *arguments, proxy=1):
-        """Begins the operator's command."""
-        port = self.cluster.proxies[proxy].http_port
-        return subprocess.Popen(
-            [ROOT / "deploy" / "quorate", "--url", f"http://127.0.0.1:{port}", *arguments],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        return begin_command(self.cluster.proxies[proxy], *arguments)
 
     def assert_done(self, command):
         output = command.communicate(timeout=120 * PATIENCE)[0]

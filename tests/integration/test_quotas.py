@@ -2,12 +2,12 @@
 # labels: integration
 """A namespace's quota and its default ttl."""
 import json
-import subprocess
 import tempfile
 import unittest
 
-from client import ROOT, new_key
+from client import new_key
 from cluster import ClusterTest, wait_until
+from command import run_command
 
 JSON = {"Content-Type": "application/json"}
 NDJSON = {"Content-Type": "application/x-ndjson"}
@@ -25,11 +25,7 @@ class Quotas(ClusterTest):
         {"id": 8, "name": "pages", "kind": "lww", "timeout_ms": 10000, "bytes_max": 10000}]}
 
     def quorate(self, *words):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *words], check=False,
-                             capture_output=True, text=True)
-        self.assertEqual(run.returncode, 0, run.stderr)
-        return run.stdout
+        return run_command(self.cluster.proxies[0], *words, status=0).stdout
 
     def await_space(self, name, least, most):
         def is_shown():

@@ -4,10 +4,10 @@
 import json
 import os
 import shutil
-import subprocess
 import unittest
 
-from cluster import PATIENCE, ROOT, Cluster, wait_until
+from cluster import PATIENCE, Cluster, wait_until
+from command import begin_command
 
 KEYS = 50
 
@@ -18,11 +18,8 @@ class Recover(unittest.TestCase):
         self.cluster.__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
 
-    def operate(self, *arguments, proxy=0, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE):
-        port = self.cluster.proxies[proxy].http_port
-        return subprocess.Popen(
-            [ROOT / "deploy" / "quorate", "--url", f"http://127.0.0.1:{port}", *arguments],
-            stdin=stdin, stdout=stdout, stderr=subprocess.STDOUT, text=True)
+    def operate(self, *arguments, proxy=0, **streams):
+        return begin_command(self.cluster.proxies[proxy], *arguments, **streams)
 
     def output(self, command, status):
         text = command.communicate(timeout=60 * PATIENCE)[0]

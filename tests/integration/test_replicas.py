@@ -3,10 +3,10 @@
 """A cluster gets more replicas by one command, while clients write and whoever carries it out is
 killed. Then a namespace can have them all."""
 import json
-import subprocess
 import unittest
 
-from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
+from cluster import PATIENCE, Cluster, Threads, wait_until
+from command import begin_command
 
 WRITERS, PARTITIONS = 3, 64
 
@@ -28,10 +28,7 @@ class Replicas(unittest.TestCase):
             count += 1
 
     def begin(self, *arguments):
-        url = f"http://127.0.0.1:{self.cluster.proxies[1].http_port}"
-        return subprocess.Popen([ROOT / "deploy" / "quorate", "--url", url, *arguments],
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                                stderr=subprocess.STDOUT)
+        return begin_command(self.cluster.proxies[1], *arguments)
 
     def expect(self, words, command, status=0):
         output = command.communicate(timeout=120 * PATIENCE)[0]

@@ -3,10 +3,10 @@
 """A node whose disk is too small for its share is not taken into a cluster."""
 import json
 import os
-import subprocess
 import unittest
 
-from cluster import PATIENCE, ROOT, Cluster, wait_until
+from cluster import Cluster, wait_until
+from command import run_unattended
 from own_network import INSIDE, run_inside
 
 MIB = 1 << 20
@@ -41,11 +41,7 @@ class Inside(unittest.TestCase):
 
     def add(self, cluster, new):
         """Returns what the command says."""
-        url = f"http://127.0.0.1:{cluster.proxies[0].http_port}"
-        return subprocess.run(
-            [ROOT / "deploy" / "quorate", "--url", url, "add", f"node-4=127.0.0.1:{new.port}"],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            timeout=60 * PATIENCE, check=False).stdout
+        return run_unattended(cluster.proxies[0], "add", f"node-4=127.0.0.1:{new.port}")[1]
 
 
 if __name__ == "__main__":

@@ -6,8 +6,8 @@ import pty
 import subprocess
 import unittest
 
-from client import ROOT
 from cluster import Cluster, wait_until
+from command import run_command
 
 COUNT, SIZE = 100, 50000
 SMALL_BUFFER = "write_buffer_bytes = 1048576;\n"
@@ -56,10 +56,8 @@ class Space(unittest.TestCase):
         def namespace(*words, typed=None):
             terminal, stdin = pty.openpty()
             os.write(terminal, typed or b"")
-            url = f"http://127.0.0.1:{cluster.proxies[0].http_port}"
-            run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "namespace", *words],
-                                 stdin=stdin if typed else subprocess.DEVNULL, capture_output=True,
-                                 check=False)
+            run = run_command(cluster.proxies[0], "namespace", *words,
+                              stdin=stdin if typed else subprocess.DEVNULL)
             for descriptor in (terminal, stdin):
                 os.close(descriptor)
             return run.returncode

@@ -6,22 +6,14 @@ import re
 import shutil
 import signal
 import socket
-import subprocess
 import unittest
 from typing import Any
 
-from cluster import ROOT, Cluster, wait_until
+from cluster import Cluster, wait_until
+from command import run_unattended
 from test_seats import SeatedCluster
 
 PATHS = ["kv/default/a?level=strong", "kv/default?order=key", "changes/default?since=now"]
-
-
-def run_command(proxy: Any, *words: str) -> tuple[int, str]:
-    run = subprocess.run(
-        [ROOT / "deploy" / "quorate", "--url", f"http://127.0.0.1:{proxy.http_port}", *words],
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-        check=False)
-    return run.returncode, run.stdout
 
 
 def look(cluster: Any) -> Any:
@@ -35,7 +27,7 @@ def await_trouble(cluster: Any, pattern: str, serves: bool = True,
         seen = look(cluster)
         return seen["serves"] == serves and re.search(pattern, "\n".join(seen["troubles"]))
     found = wait_until(find, seconds, f"the status says {pattern}")
-    status, said = run_command(cluster.proxies[0], "status")
+    status, said = run_unattended(cluster.proxies[0], "status", timeout=None)
     assert status == 1 and re.search(pattern, said), said
     return found
 
@@ -123,7 +115,7 @@ class Proxies(StatusTest):
         first, second = self.cluster.proxies
         wait_until(lambda: all("epoch" in one for name in ("nodes", "all_proxies")
                                for one in look(self.cluster)[name]), 30, "all have reported")
-        status, said = run_command(first, "status")
+        status, said = run_unattended(first, "status", timeout=None)
         self.assertEqual(status, 0, said)
         build = re.escape(look(self.cluster)["build"])
         for process in self.cluster.processes():
@@ -143,7 +135,7 @@ class Proxies(StatusTest):
         self.give_own_map(other, lambda document: document["namespaces"].append(
             {"id": 9, "name": "odd", "kind": "lww"}))
         self.enterContext(self.cluster)
-        status, said = run_command(other, "status")
+        status, said = run_unattended(other, "status", timeout=None)
         self.assertEqual(status, 1, said)
         for kind, path in zip(("Strong reads", "Sorted listings", "Requests for changes"), PATHS):
             self.assertIn(f"{kind} fail at proxy", said)
@@ -159,7 +151,8 @@ class Proxies(StatusTest):
 
 class Advice(StatusTest):
     def follow(self, command: str, *more: str) -> None:
-        status, said = run_command(self.cluster.proxies[0], *command.split(), *more)
+        status, said = run_unattended(self.cluster.proxies[0], *command.split(), *more,
+                                      timeout=None)
         self.assertEqual(status, 0, said)
 
     def lose_zone_c(self, zones: str) -> None:

@@ -11,16 +11,11 @@ from typing import Any
 import beat
 from client import new_key
 from cluster import ROOT, ClusterTest, Threads, wait_until
+from command import run_command
 from test_access import IDENTITIES, TOKENS, AccessTest, bearer, identity
 from test_http import parse_metrics
 
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
-
-
-def run_command(proxy: Any, *words: str) -> "subprocess.CompletedProcess[str]":
-    return subprocess.run([ROOT / "deploy" / "quorate", "--url",
-                           f"http://127.0.0.1:{proxy.http_port}", *words],
-                          capture_output=True, text=True, check=False)
 
 
 class TwoProxies(ClusterTest):

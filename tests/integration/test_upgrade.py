@@ -7,13 +7,13 @@ import http.client
 import itertools
 import json
 import re
-import subprocess
 import time
 import unittest
 import uuid
 
 from client import target
-from cluster import BIN, PATIENCE, ROOT, Cluster, Threads, wait_until
+from cluster import BIN, PATIENCE, Cluster, Threads, wait_until
+from command import run_command
 from first_release import FIRST, build, why_impossible
 from test_first_release import holds, read, write
 
@@ -293,11 +293,8 @@ class Upgrade(unittest.TestCase):
         """What the first release could not do."""
         self.cluster.programs = BIN
         node = self.cluster.start_waiting_node(4)
-        proxy = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", proxy, "add", "--yes",
-                              f"node-4=127.0.0.1:{node.port}"],
-                             capture_output=True, text=True, check=False)
-        self.assertEqual(run.returncode, 0, run.stderr)
+        run_command(self.cluster.proxies[0], "add", "--yes", f"node-4=127.0.0.1:{node.port}",
+                    status=0)
 
     def refuse_to_go_back(self):
         """The first release would forget what a node that was killed had promised."""

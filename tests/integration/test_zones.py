@@ -2,13 +2,13 @@
 # labels: integration
 """A zone burns, and clients hardly notice; and a cluster of today is told its zones."""
 import json
-import subprocess
 import time
 import unittest
 
 import beat
 from client import target
-from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
+from cluster import Cluster, Threads, wait_until
+from command import run_unattended
 
 WRITERS, PARTITIONS = 4, 64
 MORE = 20  # orders of each writer while a zone is away
@@ -146,12 +146,7 @@ class Sessions(ZonesTest):
 
 class Names(ZonesTest):
     def quorate(self, *arguments):
-        """Returns the exit status, and all that was said."""
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *arguments],
-                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                             stderr=subprocess.STDOUT, timeout=60 * PATIENCE, check=False)
-        return run.returncode, run.stdout
+        return run_unattended(self.cluster.proxies[0], *arguments)
 
     def succeed(self, words, *arguments):
         status, output = self.quorate(*arguments, "--yes")
