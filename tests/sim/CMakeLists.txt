@@ -47,12 +47,11 @@ add_test(NAME sim.schedules COMMAND sim.schedules)
 
 set(campaign ${CMAKE_CURRENT_SOURCE_DIR}/campaign $<TARGET_FILE:quorate-sim>)
 add_test(NAME sim.campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_campaign)
-# Sanitizers look for other mistakes than the judges, and make each seed ten times as dear.
-set(seeds 1500)
-if(QUO_SANITIZE)
-    set(seeds 400)
-endif()
-add_test(NAME sim.smoke COMMAND ${campaign} ${seeds})
+add_test(NAME sim.smoke COMMAND ${campaign} 400)
+# These follow the seeds of sim.smoke. With sanitizers each would take several times as long.
+add_test(NAME sim.further COMMAND ${campaign} 1100)
+set_tests_properties(sim.further PROPERTIES LABELS long TIMEOUT 2700 COST 300
+    ENVIRONMENT "QUORATE_SEED=500400;KEPT_SEEDS=/dev/null")
 # With all checks, and each rare state has to be reached.
 add_test(NAME sim.rare COMMAND quorate-sim --seed 100000 --seeds 6000 --rare)
 add_test(NAME sim.more COMMAND quorate-sim --seed 106000 --seeds 24000)
@@ -87,5 +86,5 @@ if(NOT QUO_SANITIZE)
     add_test(NAME sim.determinism
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same_twice $<TARGET_FILE:quorate-sim>
             $<TARGET_FILE:quorate-sim-plain>)
-    set_tests_properties(sim.determinism PROPERTIES TIMEOUT 2700 COST 50)
+    set_tests_properties(sim.determinism PROPERTIES LABELS thorough TIMEOUT 2700 COST 50)
 endif()
