@@ -289,8 +289,11 @@ class Backup(BackupTest):
                 relay = self.relay(target, batches=2)
                 command = ["restore", backup, *options, relay.option]
                 self.assertIn("Restore again", self.run_it(target, *command, status=1))
-                relay.batches = 100
-                self.assertRegex(self.run_it(target, *command), "(1,999|2,000) keys were there")
+                # Batches are sent at the same time, so the short last one may be among the two.
+                relay.batches, taken = 100, relay.lines
+                self.assertIn(taken, (1001, 2000))
+                self.assertRegex(self.run_it(target, *command),
+                                 f"\n({taken - 1:,}|{taken:,}) keys were there")
                 # No page shows the long value, so it may be sent again.
                 self.assertIn(relay.lines, (count + 1, count + 2))
                 self.assertEqual(self.run_it(target, "export", "default"), exported)
