@@ -121,6 +121,8 @@ class Growth(unittest.TestCase):
             self.cluster.nodes[0].kill()
             self.cluster.nodes[0].start()
             wait_until(lambda: "plan" not in self.map(), 120, "the plan has ended")
+            # The plan can end before this proxy has linked to that node again.
+            self.cluster.wait_for_links()
             self.begin_and_cancel()
             self.grow("Done: namespace likes has 5 replicas.", "likes")
         self.grow("Namespace bank is changed", "bank")
