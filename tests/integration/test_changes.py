@@ -24,7 +24,7 @@ class Follower:
 
     def __init__(self, client, namespace, prefix=""):
         self.client, self.path = client, f"/v1/changes/{namespace}?prefix={prefix}"
-        self.position, self.copy = "now", {}
+        self.position, self.copy, self.receipt = "now", {}, None
 
     def ask(self, query=""):
         return self.client.request("GET", f"{self.path}&since={self.position}{query}")
@@ -32,7 +32,7 @@ class Follower:
     def page(self, query=""):
         answer = self.ask(query)
         assert answer.status == 200, answer
-        self.position = answer.json["position"]
+        self.position, self.receipt = answer.json["position"], answer.receipt
         for item in answer.json["changes"]:
             if item.get("deleted"):
                 self.copy.pop(item["key"], None)
@@ -231,7 +231,9 @@ class Faults(ChangesTest):
         self.start(self.cluster.nodes)
         follower = self.follower(prefix="")
         self.put_all({"a": "2"}, level="all")
-        follower.follow()
+        # A page may skip a late node, whose cursor would then not show the loss.
+        wait_until(lambda: follower.page()["complete"] and follower.receipt["replies"] == 3, 30,
+                   "the position has passed the write on all nodes")
         for node in self.cluster.nodes:
             node.terminate()
             put_back(node.data, pathlib.Path(f"{node.data}-copy"))
