@@ -146,12 +146,15 @@ static struct quo_version tag_shown(const struct sim *sim, const struct sim_view
     return own;
 }
 
-/* Whether the account shows a bundle that was under way, and may have failed later. No answer has
- * its ETag, and beyond the transfers that were completed it has some of those that were not. */
-static bool shows_open_bundle(const struct sim *sim, const struct sim_view *view, uint32_t account,
-                              uint64_t moment)
+/* Whether the account shows several transfers that were decided together, and may have failed
+ * later. No answer has its ETag, and beyond the transfers that were completed it has some of those
+ * that were not. A convoy can do that to any of its keys, the older steps only to the last one. */
+static bool shows_open_transfers(const struct sim *sim, const struct sim_view *view,
+                                 uint32_t account, uint64_t moment)
 {
     enum { ZERO = 4096 };
+    const bool has_convoys =
+        sim->swarm.older_proxies != UINT32_MAX || sim->swarm.older_us != UINT32_MAX;
     bool is_sum[2 * ZERO] = {[ZERO] = true}, before[2 * ZERO];
     int64_t more = view->looks[account].value;
     uint32_t decisions = 0;
@@ -169,7 +172,7 @@ static bool shows_open_bundle(const struct sim *sim, const struct sim_view *view
         if (op->is_decided && op->ret < moment) {
             more -= op->is_done ? by : 0;
         } else if (by != 0 && op->call < view->ret) {
-            decisions += last == account;
+            decisions += has_convoys || last == account;
             memcpy(before, is_sum, sizeof before);
             for (int64_t sum = QUO_MAX(by, 0); sum < 2 * ZERO + QUO_MIN(by, 0); sum++)
                 is_sum[sum] |= before[sum - by];
@@ -201,8 +204,8 @@ static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint
     }
     if (missed == NULL && last <= view->ret && is_explained(sim, view, account, upto))
         return last;
-    /* Most ETags that no answer has are those of intents [I5], so a bundle is the last resort. */
-    if (shows_open_bundle(sim, view, account, moment))
+    /* Most ETags that no answer has are those of intents [I5], so this is the last resort. */
+    if (shows_open_transfers(sim, view, account, moment))
         return 0;
     if (missed != NULL)
         accuse_snapshot(sim, view, "lacks transfer", missed->id);
