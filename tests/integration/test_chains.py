@@ -4,6 +4,7 @@
 import json
 import shutil
 import subprocess
+import sys
 import unittest
 from typing import Any
 
@@ -151,6 +152,17 @@ class Chains(ChainTest):
                     old = self.begin(other, "deploy/quorate", "restore", "--merge", f"moved/{name}")
                     self.assertEqual("quorate-increment-1" in old.communicate()[1], bool(status))
                     self.assertEqual(old.returncode, status)
+
+    def test_the_chain_of_chaos_runs_works_without_faults(self) -> None:
+        """It calls the command's own modules, and otherwise runs only at night."""
+        self.fill()
+        said = subprocess.run(
+            [sys.executable, "-B", ROOT / "tests/chaos/chains.py", self.folder,
+             url_of(self.source)], input="", capture_output=True, text=True, check=False,
+            env=self.environment(self.source))
+        self.assertEqual(said.returncode, 0, (self.folder / "chain.log").read_text())
+        self.assertRegex(said.stdout, r"^The chain has begun.\n\{.*'increments': 4, .*"
+                                      r"'compared, restored': 3\d\d\}\n$")
 
     def test_the_tail_is_read_twice(self) -> None:
         """A key of the tail is in the next increment even if the feed no longer names it."""
