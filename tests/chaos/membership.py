@@ -226,6 +226,17 @@ class Membership:
                 await self.seize(node)
             self.world.dismiss(node)
 
+    async def end_hopeless_waits(self):
+        """A node that crashed while clocks were ahead waits for all other replicas, also for one
+        whose disk is lost. This follows the manual's advice for that case, and for no other."""
+        lost = [f"waits for {node.name}," for node in self.world.nodes if node.lost]
+        for node in self.staying():
+            said = (await node.ask("/readyz"))[1].decode()
+            if "the clock was ahead" in said and any(wait in said for wait in lost):
+                self.world.notes.append(f"{node.name} got --accept-loss: {said.strip()}")
+                node.accept_loss()
+                await self.world.wait_ready()
+
     # --- when
 
     async def run(self):

@@ -221,6 +221,13 @@ class Node(Machine):
         self.kill()
         self.drop_disk()
 
+    def accept_loss(self):
+        """Restarts it, so that it votes with what it has."""
+        command(*self.inside(self.world.programs / self.program, "--config", self.config,
+                             "--accept-loss"))
+        self.world.end(self)
+        self.start()
+
     def drop_disk(self):
         command("umount", self.disk)
         if self.world.volumes:
