@@ -169,7 +169,8 @@ class Python(Suite, ClusterTest):
     """And what only Python has."""
 
     def test_calls_of_earlier_releases_still_fit(self):
-        for release in first_release.THIRD, first_release.FOURTH, first_release.FIFTH:
+        for release in (first_release.THIRD, first_release.FOURTH, first_release.FIFTH,
+                        first_release.SIXTH):
             with self.subTest(release):
                 self.assert_calls_fit(release)
 
