@@ -19,6 +19,7 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 option(QUO_TESTS "Build the tests" ON)
+option(QUO_TESTPOINTS "Compile in the probes and switchable rules that the simulator needs" OFF)
 option(QUO_FUZZ "Build the fuzzers (clang only)" OFF)
 set(QUO_SANITIZE "" CACHE STRING "Sanitizers for everything, for example address,undefined")
 option(QUO_COVERAGE "Count executed lines" OFF)
@@ -70,6 +71,11 @@ target_compile_options(quo_options INTERFACE
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
     target_compile_definitions(quo_options INTERFACE _FORTIFY_SOURCE=2)
 endif()
+if(QUO_TESTPOINTS)
+    target_compile_definitions(quo_options INTERFACE QUO_TESTPOINTS=1)
+    # With -fPIC, gcc would inline no function that other files can call, and simulations be slow.
+    target_compile_options(quo_options INTERFACE -fno-semantic-interposition)
+endif()
 if(QUO_SANITIZE)
     target_compile_options(quo_options INTERFACE -fsanitize=${QUO_SANITIZE} -fno-sanitize-recover=all)
     target_link_options(quo_options INTERFACE -fsanitize=${QUO_SANITIZE})
@@ -85,15 +91,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AN
     set(QUO_WHOLE ON)
 endif()
 
-# For what the simulator runs. With -fPIC, gcc inlines no function that other files can call.
-set(QUO_SIMULATED_OPTIONS)
-if(QUO_WHOLE)
-    set(QUO_SIMULATED_OPTIONS -O2 -fno-semantic-interposition)
-endif()
-
 # quo_layer(NAME folder [FOLDERS names...] DEPENDS libs...): one folder, with those of its own folders
-# that FOLDERS names, is one static library, which may include only what its DEPENDS bring. With tests
-# on, NAME_t is the same code with probes and switchable rules compiled in.
+# that FOLDERS names, is one static library, which may include only what its DEPENDS bring.
 function(quo_layer name folder)
     cmake_parse_arguments(ARG "" "" "FOLDERS;DEPENDS" ${ARGN})
     set(patterns ${CMAKE_SOURCE_DIR}/${folder}/*.c)
@@ -135,20 +134,9 @@ function(quo_program name main)
     endif()
 endfunction()
 
-# quo_pure_layer: likewise for code that the simulator also runs with its rules switched off one by one.
-function(quo_pure_layer name folder)
-    cmake_parse_arguments(ARG "" "" "FOLDERS;DEPENDS" ${ARGN})
-    quo_layer(${name} ${folder} FOLDERS ${ARG_FOLDERS} DEPENDS ${ARG_DEPENDS})
-    if(QUO_TESTS)
-        get_target_property(sources ${name} SOURCES)
-        add_library(${name}_t STATIC EXCLUDE_FROM_ALL ${sources})
-        target_include_directories(${name}_t PUBLIC ${CMAKE_SOURCE_DIR})
-        target_compile_definitions(${name}_t PUBLIC QUO_TESTPOINTS=1)
-        target_compile_options(${name}_t PRIVATE ${QUO_SIMULATED_OPTIONS})
-        set(depends ${ARG_DEPENDS})
-        list(TRANSFORM depends REPLACE "^(quo_(base|version|map|rpc|replica|antientropy|handoff|gc|catch_up|server|background|coordinator|collection_rules|text|change|service|collections|listing|deletion|change_feed|cluster_rules))$" "\\1_t")
-        target_link_libraries(${name}_t PUBLIC quo_options ${depends})
-    endif()
+# quo_pure_layer: likewise for code that the simulator runs, which tests/lint holds to stricter rules.
+function(quo_pure_layer)
+    quo_layer(${ARGN})
 endfunction()
 
 quo_pure_layer(quo_base api)

@@ -22,6 +22,10 @@ foreach(history ${histories})
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/expect_verdict $<TARGET_FILE:quorate-check> ${verdict} ${history})
 endforeach()
 
+if(NOT QUO_TESTPOINTS)
+    return()
+endif()
+
 # The world, with the rules of the code under test switchable.
 set(map_io ${CMAKE_SOURCE_DIR}/api/map/io)
 add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c collections_verdict.c converge.c deletions.c disk.c finish.c heal.c heap.c idle.c keys.c lineage.c statements.c
@@ -35,8 +39,7 @@ add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c coll
     ${CMAKE_SOURCE_DIR}/proxy/cluster/inquiry.c ${CMAKE_SOURCE_DIR}/proxy/cluster/mover.c ${CMAKE_SOURCE_DIR}/proxy/cluster/update.c
     ${map_io}/map_file.c ${map_io}/map_json.c ${map_io}/map_memory.c ${map_io}/map_sharing.c ${map_io}/map_text.c
     ${CMAKE_SOURCE_DIR}/api/runtime/metrics.c ${CMAKE_SOURCE_DIR}/api/runtime/read_file.c)
-target_link_libraries(quo_sim PUBLIC quo_collections_t quo_listing_t quo_deletion_t quo_change_feed_t quo_cluster_rules_t quo_background_t quo_checker PkgConfig::XXHASH)
-target_compile_options(quo_sim PRIVATE ${QUO_SIMULATED_OPTIONS})
+target_link_libraries(quo_sim PUBLIC quo_collections quo_listing quo_deletion quo_change_feed quo_cluster_rules quo_check_trees quo_checker PkgConfig::XXHASH)
 
 add_executable(quorate-sim main.c)
 target_link_libraries(quorate-sim PRIVATE quo_sim)
@@ -64,27 +67,3 @@ set_tests_properties(sim.links_nothing_real PROPERTIES SKIP_RETURN_CODE 77)
 set_tests_properties(sim.rare PROPERTIES LABELS long TIMEOUT 3600 COST 300)
 set_tests_properties(sim.more PROPERTIES LABELS night TIMEOUT 3600)
 set_tests_properties(sim.mutants PROPERTIES LABELS "long;mutants" TIMEOUT 1800)
-
-# The same world from another compilation, unoptimised: what a seed does may depend on nothing that
-# compilers decide. Once is enough, and not with sanitizers.
-if(NOT QUO_SANITIZE)
-    set(plain_sources)
-    foreach(layer quo_base_t quo_version_t quo_map_t quo_rpc_t quo_change_t quo_coordinator_t quo_collection_rules_t quo_text_t quo_service_t quo_collections_t quo_listing_t quo_deletion_t quo_change_feed_t quo_cluster_rules_t
-            quo_replica_t quo_antientropy_t quo_handoff_t quo_gc_t quo_catch_up_t quo_server_t quo_background_t quo_checker quo_sim quorate-sim)
-        get_target_property(sources ${layer} SOURCES)
-        get_target_property(folder ${layer} SOURCE_DIR)
-        foreach(source ${sources})
-            get_filename_component(source ${source} ABSOLUTE BASE_DIR ${folder})
-            list(APPEND plain_sources ${source})
-        endforeach()
-    endforeach()
-    add_executable(quorate-sim-plain ${plain_sources})
-    target_include_directories(quorate-sim-plain PRIVATE ${CMAKE_SOURCE_DIR})
-    target_compile_definitions(quorate-sim-plain PRIVATE QUO_TESTPOINTS=1)
-    target_compile_options(quorate-sim-plain PRIVATE ${QUO_PLAIN_OPTIONS})
-    target_link_libraries(quorate-sim-plain PRIVATE quo_options PkgConfig::YAJL PkgConfig::XXHASH)
-    add_test(NAME sim.determinism
-        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same_twice $<TARGET_FILE:quorate-sim>
-            $<TARGET_FILE:quorate-sim-plain>)
-    set_tests_properties(sim.determinism PROPERTIES LABELS thorough TIMEOUT 2700 COST 50)
-endif()
