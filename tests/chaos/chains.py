@@ -16,13 +16,15 @@ from typing import Any, Iterable, Iterator
 
 DEPLOY = pathlib.Path(__file__).resolve().parents[2] / "deploy"
 sys.path.insert(0, str(DEPLOY / "operator"))
-import backup  # noqa: E402
-from archive import Archive  # noqa: E402
-from client import Client, Failure  # noqa: E402
-from connections import connect  # noqa: E402
-from contents import Contents  # noqa: E402
-from index import content, subjects_of, temporary_database  # noqa: E402
-from records import Reader  # noqa: E402
+from cluster.namespaces import list_namespaces  # noqa: E402
+from commands import backup  # noqa: E402
+from copies import taking  # noqa: E402
+from copies.archive import Archive  # noqa: E402
+from cluster.client import Client, Failure  # noqa: E402
+from cluster.connections import connect  # noqa: E402
+from copies.contents import Contents  # noqa: E402
+from copies.index import content, subjects_of, temporary_database  # noqa: E402
+from copies.records import Reader  # noqa: E402
 
 PAUSE_SECONDS = 1
 State = dict[Any, Any]
@@ -39,7 +41,7 @@ def read_all(connections: Any, snapshot: str | None = None) -> dict[str, State]:
             yield from piece.data.splitlines()
         yield from reader.collections()
     return {one["name"]: state_of(lines(Reader(connections, one, snapshot)))
-            for one in backup.list_namespaces(connections)["namespaces"]}
+            for one in list_namespaces(connections)["namespaces"]}
 
 
 class Chain:
@@ -50,7 +52,7 @@ class Chain:
         self.client = Client(urls[0], timeout=4)
         self.expected: dict[str, State] = {}
         self.counts: collections.Counter[str] = collections.Counter()
-        self.one_moment, backup.one_moment = backup.one_moment, self.read_snapshot_too
+        self.one_moment, taking.one_moment = taking.one_moment, self.read_snapshot_too
 
     @contextlib.contextmanager
     def read_snapshot_too(self, connections: Any, *more: Any) -> Iterator[Any]:

@@ -59,8 +59,8 @@ class Run:
 
 def _serve() -> None:
     sys.path[0] = str(COMMAND.parent / "operator")
-    for path in (COMMAND.parent / "operator").glob("*.py"):
-        importlib.import_module(path.stem)
+    for path in (COMMAND.parent / "operator").glob("commands/[!_]*.py"):
+        importlib.import_module(f"commands.{path.stem}")
     main, server = runpy.run_path(str(COMMAND))["main"], socket.socket(fileno=os.dup(0))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)

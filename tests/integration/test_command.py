@@ -28,11 +28,12 @@ TAKER = {"name": "node-4", "gets": 8, "gives": 0, "holds": 4, "leaves": False}
 
 # A proxy's date, asked for by a machine whose clock says 1000 before the answer and 1005 after it.
 CLOCKS = """
-import backup, email.utils, sys, time, types
+import email.utils, sys, time, types
+from copies import taking
 clock = iter((1000, 1005))
 time.time = lambda: next(clock)
 date = email.utils.formatdate(int(sys.argv[1]))
-backup.warn_of_clocks(types.SimpleNamespace(call=lambda ask: date))
+taking.warn_of_clocks(types.SimpleNamespace(call=lambda ask: date))
 """
 
 
@@ -353,7 +354,7 @@ class Command(unittest.TestCase):
             run = self.run_it("--help", program=program)
             self.assertEqual(run.returncode, 0, run)
             self.assertIn("status", run.stdout)
-        (root / place / "novel.py").write_text(
+        (root / place / "commands/novel.py").write_text(
             "def register(commands): commands.add_parser('novel', help='is in no group')\n")
         said = self.run_it("--help", program=programs[-1]).stdout
         self.assertRegex(said, r"\n\nsee how it is:\n    status  ")

@@ -19,8 +19,8 @@ COMMAND = ROOT / "deploy" / "quorate"
 # What the command finds wrong with each of several files.
 READ = """
 import ast, io, sys
-from client import Failure
-from lines import read_lines
+from cluster.client import Failure
+from tables.lines import read_lines
 for data in ast.literal_eval(sys.stdin.read()):
     try:
         list(read_lines(io.BytesIO(data), "file"))
@@ -30,9 +30,9 @@ for data in ast.literal_eval(sys.stdin.read()):
 """
 JUDGE = """
 import json, sys
-from client import Failure
-from lines import read_lines
-from rules import Demands
+from cluster.client import Failure
+from tables.lines import read_lines
+from tables.rules import Demands
 for line, namespace in json.load(sys.stdin):
     try:
         Demands(read_lines([json.dumps(line).encode()], "file"), "file").check(namespace)

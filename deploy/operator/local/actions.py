@@ -5,7 +5,7 @@ import subprocess
 import sys
 from typing import IO
 
-from client import Failure
+from cluster.client import Failure
 from local import nodes, ports, prepare, spec
 from local.folder import HOME, Folder, quoted
 from local.processes import Processes

@@ -7,7 +7,7 @@ import re
 import shlex
 from typing import Any, Dict, List, Optional
 
-from client import Failure
+from cluster.client import Failure
 
 # This is deploy/ in the sources, and PREFIX/lib/quorate in an installation.
 HOME = pathlib.Path(__file__).resolve().parents[2]

@@ -6,7 +6,7 @@ import sys
 import tempfile
 from typing import Callable, List
 
-from client import Failure
+from cluster.client import Failure
 from local import ports, prepare
 from local.folder import HOME, number_of
 from local.processes import READY_SECONDS, Processes, wait_until

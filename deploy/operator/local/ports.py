@@ -3,7 +3,7 @@ import re
 import socket
 from typing import Dict, Iterator, List, Optional
 
-from client import Failure
+from cluster.client import Failure
 from local.processes import Processes
 from local.spec import Spec, variable
 

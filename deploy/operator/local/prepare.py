@@ -8,7 +8,7 @@ import string
 import subprocess
 from typing import Iterator, List, Optional
 
-from client import Failure
+from cluster.client import Failure
 from local import ports
 from local.folder import MAKE_CERTIFICATE, Folder, number_of
 from local.processes import Processes

@@ -13,7 +13,7 @@ import sys
 import time
 from typing import Callable, Dict, List, NamedTuple, Optional
 
-from client import Failure
+from cluster.client import Failure
 from local.folder import Folder
 
 READY_SECONDS = 30

@@ -6,7 +6,7 @@ import signal
 import time
 from typing import Dict, List, Optional
 
-from client import Failure
+from cluster.client import Failure
 from local.folder import quoted
 from local.processes import MOMENT_SECONDS, Answer, Processes, wait_until
 

@@ -3,7 +3,7 @@ import os
 import re
 from typing import NamedTuple
 
-from client import Failure
+from cluster.client import Failure
 from local.folder import HOME, Folder
 
 RANGES = {"GUARD": (0, 1), "NODES": (1, 32), "ZONES": (0, 26), "PROXIES": (1, 16),

@@ -12,13 +12,13 @@ from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
-import differing
-from archive import Archive, Damaged, NewArchive, pack
-from client import Failure, NotSent, Refused
-from connections import REST_FACTOR_MAX, Pace
-from fence import Fence
-from index import KEY, SET, Subject
-from ledger import Ledger
+from copies import differing
+from copies.archive import Archive, Damaged, NewArchive, pack
+from cluster.client import Failure, NotSent, Refused
+from cluster.connections import REST_FACTOR_MAX, Pace
+from copies.fence import Fence
+from copies.index import KEY, SET, Subject
+from mirror.ledger import Ledger
 
 NOW = "2030-01-01T00:00:00.000Z"
 
@@ -54,7 +54,7 @@ class Differing(unittest.TestCase):
             right[9] = json.dumps(json.loads(right[9]), sort_keys=True).encode() + b"\n"
             if seed % 2:
                 chance.shuffle(right)
-            with mock.patch("differing.HELD_MAX", [1 << 30, 200000, 9000][seed % 3]):
+            with mock.patch("copies.differing.HELD_MAX", [1 << 30, 200000, 9000][seed % 3]):
                 found = differing.find_differences(in_blocks(left, chance),
                                                    in_blocks(right, chance), lambda: NOW)
                 self.assertEqual(list(found), [
@@ -62,7 +62,7 @@ class Differing(unittest.TestCase):
                     (Subject(KEY, b"extra"), 1), (Subject(SET, b"s", "b"), 0),
                     (Subject(SET, b"s", "d"), 1)], seed)
 
-    @mock.patch("differing.HELD_MAX", 50000)
+    @mock.patch("copies.differing.HELD_MAX", 50000)
     def test_copies_in_the_same_order_need_no_files(self):
         lines, chance = [put(str(key)) for key in range(9000)], random.Random(1)
         with mock.patch("tempfile.TemporaryFile", side_effect=AssertionError):
@@ -122,9 +122,9 @@ class Fencing(FolderTest):
     def setUp(self):
         super().setUp()
         self.now, self.client = 1000.0, types.SimpleNamespace(timeout=27, repeats=0)
-        self.enterContext(mock.patch("fence.read_clock", lambda _: self.now))
+        self.enterContext(mock.patch("copies.fence.read_clock", lambda _: self.now))
         self.enterContext(mock.patch("time.monotonic", lambda: self.now))
-        self.enterContext(mock.patch("fence.format_seconds", lambda seconds: f"{seconds:g}"))
+        self.enterContext(mock.patch("copies.fence.format_seconds", lambda seconds: f"{seconds:g}"))
 
     def send(self, fence, error=None, *refusals, repeats=0):
         try:
@@ -169,7 +169,8 @@ class Fencing(FolderTest):
         proxy, node = (Refused("", 400, {"type": f"/problems/{kind}"})
                        for kind in ("bad-query", "release-too-old"))
         for how in [proxy], [node], [None, node]:
-            with mock.patch("sys.stderr") as errors, mock.patch("fence.Fence.has_warned", False):
+            with mock.patch("sys.stderr") as errors, \
+                    mock.patch("copies.fence.Fence.has_warned", False):
                 self.send(fence := self.make(), *how)
             self.assertEqual(self.send(fence), "/")
             self.assertIn("earlier release", str(errors.mock_calls))

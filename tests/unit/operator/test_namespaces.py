@@ -6,7 +6,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
-from namespaces import adding_command
+from cluster.namespaces import adding_command
 
 
 class AddingCommand(unittest.TestCase):

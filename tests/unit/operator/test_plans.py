@@ -7,7 +7,7 @@ from typing import Any, Dict
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
-from plans import _describe
+from cluster.plans import _describe
 
 NO_LOSS = {"zone": "a", "partitions_without_quorum": 0, "partitions_losing_writes": 0}
 

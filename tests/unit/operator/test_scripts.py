@@ -15,12 +15,13 @@ import unittest.mock
 sys.dont_write_bytecode = True
 DEPLOY = pathlib.Path(__file__).resolve().parents[3] / "deploy"
 sys.path.insert(0, str(DEPLOY / "operator"))
-import client  # noqa: E402
+from cluster import client  # noqa: E402
 
 PARSER = runpy.run_path(str(DEPLOY / "quorate"))["make_parser"](DEPLOY / "operator")
 # It tells when it would have to wait, so that the test can keep both pipes waiting once.
 COPY = """
-import os, select, streams, sys
+import os, select, sys
+from terminal import streams
 wait = select.select
 select.select = lambda *files: (os.write(2, b"r" if files[0] else b"w"), wait(*files))
 os.set_blocking(0, False)

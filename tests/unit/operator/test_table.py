@@ -8,8 +8,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
-from client import Failure, Misuse
-from table import Table, Options
+from cluster.client import Failure, Misuse
+from tables.table import Table, Options
 
 PLAIN = "sku,name,price\na-1,Tea,1.5\n007,Grün,12\n"
 HOLDS = {"a-1": {"name": "Tea", "price": "1.5"}, "007": {"name": "Grün", "price": "12"}}

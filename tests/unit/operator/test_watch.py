@@ -10,8 +10,8 @@ from unittest import mock
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy" / "operator"))
-import watching  # noqa: E402
-from library import QuorateError, Value  # noqa: E402
+from cluster import watching  # noqa: E402
+from cluster.library import QuorateError, Value  # noqa: E402
 
 
 def page(position, **etags):

@@ -1,0 +1,48 @@
+"""Gives the commands the retry rules and the followers of the client library, quorate.py.
+
+Only this file knows the library's insides.
+"""
+# The type checker takes the module quorate for the command's script, which has the same name.
+# mypy: disable-error-code="attr-defined"
+import pathlib
+import ssl
+import sys
+from typing import Any, Callable, Dict, List, Optional
+
+# Packages put the library into the folder above. The system may have another release of it.
+MODULES = pathlib.Path(__file__).resolve().parents[1]
+sys.path.insert(0, str(MODULES if (MODULES / "quorate.py").exists() else
+                       MODULES.parents[1] / "api/clients/python"))
+from quorate import NotFound, Quorate, QuorateError, Value, _Proxy
+from quorate import _Backoff as Backoff
+from quorate import _is_passing as is_passing
+from quorate import _Rotation as Rotation
+
+__all__ = ["Backoff", "Library", "NotFound", "QuorateError", "Rotation", "Value", "is_passing"]
+
+
+class Library(Quorate):
+    """The library's client, with the command's headers and certificates. `on_outage` is called
+    with the first error of each outage, and `on_receipt` with the text of each receipt."""
+
+    def __init__(self, urls: List[str], headers: Dict[str, str], tls: Optional[ssl.SSLContext],
+                 timeout: float, on_outage: Callable[[QuorateError], None],
+                 on_receipt: Callable[[str], None]) -> None:
+        super().__init__(urls, timeout=timeout)
+        self._headers, self._is_failing = headers, False
+        self._on_outage, self._on_receipt = on_outage, on_receipt
+        self._proxies = [_Proxy(url, tls) for url in self._urls]
+
+    def _try(self, request: Any, call: Any) -> Any:
+        try:
+            answer = super()._try(request, call)
+        except QuorateError as error:
+            is_outage = is_passing(error.status, error.slug)
+            if is_outage and not self._is_failing:
+                self._on_outage(error)
+            self._is_failing = is_outage
+            raise
+        self._is_failing = False
+        if answer.receipt and answer.status != 304:
+            self._on_receipt(answer.headers["Consistency-Receipt"])
+        return answer

@@ -1,0 +1,43 @@
+"""How the API writes documents, times, bytes and the paths of keys."""
+import base64
+import datetime
+import json
+import os
+import urllib.parse
+from typing import Any, Callable, Dict
+
+from cluster.client import Misuse, printable
+
+dump: Callable[[Any], str] = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
+LOST = ("position-too-old", "bad-position")
+NO_FEED = ("not-found", "release-too-old", "changes-off")
+Document = Dict[str, Any]
+
+
+def moment(when: datetime.datetime) -> str:
+    """Formats a UTC time as the API does."""
+    return when.strftime("%Y-%m-%dT%H:%M:%S.") + f"{when.microsecond // 1000:03d}Z"
+
+
+def parse_moment(text: str) -> datetime.datetime:
+    return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
+
+
+def now() -> datetime.datetime:
+    return datetime.datetime.now(datetime.timezone.utc)
+
+
+def text_or_base64(raw: bytes, text: str, base: str) -> Dict[str, str]:
+    try:
+        return {text: raw.decode()}
+    except UnicodeDecodeError:
+        return {base: base64.b64encode(raw).decode()}
+
+
+def path_of(name: str) -> str:
+    """Returns the URL path for a name of the form NAMESPACE/KEY."""
+    namespace, slash, key = name.partition("/")
+    if not (namespace and slash and key):
+        raise Misuse(f"{printable(name)} is not of the form NAMESPACE/KEY, such as default/colour")
+    return "/v1/kv/" + "/".join(urllib.parse.quote(os.fsencode(part), safe="")
+                                for part in (namespace, key))

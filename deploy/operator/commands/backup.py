@@ -1,0 +1,218 @@
+"""quorate backup and quorate export: copy the cluster's data to files or to standard output."""
+import argparse
+import contextlib
+import math
+import os
+import re
+import sqlite3
+import stat
+import sys
+from itertools import chain
+from itertools import count as count_from
+from typing import Any, Dict, List, Optional, Tuple
+
+from cluster.client import Client, Failure, Misuse
+from cluster.connections import Connections, SnapshotLost, connect
+from cluster.namespaces import add_choice, choose, list_namespaces
+from copies import gauges, rotation
+from copies.archive import Archive, Damaged, NewArchive
+from copies.drafts import Drafts
+from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
+from copies.index import Index, temporary_database
+from copies.records import Reader, in_pieces
+from copies.skipping import find_missing, tell_missing
+from copies.taking import (check_rights, copy_all, counted, one_moment, tell, warn_of_clocks,
+                           with_attempts)
+from terminal.progress import Progress, amount
+
+# This matches the line of a value that never expires. Inside a value, quotation marks are escaped.
+PERMANENT = re.compile(rb'(?m)^(?!.*,"expires":")(\{"op":"(?:put|append)".*)\}$')
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "backup", help="back up the cluster into a directory",
+        description="Copies all namespaces as of one moment, while the cluster keeps serving. "
+                    "Needs the right to read them all. Exit status: 0 if the backup is complete, "
+                    "3 if --skip-unavailable has left something out, else 1.")
+    parser.add_argument("directory", metavar="DIRECTORY",
+                        help="a new or empty directory; with --keep, always the same one")
+    add_choice(parser)
+    parser.add_argument("--chain", action="store_true",
+                        help="make a full backup that increments can follow")
+    parser.add_argument("--since", metavar="EARLIER",
+                        help="copy only what has changed since this backup of a chain")
+    rotation.add_options(parser)
+    gauges.add_option(parser)
+    add_no_snapshot(parser)
+    parser.add_argument("--skip-unavailable", action="store_true",
+                        help="if some partitions have no quorum, copy the others, without a "
+                             "snapshot")
+    parser.set_defaults(run=run_backup, outlasts_proxies=True)
+    parser = subparsers.add_parser(
+        "export", help="print a namespace as JSON lines",
+        description="Prints what a namespace holds at one moment, as lines that POST /v1/batch and "
+                    "quorate import take.")
+    parser.add_argument("namespace", metavar="NAMESPACE")
+    parser.add_argument("--unsorted", action="store_true",
+                        help="do not sort the keys, which is several times as fast")
+    add_no_snapshot(parser)
+    parser.set_defaults(run=run_export)
+
+
+def add_no_snapshot(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--no-snapshot", action="store_true",
+                        help="read without a snapshot: keys are read at different times, but a "
+                             "node's restart does not interrupt it")
+
+
+def run_backup(client: Client, args: argparse.Namespace) -> int:
+    if args.no_snapshot and (args.chain or args.keep or args.since is not None):
+        raise Misuse("a chain needs snapshots; leave out --no-snapshot")
+    if args.skip_unavailable and (args.chain or args.keep or args.since is not None):
+        raise Misuse("a chain needs all partitions; leave out --skip-unavailable")
+    if args.keep and args.since is not None:
+        raise Misuse("--keep finds the earlier backup by itself; leave out --since")
+    if args.base_every and not args.keep:
+        raise Misuse("--base-every is for a directory of backups; add --keep")
+    # A timer that names a new directory each time must not start a new series each time.
+    label = os.path.abspath(args.directory if args.keep else os.path.join(args.directory, ".."))
+    if args.metrics and not args.metrics.exists():
+        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: None})
+    with rotation.Rotation(args) if args.keep else contextlib.nullcontext() as kept:
+        args = kept.plan_next() if kept else args
+        manifest, progress = back_up(client, args, is_base=bool(kept and kept.is_base_due()))
+        print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as JSON "
+              f"lines, in {progress.seconds():.1f} s")
+        if status := tell_missing(manifest["namespaces"]):
+            return status
+        print("It has every strong write that was completed before "
+              f"{manifest['contains_writes_before']}, by the clock of this machine.")
+        print("It is a point-in-time copy." if manifest["one_moment"] else
+              "It is not a point-in-time copy: it may contain only part of an atomic batch.")
+        if args.since is not None:
+            print(f"To restore it, keep {args.since} and the backups that it needs."
+                  if "since" in manifest else "It is a full backup, and needs no earlier one.")
+        if kept:
+            kept.finish()
+    if args.metrics:
+        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: manifest["contains_writes_before"]})
+    return 0
+
+
+def back_up(client: Client, args: argparse.Namespace, is_base: bool = False) \
+        -> Tuple[Dict[str, Any], Progress]:
+    """Makes a backup and returns its manifest. With `is_base`, it needs no earlier one even if it
+    continues at one's positions."""
+    earlier = None if args.since is None else Archive(args.since)
+    if earlier and "cluster" not in earlier.manifest:
+        raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
+    tails = find_tails(earlier, args.namespace) if earlier and not is_base else {}
+    attempts = count_from()
+
+    def attempt(connections: Connections) -> Tuple[Dict[str, Any], Progress]:
+        archive.start_again()
+        is_again = next(attempts) > 0
+        with Progress() as progress:
+            namespaces, origin = prepare(connections, args, earlier)
+            trackers = {one["name"]: Tracker(connections, one["name"], progress)
+                        for one in namespaces if origin}
+            if origin:
+                drafts.resume(trackers)
+            if earlier:
+                resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
+                           earlier, tails, database)
+            settle_all(trackers.values())
+            if is_again and origin:
+                drafts.begin(namespaces, trackers)
+            elif is_again:
+                drafts.track(connections, namespaces, progress)
+            for one in namespaces if args.skip_unavailable else []:
+                one["missing"] = find_missing(connections, one)
+            has_snapshot = not args.no_snapshot and not any(
+                one.get("missing") for one in namespaces)
+            manifest = {**copy_all(connections, namespaces, trackers, archive, progress,
+                                   not args.namespace, has_snapshot, drafts), **origin}
+        if earlier and any("changes" in entry for entry in manifest["namespaces"]):
+            path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
+            manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
+        return manifest, progress
+    source = connect(client, args)
+    with NewArchive(args.directory) as archive, temporary_database() as database:
+        with Drafts(archive, database) as drafts:
+            manifest, progress = with_attempts(source, attempt, drafts.count_done)
+        archive.finish(manifest)
+    return manifest, progress
+
+
+def find_tails(earlier: Archive, names: Optional[List[str]]) -> Dict[str, Dict[str, Any]]:
+    """Returns the entries of the namespaces whose chains can be restored, and so be continued."""
+    whole = {}
+    for entry in (one for one in earlier.namespaces if not names or one["name"] in names):
+        try:
+            earlier.chains([entry])
+            earlier.check([entry["tail"]])
+            whole[entry["name"]] = entry
+        except Damaged as damaged:
+            print(f"quorate: warning: {str(damaged).splitlines()[0]}. So {entry['name']} is copied "
+                  "in full.", file=sys.stderr)
+    return whole
+
+
+def resume_all(trackers: Dict[str, Tracker], earlier: Archive, tails: Dict[str, Dict[str, Any]],
+               database: sqlite3.Connection) -> None:
+    for entry in sorted(earlier.namespaces, key=lambda one: one.get("stage") == OPEN):
+        if tracker := trackers.get(entry["name"]):
+            try:
+                tracker.resume({**earlier.manifest, **entry},
+                               read_tail(earlier, entry) if entry["name"] in tails else [],
+                               Index(database), any(not one.is_full for one in trackers.values()))
+            except ChainBroken as broken:
+                print(f"quorate: warning: {broken} So it is copied in full.", file=sys.stderr)
+            tracker.is_full |= entry["name"] not in tails
+
+
+def prepare(connections: Connections, args: argparse.Namespace, earlier: Optional[Archive]) \
+        -> Tuple[List[Dict[str, Any]], Dict[str, str]]:
+    """Returns the namespaces to copy and, for a chain, the manifest's member `cluster`."""
+    if not args.namespace:
+        check_rights(connections)
+    warn_of_clocks(connections)
+    listed = list_namespaces(connections)
+    if earlier and earlier.manifest["cluster"] != listed["cluster"]:
+        raise Misuse(f"{args.since} is a backup of the cluster {earlier.manifest['cluster']}, and "
+                     f"this is {listed['cluster']}\n"
+                     "  What to do: correct --url, or start a new chain.")
+    return (choose(listed["namespaces"], args.namespace, "the cluster"),
+            {"cluster": listed["cluster"]} if args.chain or earlier else {})
+
+
+def run_export(client: Client, args: argparse.Namespace) -> int:
+    # Progress is not shown with a pipe, because its reader may write to the terminal too.
+    is_shown = sys.stderr.isatty() and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
+    with connect(client, args) as connections, Progress(is_shown) as progress:
+        namespace, = choose(list_namespaces(connections)["namespaces"], [args.namespace],
+                            "the cluster")
+        progress.begin(args.namespace)
+        with one_moment(connections, [args.namespace], not args.no_snapshot) as snapshot:
+            # Printed lines cannot be taken back, so wait for a node as long as allowed.
+            if snapshot:
+                connections.snapshot_since = -math.inf
+            print_lines(Reader(connections, namespace, snapshot.get("id")), args.unsorted,
+                        "ttl" in namespace, progress)
+    return 0
+
+
+def print_lines(reader: Reader, is_unsorted: bool, has_ttl: bool, progress: Progress) -> None:
+    try:
+        keys = reader.keys(progress.reach) if is_unsorted else in_pieces(reader.sorted_keys())
+        for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
+            # Without a word about their end, an import would give these values the default ttl.
+            if has_ttl:
+                lines = PERMANENT.sub(rb'\1,"ttl":"none"}', lines)
+            sys.stdout.buffer.write(lines)
+    except SnapshotLost as lost:
+        raise Failure(f"the export is incomplete, because it has lost its snapshot: {lost}\n"
+                      "  What to do: run it again, or use --no-snapshot if you need no "
+                      "point-in-time copy.") from None
+    sys.stdout.buffer.flush()

@@ -1,0 +1,216 @@
+"""quorate import: writes JSON lines, or a table saved by a spreadsheet, into a namespace."""
+import argparse
+import re
+import shutil
+import sys
+import tempfile
+from itertools import chain
+from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, List
+
+from cluster.client import Client, Failure, Misuse, printable
+from cluster.connections import connect
+from cluster.namespaces import choose, list_namespaces
+from copies.fence import own_fence
+from copies.sending import Sender
+from tables.lines import Item, read_lines
+from tables.rules import Demands, check_file
+from tables.table import Options, Table
+from terminal.formats import duration
+from terminal.progress import Progress, amount, quantity
+
+AGAIN = "To continue, import the whole file again: repeating these lines is harmless."
+TWICE = ("To continue, import only the remaining lines: lines without an idempotency-key that add, "
+         "append or have a condition take effect again when they are repeated, and so do deletions "
+         "of timelines, sets and counters.")
+SHOWN_MAX = 500  # --check shows this many characters of a document
+# Compressed files and workbooks begin with these bytes. lines.py tells the user what to do.
+PACKED = (b"\x1f\x8b", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+JSON = re.compile(r'\s*(\{|\[\s*($|["{\[0-9]))')
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "import", help="import JSON lines or a CSV file",
+        description="Imports the output of quorate export, or other lines for POST /v1/batch, "
+                    "into NAMESPACE, whichever namespace the lines name. Lines that change the "
+                    "same key are applied in order. From a CSV file, each row becomes a JSON "
+                    "document, and one column provides the keys. If the file has a mistake, "
+                    "nothing is imported.")
+    parser.add_argument("namespace", metavar="NAMESPACE")
+    parser.add_argument("file", metavar="FILE", nargs="?", default="-",
+                        help="the file to read; default: standard input")
+    parser.add_argument("--check", action="store_true",
+                        help="say what would be written, and write nothing; needs no proxy")
+    group = parser.add_argument_group("tables")
+    group.add_argument("--key-column", metavar="NAME",
+                       help="the column with the keys, instead of the first")
+    group.add_argument("--prefix", metavar="TEXT",
+                       help="what each key begins with, such as product/")
+    group.add_argument("--number", action="append", metavar="NAME",
+                       help="a column to import as numbers instead of text; may be repeated")
+    group.add_argument("--decimal", choices=[".", ","], metavar="SIGN",
+                       help="their decimal separator: a point or a comma")
+    group.add_argument("--separator", metavar="CHARACTER", type=read_separator,
+                       help="the character between cells, or 'tab'")
+    group.add_argument("--names-line", metavar="LINE", type=int,
+                       help="the number of the header line")
+    group.add_argument("--encoding", metavar="NAME",
+                       help="the file's encoding, such as windows-1252")
+    group.add_argument("--add", metavar="NAME",
+                       help="a column with whole numbers, which are added to the values of the "
+                            "keys; no documents are made")
+    group.add_argument("--together", metavar="NAME",
+                       help="a column such as a booking number: rows with the same value in it "
+                            "are written atomically")
+    group.add_argument("--all-rows", action="store_true",
+                       help="also import rows that look like headings, notes or sums")
+    parser.set_defaults(run=run_import)
+
+
+def read_separator(text: str) -> str:
+    character = {"tab": "\t", "\\t": "\t"}.get(text, text)
+    if len(character) != 1 or character in '" \r\n':
+        raise argparse.ArgumentTypeError("it has to be one character such as ';', or 'tab'")
+    return character
+
+
+def read_options(args: argparse.Namespace) -> Options:
+    if args.names_line is not None and args.names_line < 1:
+        raise Misuse("--names-line: lines are counted from 1")
+    return Options(args.encoding, args.separator, args.names_line, args.key_column,
+                   args.prefix or "", args.number or (), args.decimal, args.all_rows, args.add,
+                   args.together)
+
+
+def run_import(client: Client, args: argparse.Namespace) -> int:
+    if args.file == "-":
+        return import_file(client, args, sys.stdin.buffer, "standard input")
+    with open(args.file, "rb") as file:
+        return import_file(client, args, file, args.file)
+
+
+def read_begin(file: BinaryIO) -> List[bytes]:
+    """Reads up to and including the first line that is not blank."""
+    lines = []
+    for line in file:
+        lines.append(line)
+        if line.strip():
+            break
+    return lines
+
+
+def is_table(begin: List[bytes], name: str) -> bool:
+    """Returns whether a file with these first lines is a table, rather than JSON lines."""
+    if not begin or not begin[-1].strip():
+        return name.lower().endswith((".csv", ".tsv"))
+    line = begin[-1]
+    if line.startswith(PACKED):
+        return False
+    encoding = {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(line[:2], "utf-8")
+    return not JSON.match(line.decode(encoding, "ignore").lstrip("\ufeff"))
+
+
+def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where: str) -> int:
+    options = read_options(args)
+    can_seek = file.seekable()
+    start = file.tell() if can_seek else 0
+    begin = read_begin(file)
+    if can_seek:
+        file.seek(start)
+    if is_table(begin, where):
+        if can_seek:
+            return import_table(client, args, file, where, options)
+        # A table is read several times, so input from a pipe is copied to a file first.
+        with tempfile.TemporaryFile() as copy:
+            copy.writelines(begin)
+            shutil.copyfileobj(file, copy)
+            copy.seek(0)
+            return import_table(client, args, copy, where, options)
+    if options != Options():
+        raise Misuse(f"{where} has JSON lines or is empty, but one of the options is only for "
+                     "tables\n"
+                     "  What to do: leave it out.")
+    items = read_lines(file if can_seek else chain(begin, file), where)
+    if args.check:
+        print(f"{where}: {quantity(Demands(items, where).lines, 'JSON lines')}, all of them "
+              "writes. Nothing was written.")
+        return 0
+    if not can_seek:  # a pipe can be read only once
+        return write(client, args, items, where, "lines")
+    demands = check_file(file, where)
+    return write(client, args, items, where, "lines", demands.lines, demands.check)
+
+
+def describe_write(item: Item) -> str:
+    key = printable(item["key"])
+    if item["op"] == "add":
+        return f"add {item['by']} to {key}"
+    text = printable(item["value"])
+    return f"be {key}:\n  {text if len(text) <= SHOWN_MAX else text[:SHOWN_MAX] + '...'}"
+
+
+def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], where: str,
+                 options: Options) -> int:
+    try:
+        table = Table(file, where, options)
+        content = table.check()
+    except Misuse:
+        raise
+    except Failure as failure:
+        raise Failure(f"{failure}\n  Nothing was written.") from None
+    if args.check:
+        print(f"{table.describe()}\n{quantity(content.rows, 'rows')}, of which the first would "
+              f"{describe_write(content.first)}\nNothing was written.")
+        return 0
+
+    def check_namespace(namespace: Dict[str, Any]) -> None:
+        if options.together and namespace["kind"] != "cas":
+            raise Failure(f"{namespace['name']} is of kind {namespace['kind']}, and rows can be "
+                          "written together only where the kind is cas\n  What to do: import them "
+                          "into such a namespace, or add one: quorate namespace add NAME --kind "
+                          "cas\n  Nothing was written.")
+        if options.add:
+            Demands([content.first], where).check(namespace)
+        size = len(content.largest.get("value", "").encode())
+        if size > namespace["value_max"]:
+            raise Failure(f"{where}, line {content.largest.line}: the row makes a document of "
+                          f"{size} bytes, and {namespace['name']} takes up to "
+                          f"{namespace['value_max']}\n  What to do: shorten it, or allow more: "
+                          f"quorate namespace set {namespace['name']} --value-max {size}\n"
+                          "  Nothing was written.")
+    print(table.describe(), flush=True)
+    return write(client, args, table.items(), where, "rows", content.rows, check_namespace)
+
+
+def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where: str, what: str,
+          total: int = 0, check: Callable[[Dict[str, Any]], None] = lambda _: None) -> int:
+    """Sends the items to the namespace. Messages call them `what`: "lines" or "rows". `total` is
+    their number, if known. `check` raises Failure if the namespace cannot take them."""
+    progress, sender = Progress(), None
+    progress.begin(args.namespace, total)
+    try:
+        with progress, connect(client, args) as connections:
+            listed = list_namespaces(connections)
+            namespace, = choose(listed["namespaces"], [args.namespace], "the cluster")
+            check(namespace)
+            with own_fence(connections, listed, args.namespace) as fence:
+                sender = Sender(connections, namespace, progress, where, fence)
+                sender.send(items)
+    except (Failure, KeyboardInterrupt) as end:
+        # The requests in flight have ended by now, so the count of lines is final.
+        if sender is None or progress.lines == 0:
+            raise
+        so_far = (f"Written already: {quantity(progress.lines, what)}. "
+                  + (TWICE if sender.counts_twice else AGAIN))
+        if isinstance(end, Failure):
+            raise Failure(f"{end}\n  {so_far}") from None
+        print(f"quorate: {so_far}", file=sys.stderr)
+        raise
+    print(f"{quantity(progress.lines, what)}, {amount(progress.size)} in "
+          f"{progress.seconds():.1f} s")
+    if sender.expired:
+        print(f"Left out, because they have expired: {quantity(sender.expired, 'values')}.")
+    if sender.given_ttl:
+        print(f"The namespace's default ttl of {duration(namespace['ttl'])} applies to "
+              f"{quantity(sender.given_ttl, 'values')}.")
+    return 0

@@ -1,0 +1,201 @@
+"""quorate mirror: keeps a second cluster seconds behind the first, by one round after another."""
+import argparse
+import math
+import sys
+import time
+from typing import Dict, List, Optional
+
+from cluster.client import Client, Failure, Misuse
+from cluster.connections import Connections, connect
+from cluster.namespaces import add_choice, list_namespaces
+from cluster.wire import now, parse_moment
+from copies import gauges
+from copies.archive import Damaged
+from copies.fitting import tell_quota
+from copies.increments import ChainBroken
+from copies.taking import tell
+from mirror import second_cluster
+from mirror.folder import MirrorFolder, check_target
+from mirror.ledger import State
+from mirror.rounds import Changed, Gone, HeldUp, Rounds
+from mirror.second_cluster import SecondCluster
+
+LASTING = (ChainBroken, Changed, Damaged, Gone)  # these troubles do not end by themselves
+
+
+def read_seconds(text: str) -> float:
+    try:
+        seconds = float(text.removesuffix("s"))
+    except ValueError:
+        seconds = math.nan
+    if not 0 < seconds <= 3600:
+        raise argparse.ArgumentTypeError("it should be a number of seconds, up to 3600")
+    return seconds
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "mirror", help="keep a second cluster equal to this one",
+        description="Copies this cluster into another one, and then its changes, until it is "
+                    "stopped. Prints how far the copy is behind. Exit status: 0 if --once or "
+                    "--finish is done for all namespaces, else 1.")
+    parser.add_argument("directory", metavar="DIRECTORY",
+                        help="for its state; it needs room for a full backup")
+    second_cluster.add_options(parser, is_required=True)
+    add_choice(parser)
+    parser.add_argument("--every", type=read_seconds, default=5.0, metavar="SECONDS",
+                        help="how often to copy the changes (default: 5)")
+    parser.add_argument("--repair", action="store_true",
+                        help="compare everything once, and replace what differs in the second "
+                             "cluster, after saving it")
+    parser.add_argument("--overwrite", action="store_true",
+                        help="replace the second cluster's data, after saving it, even if the "
+                             "first one may have lost some")
+    gauges.add_option(parser)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--once", action="store_true", help="copy what has changed, and exit")
+    choice.add_argument("--finish", action="store_true",
+                        help="complete the last round without the first cluster, and end the "
+                             "mirror for good")
+    parser.set_defaults(run=run_mirror, outlasts_proxies=True)
+
+
+class Mirror:
+    """It connects to each cluster when it first needs it, and keeps trying one that was down."""
+
+    def __init__(self, client: Client, args: argparse.Namespace) -> None:
+        self.client, self.args = client, args
+        self._connect_second = second_cluster.read_options(args)
+        self.folder = MirrorFolder(args.directory, may_make=not args.finish)
+        self._source: Optional[Connections] = None
+        self._rounds: Optional[Rounds] = None
+        self._told: Dict[str, str] = {}
+        self.is_stuck = False  # nothing is left that waiting could mend
+
+    def states(self) -> Dict[str, State]:
+        return {name: state for name, state in self.folder.ledger.states().items()
+                if not self.args.namespace or name in self.args.namespace}
+
+    def begin_round(self) -> Rounds:
+        """Completes a round that was interrupted."""
+        self._rounds = rounds = self._rounds or Rounds(self.folder, SecondCluster(
+            self._connect_second(), self.folder.ledger, self.folder.path), self.args)
+        rounds.begin()
+        rounds.second.look()
+        check_target(self.folder.path, rounds.second.id)
+        rounds.complete_pending()
+        return rounds
+
+    def run_round(self) -> bool:
+        """Returns whether all namespaces are up to date."""
+        try:
+            rounds = self.begin_round()
+            self._source = self._source or connect(self.client, self.args)
+            rounds.fetch(self._source)
+            rounds.written = []
+            rounds.complete_pending(is_checked=True)
+        finally:
+            self.publish()
+        names = [entry["name"] for entry in rounds.written if entry["name"] not in rounds.troubles]
+        if names:
+            print(f"{tell(rounds.written)}; {self.describe(names)}", flush=True)
+        self.tell_troubles(rounds)
+        failures = [trouble.failure for trouble in rounds.troubles.values()]
+        self.is_stuck = bool(failures) and not names and (not rounds.has_copied() or all(
+            isinstance(failure, (*LASTING, HeldUp)) for failure in failures))
+        return not failures
+
+    def tell_troubles(self, rounds: Rounds) -> None:
+        """Tells each trouble once, for as long as it lasts."""
+        told, self._told = self._told, {name: str(trouble.failure)
+                                        for name, trouble in rounds.troubles.items()}
+        for name, text in self._told.items():
+            if text != told.get(name):
+                print(f"quorate: {name} is not up to date: {text}", file=sys.stderr)
+
+    def describe(self, names: List[str]) -> str:
+        """Requires that these namespaces have completed a round, and were checked since."""
+        states = self.states()
+        taken = min(str((states[name].whole or {})["contains_writes_before"]) for name in names)
+        # At the end, nothing tells whether the first cluster had further namespaces.
+        is_all = set(names) == set(states) and not self.args.finish
+        which = "" if is_all else f" of {', '.join(sorted(names))}"
+        return (f"the copy{which} has all writes before {taken}, and is "
+                f"{(now() - parse_moment(taken)).total_seconds():.1f} s behind")
+
+    def publish(self) -> None:
+        moments = {name: state.checked for name, state in self.states().items()}
+        self.folder.publish(min(map(str, moments.values()))
+                            if moments and all(moments.values()) else None)
+        if self.args.metrics:
+            # A mirror that is finished is not late. One that has never begun is.
+            gauges.write_gauge(self.args.metrics, gauges.MIRROR,
+                               {} if self.folder.is_finished else moments or {"": None})
+
+    def finish(self) -> int:
+        if self.folder.is_finished:
+            check_target(self.folder.path, list_namespaces(self._connect_second())["cluster"])
+            print("The mirror was finished before. Clients may have changed the copy since.")
+            return 0
+        rounds = self.begin_round()
+        for name, state in self.states().items():
+            rounds.second.outlast_writes(name)
+            if state.whole and state.is_known and name not in rounds.troubles:
+                rounds.check_copy(name)
+        self.tell_troubles(rounds)
+        states = self.states()
+        if any(state.pending for state in states.values()):
+            raise Failure("the last round is not complete, so the copy may have part of an atomic "
+                          "batch\n  What to do: mend that, and run the same command again.")
+        if not any(state.whole for state in states.values()):
+            raise Failure(f"the mirror in {self.folder.path} has no complete copy\n  What to do: "
+                          "if the first cluster works, run it without --finish. If not, restore a "
+                          "backup.")
+        self.folder.write_marker("finished")
+        self.folder.is_finished = True
+        self.publish()
+        return self.tell_end(rounds, states)
+
+    def tell_end(self, rounds: Rounds, states: Dict[str, State]) -> int:
+        by_moment: Dict[str, List[str]] = {}
+        for name, state in states.items():
+            if state.whole and name not in rounds.troubles:
+                by_moment.setdefault(state.whole["contains_writes_before"], []).append(name)
+        wrong = sorted(set(states).difference(*by_moment.values()))
+        parts = [self.describe(names) for _, names in sorted(by_moment.items(), reverse=True)]
+        if wrong:
+            parts.append(f"there is no whole copy of {', '.join(wrong)}")
+        verdict = "It is not a point-in-time copy." if wrong else \
+            "Each part is a point-in-time copy, of its own moment." if len(parts) > 1 else \
+            "It is a point-in-time copy."
+        if not wrong and not all(state.is_known for state in states.values()):
+            verdict = "That is not checked, because release 0.2.0 kept no record of the copy."
+        print(f"The mirror is finished: {'; '.join(parts)}. {verdict}")
+        for name, state in states.items():
+            if state.whole and name in rounds.second.namespaces:
+                tell_quota(rounds.second.client, rounds.second.namespaces[name], state.whole)
+        return int(bool(wrong))
+
+
+def run_mirror(client: Client, args: argparse.Namespace) -> int:
+    if args.finish and args.repair:
+        raise Misuse("--repair needs the first cluster, and --finish does not ask it; run the "
+                     "mirror with --repair --once first")
+    mirror = Mirror(client, args)
+    if args.finish:
+        return mirror.finish()
+    if mirror.folder.is_finished:
+        raise Misuse(f"the mirror in {args.directory} is finished, so its copy may be in use\n"
+                     "  What to do: begin a new mirror in another directory.")
+    while True:
+        began = time.monotonic()
+        try:
+            is_current = mirror.run_round()
+            if args.once or mirror.is_stuck:
+                return int(not is_current)
+        except Failure as failure:
+            if args.once or isinstance(failure, Misuse) or \
+                    not any(state.whole for state in mirror.states().values()):
+                raise
+            print(f"quorate: trying again: {failure}", file=sys.stderr)
+        time.sleep(max(0.0, began + args.every - time.monotonic()))

@@ -1,0 +1,228 @@
+"""quorate namespace: lists, adds, changes and removes namespaces."""
+import argparse
+import fractions
+import math
+import re
+import sys
+import time
+import urllib.parse
+from typing import Any, Callable, Dict, Tuple
+
+from cluster.client import Client, Failure, Misuse, Refused, add_options, printable
+from cluster.namespaces import LEVELS, option_of
+from cluster.plans import PLANS, follow_plan
+from terminal.formats import duration, size, table
+
+SWITCH = {"yes": True, "no": False}
+# After this time every proxy has the map that most nodes have, or knows that its own may be out of
+# date (QUO_MAP_LEASE_US).
+KNOWN_SECONDS = 2.0
+PATIENCE_SECONDS = 30.0
+# These are the numeric members of a namespace in the map, each with its help text.
+NUMBERS = {
+    "n": "replicas of each key; at first, by default, the cluster's number; it can only grow",
+    "rs": "replicas that a strong read needs; default: a majority; fixed once set",
+    "ws": "replicas that a strong write needs; default: a majority; fixed once set",
+    "timeout_ms": "the default timeout",
+    "read_within_ms": "how long reads try the default level before falling back to --read-else",
+    "write_within_ms": "the same for writes and --write-else",
+    "max_stale_ms": "the default max-stale of reads at level bounded",
+    "value_max": "the maximum size of a value, in bytes",
+    "idempotency_retention": "seconds for which an Idempotency-Key is remembered",
+    "weight": "its share of the cluster under overload, from 1 (the default) to 1000",
+}
+# `set` still takes these, because the proxy's refusal explains why they cannot change.
+FIXED = ("rs", "ws", "idempotency_retention")
+BYTES = {"b": 1, **{prefix + ending: base ** power for power, prefix in enumerate("kmgt", 1)
+                    for ending, base in (("b", 1000), ("ib", 1024))}}
+SECONDS = {"s": 1, "m": 60, "minutes": 60, "h": 3600, "hours": 3600, "d": 86400, "days": 86400}
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "namespace", help="list the namespaces, or add, change or remove one",
+        description="Lists the namespaces of the cluster, or adds, changes or removes one, while "
+                    "the cluster serves requests.",
+        epilog="quorate namespace COMMAND --help explains each command.")
+    commands = parser.add_subparsers(metavar="COMMAND", required=True)
+    every = commands.add_parser("list", help="list the namespaces",
+                                description="Lists the namespaces.")
+    every.set_defaults(run=run_list)
+    add = commands.add_parser(
+        "add", help="add a namespace",
+        description="Adds a namespace. No data moves. Its kind can never change. "
+                    "Exit status: 0 if it exists, 1 if it was refused.")
+    add.add_argument("name", metavar="NAME")
+    add.add_argument("--kind", required=True, metavar="KIND",
+                     help="mixed: every operation; cas: every write through consensus; lww: the "
+                          "last write wins; crdt: counters, timelines and sets that merge")
+    add.set_defaults(run=run_add)
+    change = commands.add_parser(
+        "set", help="change a namespace",
+        description="Changes the defaults and limits of a namespace. More replicas take a plan, "
+                    "which is shown first. Exit status: 0 if the change is in force, 1 if it was "
+                    "refused or stopped.")
+    change.add_argument("name", metavar="NAME")
+    # The proxy's refusal explains why the kind cannot change.
+    change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)
+    change.add_argument("--no-wait", action="store_true",
+                        help="do not wait until a plan has finished")
+    change.set_defaults(run=run_set, plan_file=None)
+    remove = commands.add_parser(
+        "remove", help="remove a namespace, with all its data",
+        description="Removes a namespace for good, after asking. The nodes free its space in the "
+                    "background. Exit status: 0 if it is removed; 1 if it is not, or if nodes that "
+                    "were not reached may still serve it.")
+    remove.add_argument("name", metavar="NAME")
+    remove.add_argument("--yes", "-y", action="store_true", help="do not ask")
+    remove.set_defaults(run=run_remove)
+    _add_members(add, hidden=())
+    _add_members(change, hidden=FIXED)
+    for command in (every, add, change, remove):
+        add_options(command, default=argparse.SUPPRESS)
+
+
+def _add_members(parser: argparse.ArgumentParser, hidden: Tuple[str, ...]) -> None:
+    for member, text in NUMBERS.items():
+        parser.add_argument(option_of(member), type=int, metavar="NUMBER",
+                            help=argparse.SUPPRESS if member in hidden else text)
+    parser.add_argument("--bytes-max", type=_with_unit(BYTES, "500MB or 20GiB"), metavar="SIZE",
+                        help="its quota, such as 20GB, or none")
+    parser.add_argument("--ttl", type=_with_unit(SECONDS, "90s or 12h"), metavar="DURATION",
+                        help="the default lifetime of values, such as 12h, or none")
+    for member, what in (("read", "reads"), ("write", "writes")):
+        parser.add_argument(option_of(member), metavar="LEVEL", choices=LEVELS,
+                            help=f"the default level of {what}: {', '.join(LEVELS)}")
+    for member, what in (("read_else", "reads"), ("write_else", "writes")):
+        parser.add_argument(option_of(member), metavar="LEVEL", choices=LEVELS,
+                            help=f"the level that {what} fall back to when the default level takes "
+                                 "too long; name the default level to turn this off")
+    parser.add_argument("--require-idempotency-key", choices=tuple(SWITCH),
+                        help="refuse writes without an Idempotency-Key")
+    parser.add_argument("--yes", "-y", action="store_true",
+                        help="do not ask; only a plan for more replicas would")
+
+
+def _with_unit(units: Dict[str, int], examples: str) -> Callable[[str], int]:
+    """Returns a parser for an option. A bare number is taken as the map file would take it."""
+    def parse(text: str) -> int:
+        found = re.fullmatch(rf"([0-9]{{1,20}}(?:\.[0-9]{{1,20}})?) ?({'|'.join(units)})?",
+                             "0" if text == "none" else text.lower())
+        if found is None or "." in found[1] and not found[2]:
+            raise argparse.ArgumentTypeError(
+                f"must be none, or a number with a unit, such as {examples}")
+        # Rounding down could give 0, which means none.
+        return math.ceil(fractions.Fraction(found[1]) * units.get(found[2], 1))
+    return parse
+
+
+def run_list(client: Client, _: argparse.Namespace) -> int:
+    rows = [["namespace", "kind", "replicas", "rs", "ws", "read", "write", "weight", "ttl",
+             "space", "quota"]]
+    metrics = client.open("GET", "/metrics").read().decode(errors="replace")
+    used = dict(re.findall(r'(?m)^quo_namespace_bytes{namespace="(.+)"} ([0-9]+)$', metrics))
+    for one in _namespaces(client):
+        rows.append([printable(str(one[member]))
+                     for member in ("name", "kind", "n", "rs", "ws", "read", "write", "weight")])
+        rows[-1] += [duration(one["ttl"]) if one.get("ttl") else "none",
+                     size(int(used[one["name"]])) if one["name"] in used else "unknown",
+                     size(one["bytes_max"]) if one.get("bytes_max") else "none"]
+    print("\n".join(table(rows)))
+    return 0
+
+
+def _namespaces(client: Client) -> Any:
+    """Returns the namespaces, except internal ones, whose names begin with "_". They are read from
+    the map, which shows an operator all of them but omits default values."""
+    cluster = client.get("/v1/cluster/map")
+
+    def filled_in(one: Dict[str, Any]) -> Dict[str, Any]:
+        n = one.get("n", cluster["replicas"])
+        return {"n": n, "rs": n // 2 + 1, "ws": n // 2 + 1, "read": "strong", "write": "strong",
+                "weight": 1, **one}
+    return [filled_in(one) for one in cluster["namespaces"] if not one["name"].startswith("_")]
+
+
+def run_add(client: Client, args: argparse.Namespace) -> int:
+    was_there = any(one["name"] == args.name for one in _namespaces(client))
+    done = _carry_out(client, _draft(client, add_namespace=_spec(args)))
+    if was_there:  # its settings are as requested, or the proxy would have refused
+        print(f"There is a namespace {args.name} like this: this was done before.")
+        return 0
+    print(f"Namespace {args.name} is there.{_describe_unreached(done)}")
+    return 0
+
+
+def run_set(client: Client, args: argparse.Namespace) -> int:
+    plan = _draft(client, set_namespace=_spec(args))
+    if plan["moving"] > 0:
+        return follow_plan(client, args, plan, f"namespace {args.name} has {args.n} replicas")
+    done = _carry_out(client, plan)
+    print(f"Namespace {args.name} is changed.{_describe_unreached(done)}")
+    return 0
+
+
+def run_remove(client: Client, args: argparse.Namespace) -> int:
+    plan = _draft(client, remove_namespace={"name": args.name})
+    if not args.yes:
+        if not sys.stdin.isatty():
+            raise Misuse(f"this deletes all data of {args.name} for good, and there is no terminal "
+                         "to ask\n  What to do: add --yes.")
+        print(f"This deletes all data of {args.name} for good. Only a backup brings it back.")
+        print("To confirm, type the namespace's name: ", end="", flush=True)
+        if sys.stdin.readline().strip() != args.name:
+            print("Nothing was changed.")
+            return 1
+    done = _carry_out(client, plan)
+    if done.get("still_served"):
+        raise Failure(f"namespace {args.name} is removed from the cluster map, but the nodes that "
+                      f"were not reached may still serve it: {_name_unreached(done)}\n"
+                      "  What to do: bring them back or replace them, which completes the removal. "
+                      "Until then no namespace can be added.")
+    print(f"Namespace {args.name} is removed. The nodes free its space in the "
+          f"background.{_describe_unreached(done)}")
+    return 0
+
+
+def _name_unreached(done: Dict[str, Any]) -> str:
+    return ", ".join(map(printable, done.get("unreached", ())))
+
+
+def _describe_unreached(done: Dict[str, Any]) -> str:
+    names = _name_unreached(done)
+    return f"\nNot reached: {names}. A node learns of the change when it is back." if names else ""
+
+
+def _spec(args: argparse.Namespace) -> Dict[str, Any]:
+    members = ("name", "kind", "read", "write", "read_else", "write_else", "bytes_max", "ttl",
+               *NUMBERS)
+    spec = {member: getattr(args, member) for member in members
+            if getattr(args, member) is not None}
+    if args.require_idempotency_key:
+        spec["require_idempotency_key"] = SWITCH[args.require_idempotency_key]
+    return spec
+
+
+def _draft(client: Client, **spec: Dict[str, Any]) -> Any:
+    return client.send("POST", PLANS, spec)
+
+
+def _carry_out(client: Client, plan: Any) -> Any:
+    """Returns the proxy's answer, once the other proxies have had time to learn of the change."""
+    try:
+        done = client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")
+    except Refused:
+        raise
+    except Failure as failure:
+        raise Failure(f"{failure}\n"
+                      "  It may have been done. Run the command again to do it, or to confirm that "
+                      "it was done.") from None
+    until = time.monotonic() + PATIENCE_SECONDS
+    while client.get("/v1/cluster/map")["epoch"] < done["id"]:
+        if time.monotonic() > until:
+            raise Failure(f"the cluster has been changed, and the proxy at {client.url} does not "
+                          "know it yet\n"
+                          "  What to do: check that it can reach the nodes: quorate status")
+        time.sleep(0.1)
+    time.sleep(KNOWN_SECONDS)
+    return done

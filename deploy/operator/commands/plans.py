@@ -1,0 +1,285 @@
+"""quorate replace, add, remove and similar commands: show a plan, and then carry it out."""
+import argparse
+import datetime
+import pathlib
+from typing import Any, Dict, List, Tuple
+
+from cluster.client import Client, Failure, Misuse, Refused, printable
+from cluster.plans import PLANS, follow_plan
+
+
+def register(subparsers) -> None:
+    replace = _parser(subparsers, "replace", run_replace, "replace a node with a new one",
+                      "Start the new node first, with an empty data directory. The data is copied "
+                      "from the other replicas, so the old node may be dead.")
+    replace.add_argument("old", metavar="OLD", help="the node to replace")
+    replace.add_argument("new", metavar="NEW=HOST:PORT",
+                         help="the node that takes its place, in the same zone unless ,zone=ZONE "
+                         "follows")
+    add = _parser(subparsers, "add", run_add, "add nodes",
+                  "Each gets its share of the partitions.")
+    add.add_argument("new", metavar="NAME=HOST:PORT[,zone=ZONE]", nargs="+")
+    remove = _parser(subparsers, "remove", run_remove, "move the data off nodes, and remove them",
+                     "Switch them off when the command has finished.")
+    remove.add_argument("old", metavar="NAME", nargs="*")
+    remove.add_argument("--zone", help="all nodes of this zone")
+    weights = _parser(subparsers, "weights", run_weights,
+                      "change the nodes' shares of the partitions",
+                      "A node of weight 200 holds twice as many as one of 100, the default.")
+    weights.add_argument("weights", metavar="NAME=WEIGHT", nargs="+")
+    zones = _parser(subparsers, "zones", run_zones, "say which nodes can fail together",
+                    "The replicas of each key are spread over as many zones, such as rooms or "
+                    "regions, as possible.")
+    zones.add_argument("zones", metavar="ZONE=NODE,NODE", nargs="+")
+    replicas = _parser(subparsers, "replicas", run_replicas,
+                       "set how many replicas a namespace may have",
+                       "Nothing is copied until quorate namespace set gives one more replicas.")
+    replicas.add_argument("number", metavar="NUMBER", help="up to 7, and at most one per node")
+    recover = _parser(subparsers, "recover", run_recover,
+                      "recover after a majority of nodes was lost for good",
+                      "New nodes take the place of those that do not answer. It reports what is "
+                      "safe and what may be lost, and stops there without --accept-loss.")
+    recover.add_argument("new", metavar="NAME=HOST:PORT", nargs="*",
+                         help="running nodes with empty data directories, as many as were lost")
+    cancel = subparsers.add_parser(
+        "cancel", help="stop the plan that is under way",
+        description="Cancels a plan. Partitions that have moved stay where they are, and those in "
+                    "transit go back.")
+    cancel.add_argument("id", metavar="PLAN", help="its number")
+    cancel.set_defaults(run=run_cancel)
+
+
+def _parser(subparsers, name: str, run, text: str, more: str) -> argparse.ArgumentParser:
+    parser = subparsers.add_parser(
+        name, help=text, description=f"{text[0].upper()}{text[1:]}. {more} Exit status: 0 when "
+        "it is done, 1 if it was refused or stopped.")
+    parser.add_argument("--yes", "-y", action="store_true", help="begin without asking")
+    parser.add_argument("--no-wait", action="store_true", help="do not wait until it has finished")
+    parser.add_argument("--destroyed", action="store_true",
+                        help="promise that the unreachable nodes being removed will never run "
+                             "again")
+    parser.add_argument("--accept-loss", action="store_true",
+                        help="continue even if completed writes may be lost")
+    # quorate try reads the number of the plan from this file, once the plan has begun.
+    parser.add_argument("--plan-file", type=pathlib.Path, help=argparse.SUPPRESS)
+    parser.set_defaults(run=run)
+    return parser
+
+
+def _node(text: str) -> Dict[str, Any]:
+    name, equals, rest = text.partition("=")
+    address, comma, zone = rest.partition(",zone=")
+    host, colon, port = address.rpartition(":")
+    if not name or not equals or not host or not colon or not port.isdecimal() or \
+            (comma and not zone):
+        raise Misuse(f"{text} is not of the form NAME=HOST:PORT or NAME=HOST:PORT,zone=ZONE")
+    node = {"name": name, "host": host.strip("[]"), "port": int(port)}
+    return {**node, "zone": zone} if zone else node
+
+
+def run_replace(client: Client, args: argparse.Namespace) -> int:
+    new = _node(args.new)
+    try:
+        return _carry_out(client, args, {"replace": {args.old: new}},
+                          f"{new['name']} takes the place of {args.old}")
+    except Refused as refusal:
+        if refusal.kind != "node-unknown":
+            raise
+        removed = _removed(client)
+        if args.old not in removed or not _is_member(client, new):
+            raise
+    print(f"{new['name']} is in the cluster, and {args.old} is not (it was removed at "
+          f"{removed[args.old]}): this was done before.")
+    return 0
+
+
+def _members(client: Client) -> Dict[str, Any]:
+    return {node["name"]: node for node in client.get("/v1/cluster/map")["nodes"]}
+
+
+def _removed(client: Client) -> Dict[str, str]:
+    """Returns the time of removal for each former node that the map still remembers."""
+    cluster = client.get("/v1/cluster/map")
+    here = [node["name"] for node in cluster["nodes"]]
+    return {node["name"]: datetime.datetime.fromtimestamp(
+                node["time"], datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+            for node in cluster.get("removed", []) if node["name"] not in here}
+
+
+def _is_member(client: Client, new: Dict[str, Any]) -> bool:
+    there = _members(client).get(new["name"], {})
+    return (there.get("host"), there.get("port")) == (new["host"], new["port"])
+
+
+def run_add(client: Client, args: argparse.Namespace) -> int:
+    nodes = [_node(text) for text in args.new]
+    names = " and ".join(node["name"] for node in nodes)
+    try:
+        return _carry_out(client, args, {"add": nodes}, f"{names} added")
+    except Refused as refusal:
+        if refusal.kind not in ("bad-body", "node-unreachable", "plan-under-way") or \
+                not all(_is_member(client, node) for node in nodes):
+            raise
+        _expect_answers(client, [node["name"] for node in nodes])
+    print(f"The cluster has {names}: this was done before.")
+    return 0
+
+
+def _expect_answers(client: Client, names: List[str]) -> None:
+    """Fails if a node that is already in the map is silent: it may have lost its data."""
+    silent = [node["name"] for node in client.get("/v1/cluster")["nodes"]
+              if node["name"] in names and node["state"] == "silent"]
+    if silent:
+        raise Failure(f"the cluster has {' and '.join(names)} already, but {silent[0]} does not "
+                      f"answer\n  What to do: start it. If it has lost its data, let a new node "
+                      f"take its place: quorate replace {silent[0]} NEW=HOST:PORT")
+
+
+def _nodes_of_zone(client: Client, zone: str) -> List[str]:
+    """Includes removed nodes, so that a repeated command can say that they are gone."""
+    cluster = client.get("/v1/cluster/map")
+    names = [node["name"] for node in cluster["nodes"] + cluster.get("removed", [])
+             if node.get("zone") == zone]
+    if not names:
+        raise Failure(f"the cluster has no zone {zone}")
+    return list(dict.fromkeys(names))
+
+
+def run_remove(client: Client, args: argparse.Namespace) -> int:
+    if bool(args.old) == bool(args.zone):
+        raise Misuse("name either the nodes to remove, or their --zone")
+    names = _nodes_of_zone(client, args.zone) if args.zone else _once(args.old)
+    try:
+        return _remove(client, args, names)
+    except Refused as refusal:
+        if refusal.kind != "node-unknown":
+            raise
+        removed = _removed(client)
+        rest = [name for name in names if name not in removed]
+        if len(rest) == len(names):
+            raise
+    for name in names:
+        if name in removed:
+            print(f"{name} is not in the cluster: it was removed at {removed[name]}.", flush=True)
+    return _remove(client, args, rest) if rest else 0
+
+
+def _remove(client: Client, args: argparse.Namespace, names: List[str]) -> int:
+    return _carry_out(client, args, {"remove": names}, " and ".join(names) + " removed")
+
+
+def _once(names: List[str]) -> List[str]:
+    for name in names:
+        if names.count(name) > 1:
+            raise Misuse(f"{name} is named twice")
+    return names
+
+
+def _weight(text: str) -> Tuple[str, int]:
+    name, _, weight = text.partition("=")
+    if not name or not weight.isdecimal() or int(weight) == 0:
+        raise Misuse(f"{text} is not of the form NAME=WEIGHT, with a weight of at least 1")
+    return name, int(weight)
+
+
+def run_weights(client: Client, args: argparse.Namespace) -> int:
+    pairs = [_weight(text) for text in args.weights]
+    _once([name for name, _ in pairs])
+    weights = dict(pairs)
+    return _carry_out(client, args, {"weights": weights},
+                      " and ".join(f"{name} has weight {weights[name]}" for name in weights))
+
+
+def run_zones(client: Client, args: argparse.Namespace) -> int:
+    zones: Dict[str, List[str]] = {}
+    for text in args.zones:
+        zone, equals, names = text.partition("=")
+        if not zone or not equals or not all(names.split(",")):
+            raise Misuse(f"{text} is not of the form ZONE=NODE,NODE")
+        zones.setdefault(zone, []).extend(names.split(","))
+    _once([name for names in zones.values() for name in names])
+    members = _members(client)
+    if all(members.get(name, {}).get("zone") == zone for zone, names in zones.items()
+           for name in names) and client.send("POST", PLANS, {"zones": zones})["moving"] == 0:
+        print("The nodes are in these zones, and the keys are spread over them: this was done "
+              "before.")
+        return 0
+    return _carry_out(client, args, {"zones": zones},
+                      " and ".join(f"zone {zone} has {', '.join(zones[zone])}" for zone in zones))
+
+
+def run_replicas(client: Client, args: argparse.Namespace) -> int:
+    if not args.number.isdecimal() or int(args.number) == 0:
+        raise Misuse(f"{args.number} is not a number of replicas from 1 to 7")
+    number = int(args.number)
+    spec, what = {"replicas": number}, f"namespaces can have up to {number} replicas"
+    cluster = client.get("/v1/cluster/map")
+    if cluster["replicas"] == number and "plan" not in cluster and \
+            client.send("POST", PLANS, spec)["moving"] == 0:
+        print(f"{what[0].upper()}{what[1:]}: this was done before.")
+        return 0
+    return _carry_out(client, args, spec, what)
+
+
+def run_recover(client: Client, args: argparse.Namespace) -> int:
+    new = [_node(text) for text in args.new]
+    cluster = client.get("/v1/cluster")
+    nodes = cluster["nodes"]
+    lost = [node["name"] for node in nodes if node["state"] == "silent"]
+    needed = client.get("/v1/cluster/map")["replicas"] - (len(nodes) - len(lost))
+    if not lost and new and all(_is_member(client, node) for node in new):
+        print("Every node answers, the new ones too: this was done before.")
+        return 0
+    if not lost:
+        raise Failure("every node answers: nothing is lost")
+    names = " and ".join(lost)
+    if len(new) > len(lost):
+        raise Misuse(f"{len(new)} nodes cannot take the places of {names}")
+    if len(new) < needed:
+        raise Failure(f"no answer from {names}\n"
+                      "  What to do: bring one of them back, then nothing is lost. Only if they "
+                      f"are gone for good, start new nodes, at least {needed}, and name them here.")
+    spec: Dict[str, Any] = {"replace": dict(zip(lost, new)), "remove": lost[len(new):]}
+    # A running plan means that this is a repeat, and the loss was accepted before.
+    if not cluster["plan"]:
+        _weigh_loss(client, args, spec, names)
+    args.destroyed = True
+    return _carry_out(client, args, spec,
+                      " and ".join([f"{node['name']} takes the place of {old}"
+                                    for old, node in spec["replace"].items()] +
+                                   [f"{old} removed" for old in spec["remove"]]))
+
+
+def _weigh_loss(client: Client, args: argparse.Namespace, spec: Dict[str, Any], names: str) -> None:
+    """Prints what may be lost. Fails without --accept-loss, or if no majority is lost at all."""
+    try:
+        client.send("POST", PLANS, spec)
+    except Refused as refusal:
+        if refusal.kind != "too-few-replicas" or not args.accept_loss:
+            raise
+        print(f"{printable(refusal.problem['detail'])}\nWhat was written later may be gone.")
+    else:
+        raise Failure(f"no majority is lost with {names}: quorate replace can do this without "
+                      "losing data")
+
+
+def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], what: str) -> int:
+    for option in ("destroyed", "accept_loss"):
+        if getattr(args, option):
+            spec[option] = True
+    return follow_plan(client, args, client.send("POST", PLANS, spec), what)
+
+
+def run_cancel(client: Client, args: argparse.Namespace) -> int:
+    if not args.id.isdecimal():
+        raise Misuse(f"{args.id} is not a plan number")
+    try:
+        client.send("POST", f"{PLANS}/{args.id}:cancel").require("state")
+    except Refused as refusal:
+        if refusal.kind != "plan-not-found" or \
+                client.get(f"{PLANS}/{args.id}")["state"] != "cancelled":
+            raise
+        print(f"Plan {args.id} was stopped before. What had moved by then stays where it is.")
+        return 0
+    print(f"Plan {args.id} was stopped. What has moved stays where it is.")
+    return 0

@@ -1,0 +1,74 @@
+"""quorate release: frees a key that an unfinished atomic batch still holds."""
+import argparse
+import calendar
+import time
+from typing import Any, Dict
+
+from cluster.client import Client, Failure, printable
+from cluster.wire import path_of
+
+PATIENCE = 30.0
+YOUNG = 10.0  # a running batch ends by itself within this many seconds
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "release", help="release a key that an atomic batch holds",
+        description="Releases a key that an atomic batch still holds. If a batch's proxy dies, "
+                    "the cluster completes or undoes the batch within seconds. But if the key was "
+                    "unreachable for more than a day, the outcome may be lost, and you have to "
+                    "state it with --as. Exit status: 0 if nothing holds the key.")
+    parser.add_argument("name", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
+    parser.add_argument("--as", dest="outcome", choices=["applied", "not-applied"],
+                        help="whether the batch took effect, in case the cluster no longer knows")
+    parser.set_defaults(run=run)
+
+
+def run(client: Client, args: argparse.Namespace) -> int:
+    key = printable(args.name)
+    held = await_end(client, args, 0)
+    if held:
+        held = await_end(client, args, YOUNG - age_of(held))
+    if not held:
+        print(f"Nothing holds {key}.")
+        return 0
+    path = held["operation"] + ":resolve" + (f"?as={args.outcome}" if args.outcome else "")
+    state = client.send("POST", path)["state"]
+    if state not in ("applied", "not-applied"):
+        raise Failure(
+            f"the cluster no longer knows whether the atomic batch that has held {key} since "
+            f"{held['since']} took effect\n"
+            f"  It was decided at {decider(held)}. What to do: check that key, or your own "
+            "records, to find out. Then run the command again with --as applied or --as "
+            "not-applied.")
+    # Sending the same request to the held key makes the proxy release it at once.
+    client.send("POST", path_of(args.name) + "/operations/" + path.split("/operations/")[1])
+    if await_end(client, args, PATIENCE):
+        raise Failure(f"{key} is still held\n"
+                      "  What to do: check with quorate status that its replicas can be reached, "
+                      "and run the command again.")
+    print(f"{key} is released. The batch "
+          + ("took effect, and the key has its new value." if state == "applied"
+             else "had no effect."))
+    return 0
+
+
+def decider(held: Dict[str, Any]) -> str:
+    """Returns the key at which the batch was decided, from the path of its operation."""
+    return printable(held["operation"].removeprefix("/v1/kv/").split("/operations/")[0])
+
+
+def age_of(held: Dict[str, Any]) -> float:
+    """Returns for how many seconds the key has been held, by this machine's clock."""
+    return time.time() - calendar.timegm(time.strptime(held["since"][:19], "%Y-%m-%dT%H:%M:%S"))
+
+
+def await_end(client: Client, args: argparse.Namespace, seconds: float) -> Dict[str, Any]:
+    """Waits for the key to be released. Returns the batch that still holds it, or {}."""
+    end = time.monotonic() + seconds
+    while True:
+        held: Dict[str, Any] = \
+            client.get(path_of(args.name) + "/replicas").require("replicas").get("held", {})
+        if not held or time.monotonic() > end:
+            return held
+        time.sleep(0.2)

@@ -1,0 +1,188 @@
+"""quorate restore: writes a backup into a cluster."""
+import argparse
+import json
+import os
+import sqlite3
+import sys
+from itertools import takewhile
+from typing import Any, Dict, Iterator, List, Optional, Tuple
+
+from cluster.client import Client, Failure, Misuse
+from cluster.connections import Connections, connect
+from cluster.namespaces import add_choice, choose, list_namespaces
+from cluster.wire import moment, now
+from copies.archive import Archive
+from copies.contents import Contents
+from copies.fence import own_fence
+from copies.fitting import check_fit, check_quota, stored_size, tell_quota
+from copies.index import Subject, temporary_database
+from copies.present import Present, find_other_collection, find_other_keys, read_missing
+from copies.records import Reader
+from copies.sending import CONDITIONAL, Sender
+from copies.skipping import tell_missing
+from copies.taking import tell
+from tables.lines import Item, is_over, read_lines
+from terminal.progress import Progress, amount, quantity
+
+AGAIN = "Restore again%s: it continues where it stopped."
+MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
+         "and all others stay. --only-missing overwrites nothing.")
+# With --merge, the comparison stops after this many keys for each line of the backup, because
+# reading more would cost more than it can save.
+READ_MAX = 2
+
+
+class NotEmpty(Failure):
+    """A namespace has data that the backup does not have."""
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "restore", help="restore a backup",
+        description="Restores a backup into a cluster of any size that has the backup's "
+                    "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
+                    "is restored, 3 if the backup is incomplete, else 1.")
+    parser.add_argument("directory", metavar="DIRECTORY",
+                        help="made by quorate backup; for an increment, the earlier backups are "
+                             "restored too")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--merge", action="store_true",
+                        help="restore over other data: the backup's keys are overwritten, all "
+                             "others stay")
+    choice.add_argument("--only-missing", action="store_true",
+                        help="restore only what the cluster lacks, and overwrite nothing")
+    add_choice(parser)
+    parser.add_argument("--prefix", action="append", metavar="TEXT",
+                        help="only keys, timelines, sets and counters that begin with this; may "
+                             "be repeated")
+    parser.add_argument("--into", metavar="NAMESPACE", help="restore into another namespace")
+    parser.set_defaults(run=run_restore, outlasts_proxies=True)
+
+
+# Data that the cluster already has
+
+def find_present(connections: Connections, contents: Contents, namespace: Dict[str, Any],
+                 remedy: Optional[str]) -> Present:
+    """Returns the lines that the namespace already has. If it has other data, this raises NotEmpty
+    with the `remedy`. Without a remedy, other data is allowed."""
+    name, entry = namespace["name"], contents.entry
+
+    def kept() -> Iterator[Item]:
+        with Progress() as progress:
+            progress.begin(f"{name} is not empty; reading the backup", entry["lines"])
+            for item in read_lines(contents.lines(), entry["file"]):
+                progress.add(item.size)
+                yield item
+
+    reader, present = Reader(connections, namespace, prefix=contents.prefix), Present()
+    with Progress() as progress:
+        def reach(share: float) -> None:
+            if reader.counts["keys"] > 0:
+                progress.reach(share)
+        progress.begin(f"{name}, comparing")
+        there = takewhile(lambda _: remedy or reader.counts["keys"] <= READ_MAX * entry["lines"],
+                          reader.keys(reach))
+        other = next((key for key in find_other_keys(there, kept, present) if remedy), None)
+    if remedy and not other:
+        other = find_other_collection(map(json.loads, reader.collections()), kept())
+    if other:
+        raise NotEmpty(f"the namespace {name} is not empty: {Subject(*other)} is not as in the "
+                       f"backup\n  What to do: {remedy}")
+    return present
+
+
+def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: bytes) \
+        -> Iterator[bytes]:
+    """Yields the namespace's lines. Keys that may be on too few replicas are left out if the
+    namespace supports conditions, so that they are sent with If-None-Match."""
+    reader = Reader(connections, namespace, prefix=prefix)
+    with Progress() as progress:
+        progress.begin(f"{namespace['name']}, comparing")
+        for piece in reader.keys(progress.reach):
+            if piece.is_stable or namespace["kind"] not in CONDITIONAL:
+                yield from piece.data.splitlines()
+        yield from reader.collections()
+
+
+# Sending
+
+
+def choose_entries(archive: Archive, args: argparse.Namespace) -> List[Dict[str, Any]]:
+    entries = choose(archive.namespaces, args.namespace, args.directory)
+    if "" in (args.prefix or []):
+        raise Misuse("--prefix is empty; to restore everything, leave it out")
+    if args.into == "":
+        raise Misuse("--into is empty; it should be the name of a namespace")
+    if args.into and len(entries) != 1:
+        raise Misuse("--into restores one namespace of the backup; name it with --namespace")
+    return entries
+
+
+def plan_restore(connections: Connections, there: List[Dict[str, Any]], archive: Archive,
+                 args: argparse.Namespace, database: sqlite3.Connection) \
+        -> List[Tuple[Dict[str, Any], Contents, Present]]:
+    """Checks all that can be checked without writing. Returns what goes into which namespace."""
+    given = sorted(set(map(os.fsencode, args.prefix or [""])))
+    prefixes = [one for place, one in enumerate(given) if not one.startswith(tuple(given[:place]))]
+    parts = [[Contents(chain, prefix, database) for prefix in prefixes]
+             for chain in archive.chains(choose_entries(archive, args))]
+    namespaces = check_fit(connections.clients[0], there, [
+        {**some[0].entry, "name": args.into or some[0].entry["name"]} for some in parts])
+    for place, prefix in enumerate(prefixes):
+        for some in parts:
+            some[place].count()
+        if prefix and not any(some[place].entry["lines"] for some in parts):
+            raise Failure(f"nothing in {args.directory} begins with {os.fsdecode(prefix)!r}\n  "
+                          "What to do: give the prefix without its namespace, or restore an older "
+                          "backup.")
+    plan = []
+    for namespace, some in zip(namespaces, parts):
+        for contents in some:
+            if args.only_missing:
+                contents.leave_out(read_existing(connections, namespace, contents.prefix))
+                contents.count()
+            plan.append((namespace, contents, Present() if args.only_missing else find_present(
+                connections, contents, namespace, None if args.merge else MERGE)))
+        if namespace.get("bytes_max") and any(
+                present.count < contents.entry["lines"] for _, contents, present in
+                plan[-len(some):]):
+            at = moment(now())
+            items = (json.loads(line) for contents in some for line in contents.lines())
+            check_quota(connections.clients[0], namespace, sum(
+                stored_size(item, namespace["kind"]) * len(item.get("elements", [""]))
+                for item in items if not is_over(item, at)))
+    return plan
+
+
+def run_restore(client: Client, args: argparse.Namespace) -> int:
+    archive, expired = Archive(args.directory), 0
+    with Progress() as progress, connect(client, args) as connections, \
+            temporary_database() as database:
+        listed = list_namespaces(connections)
+        plan = plan_restore(connections, listed["namespaces"], archive, args, database)
+        try:
+            for namespace, contents, present in plan:
+                entry = contents.entry
+                progress.begin(namespace["name"], entry["lines"] - present.count)
+                with own_fence(connections, listed, namespace["name"]) as fence:
+                    sender = Sender(connections, namespace, progress, entry["file"], fence,
+                                    restores=True, only_missing=args.only_missing)
+                    sender.send(read_missing(contents.lines(), entry, present, progress))
+                entry["keys"] -= sender.existing
+                expired += sender.expired
+        except Failure as failure:
+            raise Failure(f"{failure}\n  {AGAIN % ' when that is mended'}") from None
+        except KeyboardInterrupt:
+            print(f"\nquorate: {AGAIN % ''}", file=sys.stderr)
+            raise
+    print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
+          f"as JSON lines, in {progress.seconds():.1f} s")
+    print("They are as they were at or after "
+          f"{archive.manifest['contains_writes_before']}.")
+    if count := sum(present.count for _, _, present in plan):
+        print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
+    if expired:
+        print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
+    for namespace, contents, _ in plan if not args.prefix else []:
+        tell_quota(client, namespace, contents.entry)
+    return tell_missing(choose_entries(archive, args))

@@ -1,0 +1,78 @@
+"""quorate status: shows the health of the cluster and of each process."""
+import argparse
+import contextlib
+import json
+from typing import Any, Dict, List
+
+from cluster.client import Client, Failure, printable
+from cluster.plans import describe_plan
+from terminal.formats import duration, size, table
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "status", help="show the health of the cluster, its nodes and its proxies",
+        description="Tries a read, a listing and a page of changes, and says in one line whether "
+                    "the cluster is healthy. Then lists problems, nodes and proxies. Exit status: "
+                    "0 if it is healthy, 1 if not.")
+    parser.add_argument("--json", action="store_true", help="print the proxy's answer")
+    parser.set_defaults(run=run)
+
+
+def run(client: Client, args: argparse.Namespace) -> int:
+    cluster = client.get("/v1/cluster")
+    if args.json:
+        print(json.dumps(cluster, indent=2))
+    else:
+        print("\n".join(describe(cluster)))
+        if cluster["plan"]:
+            plan = client.get(cluster["plan"])
+            is_enough = "summary" in plan and "plan_stalled_seconds" not in cluster
+            print(printable(plan["summary"]) if is_enough else describe_plan(plan, True))
+        with contextlib.suppress(Failure):  # the proxy may be too old, or no node may answer
+            for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
+                print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
+                                f"{one['expires']} unless it is used"))
+    return 0 if cluster["well"] else 1
+
+
+def describe(cluster: Dict[str, Any]) -> List[str]:
+    lines = [printable(cluster["summary"])]
+    if len(cluster["troubles"]) > 1:
+        lines += [f"  {printable(trouble)}" for trouble in cluster["troubles"]]
+    lines += ["", f"cluster {cluster['cluster']}   map {cluster['epoch']}"]
+    rows = [describe_node(node) for node in cluster["nodes"]]
+    zones = any("zone" in node for node in cluster["nodes"])
+    if zones:
+        rows = [[*row[:2], f"zone {printable(node.get('zone', '-'))}", *row[2:]]
+                for row, node in zip(rows, cluster["nodes"])]
+    # An older proxy sends none of the members that may be missing here.
+    for proxy in cluster.get("all_proxies", []):
+        name, address = printable(proxy["name"]), printable(proxy.get("address", ""))
+        rows.append([name if address != name else "proxy", address, *[""] * zones,
+                     *describe_process(proxy), "", "", ""])
+    lines += table(rows)
+    return lines + [printable(text)
+                    for text in (cluster.get("repair"), cluster.get("promises")) if text]
+
+
+def describe_process(process: Dict[str, Any]) -> List[str]:
+    """Returns the state, release and map of a node or proxy, as far as they are known."""
+    seconds = process.get("silent_seconds", process.get("uptime_seconds"))
+    state = printable(process["state"])
+    if seconds is not None:
+        state = f"{'slow, up' if state == 'slow' else state} for {duration(seconds)}"
+    return [state, printable(process.get("build", "")),
+            f"map {process['epoch']}" if "epoch" in process else ""]
+
+
+def describe_node(node: Dict[str, Any]) -> List[str]:
+    remarks = ", ".join(node.get("remarks", []))
+    return [printable(node["name"]), printable(node["address"]), *describe_process(node),
+            f"{node['partitions']} partitions", disk(node), printable(remarks)]
+
+
+def disk(node: Dict[str, Any]) -> str:
+    if node["disk_free_bytes"] is None:
+        return ""
+    return f"{size(node['disk_free_bytes'])} of {size(node['disk_bytes'])} free"

@@ -1,0 +1,1 @@
+"""Reads a cluster into backups, and writes lines back into a cluster."""

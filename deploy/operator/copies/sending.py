@@ -1,0 +1,458 @@
+"""Sends lines of a batch, as records.py makes them, to one namespace.
+
+Most lines go in batches, several at once, but lines for the same key are applied in order. Timeline
+entries that get new ids are sent one by one, in one session, so that they keep their order. Every
+request is safe to retry, and fence.py keeps one that arrives late from doing harm.
+"""
+import http.client
+import itertools
+import json
+import re
+import secrets
+import sys
+import threading
+import urllib.parse
+from collections import deque
+from concurrent.futures import Future
+from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tuple
+
+from cluster.client import Client, Failure, Refused, printable
+from cluster.connections import Connections
+from cluster.library import is_passing
+from cluster.wire import dump, moment, now
+from copies.fence import SKEW_SECONDS, Fence
+from copies.records import ANY_TYPE, short_hash
+from tables.lines import DELETIONS, Item, body_of, is_over, key_of
+from tables.rules import AMOUNT_MAX, KEY_MAX
+from terminal.progress import Progress
+
+PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
+# A batch line may be this long, which leaves room for the members that _prepared() adds.
+LINE_MAX = (2 << 20) - 1024
+TIMELINES_MAX = 100_000  # the sender remembers the last append to this many timelines
+CONDITIONAL = ("cas", "mixed")  # the kinds of namespace that take conditions
+ASK = "level=quorum&timeout=20s"
+HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-key")
+# A single request carries all members except these as query parameters.
+MEMBERS = {"op", "ns", "key", "key-base64", "value", "base64", "session-token", *HEADERS}
+NO_ETAG = f'"{1:016x}{1:016x}"'  # this ETag is from 1970, so it never matches
+ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
+
+
+class Timeline:
+    """Keeps the appends to one timeline in order: each parcel waits for the `last` one."""
+
+    def __init__(self) -> None:
+        self.token = ""
+        self.last: "Optional[Future[None]]" = None
+
+
+class Parcel:
+    """Lines that are sent together. `items` are those that are not done yet. If `group` is set,
+    they are written atomically."""
+
+    def __init__(self, timeline: Optional[Timeline] = None, group: str = "") -> None:
+        self.timeline, self.group = timeline, group
+        self.items: List[Item] = []
+        self.size = 0
+        # This maps each key to the `op` of its lines if their order does not matter, else to "".
+        self.changes: Dict[bytes, str] = {}
+
+    def is_full(self) -> bool:
+        return not self.group and (self.size >= PARCEL_BYTES or len(self.items) >= PARCEL_LINES)
+
+    def add(self, item: Item, key: bytes) -> None:
+        self.items.append(item)
+        self.size += item.size
+        self.changes[key] = change_of(item)
+
+    def must_precede(self, item: Item, key: bytes) -> bool:
+        change = self.changes.get(key)
+        return change is not None and (not change or change != change_of(item))
+
+
+def change_of(item: Item) -> str:
+    is_free = item["op"] in ("add-elements", "remove-elements") or "id" in item or \
+        (item["op"] == "add" and "min" not in item and "max" not in item)
+    return str(item["op"]) if is_free else ""
+
+
+def may_pass(answer: Dict[str, Any]) -> bool:
+    kind = answer.get("problem", {}).get("type", "").rsplit("/", 1)[-1]
+    return is_passing(answer["status"], kind) or kind == "too-late"
+
+
+class Sender:
+    """Sends writes to one namespace. `where` names their source in messages. With `restores`, a
+    line that adds to a crdt counter gives the sum that it should have, and an entry's
+    Idempotency-Key is its id. With `only_missing`, existing keys and counters are left alone, and
+    `existing` counts those keys. With `sends_expired`, expired values are sent too, so that they
+    replace older ones; otherwise `expired` counts them. `counts_twice` is set once a line was sent
+    that a second run would apply again. `given_ttl` counts the values that got the default ttl."""
+
+    def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
+                 where: str, fence: Fence, restores: bool = False,
+                 only_missing: bool = False) -> None:
+        self.connections, self.progress, self.where = connections, progress, where
+        self._fence, self.expired, self.given_ttl = fence, 0, 0
+        self.name = str(namespace["name"])
+        self.sets_counters = restores and namespace["kind"] == "crdt"
+        self._keeps_ids = None if restores else False  # None until the cluster has been tried
+        self._overrides_ttl = restores and "ttl" in namespace
+        self._gives_ttl = not restores and "ttl" in namespace
+        self.needs_key = bool(namespace["require_idempotency_key"])
+        self.counts_twice = self.sends_expired = False
+        self.only_missing, self.existing = only_missing, 0
+        self._is_conditional = only_missing and namespace["kind"] in CONDITIONAL
+        self._lock = threading.Lock()
+        self._run = secrets.token_hex(8)
+        self._numbers = itertools.count()
+        self._under_way: "Deque[Tuple[Parcel, Future[None]]]" = deque()
+        self._timelines: Dict[bytes, Timeline] = {}
+
+    def send(self, items: Iterable[Item]) -> None:
+        """Returns when all items are written. Raises Failure at the first that is refused."""
+        parcel = Parcel()
+        for item in items:
+            # A backup has each key once, before all other lines, so order is no concern.
+            if item.rest:
+                if parcel.is_full():
+                    self._send_parcel(parcel)
+                    parcel = Parcel()
+                parcel.items.append(item)
+                parcel.size += item.size
+                continue
+            if "expires" in item and not self.sends_expired and is_over(item, moment(now())):
+                self.expired += 1
+                continue
+            self.given_ttl += self._gives_ttl and item["op"] in ("put", "append") and \
+                "ttl" not in item and "expires" not in item
+            key = key_of(item)
+            if item["op"] == "append" and self._may_keep_id(item):
+                item["id"] = item["idempotency-key"]
+            timeline = self._timeline_of(item, key)
+            is_alone = timeline is None and not item.group and \
+                (item.size > LINE_MAX // 2 or item["op"] == "delete-entry"
+                 or (self.sets_counters and item["op"] == "add"))
+            if parcel.is_full() or parcel.timeline is not timeline or parcel.group != item.group \
+                    or (timeline is None and parcel.must_precede(item, key)):
+                self._send_parcel(parcel)
+                parcel = Parcel(timeline, item.group)
+            self._wait_for_others(item, key, timeline)
+            if is_alone:
+                self._send_alone(item, key)
+            else:
+                parcel.add(item, key)
+        self._send_parcel(parcel)
+        while self._under_way:
+            self._take_first()
+
+    def _may_keep_id(self, item: Item) -> bool:
+        """Returns whether the cluster lets entries keep their ids. The first entry tests that."""
+        if self._keeps_ids is None:
+            first = Item({**item, "id": item["idempotency-key"]})
+            try:
+                self.connections.call(lambda client: self._send_body(client, "timelines", first))
+                self._keeps_ids = True
+            except Refused as refused:
+                if refused.kind not in ("bad-query", "release-too-old"):
+                    raise
+                self._keeps_ids = False
+                print(f"quorate: warning: the entries of {self.name} get new ids and times, "
+                      "because a proxy or node is of an older release", file=sys.stderr)
+        return self._keeps_ids
+
+    def _timeline_of(self, item: Item, key: bytes) -> Optional[Timeline]:
+        if item["op"] != "append" or "id" in item:
+            return None
+        if key not in self._timelines and len(self._timelines) >= TIMELINES_MAX:
+            del self._timelines[next(iter(self._timelines))]
+        return self._timelines.setdefault(key, Timeline())
+
+    def _wait_for_others(self, item: Item, key: bytes, timeline: Optional[Timeline]) -> None:
+        while any(key in parcel.changes and parcel.must_precede(item, key)
+                  and not (timeline and parcel.timeline is timeline)
+                  for parcel, _ in self._under_way):
+            self._take_first()
+
+    def _take_first(self) -> None:
+        parcel, future = self._under_way.popleft()
+        try:
+            future.result()
+        except Refused as refused:
+            if is_passing(refused.status, refused.kind) or refused.kind == "quota-exceeded":
+                raise
+            at = f"{self.where}, line {parcel.items[0].line}"
+            if parcel.group and refused.kind == "idempotency-key-reused":
+                raise Failure(f"{at}: {printable(parcel.group)} was written before, with other "
+                              "rows, or an import tried to write it\n"
+                              "  What to do: check what it changed. Leave it out, and give what is "
+                              "missing another name."
+                              ) from None
+            raise Failure(f"{at}: {refused}") from None
+
+    def _submit(self, parcel: Parcel, step: Callable[[Client], Any]) -> None:
+        lines, size = len(parcel.items), parcel.size
+
+        def count(future: "Future[None]") -> None:
+            is_done = not future.cancelled() and future.exception() is None
+            left = [] if is_done else parcel.items
+            self.progress.add(size - sum(item.size for item in left), lines - len(left))
+        timeline = parcel.timeline
+        future = self.connections.submit(step, timeline.last if timeline else None)
+        future.add_done_callback(count)
+        if timeline:
+            timeline.last = future
+        self._under_way.append((parcel, future))
+        while self._under_way and (len(self._under_way) > 2 * self.connections.count
+                                   or self._under_way[0][1].done()):
+            self._take_first()
+
+    def _send_parcel(self, parcel: Parcel) -> None:
+        if parcel.items:
+            send = self._append if parcel.timeline else \
+                self._send_together if parcel.group else self._send_batch
+            self._submit(parcel, lambda client: send(client, parcel))
+
+    def _send_alone(self, item: Item, key: bytes) -> None:
+        parcel = Parcel()
+        parcel.add(item, key)
+        if item["op"] == "add":
+            self._submit(parcel, lambda client: self._set_counter(client, item))
+        elif item["op"] == "delete-entry":
+            path = self._path("timelines", key, f"/entries/{item['id']}")
+            self._submit(parcel, lambda client: self._write(client, "DELETE", path))
+        elif item["op"] == "put":
+            self._submit(parcel, lambda client: self._put(client, item))
+        elif item["op"] == "append":
+            self._submit(parcel, lambda client: self._send_body(client, "timelines", item))
+        else:
+            self._submit(parcel, lambda client: self._send_batch(client, parcel))
+
+    def _prepared(self, item: Item) -> bytes:
+        item["ns"] = self.name
+        item.setdefault("level", "quorum")
+        item.setdefault("timeout", "20s")
+        # A restored value that did not expire must not get the namespace's default ttl.
+        if self._overrides_ttl and item["op"] in ("put", "append") and "expires" not in item:
+            item.setdefault("ttl", "none")
+        # These writes need an Idempotency-Key, or a retry could change their result.
+        means_more = item["op"] in ("add", "append") or "if-match" in item or \
+            ("if-none-match" in item and not self._is_conditional)
+        if self._is_conditional:
+            item["if-none-match"] = "*"
+        if "idempotency-key" not in item and \
+                (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
+            self.counts_twice |= means_more
+            item["idempotency-key"] = f"{self._run}-{next(self._numbers)}"
+        # A second run would delete what later lines have written, and would not write it again if
+        # those lines have an Idempotency-Key.
+        self.counts_twice |= item["op"] in DELETIONS
+        text = dump(item).encode()
+        return b"%s,%s" % (text[:-1], item.rest) if item.rest else text
+
+    def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
+        """Returns the response to each line, and whether all have succeeded."""
+        body = b"\n".join(map(self._prepared, items))
+        with self._fence.write(client, "/v1/batch") as attempt:
+            answer = client.open("POST", attempt.target, body,
+                                 {"Content-Type": "application/x-ndjson"}, is_safe=True)
+            *answers, last = answer.read().rstrip().split(b"\n")
+            if len(answers) != len(items) or not last.startswith(b'{"summary"'):
+                raise ConnectionError("the response to a batch was truncated")
+            is_done = json.loads(last)["summary"]["succeeded"] == len(items)
+            attempt.refusals = [] if is_done else [
+                Refused("", one["status"], one["problem"])
+                for one in map(json.loads, answers) if one["status"] >= 400]
+        return answers, is_done
+
+    def _send_batch(self, client: Client, parcel: Parcel) -> None:
+        """Removes finished lines from the parcel, so that a retry sends only the rest."""
+        while parcel.items:
+            answers, is_done = self._post_batch(client, parcel.items)
+            if is_done and not any(item["op"] in DELETIONS for item in parcel.items):
+                return
+            left = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
+                    if (not self._finds_existing(answer["status"]) if answer["status"] >= 400
+                        else item["op"] in DELETIONS and answer["document"]["more"])]
+            # A permanent failure is sorted first, because it ends the whole run.
+            left.sort(key=lambda pair: (pair[1]["status"] < 400, may_pass(pair[1])))
+            has_progressed, parcel.items = len(left) < len(answers), [item for item, _ in left]
+            if left and left[0][1]["status"] >= 400:
+                item, problem = left[0]
+                refused = Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}",
+                                  problem["status"], problem["problem"], "",
+                                  problem.get("retry-after"))
+                refused.has_progressed = has_progressed
+                raise refused
+
+    def _finds_existing(self, status: int) -> bool:
+        """Returns whether a refusal only means that the key exists, and counts such keys."""
+        if not (self._is_conditional and status == 412):
+            return False
+        with self._lock:
+            self.existing += 1
+        return True
+
+    def _send_together(self, client: Client, parcel: Parcel) -> None:
+        """Additions to the same key are merged into one line. The group's name is the
+        Idempotency-Key, so that it counts once even if the file is imported again."""
+        lines: Dict[bytes, Item] = {}
+        for item in parcel.items:
+            key = key_of(item)
+            if key in lines:
+                lines[key]["by"] += item["by"]
+            else:
+                lines[key] = Item({**item, "ns": self.name})
+        name = short_hash("together", parcel.group)
+        self._try_other_form(client, name, [item["key"] for item in lines.values()])
+        if len(lines) == 1:
+            single = Parcel()
+            single.items = [Item({**item, "idempotency-key": name}) for item in lines.values()]
+            self._send_batch(client, single)
+        else:
+            self._send_atomic(client, name, lines.values())
+
+    def _try_other_form(self, client: Client, name: str, keys: List[str]) -> None:
+        """Raises Refused if the group was written with one key and has several now, or the other
+        way round: an Idempotency-Key means one operation in an atomic batch, and another outside.
+        So it is first tried in the form that the group does not have, with deletes whose condition
+        is never true. That finds what earlier releases have imported, too."""
+        def never(key: str) -> Item:
+            return Item({"op": "delete", "ns": self.name, "key": key, "if-match": NO_ETAG})
+        if len(keys) > 1:
+            lines = [Item({**never(key), "idempotency-key": name}) for key in keys]
+            for answer in map(json.loads, self._post_batch(client, lines)[0]):
+                if answer["status"] != 412:
+                    raise Refused("delete", answer["status"], answer["problem"])
+            return
+        # An atomic batch needs two keys. The second cannot occur in a table, and a right to a
+        # prefix of the first covers it too.
+        beside = keys[0] + "\0" if len(keys[0].encode()) < KEY_MAX else "\0"
+        try:
+            self._send_atomic(client, name, [never(keys[0]), never(beside)])
+        except Refused as refused:
+            if refused.status != 412 and refused.kind not in ("forbidden", "release-too-old"):
+                raise
+
+    @staticmethod
+    def _send_atomic(client: Client, name: str, lines: Iterable[Item]) -> None:
+        client.open("POST", "/v1/batch?atomic=1&timeout=20s",
+                    b"\n".join(dump(item).encode() for item in lines),
+                    {"Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{name}"'},
+                    is_safe=True).read()
+
+    # Single requests
+
+    def _path(self, kind: str, key: bytes, action: str = "") -> str:
+        return f"/v1/{kind}/{self.name}/{urllib.parse.quote(key, safe='')}{action}?{ASK}"
+
+    def _write(self, client: Client, method: str, target: str, body: Optional[bytes] = None,
+               headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
+        with self._fence.write(client, target) as attempt:
+            answer = client.open(method, attempt.target, body, headers, is_safe=True)
+            answer.read()
+        return answer
+
+    def _send_body(self, client: Client, kind: str, item: Item,
+                   headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
+        """Sends a line with a value as a request of its own, as POST /v1/batch would."""
+        self._prepared(item)
+        query = {name: int(value) if isinstance(value, bool) else value
+                 for name, value in item.items() if name not in MEMBERS}
+        said = {name: item[name] for name in HEADERS if name in item}
+        if "idempotency-key" in said:
+            said["idempotency-key"] = json.dumps(said["idempotency-key"])
+        return self._write(client, "PUT" if item["op"] == "put" else "POST",
+                           f"/v1/{kind}/{self.name}/{urllib.parse.quote(key_of(item), safe='')}"
+                           f"?{urllib.parse.urlencode(query)}", body_of(item),
+                           {"content-type": ANY_TYPE, **said, **(headers or {})})
+
+    def _put(self, client: Client, item: Item) -> None:
+        try:
+            self._send_body(client, "kv", item)
+        except Refused as refused:
+            if not self._finds_existing(refused.status):
+                raise
+
+    def _set_counter(self, client: Client, item: Item) -> None:
+        """Adds the difference between the wanted and the current sum. The Idempotency-Key is
+        derived from both, so an addition whose response was lost is not repeated, even by the next
+        run. If it is replayed although the sum is wrong, the counter has changed since, and a new
+        key is used."""
+        name, may_add_zero = item["idempotency-key"], True
+        # Later additions do not stop one that was given up. Only the replica's clock does.
+        self._fence.wait(SKEW_SECONDS)
+        while True:
+            there = None  # a missing counter is not the same as one that is 0
+            try:
+                path = self._path("counters", key_of(item)) + "&numbers=text"
+                there = int(client.get(path)["value"])
+            except Refused as refused:
+                if refused.kind != "key-not-found":
+                    raise
+            if there == item["by"] or (self.only_missing and there is not None):
+                return
+            step = item["by"] - (there or 0)
+            if there and abs(step) > AMOUNT_MAX:
+                self._write(client, "DELETE", self._path("counters", key_of(item)))
+                continue
+            # Adding 0 does not bring back a counter that was deleted.
+            step, may_add_zero = step or int(not may_add_zero), False
+            name = short_hash(name, there, item["by"])
+            answer = self._write(client, "POST", self._path("counters", key_of(item), ":add"),
+                                 dump({"by": step}).encode(), {"Content-Type": "application/json",
+                                                               "Idempotency-Key": f'"{name}"'})
+            if step and (there or 0) + step == item["by"] and \
+                    not answer.headers["Idempotent-Replayed"]:
+                return
+
+    def _find_entries(self, client: Client, items: List[Item]) -> Set[str]:
+        """Returns the ids of existing entries in the range that the items name. This finds
+        duplicates when a backup is restored into the cluster that it came from."""
+        named = [item["idempotency-key"] for item in items
+                 if ENTRY_ID.fullmatch(item.get("idempotency-key", ""))]
+        found: Set[str] = set()
+        if not named:
+            return found
+        first = min(named)
+        before: Optional[str] = f"{int(max(named)[:32], 16) + 1:032x}"
+        path = self._path("timelines", key_of(items[0])) + "&limit=1000&before="
+        while before and before > first[:32]:
+            page = client.get(path + before)
+            found.update(entry["id"] for entry in page["entries"])
+            before = page["before"]
+        return found
+
+    def _append(self, client: Client, parcel: Parcel) -> None:
+        timeline, left = parcel.timeline, parcel.items
+        assert timeline
+        there = self._find_entries(client, left)
+        left[:] = [item for item in left if item.get("idempotency-key") not in there]
+        if not timeline.token:
+            # A session puts each entry behind the one before, whichever proxy takes it.
+            line = dump({"op": "get", "ns": self.name, "key": "-", "level": "session"}).encode()
+            answer = client.open("POST", "/v1/batch", line,
+                                 {"Content-Type": "application/x-ndjson"}, is_safe=True)
+            timeline.token = json.loads(answer.read().splitlines()[0])["session-token"]
+        while left:
+            answer = self._send_body(client, "timelines", left[0],
+                                     {"session-token": timeline.token})
+            timeline.token = answer.headers["Session-Token"]
+            name = left[0]["idempotency-key"]
+            if answer.headers["Idempotent-Replayed"] and ENTRY_ID.match(name) and \
+                    not self._exists(client, answer.headers["Location"]):
+                # An earlier run has appended this exported entry, and it was deleted since.
+                left[0]["idempotency-key"] = f"{name[:32]}-{short_hash(name)}"
+            else:
+                del left[0]
+
+    @staticmethod
+    def _exists(client: Client, path: str) -> bool:
+        try:
+            client.open("GET", f"{path}?{ASK}").read()
+        except Refused as refused:
+            if refused.status != 404:
+                raise
+            return False
+        return True

@@ -1,0 +1,1 @@
+"""Keeps a second cluster seconds behind the first."""

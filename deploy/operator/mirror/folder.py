@@ -1,0 +1,107 @@
+"""The directory in which a mirror keeps its state.
+
+    to-ID                  an empty file that names the cluster which holds the copy
+    ledger.db              what the copy has, and what it is about to get (ledger.py)
+    round-ID/              a backup of the first cluster that is not yet applied completely
+    fence-NAMESPACE        until when a write that was given up may take effect (fence.py)
+    applied/manifest.json  for monitors: the moment before which the copy has all writes
+    replaced-TIME/         a backup of what the mirror was told to replace; it is never deleted
+    finished               an empty file, once the copy has taken over
+
+Release 0.2.0 had no ledger. It kept its last round in applied/, and the unfinished one in next/.
+"""
+import json
+import pathlib
+import secrets
+import shutil
+from typing import Any, Dict, Optional
+
+from cluster.client import Failure, Misuse
+from copies.archive import MANIFEST, Archive
+from copies.files import lock_folder, make_folder, names_in, replace_file, sync_folder
+from copies.increments import read_tail
+from mirror import ledger
+
+TARGET = "to-" + 16 * "[0-9a-f]"
+FORMAT = "quorate-mirror-1"  # release 0.2.0 must refuse to continue, as it would skip the ledger
+
+
+def is_mirror(folder: pathlib.Path) -> bool:
+    return (folder / ledger.FILE).exists() or any(folder.glob(TARGET))
+
+
+def check_target(folder: pathlib.Path, cluster: str) -> None:
+    for marker in folder.glob(TARGET):
+        if marker.name != f"to-{cluster}":
+            raise Misuse(f"the mirror in {folder} writes to the cluster {marker.name[3:]}, but "
+                         f"--to names {cluster}")
+
+
+def describe_round(archive: Archive, entry: Dict[str, Any]) -> Dict[str, Any]:
+    """Returns what the ledger keeps of one namespace of a round."""
+    return {**entry, "directory": archive.folder.name, "cluster": archive.manifest["cluster"],
+            "contains_writes_before": archive.manifest["contains_writes_before"]}
+
+
+class MirrorFolder:
+    """Holds the directory's lock for as long as the process runs."""
+
+    def __init__(self, directory: str, may_make: bool) -> None:
+        self.path = pathlib.Path(directory)
+        try:
+            if may_make:
+                make_folder(self.path)
+            lock, names = lock_folder(self.path), names_in(self.path)
+        except OSError as error:
+            raise Misuse(f"the mirror cannot use {self.path}: {error.strerror}") from None
+        if lock is None:
+            raise Failure(f"another mirror is running in {self.path}; stop it first")
+        if names and not is_mirror(self.path):
+            raise Misuse(f"{self.path} is neither empty nor the directory of a mirror")
+        self.is_finished = "finished" in names
+        self.ledger = ledger.Ledger(self.path)
+        if not self.ledger.states():
+            self._take_over()
+
+    def _take_over(self) -> None:
+        """Reads the state of release 0.2.0, if there is one."""
+        with self.ledger.transaction():
+            for name in "applied", "next":
+                manifest = self.path / name / MANIFEST
+                if not manifest.exists() or FORMAT.encode() in manifest.read_bytes():
+                    continue
+                archive = Archive(manifest.parent)
+                for entry in archive.namespaces:
+                    if name == "applied":
+                        self.ledger.replace_tail(entry["name"], read_tail(archive, entry))
+                        self.ledger.update(entry["name"], whole=describe_round(archive, entry),
+                                           checked=archive.manifest["contains_writes_before"])
+                        continue
+                    archive.check([entry])
+                    # Nothing but this full copy may be in its namespace.
+                    self.ledger.update(entry["name"], is_known="changes" not in entry)
+                    self.ledger.stage(entry, describe_round(archive, entry), archive.lines(entry))
+
+    def write_marker(self, name: str) -> None:
+        if not (self.path / name).exists():
+            (self.path / name).touch()
+            sync_folder(self.path)
+
+    def name_round(self) -> pathlib.Path:
+        return self.path / f"round-{secrets.token_hex(8)}"
+
+    def publish(self, moment: Optional[str]) -> None:
+        """Deletes the rounds that are no longer needed. Tells monitors the moment, if there is
+        one at which the copy was whole."""
+        needed = {state.pending["directory"] for state in self.ledger.states().values()
+                  if state.pending}
+        for folder in [*self.path.glob("round-*"), *self.path.glob("next")]:
+            if folder.name not in needed:
+                shutil.rmtree(folder)
+        if moment:
+            applied = self.path / "applied"
+            make_folder(applied)
+            replace_file(applied / MANIFEST, json.dumps(
+                {"format": FORMAT, "contains_writes_before": moment}, indent=2) + "\n")
+            for old in applied.glob("*.gz"):
+                old.unlink()

@@ -1,0 +1,204 @@
+"""The mirror's work in the second cluster: checking it against the ledger, and writing a round."""
+import argparse
+import datetime
+import os
+import pathlib
+import sys
+from functools import partial
+from typing import Callable, Dict, List, Optional
+
+from cluster.client import Client, Failure, Misuse, Refused
+from cluster.connections import Connections, connect, read_clock
+from cluster.namespaces import list_namespaces
+from cluster.wire import LOST, NO_FEED, Document, moment, now
+from copies.archive import Archive, NewArchive
+from copies.fence import SKEW_SECONDS, Fence
+from copies.fitting import check_fit, refuse_for_quota
+from copies.increments import ChangeReader, read_pages, read_tail
+from copies.index import deletion, select
+from copies.present import Present, read_missing
+from copies.records import Reader
+from copies.rotation import name_of
+from copies.sending import Sender
+from copies.taking import copy_all, with_attempts
+from mirror.ledger import Ledger
+from terminal.progress import Progress
+
+
+def add_options(parser: argparse.ArgumentParser, is_required: bool) -> None:
+    parser.add_argument("--to", action="append", required=is_required, metavar="URL",
+                        help="a proxy of the second cluster; may be repeated")
+    parser.add_argument("--to-header", action="append", metavar="LINE",
+                        help="--header for the second cluster")
+    for name in ("cacert", "cert", "key"):
+        parser.add_argument(f"--to-{name}", metavar="FILE", help=f"--{name} for the second cluster")
+
+
+def read_options(args: argparse.Namespace) -> Callable[[], Connections]:
+    """Returns a function that connects to the second cluster."""
+    # An empty URL would mean the default one.
+    if not all(url.strip(", \t\n") for url in args.to):
+        raise Misuse("--to is empty; it should be the URL of a proxy of the second cluster")
+    to = argparse.Namespace(url=args.to, header=args.to_header, cacert=args.to_cacert,
+                            cert=args.to_cert, key=args.to_key, timeout=args.timeout,
+                            outlasts_proxies=True)
+    # The environment holds the first cluster's token, which the second must not see: neither now,
+    # nor when the operator pastes a command into the same shell.
+    client = Client.of(to, environment={})
+    client.names = {"url": "--to", "cacert": "--to-cacert"}
+    client.command = "".join(f"QUORATE_{name.upper()}= " for name in
+                             ("header", "cacert", "cert", "key") if not getattr(to, name)
+                             and os.environ.get(f"QUORATE_{name.upper()}")) + client.command
+    return partial(connect, client, to)
+
+
+def find_expiry_limit(connections: Connections) -> str:
+    """Returns a moment by which some proxy of the cluster may think that values have expired."""
+    seconds = read_clock(connections) or now().timestamp()
+    return moment(datetime.datetime.fromtimestamp(seconds + 1 + SKEW_SECONDS,
+                                                  datetime.timezone.utc))
+
+
+class SecondCluster:
+    """`namespaces` and `id` are as of the last call of look()."""
+
+    def __init__(self, connections: Connections, ledger: Ledger, folder: pathlib.Path) -> None:
+        self.connections, self.ledger, self.folder = connections, ledger, folder
+        self.client = connections.clients[0]
+        self.id = ""
+        self.namespaces: Dict[str, Document] = {}
+        self._has_warned = False
+
+    def look(self) -> None:
+        listed = list_namespaces(self.connections)
+        self.id = listed["cluster"]
+        self.namespaces = {one["name"]: one for one in listed["namespaces"]}
+
+    def find_namespaces(self, entries: List[Document], warns: bool = False) -> List[Document]:
+        return check_fit(self.client, list(self.namespaces.values()), entries, warns)
+
+    def find_namespace(self, entry: Document, warns: bool = False) -> Document:
+        return self.find_namespaces([entry], warns)[0]
+
+    def check(self, namespace: Document, is_thorough: bool = False) -> Optional[str]:
+        """Reads what has changed since the last check, or else everything. Returns how that differs
+        from the ledger, if it does. The ledger forgets a namespace that has lost all its data."""
+        name, ledger = namespace["name"], self.ledger
+        with self.connections.again() as connections, ledger.transaction():
+            ledger.forget_found(name)
+            state = ledger.state(name)
+            position = None if is_thorough or not state.is_known else \
+                self._read_changes(connections, namespace, state.position)
+            is_whole_read = position is None
+            if is_whole_read:
+                position = self._read_all(connections, namespace)
+            limit = find_expiry_limit(connections)
+            if state.is_known and is_whole_read and ledger.end_found(name, limit):
+                print(f"quorate: warning: the second cluster has lost all of {name}",
+                      file=sys.stderr)
+                ledger.forget(name)
+                ledger.forget_found(name)
+                ledger.update(name)
+            if not ledger.state(name).is_known:
+                return None
+            count, first = ledger.judge_found(name, limit)
+            if not first and position != state.position:
+                ledger.update(name, position=position)
+        return first and f"{first}{f' and {count - 1:,} more' if count > 1 else ''}"
+
+    def _read_changes(self, connections: Connections, namespace: Document,
+                      position: Optional[str]) -> Optional[str]:
+        """Returns the new position, or None if the changes are not known."""
+        reader = ChangeReader(connections, namespace, {})
+        try:
+            for page in read_pages(connections, namespace["name"], position,
+                                   "limit=1000&values=bytes&timeout=20s") if position else []:
+                for lines in reader.items(page["changes"]):
+                    self.ledger.add_found(namespace, lines.splitlines(), is_sure=True)
+                position = page["position"]
+        except Refused as refused:
+            if refused.kind not in LOST + NO_FEED:
+                raise
+            self.ledger.forget_found(namespace["name"])
+            return None
+        return position
+
+    def _read_all(self, connections: Connections, namespace: Document) -> Optional[str]:
+        """Returns the position from before the reading, if the cluster keeps its changes."""
+        position = None
+        try:
+            position = next(read_pages(connections, namespace["name"], "now",
+                                       "timeout=20s"))["position"]
+        except Refused as refused:
+            if refused.kind not in NO_FEED:
+                raise
+            if not self._has_warned:
+                print("quorate: warning: the second cluster keeps no list of changes, so each "
+                      "round has to read all of it", file=sys.stderr)
+            self._has_warned = True
+        reader = Reader(connections, namespace)
+        with Progress() as progress:
+            progress.begin(f"{namespace['name']}, checking the copy")
+            for piece in reader.keys(progress.reach):
+                self.ledger.add_found(namespace, piece.data.splitlines(), piece.is_stable)
+            self.ledger.add_found(namespace, reader.collections(), is_sure=False)
+        return position
+
+    def apply(self, namespace: Document, entry: Document) -> Optional[str]:
+        """Completes the pending round, once its writes have been read back: the cluster might have
+        forgotten them since. Returns what check() has found then."""
+        name, ledger = namespace["name"], self.ledger
+        archive = Archive(self.folder / entry["directory"])
+        archive.check([entry, entry["tail"]])
+        self._write(namespace, archive, entry)
+        what = None
+        if ledger.state(name).is_known:
+            what = self.check(namespace)
+            if not ledger.state(name).pending or \
+                    any(ledger.differences(name, find_expiry_limit(self.connections))):
+                raise Failure(f"the second cluster does not show all that was written to {name}\n"
+                              "  What to do: run the mirror again.")
+        ledger.complete(name, read_tail(archive, entry), not what)
+        return what
+
+    def _write(self, namespace: Document, archive: Archive, entry: Document) -> None:
+        """Deletes come first, because they make room in a quota."""
+        name, ledger = namespace["name"], self.ledger
+        with self.connections.again() as connections, Progress() as progress, \
+                Fence(connections, self.folder / f"fence-{name}") as fence:
+            progress.begin(name, count := ledger.count_due(name))
+            sender = Sender(connections, namespace, progress, entry["file"], fence, restores=True)
+            sender.sends_expired = True  # they replace older values
+            deletions = (deletion(name, subject) for subject in ledger.due_deletions(name))
+            writes = select(archive.lines(entry), partial(ledger.is_write_due, name))
+            try:
+                if count:
+                    connections.yield_to_clients(name)
+                    for lines in deletions, (line for _, line in writes):
+                        sender.send(read_missing(lines, entry, Present(), progress))
+            except Refused as refused:
+                if refused.kind != "quota-exceeded":
+                    raise
+                raise refuse_for_quota(self.client, namespace, "more") from None
+
+    def outlast_writes(self, name: str) -> None:
+        """Waits until no write that the mirror has given up could replace one of a client."""
+        with self.connections.again() as connections, \
+                Fence(connections, self.folder / f"fence-{name}") as fence:
+            fence.wait(SKEW_SECONDS)
+
+    def save(self, names: List[str]) -> None:
+        """Backs namespaces up before the mirror replaces data that may exist nowhere else."""
+        folder = self.folder / f"replaced-{name_of(now())}"
+
+        def attempt(connections: Connections) -> None:
+            with NewArchive(folder) as archive, Progress() as progress:
+                archive.finish(copy_all(connections, [self.namespaces[name] for name in names], {},
+                                        archive, progress))
+        try:
+            with_attempts(self.connections, attempt)
+        except Failure as failure:
+            raise Failure(f"the second cluster's {', '.join(names)} cannot be saved, so nothing "
+                          f"is replaced: {failure}") from None
+        print(f"What the second cluster had in {', '.join(names)} is saved in the backup {folder}.",
+              flush=True)

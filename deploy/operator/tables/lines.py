@@ -1,0 +1,96 @@
+"""Parses a file of batch lines, each of which is one write, and explains malformed ones."""
+import binascii
+import json
+import re
+from base64 import b64decode
+from typing import Any, Dict, Iterable, Iterator
+
+from cluster.client import Failure
+
+# These delete one piece at a time, and are repeated until nothing is left.
+DELETIONS = ("delete-timeline", "delete-set", "delete-counter")
+WRITES = {"put", "delete", "patch", "add", "append", "add-elements", "remove-elements", *DELETIONS}
+TEXTS = ("value", "base64", "content-type", "expires", "idempotency-key")
+MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{3})?Z")
+EXAMPLE = '{"op":"put","ns":"default","key":"a","value":"b"}'
+UNPACK = "gunzip < FILE | quorate import NAMESPACE"
+RECODE = "iconv -f UTF-16 -t UTF-8 FILE | quorate import NAMESPACE"
+SAVE = 'save its table as "CSV UTF-8", and import that file'
+# The first bytes of files that have to be converted before they can be read as lines.
+OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, not UTF-8", RECODE),
+          b"\xfe\xff": ("UTF-16, not UTF-8", RECODE), b"PK": ("a workbook, not text", SAVE),
+          b"\xd0\xcf": ("a workbook, not text", SAVE)}
+
+
+class Item(Dict[str, Any]):
+    """A write. `line` is its line number, and `size` its length in the file. Items with the same
+    non-empty `group` are written atomically. If a line is passed on without being parsed, `rest`
+    has its remaining members as JSON text, with the closing brace."""
+
+    line = size = 0
+    group = ""
+    rest = b""
+
+
+def key_of(item: Dict[str, Any]) -> bytes:
+    if "key-base64" in item:
+        return b64decode(item["key-base64"], validate=True)
+    return str.encode(item["key"])
+
+
+def body_of(item: Dict[str, Any]) -> bytes:
+    if "base64" in item:
+        return b64decode(item["base64"], validate=True)
+    return str.encode(item.get("value", ""))
+
+
+def is_over(item: Dict[str, Any], at: str) -> bool:
+    """Returns whether the item has expired. An invalid time is left for the proxy to refuse."""
+    return "expires" in item and item["expires"] <= at and bool(MOMENT.fullmatch(item["expires"]))
+
+
+def _read_line(line: bytes) -> Item:
+    """Parses one line, or raises ValueError with a message for the user."""
+    try:
+        document = json.loads(line)
+    except ValueError as error:
+        if not line.endswith(b"\n"):
+            raise ValueError("the file ends in the middle of it, as if it were truncated") from None
+        why = error.msg if isinstance(error, json.JSONDecodeError) else "it is not UTF-8"
+        raise ValueError(f"it is not JSON ({why}), and a write was expected such as\n  "
+                         + EXAMPLE) from None
+    if not isinstance(document, dict) or str(document.get("op")) not in WRITES:
+        raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE)
+    for name in TEXTS:
+        if not isinstance(document.get(name, ""), str):
+            raise ValueError(f'"{name}" is not a string in quotation marks')
+    # Proxies of earlier releases take false for 0, which deletes a whole timeline.
+    if isinstance(document.get("keep"), bool):
+        raise ValueError('"keep" is not a number; give the number of entries, or leave it out')
+    try:
+        if not key_of(document):
+            raise ValueError
+    except (KeyError, ValueError, TypeError, AttributeError):
+        raise ValueError('it has no key: that is the text in "key", or, if it is not UTF-8, '
+                         'the base64 in "key-base64"') from None
+    try:
+        body_of(document)
+    except (binascii.Error, UnicodeEncodeError):
+        raise ValueError("its value is not base64, or has an unpaired surrogate") from None
+    return Item(document)
+
+
+def read_lines(lines: Iterable[bytes], where: str, first: int = 1) -> Iterator[Item]:
+    """Yields the write of each line that is not blank. Line numbers begin at `first`."""
+    for number, line in enumerate(lines, first):
+        kind, remedy = OTHERS.get(line[:2], ("", "")) if number == 1 else ("", "")
+        if kind:
+            raise Failure(f"{where} is {kind}\n  What to do: {remedy}")
+        if not line.strip():
+            continue
+        try:
+            item = _read_line(line)
+        except ValueError as error:
+            raise Failure(f"{where}, line {number}: {error}") from None
+        item.line, item.size = number, len(line)
+        yield item

@@ -1,0 +1,448 @@
+"""Reads a CSV table, and turns each row into a write of a JSON document.
+
+The file's format is detected if only one reading makes sense. Otherwise the user has to name it,
+because a wrong guess would write keys that nobody meant.
+"""
+import csv
+import decimal
+import io
+import re
+from itertools import chain, islice, takewhile, zip_longest
+from typing import IO, Callable, Dict, Iterator, List, NamedTuple, Optional, Sequence, Set, Tuple
+
+from cluster.client import Failure, Misuse, printable
+from cluster.wire import dump
+from tables.charset import find_encoding
+from tables.lines import Item
+from tables.rules import AMOUNT_MAX, KEY_MAX
+
+TOGETHER_MAX = 16  # an atomic batch may have this many keys
+SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
+SAMPLE_LINES = 1000  # the separator is detected from this many lines
+# Python's default limit for a cell is far below the size of the largest value.
+csv.field_size_limit(1 << 30)
+
+SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[,;\t]*[\r\n]*', re.I)
+# Some programs write ="007" to keep spreadsheets from reading a number.
+AS_TEXT = re.compile('="([^"]*)"')
+AMOUNT = re.compile("[-+]?[0-9]+")
+NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
+DATE = re.compile(r"[0-9]{1,4}([-/.])[0-9]{1,2}\1[0-9]{1,4}")
+CODE = re.compile("[0-9@]")
+OTHER_QUOTES = re.compile("'.*'|`.*`|\u201c.*\u201d|\u201e.*\u201c|\u00ab.*\u00bb")
+THOUSANDS = re.compile(r"-?[1-9][0-9]{0,2}\.[0-9]{3}")
+CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
+# Spreadsheets show these in place of a long number, or of a formula's result.
+LOST = re.compile(r"[0-9]([.,][0-9]+)?E\+[0-9]+|#N/A|#[A-Z0-9/]+[!?]|##+")
+SUM = ("totals?|sum|summe|gesamt(summe|ergebnis)?|ergebnis|total g[eé]n[eé]ral|totale|suma|somme|"
+       "totaal|итого|всего|合[计計]|総計|总计")
+PART_SUM = "(grand|sub|sous)[- ]?tota(ls?|le|al)|zwischensumme|小[计計]"
+TOTAL = re.compile(f"(({SUM})( (of|for) .+)?|({PART_SUM})([ :].*)?) ?:?", re.I)
+# This matches the labels that reports give to a key's subtotal: "alice Total", "Total alice".
+TOTAL_OF = re.compile(f"(?P<before>.+) ({SUM}|{PART_SUM}):?|({SUM}):? (?P<after>.+)", re.I)
+RULE = re.compile("[-=_:+*~ \u2013\u2014\u2500]*")  # the dashes under a header, or above a sum
+Row = Tuple[int, List[str]]  # the number of its first line, and its cells
+
+
+class Options(NamedTuple):
+    """The options of quorate import that describe a table."""
+
+    encoding: Optional[str] = None
+    separator: Optional[str] = None
+    names_line: Optional[int] = None
+    key_column: Optional[str] = None
+    prefix: str = ""
+    numbers: Sequence[str] = ()
+    decimal: Optional[str] = None
+    all_rows: bool = False
+    add: Optional[str] = None
+    together: Optional[str] = None
+
+
+class Content(NamedTuple):
+    """A summary of a table. `largest` is the row with the longest document."""
+
+    rows: int
+    first: Item
+    largest: Item
+
+
+class Groups:
+    """Checks the groups of rows that are written atomically. A group's rows must be adjacent."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name  # the column that --together names
+        self._last: Dict[str, int] = {}  # the line of each group's last row
+        self._group = ""
+        self._keys: Set[str] = set()
+
+    def find_fault(self, item: Item) -> Optional[Tuple[str, str]]:
+        """Returns the next row's error and its remedy, or None."""
+        shown = f"{printable(self._name)} {printable(item.group)}"
+        if item.group != self._group:
+            if item.group in self._last:
+                return (f"{shown} has ended in line {self._last[item.group]} already",
+                        f"sort the rows by {printable(self._name)}")
+            self._group, self._keys = item.group, set()
+        self._last[item.group] = item.line
+        self._keys.add(item["key"])
+        if len(self._keys) > TOGETHER_MAX:
+            return (f"{shown} has more than {TOGETHER_MAX} keys, the most that can be written "
+                    "together", "divide it, or leave out --together")
+        return None
+
+
+def clean(cell: str) -> str:
+    """Returns the text that a cell shows, without the blanks around it."""
+    text = cell.strip()
+    if "\r" in text:
+        text = text.replace("\r\n", "\n").replace("\r", "\n")
+    match = AS_TEXT.fullmatch(text)
+    return match[1] if match else text
+
+
+def is_kept(number: str) -> bool:
+    """Returns whether the number keeps all its digits when it is read as a float."""
+    try:
+        return decimal.Decimal(number) == decimal.Decimal(repr(float(number)))
+    except decimal.InvalidOperation:  # the exponent is out of range even for Decimal
+        return False
+
+
+def shape(text: str) -> str:
+    """Reduces a code to its pattern of letters and digits, so that a-1 and b-22 are equal."""
+    return re.sub("[0-9]+", "0", re.sub(r"[^\W0-9_]+", "a", text))
+
+
+def quoted(text: str) -> str:
+    """Returns the beginning of a cell, quoted for a message."""
+    return f"'{printable(text[:40])}'"
+
+
+def filled(cells: List[str]) -> int:
+    return sum(1 for cell in cells if cell and not cell.isspace())
+
+
+class Table:
+    """`file` has to be seekable. Whatever is wrong raises Failure with line, cause and remedy."""
+
+    def __init__(self, file: IO[bytes], where: str, options: Options = Options()) -> None:
+        self.where, self.options = where, options
+        self._start = file.tell()
+        self._ends_open = False  # whether the line read last lacks a line break
+        self.encoding = find_encoding(file, where, options.encoding)
+        self._source = io.TextIOWrapper(file, self.encoding, newline="")
+        self.separator = self._find_separator()
+        self.names_line, self.names = self._find_names()
+        self.key_place = self._place_of(options.key_column) if options.key_column else \
+            next(place for place, name in enumerate(self.names) if name)
+        numbers = {self._place_of(name) for name in options.numbers}
+        if self.key_place in numbers:
+            raise Misuse(f"--number: the column {printable(self.names[self.key_place])} has the "
+                         "keys, which are text")
+        self.add_place = self._place_beside_keys("--add", options.add)
+        self.together_place = self._place_beside_keys("--together", options.together)
+        self._columns: List[Tuple[int, str, Callable[[int, int, str], str]]] = [
+            (place, dump(name), self._number if place in numbers else self._text)
+            for place, name in enumerate(self.names)
+            if name and place != self.key_place and self.add_place is None]
+
+    def describe(self) -> str:
+        return (f"{self.where}: {self.encoding}, cells between "
+                f"{SEPARATORS.get(self.separator, repr(self.separator))}, names of columns in line "
+                f"{self.names_line}, keys in the column {printable(self.names[self.key_place])}"
+                + (f", numbers to add in the column {printable(self.names[self.add_place])}"
+                   if self.add_place is not None else ""))
+
+    def _wrong(self, line: int, cause: str, remedy: str) -> Failure:
+        return Failure(f"{self.where}, line {line}: {cause}\n  What to do: {remedy}.")
+
+    # Lines and cells
+
+    def _lines(self) -> Iterator[str]:
+        """Yields all lines from the start. This invalidates the iterator of an earlier call."""
+        self._source.seek(self._start)
+        for line in self._source:
+            self._ends_open = not line.endswith(("\n", "\r"))
+            # If several files were concatenated, each may begin with a byte order mark.
+            yield line.removeprefix("\ufeff")
+
+    def _rows(self, separator: str) -> Iterator[Row]:
+        """Yields all rows, including empty ones."""
+        lines = self._lines()
+        first = next(lines, "")
+        reader = csv.reader(chain(["\n" if SEP_LINE.fullmatch(first) else first], lines),
+                            delimiter=separator, skipinitialspace=True, strict=True)
+        line = 1
+        while True:
+            try:
+                cells = next(reader)
+            except StopIteration:
+                return
+            except csv.Error as error:
+                if "end of data" in str(error):
+                    raise self._wrong(line, "a cell has an opening quotation mark but no closing "
+                                      "one", "add the closing one, or remove the opening one") \
+                        from None
+                raise self._wrong(line, "there is more text after a cell's closing quotation "
+                                  "mark", "double any quotation marks inside a cell") from None
+            yield line, cells
+            line = reader.line_num + 1
+
+    def _from_header(self, separator: str) -> Iterator[Row]:
+        """Yields the header and all rows after it. Rows above it with one cell are titles."""
+        rows = self._rows(separator)
+        for line, cells in rows:
+            if line == self.options.names_line or \
+                    (not self.options.names_line and filled(cells) > 1):
+                yield line, cells
+                yield from rows
+
+    # Detecting the table's format
+
+    def _find_separator(self) -> str:
+        begin = next(filter(str.strip, self._lines()), "")
+        if begin.lstrip().startswith("<"):
+            raise Failure(f"{self.where} is a web page or XML, not a table\n  What to do: save the "
+                          'table that it shows as "CSV UTF-8".')
+        first = SEP_LINE.fullmatch(next(self._lines(), ""))
+        if first and self.options.separator not in (None, first[1]):
+            raise self._wrong(1, f"it says that the separator is {first[1]!r}",
+                              "leave out --separator")
+        said = first[1] if first else self.options.separator
+        if said:
+            return said
+        fitting = {separator: self._fitting_lines(separator) for separator in SEPARATORS}
+        if any(len(lines) > 1 for lines in fitting.values()):
+            fitting = {separator: lines for separator, lines in fitting.items() if len(lines) > 1}
+        # A separator loses if another one fits all of its lines and more.
+        best = [separator for separator, lines in fitting.items()
+                if lines and not any(lines < others for others in fitting.values())]
+        if len(best) == 1:
+            return best[0]
+        if not best:
+            raise self._no_table()
+        raise Failure(f"{self.where}: the cells may be between "
+                      + " or ".join(SEPARATORS[one] for one in best)
+                      + "\n  What to do: choose one with --separator, for example --separator "
+                      + ("tab" if best[0] == "\t" else f"'{best[0]}'") + ".")
+
+    def _no_table(self) -> Failure:
+        if not any(line.strip() for line in self._lines()):
+            return Failure(f"{self.where} is empty\n  What to do: save the table again.")
+        line = self.options.names_line
+        return Failure(f"{self.where} has no table (nor JSON lines): "
+                       + (f"line {line} does not have" if line else "no line has")
+                       + " several cells, between commas, semicolons or tabs\n  What to do: if "
+                       "something else is between them, name it with --separator. A table needs a "
+                       "column of keys and another one.")
+
+    def _fitting_lines(self, separator: str) -> "set[int]":
+        """Returns the lines that have cells, but no more than there are columns."""
+        lines, columns = set(), 0
+        try:
+            for line, cells in takewhile(lambda row: row[0] <= SAMPLE_LINES,
+                                         self._from_header(separator)):
+                columns = columns or len(cells)
+                if 1 < len(cells) <= columns:
+                    lines.add(line)
+        except Failure:
+            # Either the quotation marks belong to another separator, or this one is right and a row
+            # is malformed. The row counts as fitting, so that its error is reported later.
+            if lines:
+                lines.add(max(lines) + 1)
+        return lines
+
+    def _find_names(self) -> Tuple[int, List[str]]:
+        rows = list(islice(self._from_header(self.separator), 5))
+        if not rows or filled(rows[0][1]) < 2:
+            raise self._no_table()
+        line, names = rows[0][0], [clean(name) for name in rows[0][1]]
+        for name in names:
+            if name and names.count(name) > 1:
+                raise self._wrong(line, f"two columns have the name {printable(name)}",
+                                  "give each a name of its own")
+        if not self.options.names_line:
+            self._doubt_names(line, names, [cells for _, cells in rows[1:]])
+        return line, names
+
+    def _doubt_names(self, line: int, names: List[str], rows: List[List[str]]) -> None:
+        """Raises Failure if the header looks like data or a title. `rows` are the next few."""
+        remedy = (f"if these are the column names, use --names-line {line}; otherwise give the "
+                  "number of the header line, or add one")
+        below: List[str] = next(filter(filled, rows), [])
+        for name, cell in zip_longest(names, below[:len(names)], fillvalue=""):
+            if NUMBER.fullmatch(name.replace(",", ".")) or DATE.fullmatch(name) or \
+                    (CODE.search(name) and shape(name) == shape(clean(cell))):
+                raise self._wrong(line, f"{quoted(name)} would be the name of a column, and looks "
+                                  "like a value", remedy)
+            if OTHER_QUOTES.fullmatch(name):
+                raise self._wrong(line, f'{printable(name)} is between other marks than "',
+                                  "save the table with these, or replace them in the file")
+        # One empty row suggests a title, unless every row is followed by an empty one.
+        if [filled(cells) > 0 for cells in rows[:3]] == [False, True, True]:
+            raise self._wrong(line, "an empty row follows, as after a title", remedy)
+
+    def _place_of(self, name: str) -> int:
+        known = [one for one in self.names if one]
+        if name.strip() not in known:
+            raise Misuse(f"{self.where} has no column {printable(name)}; there are: "
+                         + ", ".join(map(printable, known)))
+        return self.names.index(name.strip())
+
+    def _place_beside_keys(self, option: str, name: Optional[str]) -> Optional[int]:
+        if name is None:
+            return None
+        place = self._place_of(name)
+        if place == self.key_place:
+            raise Misuse(f"{option}: the column {printable(name)} has the keys; name the one that "
+                         "has them with --key-column")
+        return place
+
+    # Rows
+
+    def items(self) -> Iterator[Item]:
+        """Yields the writes, in the order of the rows."""
+        rows = self._from_header(self.separator)
+        next(rows)
+        above = ""
+        for line, cells in rows:
+            if filled(cells) == 0:
+                continue
+            texts = [clean(cell) for cell in cells]
+            if texts == self.names:
+                continue  # reports repeat the header on each page
+            self._check_row(line, texts)
+            texts += [""] * (len(self.names) - len(texts))
+            if not self.options.all_rows:
+                self._doubt_row(line, texts, above)
+            above = texts[self.key_place]
+            item = self._write(line, texts)
+            if self.together_place is not None:
+                item.group = texts[self.together_place]
+                if not item.group:
+                    raise self._wrong(line, "there is nothing in the column "
+                                      f"{printable(self.names[self.together_place])}",
+                                      "fill in what the row belongs to, or remove it")
+            item.line = line
+            yield item
+
+    def _write(self, line: int, texts: List[str]) -> Item:
+        key = self._key(line, texts[self.key_place])
+        if self.add_place is not None:
+            item = Item(op="add", key=key, by=self._amount(line, texts[self.add_place]))
+            item.size = len(key.encode()) + len(texts[self.add_place])
+            return item
+        members = ",".join(f"{name}:{convert(line, place, texts[place])}"
+                           for place, name, convert in self._columns)
+        item = Item(op="put", key=key, value=f"{{{members}}}")
+        item["content-type"] = "application/json"
+        item.size = len(key.encode()) + len(item["value"].encode())
+        return item
+
+    def _check_row(self, line: int, texts: List[str]) -> None:
+        if len(texts) > len(self.names):
+            raise self._wrong(line, f"it has {len(texts)} cells, and there are {len(self.names)} "
+                              f"columns in line {self.names_line}",
+                              "put a cell that has the separator in it between quotation marks; if "
+                              "the header is on another line, give its number with --names-line")
+        for text, name in zip(texts, self.names):
+            if text and not name:
+                raise self._wrong(line, f"the column of {quoted(text)} has no name in "
+                                  f"line {self.names_line}", "give it one; if the header is on "
+                                  "another line, give its number with --names-line")
+        if len(texts) < len(self.names) and self._ends_open:
+            raise self._wrong(line, "the file ends in the middle of it, as if it were truncated",
+                              "save the table again; if it is complete, add a line break at the "
+                              "end")
+        # Where there is a single column beside the key, its cell may well be empty.
+        if filled(texts) == 1 and (len(self._columns) > 1 or len(texts) == 1) and \
+                not self.options.all_rows:
+            text = next(filter(None, texts))
+            raise self._wrong(line, f"it has nothing but {quoted(text)}, like a heading "
+                              "or a note", "remove it, or add --all-rows if it belongs there")
+
+    def _doubt_row(self, line: int, texts: List[str], above: str) -> None:
+        """Raises Failure for a row of sums or dashes. `above` is the previous row's key."""
+        key = texts[self.key_place]
+        of = TOTAL_OF.fullmatch(key)
+        remedy = "remove it, or add --all-rows if it belongs there"
+        if TOTAL.fullmatch(key) or (of and (of["before"] or of["after"]) == above):
+            raise self._wrong(line, f"{printable(key)} looks like the sum of other rows", remedy)
+        if RULE.fullmatch(key) and all(map(RULE.fullmatch, texts)):
+            raise self._wrong(line, "it looks like a line that is drawn between rows", remedy)
+
+    def _key(self, line: int, text: str) -> str:
+        column = f"the column {printable(self.names[self.key_place])}"
+        if not text:
+            raise self._wrong(line, f"there is no key in {column}",
+                              "add it, remove the row, or name another column with --key-column")
+        if LOST.fullmatch(text):
+            raise self._wrong(line, f"{text} in {column} is what a spreadsheet shows in place of "
+                              "the key", "show the column in full, and save the table again")
+        if CONTROL.search(text):
+            raise self._wrong(line, f"the key {quoted(text)} has a line break or another control "
+                              "character", "take it out")
+        key = self.options.prefix + text
+        if len(key.encode()) > KEY_MAX:
+            raise self._wrong(line, f"the key in {column} is longer than {KEY_MAX} bytes",
+                              "shorten it, or name another column with --key-column")
+        return key
+
+    @staticmethod
+    def _text(_line: int, _place: int, text: str) -> str:
+        return dump(text)
+
+    def _number(self, line: int, place: int, text: str) -> str:
+        """Returns the cell as a JSON number, with exactly the digits that it has in the table."""
+        if not text:
+            return "null"
+        sign, where = self.options.decimal, f"{printable(text)} in the column {self.names[place]}"
+        number = text
+        if sign == ",":
+            number = text.replace(".", "?").replace(",", ".")
+        if not NUMBER.fullmatch(number):
+            raise self._wrong(line, f"{where} is not written as a number",
+                              "add --decimal , if it has a decimal comma"
+                              if "," in text and sign is None else
+                              "write only digits and the decimal sign, or leave out --number for "
+                              "this column")
+        if sign is None and THOUSANDS.fullmatch(number):
+            raise self._wrong(line, f"{where} may be a whole number or have decimals",
+                              "add --decimal . if these are decimals; otherwise remove the point")
+        if not is_kept(number):
+            raise self._wrong(line, f"{where} has more digits than most programs keep in a number",
+                              "leave out --number for this column")
+        return number
+
+    def _amount(self, line: int, text: str) -> int:
+        if not AMOUNT.fullmatch(text) or abs(int(text)) > AMOUNT_MAX:
+            raise self._wrong(line, f"{quoted(text)} is not a whole number, and only whole numbers "
+                              "can be added",
+                              "write amounts as digits in the smallest unit, such as cents, with - "
+                              "before negative ones")
+        return int(text)
+
+    def check(self) -> Content:
+        """Reads all rows, raises Failure at the first mistake, and returns a summary."""
+        lines: Dict[str, int] = {}
+        groups = Groups(self.options.together or "")
+        first = largest = None
+        rows = 0
+        for item in self.items():
+            key, rows = item["key"], rows + 1
+            fault = groups.find_fault(item) if item.group else None
+            if fault:
+                raise self._wrong(item.line, *fault)
+            if key in lines and item["op"] == "put":
+                raise self._wrong(item.line, f"the key {printable(key)} is in line {lines[key]} "
+                                  "already", "remove one of the rows, or choose a column of unique "
+                                  "values with --key-column")
+            lines[key] = item.line
+            first = first or item
+            if largest is None or item.size > largest.size:
+                largest = item
+        if not first or not largest:
+            raise self._wrong(self.names_line, "there are no rows after the header",
+                              "if these are values, add a header line above them")
+        return Content(rows, first, largest)

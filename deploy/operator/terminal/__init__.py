@@ -1,0 +1,1 @@
+"""Writes for people: streams, progress, sizes and tables."""
