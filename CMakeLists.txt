@@ -85,10 +85,16 @@ if(QUO_COVERAGE)
     target_link_options(quo_options INTERFACE --coverage)
 endif()
 
-# What users run is optimised across files; tests link what is in the same archives as it is.
+# What users run is optimised across files. Such objects have no machine code, so every link takes
+# long, and the unit tests are left to the other builds.
 set(QUO_WHOLE OFF)
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT QUO_SANITIZE)
     set(QUO_WHOLE ON)
+    # Not every ar can read the names in such objects without gcc's help.
+    if(CMAKE_C_COMPILER_AR AND CMAKE_C_COMPILER_RANLIB)
+        set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
+        set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
+    endif()
 endif()
 
 # quo_layer(NAME folder [FOLDERS names...] DEPENDS libs...): one folder, with those of its own folders
@@ -108,7 +114,7 @@ function(quo_layer name folder)
     target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name} PUBLIC quo_options ${ARG_DEPENDS})
     if(QUO_WHOLE)
-        target_compile_options(${name} PRIVATE -flto=auto -ffat-lto-objects)
+        target_compile_options(${name} PRIVATE -flto=auto)
     endif()
 endfunction()
 
@@ -207,7 +213,7 @@ add_subdirectory(deploy)
 if(QUO_TESTS)
     enable_testing()
     if(QUO_WHOLE)
-        add_link_options(-fno-lto)
+        add_link_options(-flto=auto)
     endif()
     add_subdirectory(tests)
 endif()

@@ -1,4 +1,29 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+
+# quo_add_test(NAME [COMMAND words...] [NEEDS targets...] [LABELS labels...] [PROPERTIES pairs...]):
+# one ctest entry, which runs the program NAME unless it has a COMMAND. tests/run builds only what
+# the tests that it runs need, and README.md explains the labels. ctest starts tests in the order of
+# their COST, roughly their seconds, so that none runs alone at the end. Only a hang reaches the
+# TIMEOUT, on the slowest machine too.
+file(WRITE ${CMAKE_BINARY_DIR}/needs.txt "")
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/seconds)
+function(quo_add_test name)
+    cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "COMMAND;NEEDS;LABELS;PROPERTIES")
+    if(NOT ARG_COMMAND)
+        set(ARG_COMMAND $<TARGET_FILE:${name}>)
+        list(APPEND ARG_NEEDS ${name})
+    endif()
+    add_test(NAME ${name} COMMAND ${CMAKE_SOURCE_DIR}/tests/support/meter
+        ${CMAKE_BINARY_DIR}/seconds/${name} ${ARG_COMMAND})
+    set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 1800 ${ARG_PROPERTIES})
+    set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT QUORATE_BIN=${CMAKE_BINARY_DIR}
+        PYTHONDONTWRITEBYTECODE=1)
+    list(JOIN ARG_NEEDS " " needs)
+    file(APPEND ${CMAKE_BINARY_DIR}/needs.txt "${name} ${needs}\n")
+endfunction()
+# What a test needs that starts clusters.
+set(QUO_CLUSTER quorate-proxy quorate-node test-clock chaos-relay)
 
 # Tests search for less long under sanitizers. The names that compilers have for this differ.
 if(QUO_SANITIZE)
@@ -26,10 +51,12 @@ endif()
 add_library(quo_check_trees STATIC support/check_trees.c)
 target_link_libraries(quo_check_trees PUBLIC quo_background)
 
+# These search or fill for long, so tests/run leaves them to the gate.
+set(searching unit.server.mutants.collect conformance.store_damage conformance.store_size)
+
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
-# ctest starts tests in the order of their COST, roughly their seconds, so that none runs alone at the end.
 function(quo_tests folder)
-    if(NOT QUO_TESTPOINTS AND folder MATCHES "/(mutants|changes)$")
+    if(QUO_WHOLE OR (NOT QUO_TESTPOINTS AND folder MATCHES "/(mutants|changes)$"))
         return()
     endif()
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
@@ -46,7 +73,14 @@ function(quo_tests folder)
             target_compile_definitions(${target} PRIVATE
                 QUO_SOURCE_DIR="${CMAKE_SOURCE_DIR}" QUO_BINARY_DIR="${CMAKE_BINARY_DIR}")
         endif()
-        add_test(NAME ${target} COMMAND ${target})
+        set(labels sanitized)
+        if(NOT target IN_LIST searching)
+            list(APPEND labels quick)
+        endif()
+        if(folder MATCHES "^(unit/runtime|unit/http|conformance)$")
+            list(APPEND labels threads)
+        endif()
+        quo_add_test(${target} LABELS ${labels})
         # Tests that draw thousands of cases, or fill a store or a cluster, are worth optimising.
         file(STRINGS ${source} is_heavy REGEX "/(seeds|xorshift|engine_fixture|server/cluster)\\.h")
         if(is_heavy)
@@ -54,8 +88,6 @@ function(quo_tests folder)
         else()
             target_compile_options(${target} PRIVATE ${QUO_PLAIN_OPTIONS})
         endif()
-        # Only a hang takes so long, on the slowest machine too.
-        set_tests_properties(${target} PROPERTIES TIMEOUT 900)
     endforeach()
 endfunction()
 
@@ -113,23 +145,22 @@ quo_tests(unit/engine/mutants quo_engine)
 quo_heap_tests(unit.engine.mutants.store_cached)
 quo_tests(unit/server quo_check_trees quo_engine)
 quo_tests(unit/server/mutants quo_check_trees quo_engine)
-if(TARGET unit.server.mutants.collect)
-    set_tests_properties(unit.server.mutants.collect PROPERTIES LABELS thorough COST 100)
-endif()
 quo_heap_tests(unit.server.memory unit.server.memory_scan)
 quo_tests(conformance quo_engine)
 
 # What is written in Python and needs no cluster: modules of the operator's command, and scripts of
 # the tests.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/test_*.py)
 foreach(source ${sources})
     get_filename_component(name ${source} NAME_WE)
     string(REGEX REPLACE "^test_" "" short ${name})
     get_filename_component(folder ${source} DIRECTORY)
     get_filename_component(part ${folder} NAME)
-    add_test(NAME unit.${part}.${short} COMMAND ${Python3_EXECUTABLE} -B ${source})
-    set_tests_properties(unit.${part}.${short} PROPERTIES LABELS plain)
+    set(labels quick)
+    if(part STREQUAL "support")
+        set(labels)
+    endif()
+    quo_add_test(unit.${part}.${short} COMMAND ${Python3_EXECUTABLE} ${source} LABELS ${labels})
 endforeach()
 
 # What a node's engine reaches alone, to compare nodes with.
@@ -139,7 +170,6 @@ set_target_properties(quorate-bench-engine PROPERTIES RUNTIME_OUTPUT_DIRECTORY $
 
 # What operations cost, counted. Sanitizers and code that is not optimised cost something else.
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUO_SANITIZE)
-    find_package(Python3 REQUIRED COMPONENTS Interpreter)
     add_library(bench-counts MODULE bench/counts.c)
     target_link_libraries(bench-counts PRIVATE quo_options ${CMAKE_DL_LIBS})
     # It defines what the compiler thinks it knows.
@@ -153,18 +183,15 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUO_SANITIZE)
     foreach(part ${parts})
         set(labels integration)
         if(part MATCHES "instructions|growth")
-            set(labels night)
+            list(APPEND labels night)
         endif()
-        add_test(NAME bench.${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/with_clock
-            ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke --${part})
-        set_tests_properties(bench.${part} PROPERTIES LABELS ${labels} TIMEOUT 1800 COST 30
-            ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+        quo_add_test(bench.${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/with_clock
+            ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke --${part}
+            NEEDS ${QUO_CLUSTER} bench-counts LABELS ${labels} PROPERTIES COST 30)
     endforeach()
 endif()
 
 # Folders with targets of their own.
 foreach(folder lint sim fuzz chaos integration bench)
-    if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-        add_subdirectory(${folder})
-    endif()
+    add_subdirectory(${folder})
 endforeach()

@@ -1,6 +1,4 @@
 # What tests/bench/run drives and compares; none of it is part of the programs.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 add_executable(quorate-bench-load load.c answers.c requests.c samples.c)
 target_link_libraries(quorate-bench-load PRIVATE quo_options)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
@@ -18,26 +16,22 @@ set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-ycsb 
 
 add_executable(bench.answers test_answers.c answers.c)
 target_link_libraries(bench.answers PRIVATE quo_options quo_test)
-add_test(NAME bench.answers COMMAND bench.answers)
+quo_add_test(bench.answers LABELS sanitized)
 add_executable(bench.judge ycsb/test_judge.c ycsb/judge.c)
 target_link_libraries(bench.judge PRIVATE quo_options quo_test m)
-add_test(NAME bench.judge COMMAND bench.judge)
-add_test(NAME bench.parts
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py)
-set_tests_properties(bench.parts PROPERTIES LABELS plain TIMEOUT 300)
-add_test(NAME bench.load
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_load.py)
-set_tests_properties(bench.load PROPERTIES LABELS full TIMEOUT 600
-    ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+quo_add_test(bench.judge LABELS sanitized)
+
+set(here ${CMAKE_CURRENT_SOURCE_DIR})
+set(tools ${QUO_CLUSTER} quorate-bench-load quorate-bench-http2 quorate-bench-ycsb
+    quorate-bench-engine)
+quo_add_test(bench.parts COMMAND ${Python3_EXECUTABLE} ${here}/test_bench.py)
+# These test the benchmark, and no promise of the product.
+quo_add_test(bench.load COMMAND ${Python3_EXECUTABLE} ${here}/test_load.py NEEDS ${tools}
+    LABELS integration night)
 # A few rows, so that the command is known to work and answers are right; no test cares how fast.
-if(NOT QUO_SANITIZE)
-    add_test(NAME bench.row
-        COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --seconds 1 --rounds 1
-            --keys 1000 --peers=etcd "--only=^quorate: (strong GET$|one key, add w.*64)|YCSB F, strong"
-            --folder ${CMAKE_BINARY_DIR})
-    add_test(NAME bench.large
-        COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --large --sizes 500 1000
-            --size small --only reads restore --folder ${CMAKE_BINARY_DIR})
-    set_tests_properties(bench.row bench.large PROPERTIES LABELS slow TIMEOUT 900
-        ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1;QUORATE_NO_INSTALL=1")
-endif()
+quo_add_test(bench.row COMMAND ${Python3_EXECUTABLE} ${here}/run --seconds 1 --rounds 1 --keys 1000
+    --peers=etcd "--only=^quorate: (strong GET$|one key, add w.*64)|YCSB F, strong"
+    --folder ${CMAKE_BINARY_DIR} NEEDS ${tools} LABELS integration night)
+quo_add_test(bench.large COMMAND ${Python3_EXECUTABLE} ${here}/run --large --sizes 500 1000
+    --size small --only reads restore --folder ${CMAKE_BINARY_DIR} NEEDS ${tools} LABELS integration night)
+set_property(TEST bench.row bench.large APPEND PROPERTY ENVIRONMENT QUORATE_NO_INSTALL=1)

@@ -4,6 +4,10 @@
 #   build/fuzz/tests/fuzz/fuzz.NAME -max_total_time=600 NEW_INPUTS tests/fuzz/corpus/NAME
 # Without it, replay.c runs the same code over the same inputs.
 
+if(QUO_WHOLE)
+    return()
+endif()
+
 # What a fuzzer links; quo_rpc where nothing is said.
 set(fuzz_libs_access_file quo_access_file)
 set(fuzz_libs_authorization quo_http_syntax)
@@ -46,12 +50,12 @@ foreach(source ${fuzzers})
     target_link_libraries(fuzz.${name} PRIVATE ${libs})
     if(QUO_FUZZ)
         target_link_options(fuzz.${name} PRIVATE -fsanitize=fuzzer)
-        add_test(NAME fuzz.${name} COMMAND fuzz.${name} -runs=0 ${corpus})
+        list(PREPEND corpus -runs=0)
     else()
         target_sources(fuzz.${name} PRIVATE replay.c)
-        add_test(NAME fuzz.${name} COMMAND fuzz.${name} ${corpus})
     endif()
-    set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 300)
+    quo_add_test(fuzz.${name} COMMAND $<TARGET_FILE:fuzz.${name}> ${corpus} NEEDS fuzz.${name}
+        LABELS quick sanitized)
 endforeach()
 
 add_executable(make_corpus make_corpus.c)

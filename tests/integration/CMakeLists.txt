@@ -1,13 +1,5 @@
-# Every test_*.py runs the built programs. Its labels stand in its line "# labels: ...":
-#   integration  all of them
-#   full         not in `tests/run --quick`
-#   thorough     only in `tests/run --all`
-#   long, slow   likewise, and not with sanitizers
-#   plain        not with sanitizers, which would prove nothing more
-#   night        only in `tests/run --night`
-# It runs by a clock of its own (support/clock.c), or by that of the machine if it says "clock" there.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
+# Every test_*.py runs the built programs. Its labels stand in its line "# labels: ...", and
+# ../README.md explains them.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.py)
 # Sanitized programs need several times the processor time: half as many tests at once.
 set(patience 1)
@@ -33,17 +25,12 @@ foreach(source ${sources})
         set(clock)
     endif()
     set(cost 30)
-    if("long" IN_LIST labels OR "slow" IN_LIST labels OR "thorough" IN_LIST labels)
+    if("long" IN_LIST labels)
         set(cost 200)
-    elseif("full" IN_LIST labels OR "plain" IN_LIST labels)
-        set(cost 60)
     endif()
-    add_test(NAME integration.${short}
-        COMMAND ${clock} ${CMAKE_CURRENT_SOURCE_DIR}/kept_first ${Python3_EXECUTABLE} ${source})
-    set_tests_properties(integration.${short} PROPERTIES
-        LABELS "${labels}"
-        TIMEOUT 1800
-        COST ${cost}
-        PROCESSORS ${processors}
-        ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};QUORATE_PATIENCE=${patience};QUORATE_SANITIZER=${sanitizer};PYTHONDONTWRITEBYTECODE=1")
+    quo_add_test(integration.${short} NEEDS ${QUO_CLUSTER} quorate-check LABELS ${labels}
+        COMMAND ${clock} ${CMAKE_CURRENT_SOURCE_DIR}/kept_first ${Python3_EXECUTABLE} ${source}
+        PROPERTIES COST ${cost} PROCESSORS ${processors})
+    set_property(TEST integration.${short} APPEND PROPERTY ENVIRONMENT
+        QUORATE_PATIENCE=${patience} QUORATE_SANITIZER=${sanitizer})
 endforeach()

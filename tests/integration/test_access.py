@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration quick sanitized
 """Who may do what, at a proxy that has an access file: every operation of the contract, for all who
 might ask."""
 import hashlib

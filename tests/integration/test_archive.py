@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration thorough plain
+# labels: integration plain
 """The archive runs wherever it is unpacked, with its own libraries, and has their licences.
 test_debian_13.py runs it on a system that has nothing else."""
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration quick sanitized
 """POST /v1/batch?atomic=1: several keys, all or nothing, also when proxies die half-way; and read
 as of one moment."""
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """A node whose data directory went back in time does not vote until it has caught up."""
 import json
 import re

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration quick sanitized
 """A follower hears of every change since its position, through any proxy, or else gets 410."""
 import json
 import pathlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """The programs on the pages for clients do what these say while one of two proxies is dead."""
 import os
 import pathlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """How the operator's command finds a proxy and takes its refusals, with a server that plays one."""
 import http.server
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration thorough
+# labels: integration
 """The life of client connections: what comes while a request waits, limits, floods, the end."""
 import json
 import pathlib

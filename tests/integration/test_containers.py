@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """What deploy/container says is true of the programs: settings, ports, commands, and how a node of
 the example for Kubernetes finds out who it is. No container is made."""
 import json

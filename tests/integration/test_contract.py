@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """Every path of openapi.yaml, with every method and in situations that any client can bring about,
 answers with what is described there. The client of all tests compares; here it sees much."""
 import itertools

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration thorough
+# labels: integration
 """Nodes become equal by themselves: what one missed arrives without anybody reading it."""
 import re
 import unittest

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration quick sanitized
 """Counters of kind crdt: each replica adds to its own part, and nothing is added twice."""
 import re
 import time

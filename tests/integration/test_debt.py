@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """What is known of replicas that lag: the debt page, reads with a bound, and the comparison of all
 bytes."""
 import subprocess

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """The cluster's own state is kept by etcd: a node is added while one of its members is killed, and
 changes wait while all are away, but reads and writes do not."""
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """An etcd that answers and is of no use all the same: it is full, its tokens expire, or it was
 restored and knows of none. Operators are told what is wrong, and nothing has to be restarted."""
 import json

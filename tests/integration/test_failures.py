@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration thorough
+# labels: integration threads
 """Nodes that die, hang and come back: what was acknowledged stays, what cannot be is said."""
 import time
 import unittest

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """api/examples/feed: how many requests it needs, its page in a browser, and a restore."""
 import json
 import os

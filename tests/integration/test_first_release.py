@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """What each release has stored opens whole: the data of three of its nodes, one of them killed, and
 what its proxy answered from them, are in tests/golden, as first_release.tar.xz and so on.
 

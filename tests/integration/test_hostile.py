@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """Peers that hang up, dribble, flood or speak nonsense harm nobody but themselves."""
 import os
 import socket

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """Nodes are who their directory says: a strange or emptied one is never taken for a replica."""
 import json
 import shutil

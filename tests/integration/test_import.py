@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """quorate import: files as people have them, and lines whose order matters."""
 import gzip
 import hashlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """Likes of one post, with the client's defaults, while proxies are killed: the sum is exact, and
 the last like costs the nodes what an early one did."""
 import re

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration quick sanitized threads
 """The main job: values come back as they were written, at the level asked, with a true receipt."""
 import os
 import unittest

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """With twelve nodes, what asks all of them neither reads everything, nor waits for the last, nor
 fails as a whole when two are dead."""
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """What /metrics says: in Prometheus' own eyes, and to people."""
 import json
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration threads
 """Configuration, checks and help: mistakes are found at the start and named with their place."""
 import json
 import os

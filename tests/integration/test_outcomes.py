@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """What became of a write not answered in time: its operation tells, and can be resolved."""
 import unittest
 

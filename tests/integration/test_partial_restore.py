@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """quorate restore --prefix, --into and --only-missing bring back a part, and touch nothing else."""
 import unittest
 from typing import Any

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain clock
+# labels: integration plain clock
 """pip installs the client for Python, from its folder and from a git URL, with its types."""
 import os
 import pathlib

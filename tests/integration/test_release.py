@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain clock
+# labels: integration plain clock
 """quorate release: an atomic batch has held a key for two days, while its node was away, and the
 key that decides has forgotten the batch."""
 import json

@@ -21,10 +21,11 @@ def setUpModule():
     if not shutil.which("micromamba"):
         raise unittest.SkipTest("micromamba is not installed, so conda-forge's RocksDB is not here")
     prefix = call(ROOT / "deploy" / "fetch-rocksdb", BIN.parent).strip()
-    suites = re.findall(rf"(?m)#\d+: ({SUITES})$", call("ctest", "--test-dir", BIN, "-N"))
+    options = ["-Wno-dev", "-DQUO_TESTPOINTS=ON", f"-DCMAKE_PREFIX_PATH={prefix}"]
+    compile_in(BUILD, ROOT, options, (*PROGRAMS, "test-clock"))
+    suites = re.findall(rf"(?m)#\d+: ({SUITES})$", call("ctest", "--test-dir", BUILD, "-N"))
     assert suites
-    compile_in(BUILD, ROOT, ["-Wno-dev", f"-DCMAKE_PREFIX_PATH={prefix}"],
-               (*PROGRAMS, "test-clock", *suites))
+    call("ninja", "-C", BUILD, *suites)
     assert f"{prefix}/lib/librocksdb" in call("ldd", BUILD / "quorate-node")
 
 

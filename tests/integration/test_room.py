@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """A node whose disk is too small for its share is not taken into a cluster."""
 import json
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """What the sandbox of the packaged services hides of /proc, the programs do without."""
 import os
 import pathlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """Every command is safe in a script: it exits with 0 only if all of its output was written."""
 import os
 import re

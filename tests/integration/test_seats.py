@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """Loops of a proxy, and proxies of a map, hand a key's writes to the one it belongs to."""
 import http.client
 import os

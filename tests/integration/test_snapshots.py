@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration quick sanitized
 """Snapshots show one moment through any proxy, and so do backups. Strong reads and snapshots show
 no half of an atomic batch, which goes through when it is sent again after its proxy died."""
 import http.server

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """The space of what is deleted, has expired or was removed comes back, with no other write."""
 import os
 import pty

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full
+# labels: integration
 """A cluster is broken in one way after the other, and `quorate status` says so each time."""
 import json
 import re

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain clock
+# labels: integration plain clock
 """`quorate status` notices what is wrong with a node's machine: its clock, disk or certificate."""
 import unittest
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration thorough
+# labels: integration
 """HTTPS: the same service behind TLS, whoever may connect, and whatever they do instead."""
 import http.client
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration full plain
+# labels: integration plain
 """quorate get, put, del, ls and watch."""
 import json
 import os

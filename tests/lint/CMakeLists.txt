@@ -1,32 +1,28 @@
 # One ctest entry a check, and the proof that each check can fail.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+set(lint ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py
+    --root ${CMAKE_SOURCE_DIR} --build ${CMAKE_BINARY_DIR})
 
-foreach(check layers libraries symbols banned shape text headers format deflists remedies scripts
-        links citations events pages reference plain python tidy)
-    add_test(NAME lint.${check}
-        COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${check}
-            --root ${CMAKE_SOURCE_DIR} --build ${CMAKE_BINARY_DIR})
-    set_tests_properties(lint.${check} PROPERTIES LABELS lint TIMEOUT 900 COST 25
-        SKIP_RETURN_CODE 77)
+foreach(check layers libraries banned shape text headers format deflists remedies scripts
+        links citations events pages reference plain python)
+    quo_add_test(lint.${check} COMMAND ${lint} ${check} LABELS lint
+        PROPERTIES COST 25 SKIP_RETURN_CODE 77)
 endforeach()
+# It needs everything, so the gate also shows that gcc compiles all that tests/run does.
+quo_add_test(lint.symbols COMMAND ${lint} symbols NEEDS all LABELS lint
+    PROPERTIES SKIP_RETURN_CODE 77)
 
 # It compiles every new file that has changed: minutes, and on a busy machine a quarter of an hour.
-set_tests_properties(lint.tidy PROPERTIES LABELS "lint;slow" TIMEOUT 3600 COST 400)
-add_test(NAME lint.tidy_deep
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py tidy --deep
-        --root ${CMAKE_SOURCE_DIR} --build ${CMAKE_BINARY_DIR})
-set_tests_properties(lint.tidy_deep PROPERTIES LABELS "lint;night" TIMEOUT 3600
-    SKIP_RETURN_CODE 77)
+quo_add_test(lint.tidy COMMAND ${lint} tidy NEEDS quo_build_name LABELS lint
+    PROPERTIES TIMEOUT 3600 COST 400 SKIP_RETURN_CODE 77)
+quo_add_test(lint.tidy_deep COMMAND ${lint} tidy --deep NEEDS quo_build_name LABELS lint night
+    PROPERTIES TIMEOUT 3600 SKIP_RETURN_CODE 77)
 
-add_test(NAME lint.selftest
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/selftest.py -q)
-set_tests_properties(lint.selftest PROPERTIES LABELS "lint;thorough" TIMEOUT 900 COST 100)
+quo_add_test(lint.selftest COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/selftest.py -q
+    LABELS lint PROPERTIES COST 100)
 
 # Their linters come from npm's registry; without it these tests are skipped.
 foreach(check openapi types)
-    add_test(NAME lint.${check}
-        COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_${check}.py)
-    set_tests_properties(lint.${check} PROPERTIES LABELS "lint;slow" TIMEOUT 900 COST 100
-        SKIP_REGULAR_EXPRESSION "skipped=[1-9]"
-        ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+    quo_add_test(lint.${check}
+        COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_${check}.py LABELS lint
+        PROPERTIES COST 100 SKIP_REGULAR_EXPRESSION "skipped=[1-9]")
 endforeach()

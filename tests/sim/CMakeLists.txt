@@ -10,15 +10,15 @@ target_link_libraries(quorate-check PRIVATE quo_checker quo_version quo_map)
 
 add_executable(sim.checker test_checker.c)
 target_link_libraries(sim.checker PRIVATE quo_checker quo_version quo_map quo_test)
-add_test(NAME check.twin COMMAND sim.checker)
-set_tests_properties(check.twin PROPERTIES COST 20)
+quo_add_test(check.twin COMMAND $<TARGET_FILE:sim.checker> NEEDS sim.checker LABELS sanitized
+    PROPERTIES COST 20)
 
 # Known verdicts: one entry a file, so that a wrong one is named.
 file(GLOB histories CONFIGURE_DEPENDS histories/*.ndjson)
 foreach(history ${histories})
     get_filename_component(name ${history} NAME_WE)
     string(REGEX REPLACE "-.*" "" verdict ${name})
-    add_test(NAME check.${name}
+    quo_add_test(check.${name} NEEDS quorate-check LABELS quick sanitized
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/expect_verdict $<TARGET_FILE:quorate-check> ${verdict} ${history})
 endforeach()
 
@@ -46,24 +46,25 @@ target_link_libraries(quorate-sim PRIVATE quo_sim)
 
 add_executable(sim.schedules test_schedules.c script.c)
 target_link_libraries(sim.schedules PRIVATE quo_sim quo_test)
-add_test(NAME sim.schedules COMMAND sim.schedules)
+quo_add_test(sim.schedules LABELS quick sanitized)
 
-set(campaign ${CMAKE_CURRENT_SOURCE_DIR}/campaign $<TARGET_FILE:quorate-sim>)
-add_test(NAME sim.campaign COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_campaign)
-add_test(NAME sim.smoke COMMAND ${campaign} 400)
+set(here ${CMAKE_CURRENT_SOURCE_DIR})
+set(simulator $<TARGET_FILE:quorate-sim>)
+quo_add_test(sim.campaign COMMAND ${here}/test_campaign)
+quo_add_test(sim.smoke COMMAND ${here}/campaign ${simulator} 100 NEEDS quorate-sim
+    LABELS quick sanitized PROPERTIES COST 300)
 # These follow the seeds of sim.smoke. With sanitizers each would take several times as long.
-add_test(NAME sim.further COMMAND ${campaign} 1100)
-set_tests_properties(sim.further PROPERTIES LABELS long TIMEOUT 2700 COST 300
-    ENVIRONMENT "QUORATE_SEED=500400;KEPT_SEEDS=/dev/null")
+quo_add_test(sim.further COMMAND ${here}/campaign ${simulator} 1400 NEEDS quorate-sim
+    PROPERTIES TIMEOUT 3600 COST 300)
+set_property(TEST sim.further APPEND PROPERTY ENVIRONMENT QUORATE_SEED=500100 KEPT_SEEDS=/dev/null)
 # With all checks, and each rare state has to be reached.
-add_test(NAME sim.rare COMMAND quorate-sim --seed 100000 --seeds 6000 --rare)
-add_test(NAME sim.more COMMAND quorate-sim --seed 106000 --seeds 24000)
-add_test(NAME sim.links_nothing_real
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/links_nothing_real $<TARGET_FILE:quorate-sim>)
-add_test(NAME sim.mutants
-    COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py $<TARGET_FILE:quorate-sim>)
-set_tests_properties(sim.smoke PROPERTIES TIMEOUT 2700 COST 300)
-set_tests_properties(sim.links_nothing_real PROPERTIES SKIP_RETURN_CODE 77)
-set_tests_properties(sim.rare PROPERTIES LABELS long TIMEOUT 3600 COST 300)
-set_tests_properties(sim.more PROPERTIES LABELS night TIMEOUT 3600)
-set_tests_properties(sim.mutants PROPERTIES LABELS "long;mutants" TIMEOUT 1800)
+quo_add_test(sim.rare COMMAND ${simulator} --seed 100000 --seeds 6000 --rare NEEDS quorate-sim
+    PROPERTIES TIMEOUT 3600 COST 300)
+quo_add_test(sim.more COMMAND ${simulator} --seed 106000 --seeds 24000 NEEDS quorate-sim
+    LABELS night PROPERTIES TIMEOUT 3600)
+quo_add_test(sim.mutants COMMAND ${Python3_EXECUTABLE} ${here}/mutants.py ${simulator}
+    NEEDS quorate-sim PROPERTIES TIMEOUT 3600 COST 100)
+quo_add_test(sim.determinism COMMAND ${here}/same_twice ${simulator} NEEDS quorate-sim
+    PROPERTIES COST 50)
+quo_add_test(sim.links_nothing_real COMMAND ${here}/links_nothing_real ${simulator}
+    NEEDS quorate-sim PROPERTIES SKIP_RETURN_CODE 77)

@@ -21,7 +21,8 @@ class Nights(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.programs = night["Programs"](pathlib.Path(folder.name))
         self.programs.run = lambda *command, **environment: FAILURE
-        self.programs.long_tests = lambda: ["bench.growth"]
+        self.programs.long_tests = lambda: [("release", "bench.growth")]
+        self.programs.repeats = lambda: [("dev", "integration.zones")]
 
     def test_every_play_gets_its_turn_and_reports_what_fails(self):
         plays = night["all_plays"](self.programs)
@@ -29,12 +30,12 @@ class Nights(unittest.TestCase):
             play.rounds = itertools.islice(play.rounds, 1)
         played = night["Night"](plays, seconds=3600)
         played.play(jobs=2)
-        self.assertEqual([play.played for play in plays], [1] * 8)
+        self.assertEqual([play.played for play in plays], [1] * 9)
         lines = "\n".join(played.findings)
         for wanted in (*(rf"{kind} \d+ a key stays held" for kind in night["KINDS"]),
                        r"unit\.a 7", r"test_\w+ \d+",
                        r"# tests/chaos/run .* --seed \d+( --follow)?",
-                       r"# ctest -R .*growth.*"):
+                       r"# ctest .*/release -R .*growth.*", r"# ctest .*/dev -R .*zones.*"):
             self.assertRegex(lines, f"(?m)^{wanted}$")
 
     def test_a_finding_names_the_last_seed_that_the_simulator_played(self):
