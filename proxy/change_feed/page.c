@@ -330,6 +330,20 @@ static void reject_if_quorum_forgot_cursor(struct quo_changes_page *page)
     }
 }
 
+/* [Y11] Ends a position of another history. Only a node that agrees with this proxy's entries can
+ * show that, because the position may be newer than the proxy's map. */
+static void reject_if_of_other_history(struct quo_changes_page *page)
+{
+    const uint32_t node = find_node_with_status(page, QUO_OK);
+    bool is_void[QUO_NODES_MAX] = {false};
+
+    for (uint32_t i = 0; i < page->node_count; i++)
+        is_void[i] = page->sources[i].is_unexplained;
+    if (node < page->node_count &&
+        !quo_position_is_of_history(&page->position, page->job.map, is_void))
+        page->sources[node].status = QUO_TOO_OLD;
+}
+
 /* Returns a node whose answer makes the request fail, or node_count. If some node keeps no list of
  * changes, no new position is given out, because it would soon be too old. */
 static uint32_t find_refusing_node(const struct quo_changes_page *page)
@@ -354,6 +368,7 @@ static void on_change_lines_from_nodes(void *context, const struct quo_survey_an
         refuse_page(page, QUO_NO_MEMORY, 0);
         return;
     }
+    reject_if_of_other_history(page);
     reject_if_quorum_forgot_cursor(page);
     for (uint32_t i = 0; i < page->node_count; i++) {
         has_answered[i] = page->sources[i].status == QUO_OK;

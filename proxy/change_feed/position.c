@@ -103,14 +103,40 @@ bool quo_position_set_cursor(struct quo_position *position, uint64_t replica,
     return true;
 }
 
+static bool is_in_cluster(const struct quo_map *map, uint64_t replica)
+{
+    const int node = quo_map_node(map, replica);
+
+    return node >= 0 && map->nodes[node].port != 0;
+}
+
 void quo_position_drop_removed_nodes(struct quo_position *position, const struct quo_map *map)
 {
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < position->count; i++) {
-        const int node = quo_map_node(map, position->nodes[i].replica);
-        if (node >= 0 && map->nodes[node].port != 0)
+    for (uint32_t i = 0; i < position->count; i++)
+        if (is_in_cluster(map, position->nodes[i].replica))
             position->nodes[kept++] = position->nodes[i];
-    }
     position->count = kept;
+    for (const struct quo_node_info *node = map->nodes; node < map->nodes + map->node_count; node++)
+        if (node->port != 0 && node->seat != 0 && !is_in_cluster(map, node->seat)) {
+            quo_position_set_cursor(position, node->seat, (struct quo_line_cursor){.boot = 1});
+            return;
+        }
+}
+
+bool quo_position_is_of_history(const struct quo_position *position, const struct quo_map *map,
+                                const bool *is_void)
+{
+    /* Only a plan hands the data on. A map file that was edited may name any seat. */
+    const bool has_had_plan = quo_map_has_entries(map);
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const struct quo_node_info *node = &map->nodes[i];
+        if (find_cursor_index(position, node->replica) < position->count
+                ? !is_void[i] && (node->port != 0 || has_had_plan)
+                : has_had_plan && find_cursor_index(position, node->seat) < position->count)
+            return true;
+    }
+    return position->count == 0;
 }

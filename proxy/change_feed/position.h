@@ -46,7 +46,12 @@ struct quo_line_cursor quo_position_get_cursor(const struct quo_position *positi
  * node gets none. */
 bool quo_position_set_cursor(struct quo_position *position, uint64_t replica,
                              struct quo_line_cursor cursor);
-/* Drops the cursors of the nodes that are not in the map. */
+/* Drops the cursors of the nodes that are not in the map. If some node has replaced another, the
+ * position keeps one seat, by which it recognises that node's successors [Y11]. */
 void quo_position_drop_removed_nodes(struct quo_position *position, const struct quo_map *map);
+/* [Y11] Returns whether the map's nodes descend from those that the position knows. `is_void` marks
+ * the nodes, by index, that have a known id but not the list that the position has read. */
+bool quo_position_is_of_history(const struct quo_position *position, const struct quo_map *map,
+                                const bool *is_void);
 
 #endif

@@ -78,6 +78,29 @@ TEST(a_cursor_moves_with_its_number_or_its_boot)
     assert_false(quo_position_set_cursor(&parsed, 1, (struct quo_line_cursor){1, 1}));
 }
 
+TEST(a_history_is_known_by_its_replicas_and_by_the_seats_that_plans_hand_on)
+{
+    static struct quo_map map;
+    bool is_void[QUO_NODES_MAX] = {false};
+
+    small_map_begin(&map, 1, 1, 102);
+    assert_true(quo_position_is_of_history(&written, &map, is_void));
+    is_void[0] = true;
+    assert_false(quo_position_is_of_history(&written, &map, is_void));
+    is_void[0] = false;
+    map.nodes[0].replica = 201;
+    map.nodes[0].seat = 102;
+    assert_false(quo_position_is_of_history(&written, &map, is_void));
+    map.entries_digest = 1;
+    assert_true(quo_position_is_of_history(&written, &map, is_void));
+    parsed = (struct quo_position){.count = 1, .nodes = {{201, {1, 1}}}};
+    quo_position_drop_removed_nodes(&parsed, &map);
+    map.nodes[0].replica = 301;
+    assert_true(quo_position_is_of_history(&parsed, &map, is_void));
+    map.nodes[0].seat = 0;
+    assert_false(quo_position_is_of_history(&parsed, &map, is_void));
+}
+
 TEST(pruning_keeps_only_the_nodes_of_the_map)
 {
     static struct quo_map map;

@@ -146,6 +146,18 @@ TEST(one_node_can_end_a_position)
     expect_refusal(QUO_GONE, 1);
 }
 
+TEST(a_position_that_knows_none_of_the_nodes_has_ended)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    quo_position_set_cursor(&position, 999, (struct quo_line_cursor){7, BOOT});
+    expect_refusal(QUO_TOO_OLD, 0);
+    request.mode = QUO_CHANGES_SETTLE;
+    expect_refusal(QUO_TOO_OLD, 0);
+    request.mode = QUO_CHANGES_FOLLOW;
+    quo_position_set_cursor(&position, w.replicas[2].id, (struct quo_line_cursor){1, BOOT});
+    expect_page("a", true);
+}
+
 static bool is_not_third(struct quo_transport *transport, uint64_t node, uint32_t version)
 {
     (void)transport;
