@@ -3,12 +3,12 @@
 the other and demands that something notices.
 
 For each rule of mutants.def, and for each way in which the simulated world can lie, it tries the
-seeds of mutant_seeds.txt: one with all checkers, and one judged by what clients saw alone. A seed
-that does not show it any more fails, since a change of the simulated world may have made it
-useless, or of the product. With --renew others are searched for those, with --search for all, and
-written into the file; then only a rule that nothing shows fails. The budgets are some ten times
-what was measured, so that a change of the swarm does not make this a lottery. Further arguments go
-to the simulator.
+seeds of mutant_seeds.txt: one with all checkers, and one judged by what clients saw alone. Any
+change to the order of events can make a seed stale, so it then searches from the first seed on,
+within a budget, and only a rule that nothing shows fails. --renew writes what it found into the
+file, and --search ignores the file's seeds as well. The budgets are some ten times what was
+measured, so that a change of the swarm does not make this a lottery. Further arguments go to the
+simulator.
 
 A rule needs no seeds if a unit test or a schedule switches it off, unless it is in SPECIAL. --tests
 prints an expression for `ctest -R` that matches those tests.
@@ -249,26 +249,26 @@ def run(program, arguments, budget):
 
 
 def find(program, arguments, budget, known):
-    """Returns (the seed that shows it or None, what was found). The known seed comes first; without
-    a budget there is no other."""
+    """Returns (the seed that shows it or None, what was found). The known seed comes first."""
     if known is not None:
         seed, found = run(program, arguments + ["--seed", str(known)], 1)
         if seed is not None:
             return known, found
-    if budget == 0:
-        return None, ""
     return run(program, arguments, budget)
 
 
 def judge(program, name, arguments, budgets, known):
-    """Returns the two seeds, NONE where clients cannot see it; None: something did not show it."""
+    """Returns the two seeds, of which the second is None if clients cannot see it. Returns None if
+    something did not show it."""
     everyone, found = find(program, arguments, budgets[0], known[0])
     clients = NONE
     if name not in HIDDEN_FROM_CLIENTS:
         clients, _ = find(program, arguments + ["--clients-only"], budgets[1], known[1])
     texts = ["not shown" if seed is None else str(seed) for seed in (everyone, clients)]
     print(f"{name:28} {texts[0]:>13} {texts[1]:>13}  {found}", flush=True)
-    return None if None in (everyone, clients) else (everyone, clients)
+    if None in (everyone, clients):
+        return None
+    return everyone, None if clients == NONE else clients
 
 
 def read_seeds():
@@ -308,8 +308,8 @@ def main():
 
     def try_case(name):
         special, *budgets = SPECIAL.get(name, (LWW, BUDGET, BUDGET_CLIENTS))
-        return judge(program, name, cases[name] + special + extra,
-                     budgets if search or renew else (0, 0), known.get(name, (None, None)))
+        return judge(program, name, cases[name] + special + extra, budgets,
+                     known.get(name, (None, None)))
 
     print(f"{'rule switched off':28} {'seed':>13} {'for clients':>13}")
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
@@ -319,11 +319,11 @@ def main():
     hidden = [name for name, seeds in found.items() if seeds is None]
     if search or renew:
         write_seeds({name: seeds or stored.get(name) for name, seeds in found.items()})
-    if hidden and (search or renew):
+    elif stale := [name for name, seeds in found.items() if seeds and seeds != stored.get(name)]:
+        print("it had to search for:", ", ".join(stale), "\nTo store the seeds that it found:",
+              pathlib.Path(__file__).resolve(), "--renew", program, *extra)
+    if hidden:
         print("no seed shows:", ", ".join(hidden), file=sys.stderr)
-    elif hidden:
-        print("no stored seed shows:", ", ".join(hidden), "\nTo search for seeds:",
-              pathlib.Path(__file__).resolve(), "--renew", program, *extra, file=sys.stderr)
     return 1 if hidden else 0
 
 
