@@ -547,8 +547,9 @@ static void start_node_query_round(struct quo_changes_page *page)
 
 /* A client that follows changes waits a little after a complete page. Otherwise its reads would
  * take almost half of the writes a second that a busy key can have. */
-static void start_first_node_query_round(struct quo_changes_page *page)
+static void start_first_node_query_round(struct quo_job *job)
 {
+    struct quo_changes_page *page = QUO_CONTAINER_OF(job, struct quo_changes_page, job);
     const uint64_t now_ms = quo_wall_ms(page->job.env),
                    due_ms = page->position.complete_ms + PACE_MS;
     const uint64_t most_ms = QUO_MIN(PACE_MS, page->request.timeout_ms / 4);
@@ -585,9 +586,7 @@ enum quo_status quo_service_list_changes(struct quo_service *service,
     page->records = malloc(request->limit * sizeof *page->records);
     page->slots = malloc(2 * sizeof *page->slots * request->limit);
     page->items = malloc(request->limit * sizeof *page->items);
-    quo_job_begin(job, ret_job);
     if (page->records == NULL || page->slots == NULL || page->items == NULL)
-        return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    start_first_node_query_round(page);
-    return quo_job_begun(ret_job, QUO_OK);
+        return quo_job_started(job, QUO_NO_MEMORY, ret_job);
+    return quo_job_start(job, start_first_node_query_round, ret_job);
 }

@@ -51,7 +51,6 @@ struct quo_changes_page {
     uint16_t *slots; /* A hash table of the records' indices plus 1; [2 * limit]. */
     uint32_t next_read, reads_pending;
     size_t value_bytes;
-    bool is_starting;
     bool reads_all; /* The second phase, which asks all replicas. */
 
     struct quo_changed *items; /* [limit] */

@@ -250,7 +250,6 @@ static void start_record_read(struct quo_changes_record *record)
         .key = record->line.key,
         .consistency = quo_strong_consistency(page->request.ns, quo_job_left_ms(&page->job)),
     };
-    quo_ticket ticket;
 
     if (page->reads_all) {
         QUO_PROBE(LINE_UNSEEN);
@@ -261,12 +260,12 @@ static void start_record_read(struct quo_changes_record *record)
         request.consistency.strong = false;
     }
     record->is_due = false;
-    page->reads_pending++;
-    const enum quo_status status =
-        quo_service_submit(page->job.service, &request, on_record_read, record, &ticket);
-    if (status != QUO_OK)
-        on_record_read(record,
-                       &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+    const enum quo_status status = quo_job_submit(&page->job, &request, on_record_read, record);
+    if (status == QUO_OK)
+        page->reads_pending++;
+    else
+        note_read_failure(
+            page, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
 }
 
 /* Marks for a second read each record of which some node has listed a newer version than the first
@@ -311,10 +310,6 @@ static void start_due_reads(struct quo_changes_page *page)
 
 static void continue_reads(struct quo_changes_page *page)
 {
-    /* A read that ends at once calls this again, and leaves the next one to the running loop. */
-    if (page->is_starting)
-        return;
-    page->is_starting = true;
     start_due_reads(page);
     if (page->reads_pending == 0 && !page->reads_all) {
         page->reads_all = true;
@@ -322,7 +317,6 @@ static void continue_reads(struct quo_changes_page *page)
         mark_stale_for_reread(page);
         start_due_reads(page);
     }
-    page->is_starting = false;
     if (page->reads_pending == 0)
         quo_changes_on_records_read(page);
 }

@@ -38,7 +38,6 @@ static bool ask_replica_staleness(struct quo_safety *safety)
     };
     struct quo_survey_question question = {
         .answer_type = QUO_MESSAGE_FRESHNESS, .nodes = nodes, .timeout_ms = TIMEOUT_MS};
-    quo_ticket ticket;
 
     for (int i = 0; i < QUO_MIN(ns->n, held->n); i++) {
         const int node = quo_map_node(map, held->replicas[i]);
@@ -49,9 +48,9 @@ static bool ask_replica_staleness(struct quo_safety *safety)
         return false;
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].counts = true;
-    if (quo_survey_fresh(safety->service, question, &message, on_replica_staleness, safety,
-                         &ticket) == QUO_OK)
-        return ticket != 0;
+    if (quo_survey_fresh(safety->service, question, &message, on_replica_staleness, safety, NULL) ==
+        QUO_OK)
+        return true;
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].age_ms = QUO_SAFETY_UNKNOWN;
     return false;
@@ -75,10 +74,8 @@ static void check_next_partitions(struct quo_safety *safety)
     const struct quo_map *map = safety->map;
 
     while (safety->partition < map->partition_count) {
-        safety->is_asking = true;
         const bool waits =
             is_first_ns_with_these_quorums(map, safety->ns) && ask_replica_staleness(safety);
-        safety->is_asking = false;
         if (++safety->ns == map->namespace_count) {
             safety->ns = 0;
             safety->partition++;
@@ -102,8 +99,7 @@ static void on_replica_staleness(void *context, const struct quo_survey_answer *
                            says.status == QUO_OK;
         node->age_ms = QUO_MAX(node->age_ms, knows ? says.age_ms : QUO_SAFETY_UNKNOWN);
     }
-    if (!safety->is_asking)
-        check_next_partitions(safety);
+    check_next_partitions(safety);
 }
 
 void quo_safety_assess_data_loss(struct quo_safety *safety, struct quo_service *service,

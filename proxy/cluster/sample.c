@@ -5,12 +5,6 @@
 #define TIMEOUT_MS 3000u
 #define LEAST_S 2u /* The time for all processes to learn of the plan, and of its end. */
 
-static void count_down_size_requests(struct quo_sample *sample)
-{
-    if (--sample->waiting == 0)
-        sample->done(sample->context);
-}
-
 static void on_size_reply(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_sample *sample = context;
@@ -22,7 +16,8 @@ static void on_size_reply(void *context, const struct quo_survey_answer *answers
         sample->count++;
         sample->bytes += digested.bytes;
     }
-    count_down_size_requests(sample);
+    if (--sample->waiting == 0)
+        sample->done(sample->context);
 }
 
 /* Asks the first replica that is reachable. */
@@ -48,9 +43,8 @@ static void ask_partition_size(struct quo_sample *sample, struct quo_service *se
         if (at < 0 || quo_counted(&stats->node_up[at]) == 0)
             continue;
         node = (uint32_t)at;
-        sample->waiting++;
-        if (quo_survey_digest(service, question, &message, on_size_reply, sample, NULL) != QUO_OK)
-            count_down_size_requests(sample);
+        if (quo_survey_digest(service, question, &message, on_size_reply, sample, NULL) == QUO_OK)
+            sample->waiting++;
         return;
     }
 }
@@ -74,7 +68,7 @@ void quo_sample_ask_partition_sizes(struct quo_sample *sample, struct quo_servic
     const uint32_t stride = QUO_MAX(next->partition_count / QUO_SAMPLES_MAX, 1u);
     const uint8_t used = quo_plan_max_data_replicas(next);
 
-    *sample = (struct quo_sample){.done = done, .context = context, .waiting = 1};
+    *sample = (struct quo_sample){.done = done, .context = context};
     for (uint32_t from = 0; from < next->partition_count; from += stride) {
         uint32_t partition = from;
         while (partition < from + stride && !plan_copies_partition(next, partition, used))
@@ -82,7 +76,8 @@ void quo_sample_ask_partition_sizes(struct quo_sample *sample, struct quo_servic
         if (partition < from + stride)
             ask_partition_size(sample, service, map, partition);
     }
-    count_down_size_requests(sample);
+    if (sample->waiting == 0)
+        done(context);
 }
 
 void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nodes,

@@ -92,14 +92,12 @@ static void on_claim_read(void *context, const struct quo_response *response);
 
 static enum quo_status submit(struct append *a, struct quo_request *request, quo_answer_fn *answer)
 {
-    quo_ticket ticket;
-
     request->ns = a->ns;
     request->collection = QUO_COLLECTION_TIMELINE;
     request->consistency.timeout_ms = quo_job_left_ms(&a->job);
     if (answer == on_claim_read && is_weak(a))
         request->consistency.timeout_ms = QUO_MAX(request->consistency.timeout_ms / 2, 1);
-    return quo_service_submit(a->job.service, request, answer, a, &ticket);
+    return quo_service_submit(a->job.service, request, answer, a, NULL);
 }
 
 /* A read that leaves what it finds where the write wants it; of a weak write, where it is. */
@@ -366,6 +364,11 @@ static enum quo_status look_for_claim(struct append *a)
     return submit(a, &request, on_claim_read);
 }
 
+static void refuse_for_older_release(struct quo_job *job)
+{
+    give_up(QUO_CONTAINER_OF(job, struct append, job), QUO_NOT_APPLIED, QUO_BAD_KIND);
+}
+
 enum quo_status quo_service_append(struct quo_service *service,
                                    const struct quo_append_request *request, quo_append_fn *answer,
                                    void *context, struct quo_job **ret_job)
@@ -393,10 +396,7 @@ enum quo_status quo_service_append(struct quo_service *service,
     a->name_len = quo_slice_copy(a->bytes, request->name).len;
     a->type_len = quo_slice_copy(a->bytes + a->name_len, request->content_type).len;
     a->value_len = quo_slice_copy(a->bytes + a->name_len + a->type_len, request->value).len;
-    quo_job_begin(job, ret_job);
     status = a->id.is_keyed ? look_for_claim(a) : store_entry(a);
-    if (status != QUO_BAD_KIND)
-        return quo_job_begun(ret_job, status);
-    give_up(a, QUO_NOT_APPLIED, status);
-    return QUO_OK;
+    return status == QUO_BAD_KIND ? quo_job_start(job, refuse_for_older_release, ret_job)
+                                  : quo_job_started(job, status, ret_job);
 }

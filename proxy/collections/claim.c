@@ -30,14 +30,12 @@ static void submit_claim_closing_write(struct quo_claim_closing *c, struct quo_r
                                        quo_answer_fn *answer)
 {
     struct quo_response refused = {0};
-    quo_ticket ticket;
 
     request->ns = c->ns;
     request->is_for_delete = true;
     request->collection = QUO_COLLECTION_TIMELINE;
     request->consistency = *c->want;
-    request->consistency.timeout_ms = quo_job_left_ms(c->job);
-    const enum quo_status status = quo_service_submit(c->job->service, request, answer, c, &ticket);
+    const enum quo_status status = quo_job_submit(c->job, request, answer, c);
     if (status == QUO_OK)
         return;
     quo_job_fail(&refused, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, status);
@@ -152,7 +150,6 @@ static void submit_to_all_replicas(struct leftover *l, struct quo_request *reque
                                    quo_answer_fn *answer)
 {
     const bool is_read = request->type == QUO_REQUEST_GET;
-    quo_ticket ticket;
 
     request->ns = l->ns;
     request->collection = QUO_COLLECTION_TIMELINE;
@@ -161,9 +158,8 @@ static void submit_to_all_replicas(struct leftover *l, struct quo_request *reque
         .n = l->ns->n,
         .r = is_read ? l->ns->n : 0,
         .w = is_read ? 0 : l->ns->n,
-        .timeout_ms = quo_job_left_ms(&l->job),
     };
-    if (quo_service_submit(l->job.service, request, answer, l, &ticket) != QUO_OK)
+    if (quo_job_submit(&l->job, request, answer, l) != QUO_OK)
         quo_job_end(&l->job);
 }
 

@@ -50,11 +50,8 @@ static struct quo_response make_refusal(enum quo_status why)
 
 static void submit_step(struct deferring *d, struct quo_request request, quo_answer_fn *answer)
 {
-    quo_ticket ticket;
+    const struct quo_response refusal = make_refusal(quo_job_submit(&d->job, &request, answer, d));
 
-    request.consistency.timeout_ms = quo_job_left_ms(&d->job);
-    const struct quo_response refusal =
-        make_refusal(quo_service_submit(d->job.service, &request, answer, d, &ticket));
     if (refusal.refusal != QUO_OK)
         answer(d, &refusal);
 }
@@ -207,6 +204,12 @@ static void on_addition_looked_up(void *context, const struct quo_sum_answer *fo
     }
 }
 
+static void look_up_addition(struct quo_job *job)
+{
+    look_up_addition_in_counter(QUO_CONTAINER_OF(job, struct deferring, job),
+                                on_addition_looked_up);
+}
+
 bool quo_request_is_deferrable_addition(const struct quo_request *request)
 {
     const struct quo_write *write = &request->write;
@@ -238,9 +241,7 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
         (struct quo_deferred_value){.by = request->write.by, .digest = request->write.digest};
     d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
     d->first_us = first->elapsed_us;
-    quo_job_begin(&d->job, ret_job);
-    look_up_addition_in_counter(d, on_addition_looked_up);
-    return quo_job_begun(ret_job, QUO_OK) == QUO_OK;
+    return quo_job_start(&d->job, look_up_addition, ret_job) == QUO_OK;
 }
 
 /* Folding [Q7] */

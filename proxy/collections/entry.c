@@ -78,12 +78,9 @@ static void close_claim_or_answer(void *context, const struct quo_response *resp
 static enum quo_status submit_timeline_request(struct entry *e, struct quo_request *request,
                                                quo_answer_fn *answer)
 {
-    quo_ticket ticket;
-
     request->ns = e->ns;
     request->collection = QUO_COLLECTION_TIMELINE;
-    request->consistency.timeout_ms = quo_job_left_ms(&e->job);
-    return quo_service_submit(e->job.service, request, answer, e, &ticket);
+    return quo_job_submit(&e->job, request, answer, e);
 }
 
 /* A delete of the wrong entry would delete nothing, so it sees what a quorum does at least. */
@@ -250,6 +247,5 @@ enum quo_status quo_service_get_or_delete_entry(struct quo_service *service,
     e->above = request->above;
     e->name_len = request->name.len;
     memcpy(e->name, request->name.data, request->name.len);
-    quo_job_begin(job, ret_job);
-    return quo_job_begun(ret_job, e->id.is_keyed ? read_claim(e) : read_or_delete_entry(e));
+    return quo_job_started(job, e->id.is_keyed ? read_claim(e) : read_or_delete_entry(e), ret_job);
 }

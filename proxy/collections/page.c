@@ -48,7 +48,6 @@ struct page {
     bool has_claims;        /* they are known, and what is claimed is being looked for */
     uint32_t next;          /* about which is to be asked */
     uint32_t pending;       /* about which is */
-    bool is_asking;
     uint32_t scans, again;
     size_t held;   /* bytes of records that were read */
     bool is_begun; /* a scan is judged */
@@ -293,8 +292,7 @@ static void end_asking(struct page *p, const struct quo_response *response)
     } else {
         fail(p, response->verdict, response->refusal);
     }
-    if (!p->is_asking)
-        ask(p);
+    ask(p);
 }
 
 static void on_claim(void *context, const struct quo_response *response)
@@ -334,14 +332,11 @@ static enum quo_status ask_for(struct page *p, struct candidate *candidate)
         .collection = QUO_COLLECTION_TIMELINE,
         .consistency = p->want,
     };
-    quo_ticket ticket;
 
     id.version = candidate->claimed;
     request.key = quo_slice(key, p->has_claims ? quo_entry_key(name_of(p), &id, key)
                                                : quo_claim_key(name_of(p), &id.opid, key));
-    request.consistency.timeout_ms = quo_job_left_ms(&p->job);
-    return quo_service_submit(p->job.service, &request, p->has_claims ? on_claimed : on_claim,
-                              candidate, &ticket);
+    return quo_job_submit(&p->job, &request, p->has_claims ? on_claimed : on_claim, candidate);
 }
 
 static bool must_ask(const struct page *p, const struct candidate *candidate)
@@ -352,19 +347,16 @@ static bool must_ask(const struct page *p, const struct candidate *candidate)
 
 static void ask_all(struct page *p)
 {
-    p->is_asking = true;
     while (p->next < p->count && p->pending < QUO_JOB_WINDOW && p->verdict == QUO_VERDICT_FOUND) {
         struct candidate *candidate = &p->list[p->next++];
         if (!must_ask(p, candidate))
             continue;
-        p->pending++;
         const enum quo_status status = ask_for(p, candidate);
-        if (status != QUO_OK) {
-            p->pending--;
+        if (status == QUO_OK)
+            p->pending++;
+        else
             fail(p, QUO_VERDICT_REFUSED, status);
-        }
     }
-    p->is_asking = false;
 }
 
 static void add_claims(struct page *p)
@@ -503,6 +495,5 @@ enum quo_status quo_service_page(struct quo_service *service,
     const struct quo_slice key = quo_slice(prefix, quo_entry_prefix(request->name, prefix));
     p->partition = quo_map_partition(job->map, id, key);
     p->list = calloc(request->limit, sizeof *p->list);
-    quo_job_begin(job, ret_job);
-    return quo_job_begun(ret_job, p->list != NULL ? scan(p) : QUO_NO_MEMORY);
+    return quo_job_started(job, p->list != NULL ? scan(p) : QUO_NO_MEMORY, ret_job);
 }

@@ -40,8 +40,7 @@ struct change {
     struct element *elements;
     uint32_t count, next; /* elements; that is to begin */
     uint32_t pending;     /* elements under way */
-    bool is_beginning;
-    uint32_t done; /* elements */
+    uint32_t done;        /* elements */
     bool has_effect, may_have_effect;
     enum quo_verdict verdict; /* WRITTEN, until a step goes wrong */
     enum quo_status refusal;
@@ -110,26 +109,22 @@ static void take_write(struct change *c, const struct quo_response *response)
     fail(c, response->verdict, response->refusal, &response->receipt);
 }
 
-static void begin_elements(struct change *c);
+static void begin_elements(struct quo_job *job);
 
 static void end_element(struct change *c, bool counts)
 {
     c->pending--;
     c->done += counts;
-    if (!c->is_beginning)
-        begin_elements(c);
+    begin_elements(&c->job);
 }
 
 static enum quo_status submit(struct change *c, struct quo_request *request, quo_answer_fn *answer,
                               struct element *element)
 {
-    quo_ticket ticket;
-
     request->ns = c->ns;
     request->collection = QUO_COLLECTION_SET;
     request->consistency = c->want;
-    request->consistency.timeout_ms = quo_job_left_ms(&c->job);
-    return quo_service_submit(c->job.service, request, answer, element, &ticket);
+    return quo_job_submit(&c->job, request, answer, element);
 }
 
 static enum quo_status add(struct element *element);
@@ -328,19 +323,18 @@ static enum quo_status look(struct element *element)
     return quo_service_scan(c->job.service, &request, on_dots, element);
 }
 
-static void begin_elements(struct change *c)
+static void begin_elements(struct quo_job *job)
 {
-    c->is_beginning = true;
+    struct change *c = QUO_CONTAINER_OF(job, struct change, job);
+
     while (c->next < c->count && c->pending < QUO_JOB_WINDOW && c->verdict == QUO_VERDICT_WRITTEN) {
         struct element *element = &c->elements[c->next++];
-        c->pending++;
         const enum quo_status status = c->is_remove ? look(element) : add(element);
-        if (status != QUO_OK) {
-            c->pending--;
+        if (status == QUO_OK)
+            c->pending++;
+        else
             fail(c, QUO_VERDICT_REFUSED, status, NULL);
-        }
     }
-    c->is_beginning = false;
     if (c->pending == 0)
         finish(c);
 }
@@ -389,11 +383,9 @@ enum quo_status quo_service_set_change(struct quo_service *service,
     memcpy(c->bytes + c->name_len, request->elements.data, request->elements.len);
     c->partition = quo_map_partition(
         job->map, id, quo_slice(prefix, quo_collection_prefix(request->name, prefix)));
-    quo_job_begin(job, ret_job);
     c->elements = calloc(c->count, sizeof *c->elements);
     if (c->elements == NULL)
-        return quo_job_begun(ret_job, QUO_NO_MEMORY);
+        return quo_job_started(job, QUO_NO_MEMORY, ret_job);
     find_elements(c, quo_slice(c->bytes + c->name_len, request->elements.len));
-    begin_elements(c);
-    return quo_job_begun(ret_job, QUO_OK);
+    return quo_job_start(job, begin_elements, ret_job);
 }

@@ -191,6 +191,5 @@ enum quo_status quo_service_set_list(struct quo_service *service,
         l->after_len += request->after.len;
     }
     l->partition = quo_map_partition(job->map, id, quo_slice(l->prefix, l->prefix_len));
-    quo_job_begin(job, ret_job);
-    return quo_job_begun(ret_job, scan(l));
+    return quo_job_started(job, scan(l), ret_job);
 }

@@ -35,7 +35,7 @@ struct summing {
     const struct quo_namespace *ns;
     uint16_t partition;
     struct quo_consistency want;
-    bool has_marks, has_notes, is_asking;
+    bool has_marks, has_notes;
     struct share *shares;
     struct deferral *deferrals; /* They are sorted by operation. */
     uint32_t share_count, deferral_count, deferral_room, next, pending;
@@ -187,8 +187,7 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
         s->response.refusal = is_corrupt ? QUO_CORRUPT : response->refusal;
     }
     s->pending--;
-    if (!s->is_asking)
-        look_up_dedup_notes_then_sum(s);
+    look_up_dedup_notes_then_sum(s);
 }
 
 static void look_up_idempotency_note(struct summing *s, struct deferral *d)
@@ -201,24 +200,23 @@ static void look_up_idempotency_note(struct summing *s, struct deferral *d)
         .key = quo_slice(key, sizeof key),
         .consistency = s->want,
     };
-    quo_ticket ticket;
 
     quo_dedup_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
                               quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
-    request.consistency.timeout_ms = quo_job_left_ms(&s->job);
-    s->pending++;
-    const enum quo_status status =
-        quo_service_submit(s->job.service, &request, on_idempotency_note_read, d, &ticket);
-    if (status != QUO_OK)
-        on_idempotency_note_read(
-            d, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+    const enum quo_status status = quo_job_submit(&s->job, &request, on_idempotency_note_read, d);
+    if (status == QUO_OK) {
+        s->pending++;
+        return;
+    }
+    s->response.receipt = (struct quo_receipt){.n = 0};
+    s->response.verdict = QUO_VERDICT_REFUSED;
+    s->response.refusal = status;
 }
 
 /* A failed lookup leaves its verdict in the response. Below a read quorum a note may be missed, so
  * the addition is left out instead: such a read may lack additions anyway. */
 static void look_up_dedup_notes_then_sum(struct summing *s)
 {
-    s->is_asking = true;
     while (s->next < s->deferral_count && s->pending < LOOKUPS_AT_ONCE &&
            s->response.verdict == 0) {
         struct deferral *d = &s->deferrals[s->next++];
@@ -227,7 +225,6 @@ static void look_up_dedup_notes_then_sum(struct summing *s)
         else if (may_have_idempotency_note(s, d))
             look_up_idempotency_note(s, d);
     }
-    s->is_asking = false;
     if (s->pending == 0 && s->response.verdict != 0)
         finish_summing(s, s->response.verdict, s->response.refusal);
     else if (s->pending == 0)
@@ -421,12 +418,11 @@ enum quo_status quo_service_sum_counter(struct quo_service *service,
     s->owner = request->owner;
     s->scope_len = s->prefix_len = quo_collection_prefix(request->name, s->prefix);
     s->partition = quo_map_partition(job->map, id, quo_slice(s->prefix, s->prefix_len));
-    quo_job_begin(job, ret_job);
     if (s->owner != 0) {
         quo_deferred_add_encode_key(request->name, &request->opid, QUO_DEFERRED_NONE, s->prefix);
         s->scope_len += QUO_DEFERRED_AT_OPID + 1;
         if (append_deferral(s, &request->opid) == NULL)
-            return quo_job_begun(ret_job, QUO_NO_MEMORY);
+            return quo_job_started(job, QUO_NO_MEMORY, ret_job);
     }
-    return quo_job_begun(ret_job, scan_next_page(s));
+    return quo_job_started(job, scan_next_page(s), ret_job);
 }

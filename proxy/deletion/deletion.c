@@ -43,7 +43,7 @@ struct deletion {
     struct doomed_record *targets; /* Their keys follow them in the same memory. */
     uint8_t *keys_end;
     uint32_t count, next, pending, deleted;
-    bool is_beginning, more, may_have_effect;
+    bool more, may_have_effect;
     struct quo_response response; /* Its verdict is WRITTEN until a step fails. */
     struct quo_receipt writes;
     size_t after_len;
@@ -95,29 +95,25 @@ static bool is_half_timeout_gone(const struct deletion *d)
 
 /* Deleting */
 
-static void delete_next_targets(struct deletion *d);
+static void delete_next_targets(struct quo_job *job);
 
 static void finish_target_and_delete_next(struct deletion *d)
 {
     d->pending--;
-    if (!d->is_beginning)
-        delete_next_targets(d);
+    quo_job_defer(&d->job, delete_next_targets);
 }
 
 static void submit_step(struct doomed_record *target, struct quo_request *request,
                         quo_answer_fn *answer)
 {
     struct deletion *d = target->deletion;
-    quo_ticket ticket;
 
     request->ns = d->request.ns;
     request->collection = d->request.collection;
     request->consistency = d->request.consistency;
-    request->consistency.timeout_ms = quo_job_left_ms(&d->job);
     if (request->type == QUO_REQUEST_GET)
         request->consistency.level = QUO_MAX(request->consistency.level, QUO_LEVEL_STRONG);
-    const enum quo_status status =
-        quo_service_submit(d->job.service, request, answer, target, &ticket);
+    const enum quo_status status = quo_job_submit(&d->job, request, answer, target);
     if (status == QUO_OK)
         return;
     fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
@@ -289,15 +285,15 @@ static void begin_deleting_target(struct doomed_record *target)
     }
 }
 
-static void delete_next_targets(struct deletion *d)
+static void delete_next_targets(struct quo_job *job)
 {
-    d->is_beginning = true;
+    struct deletion *d = QUO_CONTAINER_OF(job, struct deletion, job);
+
     while (d->next < d->count && d->pending < WINDOW && !has_failed(d) &&
            (d->next < WINDOW || !is_half_timeout_gone(d))) {
         d->pending++;
         begin_deleting_target(&d->targets[d->next++]);
     }
-    d->is_beginning = false;
     if (d->pending == 0)
         finish_deletion(d);
 }
@@ -349,7 +345,7 @@ static void delete_targets_or_search_further(struct deletion *d, bool more, stru
 {
     d->more = more;
     if (!more || d->count > 0 || has_failed(d) || is_half_timeout_gone(d)) {
-        delete_next_targets(d);
+        delete_next_targets(&d->job);
         return;
     }
     memcpy(d->after, upto.data, upto.len);
@@ -481,7 +477,7 @@ static void on_single_key_read(void *context, const struct quo_response *respons
         return;
     if (allocate_targets(d, 1, d->request.name.len))
         add_target(d, d->request.name)->counts = !is_absent;
-    delete_next_targets(d);
+    delete_next_targets(&d->job);
 }
 
 static void on_retained_entries_page(void *context, const struct quo_page_answer *page)
@@ -535,12 +531,11 @@ static enum quo_status submit_search_for_targets(struct deletion *d,
     const struct quo_deletion_request *of = &d->request;
     struct quo_service *service = d->job.service;
     struct quo_job *job;
-    quo_ticket ticket;
 
     if (of->is_one_key) {
         const struct quo_request read = {
             .type = QUO_REQUEST_GET, .ns = of->ns, .key = of->name, .consistency = *want};
-        return quo_service_submit(service, &read, on_single_key_read, d, &ticket);
+        return quo_service_submit(service, &read, on_single_key_read, d, NULL);
     }
     if (of->collection == QUO_COLLECTION_NONE) {
         const struct quo_list_request list = {
@@ -586,9 +581,9 @@ static void find_targets(struct deletion *d)
 
 /* Raising slots */
 
-static void count_down_counter_slot_raises(struct deletion *d)
+static void continue_once_slots_are_raised(struct deletion *d)
 {
-    if (--d->pending > 0)
+    if (d->pending > 0)
         return;
     if (has_failed(d))
         finish_deletion(d);
@@ -603,7 +598,8 @@ static void on_counter_slot_version_raised(void *context, const struct quo_respo
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict != QUO_VERDICT_WRITTEN)
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-    count_down_counter_slot_raises(d);
+    d->pending--;
+    continue_once_slots_are_raised(d);
 }
 
 static void raise_counter_slot_version(struct deletion *d, struct quo_slice prefix,
@@ -618,16 +614,14 @@ static void raise_counter_slot_version(struct deletion *d, struct quo_slice pref
         .above = d->request.above,
         .raises_slot = replica,
     };
-    quo_ticket ticket;
 
     request.consistency.strong = false;
-    d->pending++;
     const enum quo_status status =
-        quo_service_submit(d->job.service, &request, on_counter_slot_version_raised, d, &ticket);
+        quo_job_submit(&d->job, &request, on_counter_slot_version_raised, d);
     if (status == QUO_OK)
-        return;
-    fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
-    d->pending--;
+        d->pending++;
+    else
+        fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
 }
 
 /* [W8] Afterwards no slot takes an addition of an earlier period, and a write quorum has all that
@@ -640,7 +634,6 @@ static void raise_counter_slot_versions(struct deletion *d)
     const struct quo_entry entry =
         *quo_service_get_map_entry(d->job.service, quo_map_partition(d->job.map, id, prefix));
 
-    d->pending++;
     for (int is_up = 0; is_up <= 1; is_up++) {
         for (uint8_t i = 0; i < quo_entry_count_adders(&entry, d->request.ns) && !has_failed(d);
              i++) {
@@ -649,7 +642,18 @@ static void raise_counter_slot_versions(struct deletion *d)
                 raise_counter_slot_version(d, prefix, entry.replicas[i]);
         }
     }
-    count_down_counter_slot_raises(d);
+    continue_once_slots_are_raised(d);
+}
+
+static void begin_deletion(struct quo_job *job)
+{
+    struct deletion *d = QUO_CONTAINER_OF(job, struct deletion, job);
+
+    if (d->request.collection == QUO_COLLECTION_COUNTER &&
+        d->request.consistency.period.not_before_ms != 0 && !QUO_MUTANT(SLOTS_NOT_RAISED))
+        raise_counter_slot_versions(d);
+    else
+        find_targets(d);
 }
 
 enum quo_status quo_service_delete_records(struct quo_service *service,
@@ -683,11 +687,5 @@ enum quo_status quo_service_delete_records(struct quo_service *service,
     };
     d->started_ms = quo_wall_ms(job->env);
     d->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};
-    quo_job_begin(job, ret_job);
-    if (request->collection == QUO_COLLECTION_COUNTER && asked->period.not_before_ms != 0 &&
-        !QUO_MUTANT(SLOTS_NOT_RAISED))
-        raise_counter_slot_versions(d);
-    else
-        find_targets(d);
-    return quo_job_begun(ret_job, QUO_OK);
+    return quo_job_start(job, begin_deletion, ret_job);
 }

@@ -11,7 +11,6 @@ struct held {
     struct quo_job job;
     struct quo_list_ending ending;
     uint32_t count, next, pending;
-    bool is_asking;
     struct held_key keys[];
 };
 
@@ -67,8 +66,7 @@ static void on_key_with_intent_read(void *context, const struct quo_response *re
         h->ending.list.receipt = response->receipt;
     }
     h->pending--;
-    if (!h->is_asking)
-        read_keys_with_intents(h);
+    read_keys_with_intents(h);
 }
 
 /* A key that is still marked as held was read as absent, so it is left out. */
@@ -92,24 +90,19 @@ static void read_keys_with_intents(struct held *h)
     struct quo_list_ending *ending = &h->ending;
     struct quo_request request = {
         .type = QUO_REQUEST_GET, .ns = ending->ns, .consistency = *ending->want};
-    quo_ticket ticket;
 
-    h->is_asking = true;
     while (h->next < h->count && h->pending < QUO_JOB_WINDOW &&
            ending->list.verdict == QUO_VERDICT_FOUND) {
         struct held_key *one = &h->keys[h->next++];
 
         request.key = one->key->key;
-        request.consistency.timeout_ms = quo_job_left_ms(ending->job);
-        h->pending++;
         const enum quo_status status =
-            quo_service_submit(h->job.service, &request, on_key_with_intent_read, one, &ticket);
-        if (status != QUO_OK) {
-            h->pending--;
+            quo_job_submit(ending->job, &request, on_key_with_intent_read, one);
+        if (status == QUO_OK)
+            h->pending++;
+        else
             mark_list_refused(ending, status);
-        }
     }
-    h->is_asking = false;
     if (h->pending == 0)
         drop_absent_and_answer(h);
 }

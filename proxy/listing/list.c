@@ -46,7 +46,6 @@ struct list {
     uint32_t first, end; /* the partitions to list: `end` is not among them */
     uint32_t partition;  /* where the next window begins */
     uint32_t window, pending;
-    bool is_asking;
     struct part *parts; /* [QUO_LIST_WINDOW] */
 
     struct quo_listed_key *keys; /* [limit] */
@@ -135,8 +134,7 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
         part->verdict = QUO_VERDICT_REFUSED;
         part->refusal = QUO_NO_MEMORY;
     }
-    l->pending--;
-    if (l->pending == 0 && !l->is_asking)
+    if (--l->pending == 0)
         go_on(l);
 }
 
@@ -183,22 +181,19 @@ static void ask(struct list *l)
 
     request.consistency.timeout_ms = quo_job_left_ms(&l->job);
     l->window = count;
-    l->is_asking = true;
     for (uint32_t i = 0; i < count; i++) {
         struct part *part = &l->parts[i];
         part->list = l;
         part->block = NULL;
         request.partition = (uint16_t)(l->partition + i);
-        l->pending++;
         part->refusal = quo_service_scan(l->job.service, &request, on_scan, part);
+        l->pending += part->refusal == QUO_OK;
         if (part->refusal != QUO_OK) {
             part->verdict = QUO_VERDICT_REFUSED;
             part->receipt = (struct quo_receipt){.level = l->want.level, .n = l->want.n};
-            l->pending--;
         }
         request.after.len = 0;
     }
-    l->is_asking = false;
 }
 
 static void stand_after(struct list *l, struct quo_slice key)
@@ -295,6 +290,14 @@ static void go_on(struct list *l)
     }
 }
 
+static void scan_first_window(struct quo_job *job)
+{
+    struct list *l = QUO_CONTAINER_OF(job, struct list, job);
+
+    ask(l);
+    go_on(l);
+}
+
 enum quo_status quo_service_list(struct quo_service *service,
                                  const struct quo_list_request *request, uint32_t value_max,
                                  quo_list_fn *answer, void *context, struct quo_job **ret_job)
@@ -321,10 +324,7 @@ enum quo_status quo_service_list(struct quo_service *service,
     stand_after(l, request->after);
     l->parts = calloc(QUO_LIST_WINDOW, sizeof *l->parts);
     l->keys = calloc(l->limit, sizeof *l->keys);
-    quo_job_begin(job, ret_job);
     if (l->parts == NULL || l->keys == NULL)
-        return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    ask(l);
-    go_on(l);
-    return quo_job_begun(ret_job, QUO_OK);
+        return quo_job_started(job, QUO_NO_MEMORY, ret_job);
+    return quo_job_start(job, scan_first_window, ret_job);
 }

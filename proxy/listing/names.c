@@ -39,7 +39,6 @@ struct names {
 
     struct name_candidate *candidates; /* The names that the current listing has returned. */
     uint32_t candidate_count, next, pending;
-    bool is_asking;
 
     struct quo_receipt receipt, looks; /* `looks` covers the running checks. */
     struct quo_version newest;
@@ -161,8 +160,7 @@ static void on_name_checked(void *context, const struct quo_presence *found)
     if (found->verdict == QUO_VERDICT_FOUND || found->verdict == QUO_VERDICT_ABSENT)
         quo_job_beside(&n->looks, &found->receipt);
     n->pending--;
-    if (!n->is_asking)
-        check_next_names_exist(n);
+    check_next_names_exist(n);
 }
 
 static void check_name_exists(struct name_candidate *candidate)
@@ -191,13 +189,11 @@ static void add_names_and_continue(struct names *n);
 
 static void check_next_names_exist(struct names *n)
 {
-    n->is_asking = true;
     while (n->next < n->candidate_count && n->pending < QUO_LIST_WINDOW) {
         struct name_candidate *candidate = &n->candidates[n->next++];
         if (candidate->is_open)
             check_name_exists(candidate);
     }
-    n->is_asking = false;
     if (n->pending == 0)
         add_names_and_continue(n);
 }
@@ -297,8 +293,7 @@ enum quo_status quo_service_list_collection_names(struct quo_service *service,
     move_cursor_after(n, request->after);
     n->candidates = calloc(QUO_SCAN_COUNT_MAX, sizeof *n->candidates);
     n->keys = calloc(n->limit, sizeof *n->keys);
-    quo_job_begin(job, ret_job);
     if (n->candidates == NULL || n->keys == NULL)
-        return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    return quo_job_begun(ret_job, list_next_page(n));
+        return quo_job_started(job, QUO_NO_MEMORY, ret_job);
+    return quo_job_started(job, list_next_page(n), ret_job);
 }

@@ -108,9 +108,8 @@ static enum quo_status read_counter_value(struct presence *p, const struct quo_c
         .key = p->request.name,
         .consistency = *want,
     };
-    quo_ticket ticket;
 
-    return quo_service_submit(p->job.service, &request, on_counter_value, p, &ticket);
+    return quo_service_submit(p->job.service, &request, on_counter_value, p, NULL);
 }
 
 static enum quo_status read_next_page(struct presence *p)
@@ -160,6 +159,5 @@ enum quo_status quo_service_check_collection_exists(struct quo_service *service,
     p->request = *request;
     memcpy(p->name, request->name.data, request->name.len);
     p->request.name = quo_slice(p->name, request->name.len);
-    quo_job_begin(job, ret_job);
-    return quo_job_begun(ret_job, read_next_page(p));
+    return quo_job_started(job, read_next_page(p), ret_job);
 }

@@ -7,7 +7,6 @@ struct quo_shared_list {
     struct quo_shared_list *next, **link; /* in the service's list of shared listings */
     struct quo_list_request request;
     uint32_t value_max;
-    bool is_reading, is_beginning;
     struct quo_listener *now, *then; /* the listeners of the running and the next listing */
     uint8_t bytes[];                 /* prefix and `after` */
 };
@@ -54,37 +53,28 @@ static void on_listing_done(void *context, const struct quo_list_answer *list)
     struct quo_shared_list *s = context;
 
     answer_listeners(s, list);
-    s->is_reading = false;
-    if (!s->is_beginning)
-        start_next_listing_or_end(s);
+    start_next_listing_or_end(s);
 }
 
 static enum quo_status start_listing(struct quo_shared_list *s)
 {
     struct quo_job *job;
 
-    s->is_reading = s->is_beginning = true;
-    const enum quo_status status = quo_service_list_sorted(s->job.service, &s->request,
-                                                           s->value_max, on_listing_done, s, &job);
-    s->is_beginning = false;
-    return status;
+    return quo_service_list_sorted(s->job.service, &s->request, s->value_max, on_listing_done, s,
+                                   &job);
 }
 
 static void start_next_listing_or_end(struct quo_shared_list *s)
 {
-    while (!s->is_reading) {
-        if (s->then == NULL) {
-            quo_job_end(&s->job);
-            return;
-        }
+    while (s->then != NULL) {
         s->now = s->then;
         s->now->link = &s->now;
         s->then = NULL;
-        if (start_listing(s) != QUO_OK) {
-            s->is_reading = false;
-            answer_listeners(s, NULL);
-        }
+        if (start_listing(s) == QUO_OK)
+            return;
+        answer_listeners(s, NULL);
     }
+    quo_job_end(&s->job);
 }
 
 /* Creating and freeing */
@@ -160,8 +150,6 @@ enum quo_status quo_service_list_shared(struct quo_service *service,
     if (status != QUO_OK) {
         quo_listener_cancel(listener);
         quo_job_end(&s->job);
-        return status;
     }
-    start_next_listing_or_end(s);
-    return QUO_OK;
+    return status;
 }

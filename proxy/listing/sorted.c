@@ -112,7 +112,7 @@ static uint32_t round_timeout_ms(const struct quo_sorted_list *l)
     return l->is_wide && l->acks == 0 ? left_ms : half_ms;
 }
 
-static void begin_next_round(struct quo_sorted_list *l);
+static void begin_next_round(struct quo_job *job);
 
 static void on_snapshot_opened(void *context, const struct quo_survey_answer *answers,
                                uint32_t count)
@@ -122,7 +122,7 @@ static void on_snapshot_opened(void *context, const struct quo_survey_answer *an
         quo_snapshot_learn_read_set(l->job.service, l->want.snapshot, answers, count);
 
     if (status == QUO_OK)
-        begin_next_round(l);
+        begin_next_round(&l->job);
     else
         finish_listing(l, quo_snapshot_verdict_of_status(status),
                        status == QUO_UNAVAILABLE ? QUO_OK : status);
@@ -146,11 +146,21 @@ static enum quo_status choose_read_set_nodes(struct quo_sorted_list *l, bool *no
 }
 
 /* Begins a round. The job may be over afterwards, but not if this fails. */
-static enum quo_status begin_round(struct quo_sorted_list *l)
+static bool choose_cover(const struct quo_sorted_list *l, bool *is_asked)
+{
+    return quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_replicas_needed(l), l->is_wide,
+                                  is_asked);
+}
+
+/* The first round has to be refused at once if the loop is busy, but must not answer. So if it
+ * cannot choose its nodes, it is repeated after the current event, and fails then. */
+static enum quo_status begin_round(struct quo_sorted_list *l, bool is_first)
 {
     const uint32_t node_count = l->job.map->node_count;
     bool is_asked[QUO_NODES_MAX] = {false};
     uint32_t nodes[QUO_NODES_MAX], count = 0;
+    enum quo_status status = QUO_OK;
+    bool has_cover = true;
 
     l->more = true; /* This holds if the round fails. */
     if (quo_sorted_is_snapshot_read(l)) {
@@ -159,17 +169,18 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
             return quo_snapshot_request_read_set(l->job.service, l->want.snapshot,
                                                  quo_job_left_ms(&l->job), on_snapshot_opened, l,
                                                  NULL);
-        const enum quo_status status = choose_read_set_nodes(l, is_asked);
-        if (status != QUO_OK) {
+        status = choose_read_set_nodes(l, is_asked);
+    } else {
+        has_cover =
+            choose_cover(l, is_asked) || (fall_back_to_eventual(l) && choose_cover(l, is_asked));
+    }
+    if (status != QUO_OK || !has_cover) {
+        if (is_first)
+            quo_job_defer(&l->job, begin_next_round);
+        else if (has_cover)
             finish_listing(l, QUO_VERDICT_REFUSED, status);
-            return QUO_OK;
-        }
-    } else if (!quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_replicas_needed(l),
-                                       l->is_wide, is_asked) &&
-               (!fall_back_to_eventual(l) ||
-                !quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_replicas_needed(l),
-                                        l->is_wide, is_asked))) {
-        fail_listing(l, is_asked, false);
+        else
+            fail_listing(l, is_asked, false);
         return QUO_OK;
     }
     for (uint32_t i = 0; i < node_count; i++) {
@@ -179,9 +190,10 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
     return quo_sorted_request_pages(l, nodes, count, round_timeout_ms(l), on_node_pages);
 }
 
-static void begin_next_round(struct quo_sorted_list *l)
+static void begin_next_round(struct quo_job *job)
 {
-    const enum quo_status status = begin_round(l);
+    struct quo_sorted_list *l = QUO_CONTAINER_OF(job, struct quo_sorted_list, job);
+    const enum quo_status status = begin_round(l, false);
 
     if (status != QUO_OK)
         finish_listing(l, QUO_VERDICT_REFUSED, status);
@@ -268,7 +280,7 @@ static void end_round(struct quo_sorted_list *l)
     if (should_end_page(l))
         finish_listing(l, QUO_VERDICT_FOUND, QUO_OK);
     else
-        begin_next_round(l);
+        begin_next_round(&l->job);
 }
 
 /* Keys that not all replicas show */
@@ -304,7 +316,7 @@ static void repeat_or_end_round(struct quo_sorted_list *l)
         l->is_wide |= must_ask_all_nodes(l);
         l->now = l->before;
         l->shows_deleted = true;
-        begin_next_round(l);
+        begin_next_round(&l->job);
         return;
     }
     quo_receipt_count(&l->now.receipt.round_trips, l->look_trips);
@@ -335,7 +347,7 @@ static void on_uncertain_key_read(void *context, const struct quo_response *resp
     /* If the read failed or found another version, the nodes are asked again. */
     l->looks_failed |= !is_there && response->verdict != QUO_VERDICT_ABSENT;
     l->looks_pending--;
-    if (l->looks_pending == 0 && !l->is_looking)
+    if (l->looks_pending == 0)
         repeat_or_end_round(l);
 }
 
@@ -347,14 +359,12 @@ static void read_uncertain_key(struct quo_sorted_list *l, struct quo_sorted_look
         .key = look->key->key,
         .consistency = l->want,
     };
-    quo_ticket ticket;
 
     /* Half of the time is saved, in case the nodes must be asked again. */
     request.consistency.timeout_ms =
         QUO_MAX((quo_job_left_ms(&l->job) + 1) / 2, QUO_TIMEOUT_MIN_MS);
     l->looks_pending++;
-    if (quo_service_submit(l->job.service, &request, on_uncertain_key_read, look, &ticket) !=
-        QUO_OK) {
+    if (quo_service_submit(l->job.service, &request, on_uncertain_key_read, look, NULL) != QUO_OK) {
         l->looks_pending--;
         l->looks_failed = true;
     }
@@ -373,17 +383,15 @@ static void read_uncertain_keys(struct quo_sorted_list *l)
         if (!l->looks_failed)
             l->looks[l->look_count++] = (struct quo_sorted_look){l, &l->keys[i]};
     }
-    l->is_looking = true;
     for (uint32_t i = 0; i < l->look_count && !l->looks_failed; i++)
         read_uncertain_key(l, &l->looks[i]);
-    l->is_looking = false;
     if (l->looks_pending == 0)
         repeat_or_end_round(l);
 }
 
 static void begin_round_after_sleep(struct quo_sleeper *sleeper)
 {
-    begin_next_round(QUO_CONTAINER_OF(sleeper, struct quo_sorted_list, job.sleeper));
+    begin_next_round(QUO_CONTAINER_OF(sleeper, struct quo_job, sleeper));
 }
 
 /* Goes on after a round in which only `nodes` have answered, which are too few. Each pause lasts as
@@ -395,7 +403,7 @@ static void retry_round(struct quo_sorted_list *l, const bool *nodes)
     l->more = true;
     if (!l->is_wide) {
         l->is_wide = true;
-        begin_next_round(l);
+        begin_next_round(&l->job);
     } else if (l->has_new_entries && l->job.is_wanted &&
                elapsed_us < l->want.timeout_ms * UINT64_C(400)) {
         quo_job_sleep(&l->job, quo_mono_us(l->job.env) + QUO_MAX(elapsed_us, PAUSE_MIN_US),
@@ -412,7 +420,7 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
 
     if (quo_sorted_is_snapshot_read(l) &&
         (l->read_set = quo_snapshot_find_read_set(l->job.service, l->want.snapshot)) == NULL) {
-        begin_next_round(l);
+        begin_next_round(&l->job);
         return;
     }
     l->refusal = QUO_OK;
@@ -483,8 +491,7 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
     l->prefix_len = quo_slice_copy(l->prefix, request->prefix).len;
     l->now.after_len = quo_slice_copy(l->now.after, request->after).len;
     l->keys = calloc(l->limit, sizeof *l->keys);
-    quo_job_begin(job, ret_job);
     if (l->keys == NULL)
-        return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    return quo_job_begun(ret_job, begin_round(l));
+        return quo_job_started(job, QUO_NO_MEMORY, ret_job);
+    return quo_job_started(job, begin_round(l, true), ret_job);
 }

@@ -58,7 +58,7 @@ struct quo_sorted_list {
     struct quo_listed_key *keys;             /* [limit] */
     struct quo_sorted_look looks[QUO_LIST_READS_MAX];
     uint32_t look_count, looks_pending;
-    bool is_looking, looks_failed;
+    bool looks_failed;
     uint8_t look_trips;
     size_t prefix_len;
     uint8_t prefix[QUO_KEY_MAX];

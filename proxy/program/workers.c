@@ -56,7 +56,7 @@ struct worker {
     struct quo_updates nodes_updates; /* The same, but always with the state in the nodes. */
     struct quo_timed updates_timer;
     struct quo_http *http;
-    struct quo_turn_hook turn;
+    struct quo_turn_hook turn, service_turn;
     struct quo_timed service_timer;
     struct quo_timed drain_timer;
     struct quo_task drain;
@@ -128,6 +128,11 @@ static void enter_startup_stage(enum startup_stage stage)
 static void flush_cross_loop_messages(struct quo_turn_hook *hook)
 {
     quo_lanes_end_turn(lanes, (uint32_t)(QUO_CONTAINER_OF(hook, struct worker, turn) - workers));
+}
+
+static void run_queued_work(struct quo_turn_hook *hook)
+{
+    quo_service_run_queued(QUO_CONTAINER_OF(hook, struct worker, service_turn)->service);
 }
 
 static uint64_t service_deadline(struct quo_timed *timed)
@@ -462,6 +467,9 @@ static bool build_worker(struct worker *worker)
     worker->maps.mailbox = quo_loop_mailbox(worker->loop);
     if (worker->map == NULL)
         return false;
+    /* This hook comes first, so that what the service sends leaves in the same turn. */
+    worker->service_turn.run = run_queued_work;
+    quo_loop_add_turn_hook(worker->loop, &worker->service_turn);
     if (!build_proposer_seats(worker, index) || !build_service(worker, index))
         return false;
     build_map_updates(worker);

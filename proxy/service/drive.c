@@ -514,8 +514,6 @@ static void drive(struct quo_service *service, struct quo_op *op, const struct q
 {
     pump(service, op, event, agenda);
     settle(service, op, event->now_us, agenda);
-    quo_settle_start_scheduled(service);
-    quo_start_ready(service);
 }
 
 void quo_drive(struct quo_service *service, struct quo_op *op, const struct quo_event *event)

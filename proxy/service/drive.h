@@ -18,7 +18,7 @@ void quo_drive_plan_of(struct quo_service *service, const struct quo_op *op, str
 void quo_drive_probe(struct quo_service *service, struct quo_plan *plan);
 
 /* Requires that it is started. After this call the operation may be over and its slot free;
- * `answer` may have been called, and others whose turn came may have been started. */
+ * `answer` may have been called. */
 void quo_drive(struct quo_service *service, struct quo_op *op, const struct quo_event *event);
 /* Likewise, with a FORWARDED event and the record that came with it; empty: none. */
 void quo_drive_forwarded(struct quo_service *service, struct quo_op *op,

@@ -116,6 +116,7 @@ void quo_job_end(struct quo_job *job)
     jobs->count--;
     jobs->bytes -= job->bytes;
     quo_job_cancel_sleep(job);
+    quo_later_cancel(&job->service->later, &job->later);
     if (job->release != NULL)
         job->release(job);
     QUO_CHAIN_FREE(job->blocks);
@@ -128,24 +129,43 @@ void quo_jobs_free(struct quo_jobs *jobs)
         quo_job_end(jobs->first);
 }
 
-void quo_job_begin(struct quo_job *job, struct quo_job **ret_job)
+static void run_deferred_step(struct quo_service *service, struct quo_later *later)
 {
-    *ret_job = job;
-    job->ret = ret_job;
+    struct quo_job *job = QUO_CONTAINER_OF(later, struct quo_job, later);
+
+    (void)service;
+    job->deferred(job);
 }
 
-enum quo_status quo_job_begun(struct quo_job **ret_job, enum quo_status status)
+void quo_job_defer(struct quo_job *job, void (*step)(struct quo_job *job))
 {
-    struct quo_job *job = *ret_job;
+    job->deferred = step;
+    quo_later_add(&job->service->later, &job->later, run_deferred_step);
+}
 
-    if (job == NULL) /* it is answered, and may be over */
-        return QUO_OK;
-    job->ret = NULL;
-    if (status != QUO_OK) {
-        *ret_job = NULL;
+enum quo_status quo_job_start(struct quo_job *job, void (*step)(struct quo_job *job),
+                              struct quo_job **ret_job)
+{
+    quo_job_defer(job, step);
+    *ret_job = job;
+    return QUO_OK;
+}
+
+enum quo_status quo_job_started(struct quo_job *job, enum quo_status status,
+                                struct quo_job **ret_job)
+{
+    if (status == QUO_OK)
+        *ret_job = job;
+    else
         quo_job_end(job);
-    }
     return status;
+}
+
+enum quo_status quo_job_submit(struct quo_job *job, struct quo_request *request,
+                               quo_answer_fn *answer, void *context)
+{
+    request->consistency.timeout_ms = quo_job_left_ms(job);
+    return quo_service_submit(job->service, request, answer, context, NULL);
 }
 
 bool quo_job_answers(struct quo_job *job)
@@ -153,9 +173,6 @@ bool quo_job_answers(struct quo_job *job)
     const bool is_wanted = job->is_wanted;
 
     job->is_wanted = false;
-    if (job->ret != NULL)
-        *job->ret = NULL;
-    job->ret = NULL;
     return is_wanted;
 }
 

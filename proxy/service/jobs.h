@@ -1,11 +1,13 @@
 /* Jobs: requests that take several operations of the service, one after the other or at once.
  *
  * A job owns itself: it begins with its request, goes on from the answers of its operations, and
- * ends after the last of them. Whoever asked may be gone long before.
+ * ends after the last of them. Whoever asked may be gone long before. Like an operation, a job
+ * never answers from inside the call that starts it.
  */
 #ifndef QUORATE_SERVICE_JOBS_H
 #define QUORATE_SERVICE_JOBS_H
 
+#include "proxy/service/later.h"
 #include "proxy/service/liveness.h"
 #include "proxy/service/scan/scan.h"
 #include "proxy/service/timers/sleep.h"
@@ -21,10 +23,11 @@ struct quo_job {
     void (*release)(struct quo_job *job); /* frees what it points to; may be NULL */
     struct quo_job_block *blocks;         /* from quo_job_alloc */
     struct quo_sleeper sleeper;
+    struct quo_later later;
+    void (*deferred)(struct quo_job *job);
     size_t bytes;
     uint64_t started_us, deadline_us;
-    bool is_wanted;       /* somebody waits for the answer */
-    struct quo_job **ret; /* while it begins: where whoever asked has it */
+    bool is_wanted; /* somebody waits for the answer */
 };
 
 struct quo_jobs {
@@ -67,11 +70,20 @@ void *quo_job_alloc(struct quo_job *job, size_t size);
 void quo_job_end(struct quo_job *job);
 void quo_jobs_free(struct quo_jobs *jobs);
 
-/* Before its first operation: *ret_job names the job until it is answered. */
-void quo_job_begin(struct quo_job *job, struct quo_job **ret_job);
-/* After it; `status` is what became of it. If it could not be begun, the job is ended. Returns
- * `status`. */
-enum quo_status quo_job_begun(struct quo_job **ret_job, enum quo_status status);
+/* Calls `step` once the current event has been handled, unless the job ends first. It replaces an
+ * earlier step that has not run yet. */
+void quo_job_defer(struct quo_job *job, void (*step)(struct quo_job *job));
+/* Defers the first step of a new job. *ret_job names the job until it is answered. Returns QUO_OK.
+ */
+enum quo_status quo_job_start(struct quo_job *job, void (*step)(struct quo_job *job),
+                              struct quo_job **ret_job);
+/* The same for a job whose first step cannot answer, and has just returned `status`. Ends the job
+ * if that is not QUO_OK. Returns `status`. */
+enum quo_status quo_job_started(struct quo_job *job, enum quo_status status,
+                                struct quo_job **ret_job);
+/* Gives the request the time that the job has left, and passes it to quo_service_submit. */
+enum quo_status quo_job_submit(struct quo_job *job, struct quo_request *request,
+                               quo_answer_fn *answer, void *context);
 /* Called before the answer. Returns whether anybody waits for it. */
 bool quo_job_answers(struct quo_job *job);
 

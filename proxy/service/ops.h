@@ -9,6 +9,7 @@
 #define QUORATE_SERVICE_OPS_H
 
 #include "proxy/coordinator/coordinator.h"
+#include "proxy/service/later.h"
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
 #include "quorate/testpoints.h"
@@ -55,6 +56,7 @@ struct quo_op {
     struct quo_op *next;  /* in the free list, or among the lingering */
     struct quo_op *previous;
     bool lingers;
+    struct quo_later start;
 
     quo_answer_fn *answer; /* NULL once answered or abandoned */
     void *context;

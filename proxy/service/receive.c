@@ -143,9 +143,8 @@ static void on_hinted(struct quo_service *service, struct quo_op *op, uint64_t p
     quo_drive(service, op, event);
 }
 
-static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
+static void handle_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
-    struct quo_service *service = receiver;
     struct quo_event event = {.type = QUO_EVENT_REPLY, .now_us = quo_mono_us(service->env)};
     struct quo_msg_reply reply;
 
@@ -194,6 +193,12 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     }
     event.reply = &reply;
     on_reply(service, op, peer, &event);
+}
+
+static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
+{
+    handle_frame(receiver, peer, frame);
+    quo_service_run_queued(receiver);
 }
 
 static void on_up(void *receiver, uint64_t peer)
@@ -250,6 +255,7 @@ static void on_down(void *receiver, uint64_t peer)
         };
         quo_drive(service, op, &event);
     }
+    quo_service_run_queued(service);
 }
 
 const struct quo_transport_events quo_receive_events = {
@@ -270,6 +276,7 @@ static void on_seat_frame(void *receiver, uint64_t peer, const struct quo_frame 
         quo_convoys_on_frame(service, peer, frame);
     else if (frame->type == QUO_MESSAGE_SHOWN)
         quo_audit_on_frame(service, frame);
+    quo_service_run_queued(service);
 }
 
 /* Those who only send FORWARD here have no seat. */
@@ -297,6 +304,7 @@ static void on_seat_down(void *receiver, uint64_t peer)
     service->seat_up[peer] = false;
     quo_forward_on_down(service, peer);
     quo_convoys_on_proposer_seat_down(service, peer);
+    quo_service_run_queued(service);
 }
 
 const struct quo_transport_events quo_receive_seat_events = {

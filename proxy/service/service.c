@@ -134,10 +134,36 @@ void quo_service_abandon(struct quo_service *service, quo_ticket ticket)
     quo_count(&service->stats.abandoned, 1);
 }
 
+static bool has_queued_work(const struct quo_service *service)
+{
+    return service->queue.ready_first != NULL || service->later.first != NULL ||
+           service->settles.wanted != NULL || service->convoys.due != NULL ||
+           service->convoys.may_gather;
+}
+
+void quo_service_run_queued(struct quo_service *service)
+{
+    while (has_queued_work(service)) {
+        struct quo_later *step = service->later.first;
+
+        if (service->queue.ready_first != NULL) {
+            quo_start_ready(service);
+        } else if (step != NULL) {
+            quo_later_fn *run = step->run;
+            quo_later_cancel(&service->later, step);
+            run(service, step);
+        } else {
+            quo_settle_start_scheduled(service);
+            quo_convoys_run_and_gather(service);
+        }
+    }
+}
+
 uint64_t quo_service_deadline(const struct quo_service *service)
 {
+    if (has_queued_work(service))
+        return 0;
     const struct quo_op *first = quo_deadlines_first(&service->deadlines);
-
     uint64_t deadline = first != NULL ? first->deadline_us : UINT64_MAX;
 
     deadline = QUO_MIN(deadline, quo_surveys_deadline(service));
@@ -154,6 +180,7 @@ void quo_service_expire(struct quo_service *service, uint64_t mono_us)
     const struct quo_op *last = NULL;
     uint32_t steps = 0; /* of the last operation */
 
+    quo_service_run_queued(service);
     quo_surveys_expire(service, mono_us);
     quo_scans_expire(service, mono_us);
     quo_waits_start_due_reads(service, mono_us);
@@ -161,6 +188,7 @@ void quo_service_expire(struct quo_service *service, uint64_t mono_us)
     quo_behind_poll_nodes_if_due(service, mono_us);
     quo_audit_send_versions_if_due(service, mono_us);
     for (;;) {
+        quo_service_run_queued(service);
         struct quo_op *op = quo_deadlines_first(&service->deadlines);
         if (op == NULL || op->deadline_us > mono_us)
             return;

@@ -70,8 +70,8 @@ struct quo_audit_options {
 
 struct quo_response;
 
-/* Called exactly once per accepted and not abandoned request, from a transport event or
- * quo_service_expire, or from within quo_service_submit when the answer is known at once. */
+/* Called exactly once per accepted and not abandoned request, from a transport event,
+ * quo_service_expire or quo_service_run_queued; never from inside the call that submits it. */
 typedef void quo_answer_fn(void *context, const struct quo_response *response);
 
 /* Folds the deferred record with this key, which has a type (deferred.h), into its slot.
@@ -200,8 +200,8 @@ void quo_service_free(struct quo_service *service);
  * on. */
 void quo_service_follow_map(struct quo_service *service);
 
-/* Starts an operation. Requires what struct quo_request says.
- * QUO_OK: `answer` will be called, or was (then *ret_ticket is 0).
+/* Queues an operation. Requires what struct quo_request says. `ret_ticket` may be NULL.
+ * QUO_OK: `answer` will be called.
  * QUO_BUSY: a limit is reached; QUO_NO_MEMORY; QUO_SKEW: replicas would refuse a version `above`,
  * or in the period, as too far ahead. Nothing was attempted, `answer` is not called. */
 enum quo_status quo_service_submit(struct quo_service *service, const struct quo_request *request,
@@ -224,6 +224,10 @@ void quo_service_expire_all_waits(struct quo_service *service);
 
 /* The requester is gone: `answer` will not be called. The operation itself goes on to its end. */
 void quo_service_abandon(struct quo_service *service, quo_ticket ticket);
+
+/* Starts the work that has been queued. The service does so itself after each of its own events.
+ * Its owner calls this at the end of each turn, before the transports send. Callbacks must not. */
+void quo_service_run_queued(struct quo_service *service);
 
 /* The next moment (monotonic us) at which quo_service_expire wants to be called; UINT64_MAX: none.
  */

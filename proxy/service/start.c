@@ -256,13 +256,17 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
 }
 
 /* An intent that must not wait for its key cannot queue either, because a write ahead of it may be
- * waiting for another batch [X27]. Returns whether it was refused for that. */
-static bool give_way(struct quo_service *service, struct quo_op *op)
+ * waiting for another batch [X27]. */
+static bool must_give_way(struct quo_service *service, const struct quo_op *op)
 {
-    if (!quo_part_must_not_wait_for_key(op->write.part) ||
-        (!quo_queue_is_busy(&service->queue, &op->name) &&
-         held_until_us(service, op) <= quo_mono_us(service->env)))
-        return false;
+    return quo_part_must_not_wait_for_key(op->write.part) &&
+           (quo_queue_is_busy(&service->queue, &op->name) ||
+            held_until_us(service, op) > quo_mono_us(service->env));
+}
+
+static void give_way(struct quo_service *service, struct quo_later *step)
+{
+    struct quo_op *op = QUO_CONTAINER_OF(step, struct quo_op, start);
     const struct quo_outcome outcome = {
         .verdict = QUO_VERDICT_DECLINED,
         .effect = QUO_NOT_APPLIED,
@@ -271,7 +275,11 @@ static bool give_way(struct quo_service *service, struct quo_op *op)
     op->result.code = QUO_CHANGE_HELD;
     quo_deliver(service, op, &outcome, quo_slice(NULL, 0));
     quo_drive_end(service, op);
-    return true;
+}
+
+static void start_submitted(struct quo_service *service, struct quo_later *step)
+{
+    start_or_put_off(service, QUO_CONTAINER_OF(step, struct quo_op, start));
 }
 
 enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
@@ -280,8 +288,10 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
         op->forward.route = quo_proposer_choose(service, op);
         /* Elsewhere it waits there. */
         const bool waits = op->forward.route == QUO_PROPOSER_HERE && !op->is_urgent;
-        if (waits && give_way(service, op))
+        if (waits && must_give_way(service, op)) {
+            quo_later_add(&service->later, &op->start, give_way);
             return QUO_OK;
+        }
         enum quo_status status = waits ? quo_queue_join(&service->queue, op) : QUO_OK;
         if (status != QUO_OK)
             return status;
@@ -289,7 +299,7 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
     if (op->turn.state == QUO_TURN_WAITS)
         wait_for_turn(service, op);
     else
-        start_or_put_off(service, op);
+        quo_later_add(&service->later, &op->start, start_submitted);
     return QUO_OK;
 }
 
@@ -346,13 +356,8 @@ void quo_start_ready(struct quo_service *service)
 {
     struct quo_op *op;
 
-    /* One that ends at once makes the next one ready: that is for the loop that runs already. */
-    if (service->is_starting)
-        return;
-    service->is_starting = true;
     while ((op = quo_queue_ready(&service->queue)) != NULL)
         take_turn(service, op);
-    service->is_starting = false;
 }
 
 void quo_start_give_up(struct quo_service *service, struct quo_op *op)
@@ -372,6 +377,4 @@ void quo_start_give_up(struct quo_service *service, struct quo_op *op)
         return;
     }
     time_out_waiting(service, op);
-    /* Of a key that was held it had the turn. */
-    quo_start_ready(service);
 }

@@ -52,7 +52,7 @@ struct quo_service {
     struct quo_changer *changer;
     uint32_t keyed_max; /* as in struct quo_change_context */
     struct quo_queue queue;
-    bool is_starting; /* those whose turn has come */
+    struct quo_later_queue later;
     struct quo_warm warm;
     struct quo_contended contended;
     struct quo_repairs repairs;

@@ -242,15 +242,6 @@ static bool is_ahead(const struct quo_service *service, const struct quo_request
            (not_before_ms != 0 && not_before_ms >= quo_physical_ms(service) + QUO_SKEW_MAX_MS);
 }
 
-/* The ticket of an operation that was just started; 0 if it is answered. */
-static quo_ticket still_open(const struct quo_service *service, quo_ticket ticket)
-{
-    uint16_t round;
-    const struct quo_op *op = quo_ops_find(&service->ops, ticket, &round);
-
-    return op != NULL && !op->is_answered ? ticket : 0;
-}
-
 enum quo_status quo_submit(struct quo_service *service, const struct quo_request *request,
                            const struct quo_handed *handed, quo_answer_fn *answer, void *context,
                            quo_ticket *ret_ticket)
@@ -268,7 +259,6 @@ enum quo_status quo_submit(struct quo_service *service, const struct quo_request
     fill(service, op, request, handed);
     op->answer = answer;
     op->context = context;
-    const quo_ticket ticket = quo_op_id(op, 0);
     status = make_parts(service, op, request, handed != NULL);
     if (status == QUO_OK) {
         if (quo_op_queries(op))
@@ -279,7 +269,8 @@ enum quo_status quo_submit(struct quo_service *service, const struct quo_request
         quo_ops_release(&service->ops, op);
         goto refused;
     }
-    *ret_ticket = still_open(service, ticket);
+    if (ret_ticket != NULL)
+        *ret_ticket = quo_op_id(op, 0);
     return QUO_OK;
 
 refused:

@@ -451,6 +451,8 @@ void sim_process_end_turn(struct sim_process *p)
 {
     if (p->is_node)
         quo_server_end_turn(p->server);
+    else
+        quo_service_run_queued(p->service);
     if (p->is_node && sim_world->swarm.boots)
         sim_oracle_turned(p);
     sim_network_flush(p);

@@ -104,7 +104,6 @@ static void submit_state_request(struct quo_cluster_state *state, enum quo_state
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};
     const bool is_write = request->type != QUO_REQUEST_GET;
     struct embedded_call *call = malloc(sizeof *call);
-    quo_ticket ticket;
     char why[256];
 
     if (call == NULL) {
@@ -117,7 +116,7 @@ static void submit_state_request(struct quo_cluster_state *state, enum quo_state
     if (request->ns == NULL ||
         quo_consistency_resolve(request->ns, &ask, is_write, &request->consistency, why,
                                 sizeof why) != QUO_OK ||
-        quo_service_submit(embedded->service, request, on_state_response, call, &ticket) != QUO_OK)
+        quo_service_submit(embedded->service, request, on_state_response, call, NULL) != QUO_OK)
         finish_call(call, &away);
 }
 

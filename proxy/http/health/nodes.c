@@ -28,7 +28,15 @@ void quo_node_gauges_store_answers(struct quo_node_gauges *gauges,
 
 static void on_gauge_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    quo_node_gauges_store_answers(context, answers, count);
+    struct quo_node_gauges *gauges = context;
+    bool was_any_awaited = false;
+
+    quo_node_gauges_store_answers(gauges, answers, count);
+    for (uint32_t i = 0; i < count; i++)
+        was_any_awaited |= answers[i].is_there || answers[i].took_us != 0;
+    /* If no node can be reached, as at the start, the next poll tries again. */
+    if (!was_any_awaited)
+        atomic_store(&gauges->asked_us, 0);
 }
 
 /* Nodes are asked again sooner if a reachable one reported nothing the last time. */
@@ -49,16 +57,13 @@ void quo_node_gauges_poll_if_due(struct quo_node_gauges *gauges, struct quo_serv
                                  const struct quo_map *map, uint64_t now_us)
 {
     uint64_t asked_us = atomic_load(&gauges->asked_us);
-    quo_ticket ticket = 0;
 
     /* Only the loop that succeeds in storing the time asks. */
     if ((asked_us != 0 && !is_gauge_poll_due(gauges, service, map, now_us - asked_us)) ||
         !atomic_compare_exchange_strong(&gauges->asked_us, &asked_us, now_us))
         return;
-    /* If no node can be reached, as at the start, the next call tries again. */
-    if (quo_gauges_ask_nodes(service, NULL, 0, TIMEOUT_MS, on_gauge_answers, gauges, &ticket) !=
-            QUO_OK ||
-        ticket == 0)
+    if (quo_gauges_ask_nodes(service, NULL, 0, TIMEOUT_MS, on_gauge_answers, gauges, NULL) !=
+        QUO_OK)
         atomic_store(&gauges->asked_us, 0);
 }
 

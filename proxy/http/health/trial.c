@@ -22,7 +22,7 @@ struct trial {
     quo_trial_fn *done;
     void *context;
     uint32_t attempt_ms;
-    uint32_t running; /* The chains that have not ended, and one more while they are started. */
+    uint32_t running; /* The chains that have not ended. */
     uint32_t count;
     const struct quo_namespace *namespaces[NAMESPACES_MAX];
     char key[32];
@@ -79,7 +79,6 @@ static enum quo_status start_probe(struct chain *chain)
     const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_QUORUM, trial->attempt_ms);
     struct quo_list_request list = {.ns = ns, .prefix = key, .limit = 1};
     struct quo_job *job;
-    quo_ticket ticket;
     char why[1];
 
     if (chain == &trial->chains[QUO_TRIAL_READ]) {
@@ -87,7 +86,7 @@ static enum quo_status start_probe(struct chain *chain)
                                          .ns = ns,
                                          .key = key,
                                          .consistency = quo_strong_consistency(ns, ask.timeout_ms)};
-        return quo_service_submit(trial->job.service, &read, on_read_probe_done, chain, &ticket);
+        return quo_service_submit(trial->job.service, &read, on_read_probe_done, chain, NULL);
     }
     if (chain == &trial->chains[QUO_TRIAL_CHANGES]) {
         const struct quo_changes_request changes = {.ns = ns,
@@ -139,6 +138,17 @@ static bool has_node_without_change_feed(const struct quo_job *job)
     return false;
 }
 
+static void start_probe_chains(struct quo_job *job)
+{
+    struct trial *trial = QUO_CONTAINER_OF(job, struct trial, job);
+
+    /* The last chain may end the job, so the count is read beforehand. */
+    for (uint32_t i = 0, kinds = trial->running; i < kinds; i++) {
+        trial->chains[i].trial = trial;
+        probe_next_or_finish(&trial->chains[i]);
+    }
+}
+
 enum quo_status quo_trial_begin_read_probes(struct quo_service *service, uint32_t timeout_ms,
                                             quo_trial_fn *done, void *context,
                                             struct quo_job **ret_job)
@@ -154,14 +164,8 @@ enum quo_status quo_trial_begin_read_probes(struct quo_service *service, uint32_
     trial->done = done;
     trial->context = context;
     trial->attempt_ms = QUO_MAX(timeout_ms / ATTEMPTS, ATTEMPT_MIN_MS);
-    trial->running = kinds + 1;
+    trial->running = kinds;
     snprintf(trial->key, sizeof trial->key, "quorate-trial-%016" PRIx64, chance);
     choose_namespaces_to_probe(trial, chance);
-    quo_job_begin(job, ret_job);
-    for (uint32_t i = 0; i < kinds; i++) {
-        trial->chains[i].trial = trial;
-        probe_next_or_finish(&trial->chains[i]);
-    }
-    finish_probe_chain(trial);
-    return quo_job_begun(ret_job, QUO_OK);
+    return quo_job_start(job, start_probe_chains, ret_job);
 }

@@ -101,7 +101,7 @@ static void defer_counter_add_or_answer(void *context, const struct quo_response
         !quo_service_try_defer_addition(exchange->http->options.service, exchange->kept, response,
                                         on_key_answer, exchange, &begun.job))
         send_key_answer(exchange, response);
-    else if (begun.job != NULL)
+    else
         quo_http_track_work_or_refuse(exchange, QUO_OK, &begun);
 }
 

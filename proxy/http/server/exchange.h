@@ -166,10 +166,9 @@ bool quo_access_may_read_key(struct quo_http_exchange *exchange, const struct qu
 
 /* Waiting */
 
-/* Call this before passing work to the service, which may complete it at once. */
+/* Call this before passing work to the service. */
 void quo_http_exchange_suspend(struct quo_http_exchange *exchange);
-/* Call this after passing the work. It refuses the request unless `status` is QUO_OK. If `begun`
- * names no work, the request has been answered already, and the exchange is not touched. */
+/* Call this after passing the work. It refuses the request unless `status` is QUO_OK. */
 void quo_http_track_work_or_refuse(struct quo_http_exchange *exchange, enum quo_status status,
                                    const struct quo_begun *begun);
 /* Call this when the work has ended. `receipt`, which may be NULL, tells the log which nodes were

@@ -255,7 +255,7 @@ void quo_http_track_work_or_refuse(struct quo_http_exchange *exchange, enum quo_
 {
     struct quo_problem problem;
 
-    if (status == QUO_OK && (begun->job != NULL || begun->ticket != 0))
+    if (status == QUO_OK)
         exchange->begun = *begun;
     if (status == QUO_OK || !quo_http_exchange_resume(exchange, NULL))
         return;

@@ -31,11 +31,9 @@ static void release_convoy(struct quo_job *job)
 void quo_convoy_slot_submit_request(struct quo_convoy_slot *slot, const struct quo_request *request,
                                     quo_answer_fn *answer, void *context)
 {
-    quo_ticket ticket;
-
     slot->pending++;
     const enum quo_status status =
-        quo_service_submit(slot->convoy->job.service, request, answer, context, &ticket);
+        quo_service_submit(slot->convoy->job.service, request, answer, context, NULL);
     if (status != QUO_OK)
         answer(context, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
                                                .outcome = QUO_NOT_APPLIED,
@@ -52,7 +50,6 @@ void quo_convoy_slot_end_request(struct quo_convoy_slot *slot)
     c->unsettled -= !slot->has_settled;
     slot->has_settled = true;
     quo_convoy_schedule_run(c);
-    quo_convoys_run_and_gather(c->job.service);
 }
 
 void quo_convoy_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response)
@@ -102,7 +99,6 @@ static void on_convoy_timer(struct quo_sleeper *sleeper)
     if (c->phase == QUO_CONVOY_HOLDING)
         restart_convoy_timer(c);
     quo_convoy_schedule_run(c);
-    quo_convoys_run_and_gather(c->job.service);
 }
 
 /* ---- ending ---- */
@@ -139,9 +135,7 @@ static bool must_poll_rival(const struct quo_convoy_slot *slot)
 static void poll_rival_intents(struct quo_sleeper *sleeper)
 {
     struct quo_convoy *c = QUO_CONTAINER_OF(sleeper, struct quo_convoy, job.sleeper);
-    struct quo_convoys *convoys = &c->job.service->convoys;
 
-    convoys->is_advancing = true;
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
         if (!must_poll_rival(slot) || slot->pending > 0)
             continue;
@@ -149,9 +143,7 @@ static void poll_rival_intents(struct quo_sleeper *sleeper)
         request.shows_intent = true;
         quo_convoy_slot_submit_request(slot, &request, on_rival_intent_read, slot);
     }
-    convoys->is_advancing = false;
     quo_convoy_schedule_run(c);
-    quo_convoys_run_and_gather(c->job.service);
 }
 
 /* The pause is random, so that rivals do not meet again, and grows with the intent's age. */
@@ -222,7 +214,6 @@ static void on_decision_written(void *context, const struct quo_response *respon
 {
     struct quo_convoy_slot *slot = context;
     struct quo_convoy *c = slot->convoy;
-    struct quo_service *service = c->job.service;
 
     c->decision = *response;
     c->has_decision = true;
@@ -231,7 +222,6 @@ static void on_decision_written(void *context, const struct quo_response *respon
         slot->held_us = 0;
     quo_convoy_schedule_run(c);
     quo_convoy_slot_end_request(slot);
-    quo_convoys_run_and_gather(service);
 }
 
 static uint8_t find_deciding_line(const struct quo_convoy_member *m)

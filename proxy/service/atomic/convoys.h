@@ -20,7 +20,7 @@ struct quo_convoys {
     struct quo_convoy_member *first, *last; /* The batches that are here, in order of arrival. */
     struct quo_convoy_member *away;         /* Those that were handed to another proposer. */
     struct quo_convoy *due;                 /* The convoys that may be able to take a step. */
-    bool is_advancing, may_gather;
+    bool may_gather;
     uint64_t pass;           /* Counts the passes over the waiting batches. */
     uint64_t handed;         /* Counts the batches that were handed on, and so names them. */
     uint64_t older_until_us; /* Until then, nodes are taken to refuse the intents of convoys. */
@@ -28,6 +28,9 @@ struct quo_convoys {
     enum quo_rival last_rival;
     uint32_t sharing; /* A moving average of the batches that met others, in thousandths. */
 };
+
+/* Takes all steps that can be taken. Only quo_service_run_queued calls this. */
+void quo_convoys_run_and_gather(struct quo_service *service);
 
 /* Frees what is left after the jobs have ended. */
 void quo_convoys_free(struct quo_convoys *convoys);

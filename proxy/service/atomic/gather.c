@@ -236,9 +236,6 @@ void quo_convoys_run_and_gather(struct quo_service *service)
 {
     struct quo_convoys *convoys = &service->convoys;
 
-    if (convoys->is_advancing)
-        return;
-    convoys->is_advancing = true;
     while (convoys->due != NULL || convoys->may_gather) {
         struct quo_convoy *convoy = convoys->due;
 
@@ -250,5 +247,4 @@ void quo_convoys_run_and_gather(struct quo_service *service)
         convoy->is_due = false;
         quo_convoy_run_ready_phases(convoy);
     }
-    convoys->is_advancing = false;
 }

@@ -200,7 +200,6 @@ void quo_convoys_on_proposer_seat_down(struct quo_service *service, uint64_t sea
             requeue_batch_locally(m, true);
         m = is_lost ? service->convoys.away : m->next;
     }
-    quo_convoys_run_and_gather(service);
 }
 
 static bool decode_answers(struct quo_convoy_member *m, const struct quo_msg_forwarded_batch *batch)
@@ -318,7 +317,7 @@ static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
     m->origin.peer = peer;
     m->origin.id = frame->id;
     quo_count(&service->stats.forwarded_in, 1);
-    quo_member_queue_batch_and_gather(m);
+    quo_member_queue_batch(m);
     return true;
 }
 
@@ -342,5 +341,4 @@ void quo_convoys_on_frame(struct quo_service *service, uint64_t peer, const stru
         on_forwarded_batch_answer(m, frame->body);
     else
         quo_count(&service->stats.late_replies, 1);
-    quo_convoys_run_and_gather(service);
 }

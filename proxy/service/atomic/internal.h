@@ -8,9 +8,8 @@
  *   handing.c  hands contended batches to one proposer
  *   older.c    runs a batch while an older release is connected
  *
- * An operation may end while it is submitted, and an answer may submit the next batch. So callbacks
- * only record what has happened, and quo_convoys_run_and_gather takes all further steps, one at a
- * time.
+ * Callbacks only record what has happened. After each event, quo_convoys_run_and_gather takes all
+ * further steps, one at a time.
  */
 #ifndef QUORATE_SERVICE_ATOMIC_INTERNAL_H
 #define QUORATE_SERVICE_ATOMIC_INTERNAL_H
@@ -127,12 +126,11 @@ struct quo_convoy {
 
 /* member.c */
 
-/* Makes a member of a request, which then needs quo_member_queue_batch_and_gather. Returns as
+/* Makes a member of a request, which then needs quo_member_queue_batch. Returns as
  * quo_job_new. */
 enum quo_status quo_member_new_batch(struct quo_service *service,
                                      const struct quo_atomic_request *request,
                                      struct quo_convoy_member **ret);
-void quo_member_queue_batch_and_gather(struct quo_convoy_member *member);
 /* Like quo_service_write_atomic, for reads too. Reads need quo_convoys_are_supported. */
 enum quo_status quo_member_submit_batch(struct quo_service *service,
                                         const struct quo_atomic_request *request,
@@ -164,8 +162,6 @@ void quo_gather_remove_batch(struct quo_convoy_member *member);
 void quo_gather_release_key(struct quo_service *service, struct quo_convoy_key *key);
 /* Notes that the convoy may be able to take a step. */
 void quo_convoy_schedule_run(struct quo_convoy *convoy);
-/* Takes all steps that can be taken, unless it is running already. */
-void quo_convoys_run_and_gather(struct quo_service *service);
 
 /* convoy.c */
 

@@ -133,13 +133,11 @@ static void time_out_batch(struct quo_convoy_member *m)
 static void on_batch_timer(struct quo_sleeper *sleeper)
 {
     struct quo_convoy_member *m = QUO_CONTAINER_OF(sleeper, struct quo_convoy_member, job.sleeper);
-    struct quo_service *service = m->job.service;
 
     if (m->place == QUO_MEMBER_AWAY && quo_mono_us(m->job.env) < m->job.deadline_us)
         quo_handing_requeue_if_stalled(m);
     else
         time_out_batch(m);
-    quo_convoys_run_and_gather(service);
 }
 
 void quo_member_set_batch_timer(struct quo_convoy_member *m, uint64_t until_us)
@@ -239,12 +237,9 @@ enum quo_status quo_member_new_batch(struct quo_service *service,
     return QUO_OK;
 }
 
-void quo_member_queue_batch_and_gather(struct quo_convoy_member *m)
+static void queue_submitted_batch(struct quo_job *job)
 {
-    struct quo_service *service = m->job.service;
-
-    quo_member_queue_batch(m);
-    quo_convoys_run_and_gather(service);
+    quo_member_queue_batch(QUO_CONTAINER_OF(job, struct quo_convoy_member, job));
 }
 
 enum quo_status quo_member_submit_batch(struct quo_service *service,
@@ -259,9 +254,7 @@ enum quo_status quo_member_submit_batch(struct quo_service *service,
         return status;
     m->answer = answer;
     m->context = context;
-    quo_job_begin(&m->job, ret_job);
-    quo_member_queue_batch_and_gather(m);
-    return quo_job_begun(ret_job, QUO_OK);
+    return quo_job_start(&m->job, queue_submitted_batch, ret_job);
 }
 
 enum quo_status quo_service_write_atomic(struct quo_service *service,

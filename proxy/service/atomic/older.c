@@ -18,6 +18,7 @@ struct key_step {
     struct older_write *several;
     uint8_t key; /* Its position in the order of keys. */
     enum quo_atomic_step type;
+    enum quo_status refusal; /* Why it could not be submitted, until that has been reported. */
 };
 
 struct older_write {
@@ -32,8 +33,7 @@ struct older_write {
     struct quo_atomic_lines lines;
     struct key_step steps[QUO_ATOMIC_MAX];
     struct quo_atomic_turn turn;
-    uint32_t depth; /* The nesting depth of perform_state_machine_effects(). */
-    uint8_t ttls;   /* How many lines have a ttl. */
+    uint8_t ttls; /* How many lines have a ttl. */
     bool is_answered;
 };
 
@@ -207,14 +207,23 @@ static void on_key_step_response(void *context, const struct quo_response *respo
     perform_state_machine_effects(s, &effects);
 }
 
-/* Reports a step that could not be started. */
-static void fail_key_step(struct key_step *step, enum quo_status status)
+/* Reports the first step that could not be submitted, and comes back for the next. */
+static void report_refused_step(struct quo_job *job)
 {
-    struct quo_response response = {
-        .verdict = QUO_VERDICT_REFUSED, .outcome = QUO_NOT_APPLIED, .refusal = status};
+    struct older_write *s = QUO_CONTAINER_OF(job, struct older_write, job);
+    struct quo_response response = {.verdict = QUO_VERDICT_REFUSED,
+                                    .outcome = QUO_NOT_APPLIED,
+                                    .receipt.level = QUO_LEVEL_STRONG};
 
-    response.receipt.level = QUO_LEVEL_STRONG;
-    on_key_step_response(step, &response);
+    for (struct key_step *step = s->steps; step < s->steps + s->lines.count; step++) {
+        if (step->refusal == QUO_OK)
+            continue;
+        response.refusal = step->refusal;
+        step->refusal = QUO_OK;
+        quo_job_defer(job, report_refused_step);
+        on_key_step_response(step, &response);
+        return;
+    }
 }
 
 static struct quo_part make_key_step_params(const struct older_write *s,
@@ -252,9 +261,8 @@ static void submit_batch_key_step(struct older_write *s, const struct quo_atomic
     struct quo_request request = line_of_key(s, effect->key)->request;
     const struct quo_part part = make_key_step_params(s, effect);
     const bool is_change = effect->step == QUO_ATOMIC_HOLD || effect->step == QUO_ATOMIC_DECIDE;
-    quo_ticket ticket;
 
-    *step = (struct key_step){s, effect->key, effect->step};
+    *step = (struct key_step){s, effect->key, effect->step, QUO_OK};
     if (!is_change) {
         request.type = QUO_REQUEST_RESOLVE;
         request.write =
@@ -272,27 +280,23 @@ static void submit_batch_key_step(struct older_write *s, const struct quo_atomic
     if (is_change)
         request.above = QUO_MAX(request.above, s->above);
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
-    const enum quo_status status =
-        quo_service_submit(s->job.service, &request, on_key_step_response, step, &ticket);
-    if (status != QUO_OK)
-        fail_key_step(step, status);
+    step->refusal = quo_service_submit(s->job.service, &request, on_key_step_response, step, NULL);
+    if (step->refusal != QUO_OK)
+        quo_job_defer(&s->job, report_refused_step);
 }
 
 static void retry_batch(struct older_write *s);
 
-/* Steps that end at once call this recursively, so only the outermost call may end the job. */
 static void perform_state_machine_effects(struct older_write *s,
                                           const struct quo_atomic_effects *effects)
 {
-    s->depth++;
     for (uint8_t i = 0; i < effects->count; i++) {
         if (effects->list[i].step == QUO_ATOMIC_ANSWER)
             deliver_answer(s, &effects->list[i]);
         else
             submit_batch_key_step(s, &effects->list[i]);
     }
-    s->depth--;
-    if (s->depth > 0 || !quo_atomic_is_over(&s->machine))
+    if (!quo_atomic_is_over(&s->machine))
         return;
     quo_turns_remove_batch(quo_service_get_atomic_queue(s->job.service), &s->turn);
     if (s->is_answered)
@@ -315,12 +319,11 @@ static void time_out_batch(struct quo_sleeper *sleeper)
     quo_job_end(&s->job);
 }
 
-static void start_batch_attempt(struct quo_atomic_turn *turn)
+static void start_batch_attempt(struct quo_job *job)
 {
-    struct older_write *s = QUO_CONTAINER_OF(turn, struct older_write, turn);
+    struct older_write *s = QUO_CONTAINER_OF(job, struct older_write, job);
     struct quo_atomic_effects effects;
 
-    quo_job_cancel_sleep(&s->job);
     if (quo_atomic_is_too_late_to_start(quo_job_elapsed_us(&s->job),
                                         quo_job_left_ms(&s->job) * UINT64_C(1000),
                                         quo_job_phase_us(&s->job))) {
@@ -335,10 +338,18 @@ static void start_batch_attempt(struct quo_atomic_turn *turn)
     perform_state_machine_effects(s, &effects);
 }
 
+static void on_turn_come(struct quo_atomic_turn *turn)
+{
+    struct older_write *s = QUO_CONTAINER_OF(turn, struct older_write, turn);
+
+    quo_job_cancel_sleep(&s->job);
+    quo_job_defer(&s->job, start_batch_attempt);
+}
+
 static void queue_for_keys(struct older_write *s)
 {
     s->turn.count = s->lines.count;
-    s->turn.come = start_batch_attempt;
+    s->turn.come = on_turn_come;
     for (uint8_t i = 0; i < s->lines.count; i++) {
         const struct quo_request *request = &line_of_key(s, i)->request;
         s->turn.keys[i] = quo_job_hash(&s->job, request->ns->id, request->key);
@@ -376,9 +387,8 @@ enum quo_status quo_older_write_atomic(struct quo_service *service,
     s->digest = request->digest;
     for (uint8_t i = 0; i < request->count; i++)
         s->ttls += request->lines[i].write.ttl_ms != 0;
-    quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &s->lines);
     if (status == QUO_OK)
         queue_for_keys(s);
-    return quo_job_begun(ret_job, status);
+    return quo_job_started(job, status, ret_job);
 }

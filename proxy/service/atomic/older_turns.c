@@ -67,20 +67,15 @@ static void count_overtaken_batches(const struct quo_atomic_turn *by)
             turn->overtaken++;
 }
 
-/* A batch that ends at once calls this recursively; the outer call's loop then does the work. */
 static void start_runnable_batches(struct quo_atomic_turns *turns)
 {
     struct quo_atomic_turn *turn;
 
-    if (turns->is_passing)
-        return;
-    turns->is_passing = true;
     while ((turn = find_runnable_batch(turns)) != NULL) {
         turn->has = true;
         count_overtaken_batches(turn);
         turn->come(turn);
     }
-    turns->is_passing = false;
 }
 
 struct quo_atomic_turns *quo_service_get_atomic_queue(struct quo_service *service)

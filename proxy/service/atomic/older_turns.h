@@ -27,13 +27,13 @@ struct quo_atomic_turn {
 
 struct quo_atomic_turns {
     struct quo_atomic_turn *first, *last;
-    bool is_passing;
 };
 
 struct quo_service;
 struct quo_atomic_turns *quo_service_get_atomic_queue(struct quo_service *service);
 
-/* Queues the batch. `come` is called when its turn comes, perhaps before this returns. */
+/* Queues the batch. `come` is called when its turn comes, perhaps before this returns, and must not
+ * change the queue. */
 void quo_turns_queue_batch(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
 /* Releases the batch's last key to other batches. Requires that its turn has come. */
 void quo_turns_release_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);

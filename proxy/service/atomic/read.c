@@ -43,11 +43,11 @@ static void finish_reading(struct atomic_read *r, enum quo_atomic_ending ending,
     quo_job_end(&r->job);
 }
 
-static void start_read_round(struct atomic_read *r);
+static void start_read_round(struct quo_job *job);
 
 static void start_round_after_sleep(struct quo_sleeper *sleeper)
 {
-    start_read_round(QUO_CONTAINER_OF(sleeper, struct atomic_read, job.sleeper));
+    start_read_round(QUO_CONTAINER_OF(sleeper, struct quo_job, sleeper));
 }
 
 static void on_convoy_read_done(void *context, const struct quo_atomic_answer *answer)
@@ -78,7 +78,7 @@ static void read_through_convoy(struct atomic_read *r)
     for (uint8_t i = 0; i < r->lines.count; i++)
         lines[i] = r->lines.list[i].request;
     if (quo_member_submit_batch(r->job.service, &request, on_convoy_read_done, r, &job) != QUO_OK)
-        start_read_round(r);
+        start_read_round(&r->job);
 }
 
 static void finish_or_repeat_round(struct atomic_read *r)
@@ -98,7 +98,7 @@ static void finish_or_repeat_round(struct atomic_read *r)
         quo_job_sleep(&r->job, QUO_MIN(now_us + PAUSE_US, r->job.deadline_us),
                       start_round_after_sleep);
     else
-        start_read_round(r);
+        start_read_round(&r->job);
 }
 
 /* An intent that stays too long is considered abandoned, and is settled. */
@@ -149,28 +149,26 @@ static void on_key_read(void *context, const struct quo_response *response)
         finish_or_repeat_round(r);
 }
 
-static void start_read_round(struct atomic_read *r)
+static void start_read_round(struct quo_job *job)
 {
+    struct atomic_read *r = QUO_CONTAINER_OF(job, struct atomic_read, job);
+
     r->looks++;
     r->has_changed = r->is_held = false;
-    /* The extra count keeps an immediate response from ending the round inside this loop. */
-    r->waiting = r->lines.count + 1;
     for (uint8_t i = 0; i < r->lines.count; i++) {
         struct quo_atomic_line *line = &r->lines.list[i];
-        quo_ticket ticket;
 
         line->request.shows_intent = true;
-        line->request.consistency.timeout_ms = quo_job_left_ms(&r->job);
         r->reads[i] = (struct read){r, i};
         const enum quo_status status =
-            quo_service_submit(r->job.service, &line->request, on_key_read, &r->reads[i], &ticket);
+            quo_job_submit(job, &line->request, on_key_read, &r->reads[i]);
+        r->waiting += status == QUO_OK;
         if (status == QUO_OK)
             continue;
         quo_atomic_store_line_failure(&r->job, line, QUO_VERDICT_REFUSED, status);
         r->failed = r->failed < 0 ? i : r->failed;
-        r->waiting--;
     }
-    if (--r->waiting == 0)
+    if (r->waiting == 0)
         finish_or_repeat_round(r);
 }
 
@@ -190,9 +188,7 @@ enum quo_status quo_service_read_atomic(struct quo_service *service,
     r->answer = answer;
     r->context = context;
     r->failed = -1;
-    quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &r->lines);
-    if (status == QUO_OK)
-        start_read_round(r);
-    return quo_job_begun(ret_job, status);
+    quo_job_defer(job, start_read_round);
+    return quo_job_started(job, status, ret_job);
 }

@@ -128,7 +128,6 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
     /* Its own loops have checked what they hand over. */
     bool is_checked = peer < service->seats.loops;
     struct quo_msg_forward m;
-    quo_ticket ticket;
 
     if (quo_msg_forward_decode(body, &m) != QUO_OK)
         return QUO_MALFORMED;
@@ -155,7 +154,7 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
         .peer = peer,
         .id = id,
     };
-    return quo_submit(service, &request, &handed, NULL, NULL, &ticket);
+    return quo_submit(service, &request, &handed, NULL, NULL, NULL);
 }
 
 bool quo_handed_read_line(struct quo_service *service, uint64_t peer, struct quo_slice body,

@@ -39,7 +39,6 @@ static bool submit_settling_step(struct quo_settle *settle, uint32_t ns_id, stru
                                  const struct quo_part *part, quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(settle->service->map, ns_id);
-    quo_ticket ticket;
 
     if (ns == NULL || ns->kind != QUO_KIND_CAS)
         return false;
@@ -59,7 +58,7 @@ static bool submit_settling_step(struct quo_settle *settle, uint32_t ns_id, stru
     };
     if (settle->intent.is_convoy)
         request = quo_convoy_make_step_request(ns, key, &settle->intent.opid, part);
-    return quo_service_submit(settle->service, &request, answer, settle, &ticket) == QUO_OK;
+    return quo_service_submit(settle->service, &request, answer, settle, NULL) == QUO_OK;
 }
 
 static void on_intent_settled(void *context, const struct quo_response *response)
@@ -199,10 +198,7 @@ static struct quo_settle *create_settlement(struct quo_service *service, uint32_
 
 static void settle_after_delay(struct quo_sleeper *sleeper)
 {
-    struct quo_settle *settle = QUO_CONTAINER_OF(sleeper, struct quo_settle, sleeper);
-
-    queue_settlement(settle);
-    quo_settle_start_scheduled(settle->service);
+    queue_settlement(QUO_CONTAINER_OF(sleeper, struct quo_settle, sleeper));
 }
 
 static void schedule_settlement(struct quo_service *service, uint32_t ns, struct quo_slice key,

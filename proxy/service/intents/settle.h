@@ -33,7 +33,7 @@ struct quo_settles {
  */
 void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
                                 const struct quo_record *record);
-/* Schedules the record's intent to be settled by the next call of quo_settle_start_scheduled. No-op
+/* Schedules the record's intent to be settled after the current event. No-op
  * if the record has no intent, or if a limit is reached. */
 void quo_settle_schedule_intent(struct quo_service *service, const struct quo_namespace *ns,
                                 struct quo_slice key, const struct quo_record *record);

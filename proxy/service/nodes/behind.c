@@ -49,11 +49,8 @@ static void poll_lagging_nodes(struct quo_service *service)
     service->behind.is_waiting = count > 0;
     if (count == 0)
         return;
-    /* The answers may come before the return, if no node can be reached. */
-    service->behind.is_asking = true;
-    if (quo_gauges_ask_nodes(service, nodes, count, TIMEOUT_MS, on_gauge_replies, service, NULL) !=
-        QUO_OK)
-        service->behind.is_asking = false;
+    service->behind.is_asking = quo_gauges_ask_nodes(service, nodes, count, TIMEOUT_MS,
+                                                     on_gauge_replies, service, NULL) == QUO_OK;
 }
 
 void quo_behind_on_node_up(struct quo_service *service)

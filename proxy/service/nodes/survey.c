@@ -17,6 +17,7 @@
 
 struct quo_survey {
     struct quo_survey *next;
+    struct quo_later end;
     uint64_t id;
     uint8_t answer_type;
     bool (*is_enough)(struct quo_slice body);
@@ -40,8 +41,11 @@ static void free_survey(struct quo_survey *survey)
     free(survey);
 }
 
-static void unlink_survey(struct quo_surveys *surveys, struct quo_survey *survey)
+static void unlink_survey(struct quo_service *service, struct quo_survey *survey)
 {
+    struct quo_surveys *surveys = &service->surveys;
+
+    quo_later_cancel(&service->later, &survey->end);
     QUO_CHAIN_REMOVE(surveys->first, survey);
     surveys->count--;
     surveys->bytes -= survey->bytes;
@@ -51,7 +55,7 @@ void quo_surveys_free(struct quo_service *service)
 {
     while (service->surveys.first != NULL) {
         struct quo_survey *survey = service->surveys.first;
-        unlink_survey(&service->surveys, survey);
+        unlink_survey(service, survey);
         free_survey(survey);
     }
 }
@@ -63,9 +67,14 @@ static void finish_survey(struct quo_service *service, struct quo_survey *survey
         if (survey->awaited[i])
             survey->answers[i].took_us = quo_mono_us(service->env) - survey->started_us;
     }
-    unlink_survey(&service->surveys, survey);
+    unlink_survey(service, survey);
     survey->done(survey->context, survey->answers, survey->count);
     free_survey(survey);
+}
+
+static void finish_unsent_survey(struct quo_service *service, struct quo_later *step)
+{
+    finish_survey(service, QUO_CONTAINER_OF(step, struct quo_survey, end));
 }
 
 static struct quo_survey *find_survey(const struct quo_service *service, uint64_t id)
@@ -138,9 +147,9 @@ enum quo_status quo_service_start_survey(struct quo_service *service,
         survey->waiting += survey->awaited[i];
     }
     if (ret_ticket != NULL)
-        *ret_ticket = survey->waiting > 0 ? survey->id : 0;
+        *ret_ticket = survey->id;
     if (survey->waiting == 0)
-        finish_survey(service, survey);
+        quo_later_add(&service->later, &survey->end, finish_unsent_survey);
     return QUO_OK;
 }
 
@@ -161,7 +170,7 @@ void quo_service_abandon_survey(struct quo_service *service, quo_ticket ticket)
 
     if (survey == NULL)
         return;
-    unlink_survey(&service->surveys, survey);
+    unlink_survey(service, survey);
     free_survey(survey);
 }
 

@@ -41,7 +41,7 @@ struct quo_survey_answer {
 typedef void quo_survey_fn(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
 /* Starts a survey. Unreachable nodes are not awaited. Returns QUO_OK if `done` will be called once
- * (unless abandoned), or already has been, in which case *ret_ticket is 0. Returns QUO_BUSY if
+ * after the return, unless abandoned. Returns QUO_BUSY if
  * QUO_SURVEYS_MAX are running, or QUO_NO_MEMORY. `ret_ticket` may be NULL. */
 enum quo_status quo_service_start_survey(struct quo_service *service,
                                          const struct quo_survey_question *question,

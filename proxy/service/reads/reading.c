@@ -145,8 +145,6 @@ static uint32_t time_left_ms(const struct reading *r)
 
 static void submit_subrequest(struct reading *r, struct quo_request *request, quo_answer_fn *answer)
 {
-    quo_ticket ticket;
-
     request->shows_intent = true;
     request->consistency.fallback = 0;
     request->consistency.snapshot = r->request.consistency.snapshot;
@@ -158,8 +156,7 @@ static void submit_subrequest(struct reading *r, struct quo_request *request, qu
             .service = r->job.service, .request = *request, .answer = answer, .context = r};
         quo_snapshot_fetch_record(&r->fetch);
     } else {
-        const enum quo_status status =
-            quo_submit(r->job.service, request, NULL, answer, r, &ticket);
+        const enum quo_status status = quo_submit(r->job.service, request, NULL, answer, r, NULL);
         if (status != QUO_OK)
             fail_with_verdict(r, QUO_VERDICT_REFUSED, status);
     }
@@ -458,25 +455,29 @@ static void on_snapshot_fetched(void *context, const struct quo_response *respon
         finish_reading(r, response);
 }
 
+static void fetch_from_snapshot(struct quo_job *job)
+{
+    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
+    struct quo_request first = r->request;
+
+    submit_subrequest(r, &first, on_snapshot_fetched);
+}
+
 enum quo_status quo_reading_submit_snapshot_get(struct quo_service *service,
                                                 const struct quo_request *request,
                                                 quo_answer_fn *answer, void *context,
                                                 quo_ticket *ret_ticket)
 {
     struct reading *r = NULL;
-    struct quo_job *job = NULL;
     const enum quo_status status = create_read_job(service, request, answer, context, &r);
 
     QUO_REQUIRE(request->type == QUO_REQUEST_GET && request->consistency.fallback == 0);
     if (status != QUO_OK)
         return status;
-    const quo_ticket ticket = r->ticket =
-        quo_asker_make_request_id(QUO_ASKER_READING, ++service->readings);
-    struct quo_request first = r->request;
-    quo_job_begin(&r->job, &job);
-    submit_subrequest(r, &first, on_snapshot_fetched);
-    quo_job_begun(&job, QUO_OK);
-    *ret_ticket = job != NULL ? ticket : 0;
+    r->ticket = quo_asker_make_request_id(QUO_ASKER_READING, ++service->readings);
+    quo_job_defer(&r->job, fetch_from_snapshot);
+    if (ret_ticket != NULL)
+        *ret_ticket = r->ticket;
     return QUO_OK;
 }
 

@@ -36,7 +36,7 @@ static void answer_node(struct quo_service *service, uint64_t peer, uint64_t id,
         (void)quo_send_mended(service->transport, peer, id, &message);
 }
 
-static void start_queued_mends(struct quo_service *service);
+static void start_queued_mends(struct quo_service *service, struct quo_later *step);
 
 static void end_mend(struct quo_mend_request *mend, enum quo_status status)
 {
@@ -46,7 +46,7 @@ static void end_mend(struct quo_mend_request *mend, enum quo_status status)
     QUO_LIST_REMOVE(service->mends.first, mend);
     service->mends.under_way--;
     free(mend);
-    start_queued_mends(service);
+    quo_later_add(&service->later, &service->mends.start, start_queued_mends);
 }
 
 /* Returns NULL if the map has no such namespace with consensus, or no longer has it. */
@@ -76,7 +76,6 @@ static void submit_read(struct quo_mend_request *mend, enum quo_request_type typ
                         quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = find_consensus_ns(mend->service, mend->ns);
-    quo_ticket ticket;
 
     if (ns == NULL) {
         end_mend(mend, QUO_UNAVAILABLE);
@@ -93,7 +92,7 @@ static void submit_read(struct quo_mend_request *mend, enum quo_request_type typ
         request.consistency.level = QUO_LEVEL_QUORUM;
         request.consistency.strong = false;
     }
-    if (quo_service_submit(mend->service, &request, answer, mend, &ticket) != QUO_OK)
+    if (quo_service_submit(mend->service, &request, answer, mend, NULL) != QUO_OK)
         end_mend(mend, QUO_BUSY);
 }
 
@@ -144,14 +143,10 @@ static void fold_deferred_addition(struct quo_mend_request *mend)
         end_mend(mend, QUO_BUSY);
 }
 
-static void start_queued_mends(struct quo_service *service)
+static void start_queued_mends(struct quo_service *service, struct quo_later *step)
 {
-    struct quo_mends *mends = &service->mends;
+    struct quo_mends *mends = QUO_CONTAINER_OF(step, struct quo_mends, start);
 
-    /* A mend that ends at once calls this again, and leaves the next one to the running loop. */
-    if (mends->is_starting)
-        return;
-    mends->is_starting = true;
     while (mends->oldest != NULL && mends->under_way < QUO_MENDS_MAX) {
         struct quo_mend_request *mend = mends->oldest;
         QUO_QUEUE_REMOVE(mends->oldest, mends->newest, mend);
@@ -165,7 +160,6 @@ static void start_queued_mends(struct quo_service *service)
         else
             submit_read(mend, QUO_REQUEST_SETTLE, on_key_settled_by_paxos);
     }
-    mends->is_starting = false;
 }
 
 /* Returns whether the key may be repaired now, and if so refuses it for QUO_MEND_EVERY_MS. */
@@ -205,5 +199,5 @@ void quo_mend_on_request(struct quo_service *service, uint64_t peer, const struc
     memcpy(mend->key, message.key.data, message.key.len);
     QUO_QUEUE_APPEND(mends->oldest, mends->newest, mend);
     mends->waiting++;
-    start_queued_mends(service);
+    quo_later_add(&service->later, &service->mends.start, start_queued_mends);
 }

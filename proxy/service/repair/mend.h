@@ -8,6 +8,7 @@
 #ifndef QUORATE_SERVICE_MEND_H
 #define QUORATE_SERVICE_MEND_H
 
+#include "proxy/service/later.h"
 #include "quorate/limits.h"
 #include "quorate/rpc.h"
 
@@ -19,7 +20,7 @@ struct quo_mends {
     struct quo_mend_request *first; /* of those */
     uint32_t waiting;
     struct quo_mend_request *oldest, *newest; /* of those */
-    bool is_starting;
+    struct quo_later start;                   /* It starts waiting mends while there is room. */
     /* Recent keys, by the hash of quo_name. Keys that meet in a slot drive each other out. */
     struct {
         uint64_t hash, until_us;

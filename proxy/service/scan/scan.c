@@ -65,6 +65,7 @@ void quo_scans_free(struct quo_service *service)
     while (service->scans.first != NULL) {
         struct quo_scanning *scanning = service->scans.first;
         leave(&service->scans, scanning);
+        quo_later_cancel(&service->later, &scanning->start);
         quo_scan_free(service, scanning);
     }
 }
@@ -387,7 +388,7 @@ static uint64_t due_us(const struct quo_scanning *scanning)
 {
     const uint64_t first_us = QUO_MIN(scanning->scan.patience_at, within_us(scanning));
 
-    return QUO_MIN(scanning->deadline_us, first_us);
+    return scanning->start.run != NULL ? UINT64_MAX : QUO_MIN(scanning->deadline_us, first_us);
 }
 
 uint64_t quo_scans_deadline(const struct quo_service *service)
@@ -488,8 +489,9 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
                                     scanning->service, scanning->want.snapshot, answers, count));
 }
 
-static void begin_scan(struct quo_service *service, struct quo_scanning *scanning)
+static void begin_scan(struct quo_service *service, struct quo_later *step)
 {
+    struct quo_scanning *scanning = QUO_CONTAINER_OF(step, struct quo_scanning, start);
     const struct quo_consistency *want = &scanning->want;
 
     if (quo_version_is_none(want->snapshot)) {
@@ -528,6 +530,6 @@ enum quo_status quo_service_scan(struct quo_service *service,
     scanning->answer = answer;
     scanning->context = context;
     enter(&service->scans, scanning);
-    begin_scan(service, scanning);
+    quo_later_add(&service->later, &scanning->start, begin_scan);
     return QUO_OK;
 }

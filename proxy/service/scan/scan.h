@@ -54,7 +54,7 @@ typedef void quo_scan_answer_fn(void *context, const struct quo_scan_answer *ans
 uint32_t quo_scan_room(const struct quo_service *service);
 
 /* Starts a scan. Requires what struct quo_scan_request says.
- * QUO_OK: `answer` will be called once, or was.
+ * QUO_OK: `answer` will be called once, after the return.
  * QUO_BUSY: a limit is reached; QUO_NO_MEMORY. Nothing was sent, `answer` is not called. */
 enum quo_status quo_service_scan(struct quo_service *service,
                                  const struct quo_scan_request *request, quo_scan_answer_fn *answer,

@@ -35,7 +35,6 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
                          enum quo_collection collection, uint16_t partition, struct quo_slice key)
 {
     struct quo_plan plan;
-    quo_ticket ticket;
 
     if (!quo_scan_may_repair(service)) {
         quo_count(&service->stats.repairs_shed, 1);
@@ -56,7 +55,7 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
                         .timeout_ms = QUO_TIMEOUT_DEFAULT_MS},
     };
     service->scans.repairs++;
-    if (quo_service_submit(service, &request, on_repair_read_done, service, &ticket) != QUO_OK)
+    if (quo_service_submit(service, &request, on_repair_read_done, service, NULL) != QUO_OK)
         service->scans.repairs--;
 }
 

@@ -12,6 +12,7 @@
 #define QUORATE_SERVICE_SCANS_H
 
 #include "proxy/service/asker.h"
+#include "proxy/service/later.h"
 #include "proxy/service/scan/scan.h"
 #include "quorate/rpc.h"
 
@@ -33,6 +34,7 @@ struct quo_scan_chunk {
 struct quo_scanning {
     struct quo_scanning *next, *previous; /* among those under way */
     uint32_t slot, generation;
+    struct quo_later start;
     struct quo_service *service;
     quo_ticket opening; /* of the survey for its snapshot's read set; 0: there was none */
     quo_scan_answer_fn *answer;

@@ -252,6 +252,17 @@ static void on_list_or_end_replies(void *context, const struct quo_survey_answer
     finish_job(s, is_heard ? QUO_OK : QUO_UNAVAILABLE);
 }
 
+static void send_first_command(struct quo_job *job)
+{
+    struct snapshot_job *s = QUO_CONTAINER_OF(job, struct snapshot_job, job);
+
+    if (s->request.step == QUO_SNAPSHOT_PAUSE)
+        begin_snapshot_attempt(&job->sleeper);
+    else
+        send_snapshot_command(s, s->request.step, quo_slice(NULL, 0), s->request.timeout_ms,
+                              on_list_or_end_replies);
+}
+
 enum quo_status quo_service_submit_snapshot_request(struct quo_service *service,
                                                     const struct quo_snapshot_request *request,
                                                     quo_snapshot_fn *answer, void *context,
@@ -269,11 +280,5 @@ enum quo_status quo_service_submit_snapshot_request(struct quo_service *service,
     s->context = context;
     s->request = *request;
     s->patience_ms = (uint32_t)QUO_MIN(QUO_MAX(usual_ms, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
-    quo_job_begin(job, ret_job);
-    if (request->step == QUO_SNAPSHOT_PAUSE)
-        begin_snapshot_attempt(&s->job.sleeper);
-    else
-        send_snapshot_command(s, request->step, quo_slice(NULL, 0), request->timeout_ms,
-                              on_list_or_end_replies);
-    return quo_job_begun(ret_job, QUO_OK);
+    return quo_job_start(job, send_first_command, ret_job);
 }

@@ -129,10 +129,6 @@ static void watch_on_replicas(const struct quo_wait *wait)
 
 static enum quo_status start_read(struct quo_wait *wait)
 {
-    const struct quo_service *service = wait->service;
-    const quo_ticket id = wait->id;
-    struct quo_begun begun = {0};
-
     dequeue_wait(wait);
     wait->began_us = quo_mono_us(wait->service->env);
     wait->is_last =
@@ -142,12 +138,7 @@ static enum quo_status start_read(struct quo_wait *wait)
     wait->is_told = false;
     if (!wait->is_last && !QUO_MUTANT(WATCH_AFTER_READ))
         watch_on_replicas(wait);
-    const enum quo_status status = wait->read(wait, &begun);
-    /* The wait may have been answered and freed by now. */
-    if (status == QUO_OK && (begun.job != NULL || begun.ticket != 0) &&
-        find_wait(service, id) != NULL)
-        wait->reading = begun;
-    return status;
+    return wait->read(wait, &wait->reading);
 }
 
 /* A read of a prefix asks every node. With many such waits, their routine reads are spread out, or
@@ -246,14 +237,12 @@ uint64_t quo_wait_ms_until_expiry(const struct quo_wait *wait, uint64_t expires_
 enum quo_status quo_wait_begin_long_poll(struct quo_wait *wait, uint32_t wait_ms,
                                          quo_ticket *ret_ticket)
 {
-    const struct quo_service *service = wait->service;
     enum quo_status status = register_wait(wait, wait_ms);
 
     if (status != QUO_OK) {
         free(wait);
         return status;
     }
-    const quo_ticket id = wait->id;
     status = start_read(wait);
     if (status == QUO_BUSY) { /* The client is waiting anyway, so retry at the next check. */
         queue_read_at(wait, 0);
@@ -262,7 +251,7 @@ enum quo_status quo_wait_begin_long_poll(struct quo_wait *wait, uint32_t wait_ms
         free(wait);
         return status;
     }
-    *ret_ticket = find_wait(service, id) != NULL ? id : 0;
+    *ret_ticket = wait->id;
     return QUO_OK;
 }
 

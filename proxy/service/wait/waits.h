@@ -17,7 +17,7 @@
 struct quo_wait {
     /* Set by the owner */
     /* Starts a read, and identifies it by a job or a ticket. Its result goes to
-     * quo_wait_end_or_reschedule, perhaps before this returns. */
+     * quo_wait_end_or_reschedule. */
     enum quo_status (*read)(struct quo_wait *wait, struct quo_begun *ret);
     /* Cancels a read that has neither job nor ticket. May be NULL. */
     void (*give_up)(struct quo_wait *wait);

@@ -106,6 +106,7 @@ static inline void cw_append(struct world *w, int proxy, const char *value, unsi
     assert_int_equal(
         quo_service_append(w->services[proxy].service, &request, cw_on_appended, ret, &ret->job),
         QUO_OK);
+    quo_service_run_queued(w->services[proxy].service);
 }
 
 #define CW_ENTRIES 512
@@ -160,6 +161,7 @@ static inline void cw_page(struct world *w, int proxy, struct quo_version before
     ret->job = NULL;
     assert_int_equal(
         quo_service_page(w->services[proxy].service, &request, cw_on_page, ret, &ret->job), QUO_OK);
+    quo_service_run_queued(w->services[proxy].service);
 }
 
 struct cw_changed {
@@ -206,6 +208,7 @@ static inline void cw_change(struct world *w, int proxy, bool is_remove, const c
     assert_int_equal(
         quo_service_set_change(w->services[proxy].service, &request, cw_on_changed, ret, &ret->job),
         QUO_OK);
+    quo_service_run_queued(w->services[proxy].service);
 }
 
 struct cw_list {
@@ -254,6 +257,7 @@ static inline void cw_list(struct world *w, int proxy, char element, uint32_t li
     assert_int_equal(
         quo_service_set_list(w->services[proxy].service, &request, cw_on_list, ret, &ret->job),
         QUO_OK);
+    quo_service_run_queued(w->services[proxy].service);
 }
 
 #endif

@@ -136,12 +136,15 @@ static inline quo_ticket fake_submit(struct fake *f, const struct quo_request *r
 
     memset(answer, 0, sizeof *answer);
     assert_int_equal(quo_service_submit(f->service, request, keep_answer, answer, &ticket), QUO_OK);
+    assert_int_equal(answer->calls, 0);
+    quo_service_run_queued(f->service);
     return ticket;
 }
 
 /* The next frame that was sent; fails when there is none. */
 static inline struct fake_frame fake_next(struct fake *f, uint8_t type)
 {
+    quo_service_run_queued(f->service);
     assert_true(f->first < f->count);
     struct fake_frame frame = f->frames[f->first++];
     assert_int_equal(frame.type, type);
@@ -150,6 +153,7 @@ static inline struct fake_frame fake_next(struct fake *f, uint8_t type)
 
 static inline void fake_expect_nothing(const struct fake *f)
 {
+    quo_service_run_queued(f->service);
     assert_int_equal(f->first, f->count);
 }
 

@@ -83,6 +83,7 @@ static inline void scan_serve(struct scan_world *w)
 {
     struct fake *f = &w->f;
 
+    quo_service_run_queued(f->service);
     while (f->first < f->count) {
         struct fake_frame frame = f->frames[f->first++];
         if (!w->nodes[frame.peer].is_down)
@@ -178,6 +179,8 @@ static inline void scan_start(struct scan_world *w, const struct quo_scan_reques
 
     memset(result, 0, sizeof *result);
     assert_int_equal(quo_service_scan(w->f.service, request, scan_on_answer, result), QUO_OK);
+    assert_int_equal(result->calls, 0);
+    quo_service_run_queued(w->f.service);
 }
 
 static inline void scan_do(struct scan_world *w, const struct quo_scan_request *request,

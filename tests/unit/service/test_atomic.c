@@ -62,6 +62,7 @@ static void submit_batch(void)
         (lines[0].type == QUO_REQUEST_GET ? quo_service_read_atomic : quo_service_write_atomic)(
             w.services[0].service, &request, keep_batch, &ended, &job),
         QUO_OK);
+    quo_service_run_queued(w.services[0].service);
 }
 
 static void expect_ending(enum quo_atomic_ending ending)
@@ -317,6 +318,7 @@ static enum quo_atomic_ending run_with_failure(uint64_t nth)
     const enum quo_status status =
         (lines[0].type == QUO_REQUEST_GET ? quo_service_read_atomic : quo_service_write_atomic)(
             w.services[0].service, &request, keep_batch, &ended, &job);
+    quo_service_run_queued(w.services[0].service);
     heap.is_watched = false;
     world_pass(&w, 10);
     heap.fail_in = 0;

@@ -149,6 +149,7 @@ TEST(the_end_of_an_entry)
     assert_int_equal(quo_service_append(w.services[1].service, &request, cw_on_appended, &appended,
                                         &appended.job),
                      QUO_OK);
+    quo_service_run_queued(w.services[1].service);
     wait_for_page(2);
     pass(1000);
     assert_int_equal(a.calls, 0);

@@ -498,7 +498,7 @@ TEST(nothing_is_attempted_without_a_quorum)
 
     t->events->on_down(t->receiver, 0);
     t->events->on_down(t->receiver, 1);
-    assert_int_equal(world_submit(&w, 0, &put, &a), 0);
+    world_submit(&w, 0, &put, &a);
     assert_int_equal(a.response.verdict, QUO_VERDICT_UNAVAILABLE);
     assert_int_equal(a.response.outcome, QUO_NOT_APPLIED);
     assert_true(a.response.is_consensus);

@@ -81,6 +81,7 @@ static struct quo_job *start(const struct quo_list_request *request)
     struct quo_job *job = NULL;
 
     assert_int_equal(quo_service_list(w.f.service, request, 0, take, NULL, &job), QUO_OK);
+    quo_service_run_queued(w.f.service);
     return job;
 }
 
@@ -231,7 +232,7 @@ TEST(failure_at_the_start_is_the_answer)
     assert_int_equal(got.verdict, QUO_VERDICT_TIMEOUT);
     w.f.refuse[0] = w.f.refuse[1] = w.f.refuse[2] = QUO_UNAVAILABLE;
     struct quo_list_request request = request_of("", 200);
-    assert_null(start(&request));
+    start(&request);
     assert_int_equal(got.verdict, QUO_VERDICT_UNAVAILABLE);
     assert_int_equal(got.calls, 3);
 }
@@ -312,7 +313,7 @@ TEST(scans_that_cannot_be_begun_are_a_refusal)
     for (uint32_t i = 0; i < QUO_SCANS_MAX; i++)
         scan_start(&w, &scan, &results[i]);
     struct quo_list_request request = request_of("", 200);
-    assert_null(start(&request));
+    start(&request);
     assert_int_equal(got.verdict, QUO_VERDICT_REFUSED);
     assert_int_equal(got.refusal, QUO_BUSY);
     scan_serve(&w);

@@ -16,6 +16,7 @@ static enum quo_status submit(const struct quo_request *request)
     memset(&answer, 0, sizeof answer);
     heap.is_watched = true;
     enum quo_status status = quo_service_submit(f.service, request, keep_answer, &answer, &ticket);
+    quo_service_run_queued(f.service);
     heap.is_watched = false;
     assert_true(status == QUO_OK || status == QUO_NO_MEMORY);
     return status;

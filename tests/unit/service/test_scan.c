@@ -376,6 +376,7 @@ TEST(nobody_there_is_unavailable)
     struct quo_scan_request request = scan_request(&w, "", 10);
     memset(&result, 0, sizeof result);
     assert_int_equal(quo_service_scan(w.f.service, &request, scan_on_answer, &result), QUO_OK);
+    quo_service_run_queued(w.f.service);
     assert_int_equal(result.calls, 1);
     assert_int_equal(result.verdict, QUO_VERDICT_UNAVAILABLE);
     assert_int_equal(result.receipt.need, 2);
@@ -562,6 +563,7 @@ static void scan_again(void *context, const struct quo_scan_answer *answer)
 {
     (void)answer;
     assert_int_equal(quo_service_scan(w.f.service, context, scan_on_answer, &chained), QUO_OK);
+    quo_service_run_queued(w.f.service);
 }
 
 TEST(an_answer_may_start_the_next_scan)
@@ -570,6 +572,7 @@ TEST(an_answer_may_start_the_next_scan)
     struct quo_scan_request request = scan_request(&w, "", 10);
     memset(&chained, 0, sizeof chained);
     assert_int_equal(quo_service_scan(w.f.service, &request, scan_again, &request), QUO_OK);
+    quo_service_run_queued(w.f.service);
     scan_serve(&w);
     assert_int_equal(chained.calls, 1);
     assert_int_equal(chained.count, 1);

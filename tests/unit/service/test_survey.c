@@ -141,7 +141,9 @@ TEST(who_is_gone_is_not_waited_for)
     assert_int_equal(heard.calls, 1);
     assert_true(heard.answers[0].is_there);
     f.refuse[2] = f.refuse[3] = QUO_UNAVAILABLE;
-    assert_int_equal(ask(&heard), 0);
+    ask(&heard);
+    assert_int_equal(heard.calls, 1);
+    quo_service_run_queued(f.service);
     assert_int_equal(heard.calls, 2);
 }
 

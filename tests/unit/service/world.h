@@ -281,9 +281,19 @@ static inline void world_drop(struct world *w, int at)
     free(world_take(w, at).body);
 }
 
+/* Starts the work that the test has submitted. */
+static inline void world_end_turn(const struct world *w)
+{
+    for (int s = 0; s < WORLD_SERVICES; s++) {
+        if (w->services[s].service != NULL)
+            quo_service_run_queued(w->services[s].service);
+    }
+}
+
 /* The oldest frame of this type that is under way; -1: there is none. */
 static inline int world_find(const struct world *w, uint8_t type)
 {
+    world_end_turn(w);
     for (int i = 0; i < w->count; i++) {
         if (w->frames[i].type == type)
             return i;
@@ -304,6 +314,7 @@ static inline int world_lose(struct world *w, uint8_t type)
 /* Delivers everything, in order, but frames of type `held` (0: none); time stands still. */
 static inline void world_run_but(struct world *w, uint8_t held)
 {
+    world_end_turn(w);
     for (int i = 0; i < w->count;) {
         if (w->frames[i].type == held)
             i++;
@@ -320,6 +331,7 @@ static inline void world_run(struct world *w)
 /* Lets time go by at once, and nobody notice. */
 static inline void world_skip(struct world *w, uint32_t ms)
 {
+    world_end_turn(w);
     w->mono_us += ms * UINT64_C(1000);
     w->wall_ms += ms;
 }
@@ -456,6 +468,8 @@ static inline quo_ticket world_submit(struct world *w, int service,
     assert_int_equal(
         quo_service_submit(w->services[service].service, request, keep_answer, answer, &ticket),
         QUO_OK);
+    assert_int_equal(answer->calls, 0);
+    quo_service_run_queued(w->services[service].service);
     return ticket;
 }
 

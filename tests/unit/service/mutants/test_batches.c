@@ -72,6 +72,7 @@ static void submit_batch(int service, int number, const char *keys, int64_t max,
     assert_int_equal(quo_service_write_atomic(w.services[service].service, &request, keep_ending,
                                               &batches[number], &job),
                      QUO_OK);
+    quo_service_run_queued(w.services[service].service);
 }
 
 static void pay_keys(int service, int number, const char *keys)

@@ -91,6 +91,7 @@ static void submit_lines(int service, int number, int id, uint8_t count)
         (lines[0].type == QUO_REQUEST_GET ? quo_service_read_atomic : quo_service_write_atomic)(
             w.services[service].service, &request, keep_batch, &batches[number], &job),
         QUO_OK);
+    quo_service_run_queued(w.services[service].service);
 }
 
 static void pay_keys(int service, int number, const char *keys)

@@ -309,6 +309,7 @@ static int list_page(const char *prefix, uint32_t limit, enum quo_level level)
 
     assert_int_equal(quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0), QUO_OK);
     assert_int_equal(quo_service_list_sorted(f.service, &request, 0, take, NULL, &job), QUO_OK);
+    quo_service_run_queued(f.service);
     return serve();
 }
 

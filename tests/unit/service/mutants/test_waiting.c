@@ -125,6 +125,7 @@ static quo_ticket wait_for_change(uint64_t known, uint32_t wait_ms)
     assert_int_equal(
         quo_service_wait_for_key(f.service, &request, wait_ms, is_news, keep_answer, &a, &ticket),
         QUO_OK);
+    quo_service_run_queued(f.service);
     return ticket;
 }
 
