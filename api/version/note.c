@@ -8,8 +8,8 @@
 enum { AT_CODE = 0, AT_DIGEST = 1, AT_RESULT = AT_DIGEST + 8 };
 _Static_assert(AT_RESULT + 8 == QUO_NOTE_VALUE_SIZE, "a note is packed");
 
-void quo_dedup_note_encode_key(uint32_t namespace_id, struct quo_slice key,
-                               const struct quo_opid *opid, uint8_t out[QUO_NOTE_KEY_SIZE])
+void quo_note_encode_key(uint32_t namespace_id, struct quo_slice key, const struct quo_opid *opid,
+                         uint8_t out[QUO_NOTE_KEY_SIZE])
 {
     const XXH128_hash_t hash = XXH3_128bits(key.data, key.len);
 
@@ -20,8 +20,7 @@ void quo_dedup_note_encode_key(uint32_t namespace_id, struct quo_slice key,
     memcpy(out + 24, opid->bytes, sizeof opid->bytes);
 }
 
-void quo_dedup_note_encode_record(const struct quo_ring_entry *entry,
-                                  uint8_t out[QUO_NOTE_RECORD_SIZE])
+void quo_note_encode_record(const struct quo_ring_entry *entry, uint8_t out[QUO_NOTE_RECORD_SIZE])
 {
     uint8_t value[QUO_NOTE_VALUE_SIZE] = {0};
     const struct quo_record record = {
@@ -38,9 +37,8 @@ void quo_dedup_note_encode_record(const struct quo_ring_entry *entry,
     quo_record_encode(&record, out);
 }
 
-enum quo_status quo_dedup_note_decode_record(const struct quo_record *record,
-                                             const struct quo_opid *opid,
-                                             struct quo_ring_entry *ret)
+enum quo_status quo_note_decode_record(const struct quo_record *record, const struct quo_opid *opid,
+                                       struct quo_ring_entry *ret)
 {
     const uint8_t *value = record->value.data;
 

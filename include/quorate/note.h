@@ -26,15 +26,13 @@
 #define QUO_NOTE_RECORD_SIZE 44u
 
 /* Writes the key of a note. `namespace_id` is the namespace of the original key. */
-void quo_dedup_note_encode_key(uint32_t namespace_id, struct quo_slice key,
-                               const struct quo_opid *opid, uint8_t out[QUO_NOTE_KEY_SIZE]);
+void quo_note_encode_key(uint32_t namespace_id, struct quo_slice key, const struct quo_opid *opid,
+                         uint8_t out[QUO_NOTE_KEY_SIZE]);
 /* Writes the record of a note. */
-void quo_dedup_note_encode_record(const struct quo_ring_entry *entry,
-                                  uint8_t out[QUO_NOTE_RECORD_SIZE]);
+void quo_note_encode_record(const struct quo_ring_entry *entry, uint8_t out[QUO_NOTE_RECORD_SIZE]);
 /* Decodes the note of operation `opid`. Returns QUO_OK, or QUO_MALFORMED with *ret untouched if the
  * record is not a note. */
-enum quo_status quo_dedup_note_decode_record(const struct quo_record *record,
-                                             const struct quo_opid *opid,
-                                             struct quo_ring_entry *ret);
+enum quo_status quo_note_decode_record(const struct quo_record *record, const struct quo_opid *opid,
+                                       struct quo_ring_entry *ret);
 
 #endif

@@ -17,7 +17,7 @@ void quo_changer_free(struct quo_changer *changer)
         return;
     free(changer->document);
     free(changer->intent);
-    quo_convoy_free_working_value(&changer->passage);
+    quo_passage_free(&changer->passage);
     free(changer);
 }
 

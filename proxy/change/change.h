@@ -152,7 +152,7 @@ enum quo_operation_state {
     QUO_OPERATION_IN_FLIGHT, /* not decided: it has not taken effect and may yet */
     QUO_OPERATION_EXPIRED,   /* nothing can be told any more */
 };
-/* Of one that was decided. */
+/* Returns the state of an operation that has a ring entry. */
 enum quo_operation_state quo_change_decided_state(const struct quo_ring_entry *entry);
 /* Whether the operation may be noted, where the record does not show it. */
 bool quo_change_may_be_noted(const struct quo_record *record, const struct quo_opid *opid,

@@ -10,14 +10,14 @@
 
 /* ---- lines ---- */
 
-void quo_convoy_init_working_value(struct quo_passage *passage, const struct quo_record *held)
+void quo_passage_init(struct quo_passage *passage, const struct quo_record *held)
 {
-    quo_convoy_free_working_value(passage);
+    quo_passage_free(passage);
     passage->record = *held;
     quo_record_release(&passage->record);
 }
 
-void quo_convoy_free_working_value(struct quo_passage *passage)
+void quo_passage_free(struct quo_passage *passage)
 {
     free(passage->document);
     passage->document = NULL;
@@ -29,10 +29,10 @@ static struct quo_version version_of_batch_line(const struct quo_intent *intent,
 }
 
 /* The changer's buffers will serve the next line, so the passage takes the new value over. */
-static void take_over_as_working_value(struct quo_passage *passage, struct quo_changer *changer,
-                                       const struct quo_record *made)
+static void set_passage_value(struct quo_passage *passage, struct quo_changer *changer,
+                              const struct quo_record *made)
 {
-    quo_convoy_free_working_value(passage);
+    quo_passage_free(passage);
     passage->document = changer->document;
     changer->document = NULL;
     passage->record = *made;
@@ -69,7 +69,7 @@ struct quo_change_result quo_convoy_evaluate_batch_line(struct quo_passage *pass
         return result;
     result.changed = context.ballot;
     if (applies && write.type != QUO_CHANGE_CHECK)
-        take_over_as_working_value(passage, changer, &made);
+        set_passage_value(passage, changer, &made);
     return result;
 }
 
@@ -139,15 +139,14 @@ bool quo_convoy_blocks_change(const struct quo_changing *a)
 
 /* The masks are stored inverted. So the entry of an operator who states that the convoy took
  * effect, which has neither, applies every line whose conditions hold. */
-struct quo_verdicts quo_convoy_verdicts_from_dedup_entry(const struct quo_ring_entry *entry)
+struct quo_verdicts quo_convoy_verdicts_from_entry(const struct quo_ring_entry *entry)
 {
     if (entry->code != QUO_CHANGE_DONE)
         return (struct quo_verdicts){0, 0};
     return (struct quo_verdicts){~entry->digest, ~(uint64_t)entry->result};
 }
 
-static struct quo_ring_entry make_decision_dedup_ring_entry(const struct quo_changing *a,
-                                                            bool is_empty)
+static struct quo_ring_entry make_decision_entry(const struct quo_changing *a, bool is_empty)
 {
     const struct quo_verdicts *verdicts = &a->change->part->verdicts;
     struct quo_ring_entry entry = {a->change->opid, a->context->ballot, QUO_CHANGE_FENCED, 0, 0};
@@ -163,7 +162,7 @@ static struct quo_ring_entry make_decision_dedup_ring_entry(const struct quo_cha
 /* ---- steps ---- */
 
 /* Drops the entries that are too old, or noted, as any new entry would. */
-static void prune_dedup_ring(const struct quo_changing *a, struct quo_record *made)
+static void prune_ring(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_change_context context = *a->context;
     struct quo_changing noted = *a;
@@ -210,7 +209,7 @@ static enum quo_decision set_intent_on_key(const struct quo_changing *a, struct 
         const enum quo_decision first = quo_changing_make_room(a);
         if (first != QUO_DECISION_WRITE)
             return first;
-        prune_dedup_ring(a, &tidied);
+        prune_ring(a, &tidied);
         if (quo_ring_room(tidied.ring) < room)
             return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
     }
@@ -235,7 +234,7 @@ static enum quo_change_code apply_intent_lines(const struct quo_changing *a,
 
     if (QUO_MUTANT(ETAG_OF_CARRY))
         intent.next.version = quo_version_in_bundle(a->context->ballot, 1);
-    quo_convoy_init_working_value(passage, made);
+    quo_passage_init(passage, made);
     for (uint8_t place = 0; place < intent.count; place++) {
         at = quo_intent_line_decode(&intent, at, &line);
         if (!is_line_from_given_batches(verdicts.judged, &line))
@@ -270,9 +269,8 @@ static bool find_recorded_convoy_decision(const struct quo_changing *a, struct q
 
 /* A convoy takes effect only while the deciding key has its intent, and the same write carries that
  * out. So an empty decision needs no history while the intent is there. `own` is NULL otherwise. */
-static enum quo_decision commit_or_abort_batch_convoy(const struct quo_changing *a,
-                                                      const struct quo_intent *own,
-                                                      struct quo_record *made)
+static enum quo_decision decide_convoy(const struct quo_changing *a, const struct quo_intent *own,
+                                       struct quo_record *made)
 {
     const bool wants_empty = a->change->part->code != QUO_CHANGE_DONE;
     const bool is_shown = quo_part_would_see_batch_decision(a) || QUO_MUTANT(DECISION_UNRECALLED);
@@ -284,11 +282,11 @@ static enum quo_decision commit_or_abort_batch_convoy(const struct quo_changing 
     if (!is_found && !is_shown && own == NULL)
         return quo_changing_admit_ignorance(a);
     if (!is_found)
-        entry = make_decision_dedup_ring_entry(a, wants_empty || !is_shown || own == NULL);
+        entry = make_decision_entry(a, wants_empty || !is_shown || own == NULL);
     if (is_found && !wants_empty && QUO_MUTANT(DECISION_REPLACED))
-        entry = make_decision_dedup_ring_entry(a, false);
+        entry = make_decision_entry(a, false);
     a->result->code = entry.code == QUO_CHANGE_DONE ? QUO_CHANGE_DONE : QUO_CHANGE_FENCED;
-    a->result->verdicts = quo_convoy_verdicts_from_dedup_entry(&entry);
+    a->result->verdicts = quo_convoy_verdicts_from_entry(&entry);
     if (own == NULL && is_found)
         return QUO_DECISION_FOUND;
     const enum quo_decision first = own == NULL ? quo_changing_make_room(a) : QUO_DECISION_WRITE;
@@ -317,7 +315,7 @@ static enum quo_decision apply_convoy_decision_to_key(const struct quo_changing 
     const bool drops = quo_version_compare(part->noted, made->keyed_from) > 0 &&
                        (made->flags & QUO_RECORD_INTENT) == 0;
     if (drops)
-        prune_dedup_ring(a, made);
+        prune_ring(a, made);
     return own != NULL || drops ? QUO_DECISION_WRITE : QUO_DECISION_KEEP;
 }
 
@@ -332,6 +330,6 @@ enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo
     a->result->code = QUO_CHANGE_DONE;
     if (quo_changing_is_batch_step_type(a, QUO_PART_CONVOY_HOLD))
         return is_own ? QUO_DECISION_FOUND : set_intent_on_key(a, made);
-    return (is_carry ? apply_convoy_decision_to_key
-                     : commit_or_abort_batch_convoy)(a, is_own ? &intent : NULL, made);
+    return (is_carry ? apply_convoy_decision_to_key : decide_convoy)(a, is_own ? &intent : NULL,
+                                                                     made);
 }

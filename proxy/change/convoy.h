@@ -17,8 +17,8 @@ struct quo_passage {
 };
 
 /* Begins with the value of a held record. Requires a passage that is zero or was used before. */
-void quo_convoy_init_working_value(struct quo_passage *passage, const struct quo_record *held);
-void quo_convoy_free_working_value(struct quo_passage *passage);
+void quo_passage_init(struct quo_passage *passage, const struct quo_record *held);
+void quo_passage_free(struct quo_passage *passage);
 
 /* Judges the line at `place` of the intent, from 0. With `applies`, a line whose conditions hold
  * changes the value. The result's code may be NO_MEMORY. */
@@ -34,7 +34,7 @@ bool quo_convoy_apply_committed_lines(struct quo_passage *passage, struct quo_ch
                                       struct quo_verdicts verdicts);
 
 /* Reads a convoy's decision from its entry or note. */
-struct quo_verdicts quo_convoy_verdicts_from_dedup_entry(const struct quo_ring_entry *entry);
+struct quo_verdicts quo_convoy_verdicts_from_entry(const struct quo_ring_entry *entry);
 
 /* Returns whether the intent has a line of one of these members, given as bits. */
 bool quo_convoy_has_line_from_batches(const struct quo_intent *intent, uint64_t members);

@@ -39,7 +39,7 @@ bool quo_part_would_see_batch_decision(const struct quo_changing *a)
            (context->notes.recall == QUO_RECALL_NOTHING || a->identity->keyed_from.hlc < from);
 }
 
-static bool find_cutoff_in_dedup_ring(const struct quo_changing *a, struct quo_ring_entry *ret)
+static bool find_cutoff_in_ring(const struct quo_changing *a, struct quo_ring_entry *ret)
 {
     return quo_ring_find(a->identity->ring, &QUO_OPID_CUTOFF, ret) &&
            ret->at.hlc > a->change->part->from;
@@ -52,7 +52,7 @@ bool quo_part_is_batch_attempt_cut_off(const struct quo_changing *a)
     const uint64_t from_ms = quo_version_ms((struct quo_version){.hlc = a->change->part->from});
     struct quo_ring_entry cutoff;
 
-    return (find_cutoff_in_dedup_ring(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
+    return (find_cutoff_in_ring(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
            quo_version_ms(a->context->ballot) > from_ms + QUO_RING_FENCE_MS;
 }
 
@@ -60,7 +60,7 @@ enum quo_decision quo_part_ensure_attempt_cutoff(const struct quo_changing *a,
                                                  struct quo_record *made)
 {
     struct quo_ring_entry cutoff = {.opid = QUO_OPID_CUTOFF, .code = QUO_CHANGE_FENCED};
-    const bool is_there = find_cutoff_in_dedup_ring(a, &cutoff);
+    const bool is_there = find_cutoff_in_ring(a, &cutoff);
 
     if (!is_there)
         cutoff.at = a->context->ballot;

@@ -162,7 +162,7 @@ static bool is_below_read_quorum(const struct summing *s)
     return s->want.r < (s->want.n == s->ns->n ? s->ns->rs : s->want.n / 2 + 1);
 }
 
-static void look_up_dedup_notes_then_sum(struct summing *s);
+static void look_up_notes_then_sum(struct summing *s);
 
 static void on_idempotency_note_read(void *context, const struct quo_response *response)
 {
@@ -171,7 +171,7 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
     struct quo_ring_entry note;
 
     if (response->verdict == QUO_VERDICT_FOUND &&
-        quo_dedup_note_decode_record(&response->record, &d->entry.opid, &note) == QUO_OK) {
+        quo_note_decode_record(&response->record, &d->entry.opid, &note) == QUO_OK) {
         const struct share *share = find_replica_share(s, note.at.node);
         /* The copy of the slot that was read may be older than the operation. */
         if (s->owner != 0 || (share != NULL && note.at.hlc <= share->noted.hlc))
@@ -187,7 +187,7 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
         s->response.refusal = is_corrupt ? QUO_CORRUPT : response->refusal;
     }
     s->pending--;
-    look_up_dedup_notes_then_sum(s);
+    look_up_notes_then_sum(s);
 }
 
 static void look_up_idempotency_note(struct summing *s, struct deferral *d)
@@ -201,8 +201,8 @@ static void look_up_idempotency_note(struct summing *s, struct deferral *d)
         .consistency = s->want,
     };
 
-    quo_dedup_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
-                              quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
+    quo_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
+                        quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
     const enum quo_status status = quo_job_submit(&s->job, &request, on_idempotency_note_read, d);
     if (status == QUO_OK) {
         s->pending++;
@@ -215,7 +215,7 @@ static void look_up_idempotency_note(struct summing *s, struct deferral *d)
 
 /* A failed lookup leaves its verdict in the response. Below a read quorum a note may be missed, so
  * the addition is left out instead: such a read may lack additions anyway. */
-static void look_up_dedup_notes_then_sum(struct summing *s)
+static void look_up_notes_then_sum(struct summing *s)
 {
     while (s->next < s->deferral_count && s->pending < LOOKUPS_AT_ONCE &&
            s->response.verdict == 0) {
@@ -278,7 +278,7 @@ static int compare_opid_to_deferral(const void *opid, const void *deferral)
     return memcmp(opid, &((const struct deferral *)deferral)->entry.opid, sizeof(struct quo_opid));
 }
 
-static void find_deferrals_in_dedup_ring(struct summing *s, struct quo_slice ring)
+static void find_deferrals_in_ring(struct summing *s, struct quo_slice ring)
 {
     for (size_t i = 0; s->deferral_count > 0 && i < quo_ring_count(ring); i++) {
         const struct quo_ring_entry entry = quo_ring_at(ring, i);
@@ -331,7 +331,7 @@ static enum quo_status collect_slot_or_delete_mark(struct summing *s,
         share->noted = quo_slot_noted(&slot);
         share->last = quo_slot_last(&slot);
         s->has_notes |= !quo_version_is_none(share->noted);
-        find_deferrals_in_dedup_ring(s, slot.ring);
+        find_deferrals_in_ring(s, slot.ring);
     }
     return QUO_OK;
 }
@@ -375,7 +375,7 @@ static void on_scan_page(void *context, const struct quo_scan_answer *page)
         memset(s->after + s->prefix_len + QUO_DEFERRED_AT_OPID, UINT8_MAX, sizeof(struct quo_opid));
         status = scan_next_page(s);
     } else if (status == QUO_OK) {
-        look_up_dedup_notes_then_sum(s);
+        look_up_notes_then_sum(s);
     }
     if (status != QUO_OK)
         finish_summing(s, QUO_VERDICT_REFUSED, status);

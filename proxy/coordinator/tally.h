@@ -32,7 +32,7 @@ static inline uint8_t quo_members_count(quo_members members)
     return count;
 }
 
-/* One of them: the n-th, counted in circles. Requires that there is one. */
+/* Returns the n-th member, wrapping around. Requires that there is one. */
 static inline uint8_t quo_members_at(quo_members members, uint64_t n)
 {
     for (n %= quo_members_count(members); n > 0; n--)

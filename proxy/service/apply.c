@@ -13,10 +13,10 @@ struct quo_change_context quo_apply_context(const struct quo_service *service,
         .now_ms = quo_now_ms(service),
         .first = effect->first,
         .sent = effect->sent,
-        .sent_elsewhere = op->origin.sent || op->forward.sent,
-        .sent_in_bundle = op->bundled.sent,
-        .own = &op->own,
-        .shared = op->is_shared,
+        .sent_elsewhere = op->consensus.origin.sent || op->consensus.forward.sent,
+        .sent_in_bundle = op->consensus.bundled.sent,
+        .own = &op->consensus.own,
+        .shared = op->consensus.is_shared,
         .floor = effect->floor,
         .notes = *effect->notes,
         .keyed_max = service->keyed_max,
@@ -48,12 +48,12 @@ bool quo_apply_keep(struct quo_service *service, struct quo_op *op, const struct
 static enum quo_decision meet_intent(struct quo_service *service, struct quo_op *op,
                                      const struct quo_record *record)
 {
-    const struct quo_version before = op->held;
+    const struct quo_version before = op->consensus.held;
 
     quo_settle_on_intent_found(service, op, record);
-    if (quo_version_is_none(before) || quo_version_equal(before, op->held))
+    if (quo_version_is_none(before) || quo_version_equal(before, op->consensus.held))
         return QUO_DECISION_HELD;
-    quo_convoys_mark_contended_by_intent(service, op->name.hash, record);
+    quo_convoys_mark_contended_by_intent(service, op->consensus.name.hash, record);
     return quo_proposer_should_go_to_convoy_seat(service, op) ? QUO_DECISION_ELSEWHERE
                                                               : QUO_DECISION_HELD;
 }
@@ -83,8 +83,9 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
     if (!quo_apply_keep(service, op, &made))
         return fail(op);
     if (decision == QUO_DECISION_WRITE)
-        quo_own_clocks_add(&op->own, effect->version);
-    if (decision == QUO_DECISION_WRITE && op->is_part && op->several.type == QUO_PART_CONVOY_HOLD)
+        quo_own_clocks_add(&op->consensus.own, effect->version);
+    if (decision == QUO_DECISION_WRITE && quo_op_is_of_batch(op) &&
+        op->several.type == QUO_PART_CONVOY_HOLD)
         quo_convoys_on_intent_proposed(op, &made, effect->floor);
     return decision == QUO_DECISION_HELD ? meet_intent(service, op, &made) : decision;
 }

@@ -27,14 +27,14 @@ static bool has_idempotency_key(const struct quo_op *op)
  */
 static struct quo_version lowest_ballot_of_other_proxy(const struct quo_op *write)
 {
-    return has_idempotency_key(write) ? write->origin.first : QUO_VERSION_NONE;
+    return has_idempotency_key(write) ? write->consensus.origin.first : QUO_VERSION_NONE;
 }
 
 struct quo_version quo_bundle_first_ballot_of(const struct quo_op *write)
 {
-    return write->bundled.sent && quo_version_is_none(lowest_ballot_of_other_proxy(write))
-               ? write->bundled.first
-               : write->origin.first;
+    return write->consensus.bundled.sent && quo_version_is_none(lowest_ballot_of_other_proxy(write))
+               ? write->consensus.bundled.first
+               : write->consensus.origin.first;
 }
 
 /* Gathering */
@@ -42,21 +42,23 @@ struct quo_version quo_bundle_first_ballot_of(const struct quo_op *write)
 static bool may_join_bundle(const struct quo_op *write, const struct quo_op *first, uint64_t now_us)
 {
     return !write->is_started &&
-           (write->is_part ? write->decides : write->type != QUO_REQUEST_RESOLVE) &&
-           !write->bundled.is_left_alone && !quo_op_was_sent(write) && write->want.fallback == 0 &&
-           !quo_op_has_period(write) && write->want.r == first->want.r &&
-           write->want.w == first->want.w && now_us < deadline_us_of(write);
+           (quo_op_is_of_batch(write) ? write->consensus.role == QUO_ROLE_DECIDES
+                                      : write->type != QUO_REQUEST_RESOLVE) &&
+           !write->consensus.bundled.is_left_alone && !quo_op_was_sent(write) &&
+           write->want.fallback == 0 && !quo_op_has_period(write) &&
+           write->want.r == first->want.r && write->want.w == first->want.w &&
+           now_us < deadline_us_of(write);
 }
 
 static uint8_t count_joinable_writes(const struct quo_op *first, uint64_t now_us)
 {
-    const struct quo_op *next = first->turn.first;
+    const struct quo_op *next = first->consensus.turn.first;
     uint8_t count = 1;
 
     if (!may_join_bundle(first, first, now_us))
         return 0;
     for (; next != NULL && count < QUO_BUNDLE_MAX && may_join_bundle(next, first, now_us); count++)
-        next = next->turn.next;
+        next = next->consensus.turn.next;
     return count;
 }
 
@@ -69,19 +71,20 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
 
     if (bundle == NULL)
         return NULL;
-    if (quo_op_make(&service->ops, bundle, QUO_OP_KEY, first->name.key.len, &key) != QUO_OK) {
+    if (quo_op_make(&service->ops, bundle, QUO_OP_KEY, first->consensus.name.key.len, &key) !=
+        QUO_OK) {
         quo_ops_release(&service->ops, bundle);
         return NULL;
     }
-    bundle->name = first->name;
-    bundle->name.key = quo_slice_copy(key, first->name.key);
+    bundle->consensus.name = first->consensus.name;
+    bundle->consensus.name.key = quo_slice_copy(key, first->consensus.name.key);
     bundle->type = QUO_REQUEST_CHECK;
     bundle->is_consensus = true;
     bundle->ns = first->ns;
     bundle->partition = first->partition;
     bundle->started_us = first->started_us;
     bundle->want = first->want;
-    bundle->clock_node = service->clock.node;
+    bundle->consensus.clock_node = service->clock.node;
     const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
     bundle->write = (struct quo_write){
         .type = QUO_CHANGE_CHECK,
@@ -96,17 +99,18 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
 static void add_write_to_bundle(struct quo_service *service, struct quo_op *bundle,
                                 struct quo_op *write)
 {
-    if (!(write->decides ? QUO_MUTANT(DECISION_BELOW_INTENTS) : QUO_MUTANT(BUNDLE_BELOW_SESSION)))
+    if (!(write->consensus.role == QUO_ROLE_DECIDES ? QUO_MUTANT(DECISION_BELOW_INTENTS)
+                                                    : QUO_MUTANT(BUNDLE_BELOW_SESSION)))
         bundle->above = QUO_MAX(bundle->above, write->above);
-    if (write->origin.is_set)
+    if (write->consensus.origin.is_set)
         bundle->above =
-            QUO_MAX(bundle->above, QUO_MAX(write->origin.first.hlc, write->write.since));
+            QUO_MAX(bundle->above, QUO_MAX(write->consensus.origin.first.hlc, write->write.since));
     if (deadline_us_of(write) < deadline_us_of(bundle) && !QUO_MUTANT(BUNDLE_OUTLIVES_WRITE)) {
         bundle->started_us = write->started_us;
         bundle->want.timeout_ms = write->want.timeout_ms;
     }
-    bundle->bundle.count++;
-    bundle->bundle.keyed += has_idempotency_key(write);
+    bundle->consensus.bundle.count++;
+    bundle->consensus.bundle.keyed += has_idempotency_key(write);
     quo_deadlines_set(&service->deadlines, write, UINT64_MAX);
 }
 
@@ -114,7 +118,7 @@ struct quo_op *quo_bundle_gather_writes(struct quo_service *service, struct quo_
 {
     struct quo_plan plan = {.far_us = 0};
 
-    if (first->turn.first == NULL)
+    if (first->consensus.turn.first == NULL)
         return first;
     /* A write that is about to time out would end the bundle for all others [P13]. */
     if (quo_liveness_has_zone(&service->liveness))
@@ -125,7 +129,8 @@ struct quo_op *quo_bundle_gather_writes(struct quo_service *service, struct quo_
     if (bundle == NULL)
         return first;
     quo_queue_lead(&service->queue, bundle, first);
-    for (struct quo_op *write = first; bundle->bundle.count < count; write = write->turn.next)
+    for (struct quo_op *write = first; bundle->consensus.bundle.count < count;
+         write = write->consensus.turn.next)
         add_write_to_bundle(service, bundle, write);
     return bundle;
 }
@@ -162,13 +167,14 @@ static struct quo_change_context make_write_context(const struct deciding *d,
     const struct quo_op *bundle = d->bundle;
     struct quo_change_context context = d->context;
 
-    context.ballot = quo_version_in_bundle(d->context.ballot,
-                                           (uint32_t)bundle->bundle.count - bundle->bundle.decided);
+    context.ballot =
+        quo_version_in_bundle(d->context.ballot, (uint32_t)bundle->consensus.bundle.count -
+                                                     bundle->consensus.bundle.decided);
     context.first = lowest_ballot_of_other_proxy(write);
     if (quo_version_is_none(context.first))
         context.first = context.ballot;
     context.sent = false;
-    context.shared = write->is_shared;
+    context.shared = write->consensus.is_shared;
     if (!QUO_MUTANT(BUNDLE_NOTES_FIRST) || context.notes.noting != QUO_NOTING_DONE) {
         context.keyed_max = 0;
         context.notes.noting = QUO_NOTING_NOT_TRIED;
@@ -191,16 +197,16 @@ static enum quo_decision evaluate_one_write(struct deciding *d, struct quo_op *w
     if (!is_result_final(decision, &write->result) || !quo_apply_keep(d->service, write, &made))
         return QUO_DECISION_UNPROVABLE;
     d->bytes += write->part[QUO_OP_RECORD].len;
-    d->bundle->bundle.decided++;
+    d->bundle->consensus.bundle.decided++;
     if (decision != QUO_DECISION_WRITE)
         return QUO_DECISION_WRITE;
     QUO_INVARIANT(quo_record_decode(write->part[QUO_OP_RECORD], &d->last) == QUO_OK);
     d->base = &d->last;
     d->has_changed = true;
-    quo_own_clocks_add(&write->own, context.ballot);
-    if (quo_version_is_none(write->bundled.first) ||
-        quo_version_compare(context.ballot, write->bundled.first) < 0)
-        write->bundled.first = context.ballot;
+    quo_own_clocks_add(&write->consensus.own, context.ballot);
+    if (quo_version_is_none(write->consensus.bundled.first) ||
+        quo_version_compare(context.ballot, write->consensus.bundled.first) < 0)
+        write->consensus.bundled.first = context.ballot;
     return QUO_DECISION_WRITE;
 }
 
@@ -209,11 +215,12 @@ static enum quo_decision evaluate_one_write(struct deciding *d, struct quo_op *w
 static bool evaluate_writes_in_order(struct deciding *d)
 {
     const uint32_t noted = QUO_MUTANT(BUNDLE_IGNORES_NOTE) ? 0 : d->context.notes.found;
-    struct quo_op *bundle = d->bundle, *write = bundle->turn.first;
+    struct quo_op *bundle = d->bundle, *write = bundle->consensus.turn.first;
     uint32_t keyed = 0;
 
-    for (; bundle->bundle.decided < bundle->bundle.count && d->bytes < RECORD_BYTES_MAX;
-         write = write->turn.next) {
+    for (; bundle->consensus.bundle.decided < bundle->consensus.bundle.count &&
+           d->bytes < RECORD_BYTES_MAX;
+         write = write->consensus.turn.next) {
         const bool is_noted = has_idempotency_key(write) && (noted >> keyed++ & 1) != 0;
         const enum quo_decision decision =
             is_noted ? QUO_DECISION_UNPROVABLE : evaluate_one_write(d, write);
@@ -221,7 +228,7 @@ static bool evaluate_writes_in_order(struct deciding *d)
             return false;
         if (decision == QUO_DECISION_UNPROVABLE) {
             QUO_PROBE(BUNDLE_CUT_SHORT);
-            write->bundled.is_left_alone = true;
+            write->consensus.bundled.is_left_alone = true;
             break;
         }
     }
@@ -256,7 +263,7 @@ static enum quo_decision find_outcome_of_earlier_ballots(struct deciding *d)
     const enum quo_decision decision = quo_change_apply(
         d->service->changer, &bundle->write, d->found, &d->context, &unused, &bundle->result);
     if (decision == QUO_DECISION_FOUND &&
-        (quo_version_equal(bundle->result.changed, bundle->bundle.tried) ||
+        (quo_version_equal(bundle->result.changed, bundle->consensus.bundle.tried) ||
          QUO_MUTANT(BUNDLE_OF_OTHER_BALLOT))) {
         QUO_PROBE(BUNDLE_FOUND_ITSELF);
         return decision;
@@ -283,21 +290,21 @@ static enum quo_decision evaluate_bundle_on_record(struct deciding *d, struct qu
     struct quo_op *bundle = d->bundle;
     enum quo_decision decision = find_outcome_of_earlier_ballots(d);
 
-    if (decision == QUO_DECISION_WRITE && bundle->bundle.keyed > 0 && d->found != NULL)
+    if (decision == QUO_DECISION_WRITE && bundle->consensus.bundle.keyed > 0 && d->found != NULL)
         decision = quo_change_make_room(d->found->ring, &d->context.notes, d->context.keyed_max);
     if (decision != QUO_DECISION_WRITE)
         return decision;
-    bundle->bundle.decided = 0;
-    bundle->bundle.tried = QUO_VERSION_NONE;
+    bundle->consensus.bundle.decided = 0;
+    bundle->consensus.bundle.tried = QUO_VERSION_NONE;
     if (!has_room_for_versions(d))
         return QUO_DECISION_UNPROVABLE;
     if (!evaluate_writes_in_order(d))
         return QUO_DECISION_RECALL;
     if (!d->has_changed)
-        return bundle->bundle.decided > 0 ? QUO_DECISION_KEEP : QUO_DECISION_UNPROVABLE;
+        return bundle->consensus.bundle.decided > 0 ? QUO_DECISION_KEEP : QUO_DECISION_UNPROVABLE;
     if (!make_final_record(d, ret))
         return QUO_DECISION_UNPROVABLE;
-    bundle->bundle.tried = d->context.ballot;
+    bundle->consensus.bundle.tried = d->context.ballot;
     return QUO_DECISION_WRITE;
 }
 
@@ -336,12 +343,12 @@ static void requeue_undecided_write(struct quo_service *service, const struct qu
     const struct quo_rmw *rmw = &bundle->coordinator.rmw;
 
     if (!quo_rmw_may_have_effect(rmw) || QUO_MUTANT(BUNDLE_FORGETS_ACC))
-        write->bundled.first = QUO_VERSION_NONE;
-    write->bundled.sent = !quo_version_is_none(write->bundled.first);
-    if (write->bundled.sent)
+        write->consensus.bundled.first = QUO_VERSION_NONE;
+    write->consensus.bundled.sent = !quo_version_is_none(write->consensus.bundled.first);
+    if (write->consensus.bundled.sent)
         QUO_PROBE(BUNDLE_BROKEN_UP);
     /* If the bundle failed, each write goes alone and finds the cause for itself. */
-    write->bundled.is_left_alone |= rmw->outcome.verdict != QUO_VERDICT_WRITTEN;
+    write->consensus.bundled.is_left_alone |= rmw->outcome.verdict != QUO_VERDICT_WRITTEN;
     write->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};
     quo_op_drop(&service->ops, write, QUO_OP_RECORD);
     quo_deadlines_set(&service->deadlines, write, deadline_us_of(write));
@@ -350,7 +357,7 @@ static void requeue_undecided_write(struct quo_service *service, const struct qu
 static void answer_first_write(struct quo_service *service, struct quo_op *bundle)
 {
     struct quo_outcome outcome = bundle->coordinator.rmw.outcome;
-    struct quo_op *write = bundle->turn.first;
+    struct quo_op *write = bundle->consensus.turn.first;
     struct quo_version own;
     uint8_t flags;
 
@@ -359,12 +366,12 @@ static void answer_first_write(struct quo_service *service, struct quo_op *bundl
     QUO_INVARIANT(quo_record_peek(write->part[QUO_OP_RECORD], &own, &flags) == QUO_OK);
     if (quo_version_compare(own, outcome.receipt.version) < 0)
         outcome.receipt.version = own;
-    if (write->decides)
+    if (write->consensus.role == QUO_ROLE_DECIDES)
         QUO_PROBE(DECISION_BUNDLED);
     outcome.restarts = 0;
     outcome.receipt.level = write->want.level;
-    write->is_warm = bundle->is_warm;
-    write->has_prepared = bundle->has_prepared;
+    write->consensus.is_warm = bundle->consensus.is_warm;
+    write->consensus.has_prepared = bundle->consensus.has_prepared;
     quo_deliver(service, write, &outcome, write->part[QUO_OP_RECORD]);
     quo_queue_leave(&service->queue, write);
     quo_drive_end(service, write);
@@ -379,21 +386,24 @@ static void note_contention(struct quo_service *service, const struct quo_op *bu
     quo_count(&service->stats.preemptions, rmw->preempted);
     quo_count(&service->stats.restarts, rmw->outcome.restarts);
     if (quo_rmw_is_contended(rmw))
-        quo_contended_mark(&service->contended, bundle->name.hash, quo_mono_us(service->env));
+        quo_contended_mark(&service->contended, bundle->consensus.name.hash,
+                           quo_mono_us(service->env));
 }
 
 void quo_bundle_answer_or_requeue(struct quo_service *service, struct quo_op *bundle)
 {
     const struct quo_outcome *outcome = &bundle->coordinator.rmw.outcome;
-    const uint8_t decided = outcome->verdict == QUO_VERDICT_WRITTEN ? bundle->bundle.decided : 0;
+    const uint8_t decided =
+        outcome->verdict == QUO_VERDICT_WRITTEN ? bundle->consensus.bundle.decided : 0;
     /* The audit is not told whether the key ends up with a value. */
     const struct quo_response unseen = {.verdict = QUO_VERDICT_DECLINED};
-    struct quo_op *write = bundle->turn.first;
+    struct quo_op *write = bundle->consensus.turn.first;
 
     bundle->is_answered = true;
     note_contention(service, bundle);
     quo_audit_check_answer(service, bundle, outcome, &unseen);
-    for (uint8_t i = 0; i < bundle->bundle.count; i++, write = write->turn.next) {
+    for (uint8_t i = 0; i < bundle->consensus.bundle.count;
+         i++, write = write->consensus.turn.next) {
         if (i >= decided)
             requeue_undecided_write(service, bundle, write);
     }

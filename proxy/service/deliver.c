@@ -16,13 +16,13 @@ static void count_change(struct quo_service *service, const struct quo_op *op,
 
     if (response->verdict == QUO_VERDICT_DECLINED)
         quo_count(&stats->declined, 1);
-    if (op->is_warm && !op->has_prepared && is_decided(response))
+    if (op->consensus.is_warm && !op->consensus.has_prepared && is_decided(response))
         quo_count(&stats->warm_hits, 1);
     if (op->is_started)
         quo_count(&stats->preemptions, op->coordinator.rmw.preempted);
     /* The rival is unknown, so the key's next batches go one step towards the first proposer. */
     if (op->is_started && op->coordinator.rmw.preempted > 0 && quo_op_is_of_convoy(op))
-        quo_convoys_mark_key_contended(service, op->name.hash,
+        quo_convoys_mark_key_contended(service, op->consensus.name.hash,
                                        service->seats.loop == 0 ? QUO_RIVAL_PROXY : QUO_RIVAL_LOOP);
 }
 
@@ -259,7 +259,7 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     quo_answer_fn *answer = op->answer;
     op->answer = NULL;
     op->is_answered = true;
-    if (op->origin.is_set)
+    if (op->consensus.origin.is_set)
         quo_handed_answer(service, op, &response, record);
     else if (answer != NULL &&
              (response.record.intent.len == 0 ||

@@ -213,10 +213,10 @@ static struct quo_version floor_of(struct quo_service *service, struct quo_op *o
     if (op->type == QUO_REQUEST_RESOLVE)
         return may_be_taken_over(service, op->write.since) ? quo_version_max(seen, submitted)
                                                            : seen;
-    if (!op->is_consensus || op->origin.is_set)
+    if (!op->is_consensus || op->consensus.origin.is_set)
         return seen;
-    if (op->clock_node != service->clock.node) {
-        op->clock_node = service->clock.node;
+    if (op->consensus.clock_node != service->clock.node) {
+        op->consensus.clock_node = service->clock.node;
         op->write.since = QUO_MIN(op->write.since, service->clock.last);
     }
     return quo_version_max(seen, (struct quo_version){op->write.since, UINT64_MAX});
@@ -279,15 +279,16 @@ static void apply(struct quo_service *service, struct quo_op *op, const struct q
     const struct quo_slice base = agenda->fresh.len > 0 ? agenda->fresh : op->part[QUO_OP_BASE];
 
     agenda->has_decision = true;
-    agenda->decision = op->bundle.count > 0 ? quo_bundle_apply_writes(service, op, effect, base)
-                                            : quo_apply_change(service, op, effect, base);
+    agenda->decision = op->consensus.bundle.count > 0
+                           ? quo_bundle_apply_writes(service, op, effect, base)
+                           : quo_apply_change(service, op, effect, base);
     /* A promise that this write has left unused is older than its entry. A repeated request that
      * started with it would take that entry for its own, and not be marked as replayed. */
-    if (op->is_consensus && (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op)))
-        quo_warm_drop(&service->warm, &op->name);
-    agenda->notes = agenda->decision == QUO_DECISION_NOTE
-                        ? quo_notes_count_dedup_notes_due(service, op)
-                        : (uint16_t)0;
+    if (op->is_consensus &&
+        (op->consensus.forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op)))
+        quo_warm_drop(&service->warm, &op->consensus.name);
+    agenda->notes =
+        agenda->decision == QUO_DECISION_NOTE ? quo_notes_count_due(service, op) : (uint16_t)0;
     if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL ||
         effect->is_early)
         return;
@@ -302,7 +303,7 @@ static void remember(struct quo_service *service, const struct quo_op *op,
     uint32_t epoch = quo_coordinator_plan(&op->coordinator)->entry.epoch;
 
     if (op->is_consensus)
-        quo_warm_put(&service->warm, &op->name, epoch, &start, quo_mono_us(service->env));
+        quo_warm_put(&service->warm, &op->consensus.name, epoch, &start, quo_mono_us(service->env));
 }
 
 /* The record that a slot made is this operation's own from here on, and its key is known. Without
@@ -487,7 +488,7 @@ static void settle(struct quo_service *service, struct quo_op *op, uint64_t now_
                    struct agenda *agenda)
 {
     if (agenda->answer) {
-        if (op->bundle.count > 0)
+        if (op->consensus.bundle.count > 0)
             quo_bundle_answer_or_requeue(service, op);
         else
             quo_deliver(service, op, quo_coordinator_outcome(&op->coordinator),

@@ -12,8 +12,8 @@ struct note_address {
     uint8_t key[QUO_NOTE_KEY_SIZE];
 };
 
-static void fill_dedup_note_address(const struct quo_op *op, const struct quo_effect *effect,
-                                    struct note_address *ret)
+static void fill_note_address(const struct quo_op *op, const struct quo_effect *effect,
+                              struct note_address *ret)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
 
@@ -23,11 +23,10 @@ static void fill_dedup_note_address(const struct quo_op *op, const struct quo_ef
     quo_entry_encode(&plan->entry, ret->entry);
 }
 
-static bool send_dedup_note_query(struct quo_service *service, const struct quo_op *op,
-                                  uint16_t round, struct note_address *place,
-                                  const struct quo_opid *opid)
+static bool send_note_query(struct quo_service *service, const struct quo_op *op, uint16_t round,
+                            struct note_address *place, const struct quo_opid *opid)
 {
-    quo_dedup_note_encode_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
+    quo_note_encode_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
     const struct quo_msg_query query = {
         .partition = op->partition,
         .ns = place->ns,
@@ -39,32 +38,32 @@ static bool send_dedup_note_query(struct quo_service *service, const struct quo_
     return quo_send_query(service->transport, place->peer, quo_op_id(op, round), &query) == QUO_OK;
 }
 
-bool quo_notes_send_dedup_recall(struct quo_service *service, const struct quo_op *op,
-                                 const struct quo_effect *effect)
+bool quo_notes_send_recall(struct quo_service *service, const struct quo_op *op,
+                           const struct quo_effect *effect)
 {
-    const struct quo_op *write = op->turn.first;
+    const struct quo_op *write = op->consensus.turn.first;
     uint16_t round = effect->round;
     struct note_address place;
 
-    fill_dedup_note_address(op, effect, &place);
-    if (op->bundle.count == 0)
-        return send_dedup_note_query(service, op, round, &place, &op->write.opid);
-    for (uint8_t i = 0; i < op->bundle.count; i++, write = write->turn.next) {
+    fill_note_address(op, effect, &place);
+    if (op->consensus.bundle.count == 0)
+        return send_note_query(service, op, round, &place, &op->write.opid);
+    for (uint8_t i = 0; i < op->consensus.bundle.count; i++, write = write->consensus.turn.next) {
         if (quo_opid_is_keyed(&write->write.opid) &&
-            !send_dedup_note_query(service, op, round--, &place, &write->write.opid))
+            !send_note_query(service, op, round--, &place, &write->write.opid))
             return false;
     }
     return true;
 }
 
-static bool send_dedup_note(struct quo_service *service, const struct quo_op *op,
-                            const struct quo_effect *effect, struct note_address *place,
-                            const struct quo_ring_entry *entry)
+static bool send_note(struct quo_service *service, const struct quo_op *op,
+                      const struct quo_effect *effect, struct note_address *place,
+                      const struct quo_ring_entry *entry)
 {
     uint8_t record[QUO_NOTE_RECORD_SIZE];
 
-    quo_dedup_note_encode_key(op->ns, op->part[QUO_OP_KEY], &entry->opid, place->key);
-    quo_dedup_note_encode_record(entry, record);
+    quo_note_encode_key(op->ns, op->part[QUO_OP_KEY], &entry->opid, place->key);
+    quo_note_encode_record(entry, record);
     const struct quo_msg_store store = {
         .partition = op->partition,
         .ns = place->ns,
@@ -86,8 +85,8 @@ struct leaving {
     size_t at;
 };
 
-static struct leaving iterate_leaving_dedup_entries(const struct quo_service *service,
-                                                    const struct quo_op *op)
+static struct leaving iterate_leaving_entries(const struct quo_service *service,
+                                              const struct quo_op *op)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, op->ns);
     struct quo_record record;
@@ -101,45 +100,45 @@ static struct leaving iterate_leaving_dedup_entries(const struct quo_service *se
     };
 }
 
-static bool next_leaving_dedup_entry(struct leaving *leaving, struct quo_ring_entry *ret)
+static bool next_leaving_entry(struct leaving *leaving, struct quo_ring_entry *ret)
 {
     return quo_ring_next_note(leaving->ring, leaving->upto, leaving->ballot, leaving->retention_s,
                               &leaving->at, ret);
 }
 
-uint16_t quo_notes_count_dedup_notes_due(const struct quo_service *service, const struct quo_op *op)
+uint16_t quo_notes_count_due(const struct quo_service *service, const struct quo_op *op)
 {
-    struct leaving leaving = iterate_leaving_dedup_entries(service, op);
+    struct leaving leaving = iterate_leaving_entries(service, op);
     struct quo_ring_entry entry;
     uint16_t count = 0;
 
-    while (next_leaving_dedup_entry(&leaving, &entry))
+    while (next_leaving_entry(&leaving, &entry))
         count++;
     return count;
 }
 
-uint16_t quo_notes_find_dedup_ring_index(const struct quo_service *service, const struct quo_op *op,
-                                         struct quo_version at)
+uint16_t quo_notes_find_ring_index(const struct quo_service *service, const struct quo_op *op,
+                                   struct quo_version at)
 {
-    struct leaving leaving = iterate_leaving_dedup_entries(service, op);
+    struct leaving leaving = iterate_leaving_entries(service, op);
     struct quo_ring_entry entry;
 
-    while (next_leaving_dedup_entry(&leaving, &entry))
+    while (next_leaving_entry(&leaving, &entry))
         if (quo_version_equal(entry.at, at))
             return (uint16_t)(leaving.at - 1);
     return QUO_RING_MAX;
 }
 
-bool quo_notes_store_dedup_notes(struct quo_service *service, const struct quo_op *op,
-                                 const struct quo_effect *effect)
+bool quo_notes_store(struct quo_service *service, const struct quo_op *op,
+                     const struct quo_effect *effect)
 {
-    struct leaving leaving = iterate_leaving_dedup_entries(service, op);
+    struct leaving leaving = iterate_leaving_entries(service, op);
     struct quo_ring_entry entry;
     struct note_address place;
 
-    fill_dedup_note_address(op, effect, &place);
-    while (next_leaving_dedup_entry(&leaving, &entry))
-        if (!send_dedup_note(service, op, effect, &place, &entry))
+    fill_note_address(op, effect, &place);
+    while (next_leaving_entry(&leaving, &entry))
+        if (!send_note(service, op, effect, &place, &entry))
             return false;
     return true;
 }

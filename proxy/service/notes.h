@@ -6,15 +6,14 @@
 #include "proxy/service/ops.h"
 
 /* Returns how many ring entries of the new record are to become notes. */
-uint16_t quo_notes_count_dedup_notes_due(const struct quo_service *service,
-                                         const struct quo_op *op);
+uint16_t quo_notes_count_due(const struct quo_service *service, const struct quo_op *op);
 /* Returns the ring index of the one among them with this version, or QUO_RING_MAX if none. */
-uint16_t quo_notes_find_dedup_ring_index(const struct quo_service *service, const struct quo_op *op,
-                                         struct quo_version at);
+uint16_t quo_notes_find_ring_index(const struct quo_service *service, const struct quo_op *op,
+                                   struct quo_version at);
 /* Both return whether all their requests were sent. */
-bool quo_notes_send_dedup_recall(struct quo_service *service, const struct quo_op *op,
-                                 const struct quo_effect *effect);
-bool quo_notes_store_dedup_notes(struct quo_service *service, const struct quo_op *op,
-                                 const struct quo_effect *effect);
+bool quo_notes_send_recall(struct quo_service *service, const struct quo_op *op,
+                           const struct quo_effect *effect);
+bool quo_notes_store(struct quo_service *service, const struct quo_op *op,
+                     const struct quo_effect *effect);
 
 #endif

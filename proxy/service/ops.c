@@ -81,7 +81,8 @@ static void unlink_lingering(struct quo_ops *ops, struct quo_op *op)
 
 void quo_ops_release(struct quo_ops *ops, struct quo_op *op)
 {
-    QUO_REQUIRE(op->in_use && op->heap_at == UINT32_MAX && op->turn.state == QUO_TURN_NONE);
+    QUO_REQUIRE(op->in_use && op->heap_at == UINT32_MAX &&
+                op->consensus.turn.state == QUO_TURN_NONE);
     if (op->lingers)
         unlink_lingering(ops, op);
     for (int part = 0; part < QUO_OP_PARTS; part++)

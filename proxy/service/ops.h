@@ -47,6 +47,58 @@ struct quo_turn {
     struct quo_op *next, *previous; /* WAITS */
 };
 
+/* What an operation does for an atomic batch. */
+enum quo_batch_role {
+    QUO_ROLE_NONE = 0,
+    QUO_ROLE_DECIDES,  /* It decides its batch, so it may be bundled and forwarded. */
+    QUO_ROLE_RELEASES, /* It ends what others wait for, so it does not wait for its turn. */
+    QUO_ROLE_STEP,     /* It is any other step. */
+};
+
+/* The state that only consensus needs. A write keeps it if it goes on as a blind one. */
+struct quo_op_consensus {
+    struct quo_name name; /* its key is QUO_OP_KEY */
+    struct quo_turn turn;
+    uint64_t clock_node;  /* whose clock `write.since` is of */
+    uint16_t phase_round; /* of the last PREP or ACC */
+    uint64_t phase_us;    /* when the first of that round left */
+    uint16_t prep_round;  /* These two are the same for the last PREP, whose replies come later. */
+    uint64_t prep_us;
+    bool is_warm, has_prepared;
+    enum quo_batch_role role;
+    bool is_put_off;         /* its turn has come, and the key is held */
+    struct quo_version held; /* the intent that it waits for */
+    uint64_t held_us;        /* since when */
+    struct quo_own_clocks own;
+    bool is_shared;    /* as `shared` of struct quo_change_context */
+    struct {           /* of a bundle (bundle.h), whose writes are the first that wait behind it */
+        uint8_t count; /* 0: this is no bundle */
+        uint8_t keyed;
+        uint8_t decided;          /* so many have their result... */
+        struct quo_version tried; /* ...from this ballot; none: it changes nothing */
+    } bundle;
+    struct { /* of a write that is in a bundle, or was */
+        bool is_left_alone;
+        bool sent; /* the bundle has ended without it, and it may have taken effect */
+        struct quo_version first; /* the lowest version that it had there; none: no entry */
+    } bundled;
+    struct {
+        enum quo_proposer route;
+        bool under_way;
+        bool came_back; /* it goes on here when it is its turn */
+        bool sent;      /* then: the other one may have tried */
+        uint16_t round;
+        uint32_t seat;
+    } forward;
+    struct { /* of one that another proposer began */
+        bool is_set;
+        uint8_t hops;
+        bool sent;
+        struct quo_version first;
+        uint64_t peer, id; /* whom to answer, and how it names the operation */
+    } origin;
+};
+
 struct quo_op {
     uint32_t slot;
     uint32_t generation; /* from 1; of the slot's current use */
@@ -93,49 +145,7 @@ struct quo_op {
         uint16_t flow;
     } paced;
 
-    /* Of a consensus write. */
-    struct quo_name name; /* its key is QUO_OP_KEY */
-    struct quo_turn turn;
-    uint64_t clock_node;  /* whose clock `change.since` is of */
-    uint16_t phase_round; /* of the last PREP or ACC */
-    uint64_t phase_us;    /* when the first of that round left */
-    uint16_t prep_round;  /* These two are the same for the last PREP, whose replies come later. */
-    uint64_t prep_us;
-    bool is_warm, has_prepared;
-    bool is_part;            /* It is a step of an atomic batch. */
-    bool decides;            /* It decides its batch, so it may be bundled and forwarded. */
-    bool is_urgent;          /* it ends what others wait for, and does not wait for its turn */
-    bool is_put_off;         /* its turn has come, and the key is held */
-    struct quo_version held; /* the intent that it waits for */
-    uint64_t held_us;        /* since when */
-    struct quo_own_clocks own;
-    bool is_shared;    /* as `shared` of struct quo_change_context */
-    struct {           /* of a bundle (bundle.h), whose writes are the first that wait behind it */
-        uint8_t count; /* 0: this is no bundle */
-        uint8_t keyed;
-        uint8_t decided;          /* so many have their result... */
-        struct quo_version tried; /* ...from this ballot; none: it changes nothing */
-    } bundle;
-    struct { /* of a write that is in a bundle, or was */
-        bool is_left_alone;
-        bool sent; /* the bundle has ended without it, and it may have taken effect */
-        struct quo_version first; /* the lowest version that it had there; none: no entry */
-    } bundled;
-    struct {
-        enum quo_proposer route;
-        bool under_way;
-        bool came_back; /* it goes on here when it is its turn */
-        bool sent;      /* then: the other one may have tried */
-        uint16_t round;
-        uint32_t seat;
-    } forward;
-    struct { /* of one that another proposer began */
-        bool is_set;
-        uint8_t hops;
-        bool sent;
-        struct quo_version first;
-        uint64_t peer, id; /* whom to answer, and how it names the operation */
-    } origin;
+    struct quo_op_consensus consensus;
 
     struct quo_slice part[QUO_OP_PARTS]; /* in `inline_bytes` or in `heap` */
     void *heap[QUO_OP_PARTS];
@@ -166,21 +176,26 @@ struct quo_ops {
     uint32_t buffer_count;
 };
 
-/* Reads, those of moves among them, change nothing. */
+/* True for GET and SETTLE. */
 static inline bool quo_op_is_read(const struct quo_op *op)
 {
     return op->type == QUO_REQUEST_GET || op->type == QUO_REQUEST_SETTLE;
 }
 
+static inline bool quo_op_is_of_batch(const struct quo_op *op)
+{
+    return op->consensus.role != QUO_ROLE_NONE;
+}
+
 static inline bool quo_op_is_of_convoy(const struct quo_op *op)
 {
-    return op->is_part && quo_part_is_of_convoy(&op->several);
+    return quo_op_is_of_batch(op) && quo_part_is_of_convoy(&op->several);
 }
 
 /* Whether an ACC of a consensus write may have left before its own coordinator began. */
 static inline bool quo_op_was_sent(const struct quo_op *op)
 {
-    return op->origin.sent || op->bundled.sent;
+    return op->consensus.origin.sent || op->consensus.bundled.sent;
 }
 
 /* Whether it begins by asking replicas what they hold, and may hedge that. */
@@ -215,7 +230,7 @@ static inline bool quo_op_needs_until(const struct quo_op *op)
 enum quo_status quo_ops_init(struct quo_ops *ops, uint32_t max);
 void quo_ops_free(struct quo_ops *ops);
 
-/* Requires in_use < max. Returns a slot with everything before `change` but its pool fields zero,
+/* Requires in_use < max. Returns a slot with everything before `write` but its pool fields zero,
  * or NULL when out of memory. */
 struct quo_op *quo_ops_acquire(struct quo_ops *ops);
 /* Requires that it is in no turn and among no deadlines. */

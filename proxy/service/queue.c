@@ -24,34 +24,34 @@ static struct quo_op **link_of(struct quo_queue *queue, const struct quo_name *n
 {
     struct quo_op **link = &queue->buckets[name->hash & queue->mask];
 
-    while (*link != NULL && !quo_name_equal(&(*link)->name, name))
-        link = &(*link)->turn.in_bucket;
+    while (*link != NULL && !quo_name_equal(&(*link)->consensus.name, name))
+        link = &(*link)->consensus.turn.in_bucket;
     return link;
 }
 
 static void wait_behind(struct quo_op *head, struct quo_op *op)
 {
-    op->turn.state = QUO_TURN_WAITS;
-    op->turn.previous = head->turn.last;
-    if (head->turn.last != NULL)
-        head->turn.last->turn.next = op;
+    op->consensus.turn.state = QUO_TURN_WAITS;
+    op->consensus.turn.previous = head->consensus.turn.last;
+    if (head->consensus.turn.last != NULL)
+        head->consensus.turn.last->consensus.turn.next = op;
     else
-        head->turn.first = op;
-    head->turn.last = op;
-    head->turn.waiting++;
+        head->consensus.turn.first = op;
+    head->consensus.turn.last = op;
+    head->consensus.turn.waiting++;
 }
 
 enum quo_status quo_queue_join(struct quo_queue *queue, struct quo_op *op)
 {
-    struct quo_op **link = link_of(queue, &op->name);
+    struct quo_op **link = link_of(queue, &op->consensus.name);
 
-    QUO_REQUIRE(op->turn.state == QUO_TURN_NONE);
+    QUO_REQUIRE(op->consensus.turn.state == QUO_TURN_NONE);
     if (*link == NULL) {
-        op->turn.state = QUO_TURN_HAS;
+        op->consensus.turn.state = QUO_TURN_HAS;
         *link = op;
         return QUO_OK;
     }
-    if ((*link)->turn.waiting >= QUO_KEY_QUEUE_MAX)
+    if ((*link)->consensus.turn.waiting >= QUO_KEY_QUEUE_MAX)
         return QUO_BUSY;
     wait_behind(*link, op);
     return QUO_OK;
@@ -61,62 +61,62 @@ bool quo_queue_is_busy(struct quo_queue *queue, const struct quo_name *name)
 {
     const struct quo_op *head = *link_of(queue, name);
 
-    return head != NULL && (!head->is_answered || head->turn.waiting > 0);
+    return head != NULL && (!head->is_answered || head->consensus.turn.waiting > 0);
 }
 
 void quo_queue_lead(struct quo_queue *queue, struct quo_op *bundle, struct quo_op *first)
 {
-    struct quo_op *second = first->turn.first;
+    struct quo_op *second = first->consensus.turn.first;
 
-    QUO_REQUIRE(first->turn.state == QUO_TURN_HAS && second != NULL);
-    *link_of(queue, &first->name) = bundle;
-    bundle->turn = first->turn;
-    bundle->turn.first = first;
-    bundle->turn.waiting++;
-    first->turn = (struct quo_turn){.state = QUO_TURN_WAITS, .next = second};
-    second->turn.previous = first;
+    QUO_REQUIRE(first->consensus.turn.state == QUO_TURN_HAS && second != NULL);
+    *link_of(queue, &first->consensus.name) = bundle;
+    bundle->consensus.turn = first->consensus.turn;
+    bundle->consensus.turn.first = first;
+    bundle->consensus.turn.waiting++;
+    first->consensus.turn = (struct quo_turn){.state = QUO_TURN_WAITS, .next = second};
+    second->consensus.turn.previous = first;
 }
 
 static void stop_waiting(struct quo_queue *queue, struct quo_op *op)
 {
-    struct quo_op *head = *link_of(queue, &op->name);
+    struct quo_op *head = *link_of(queue, &op->consensus.name);
 
-    QUO_INVARIANT(head != NULL && head->turn.waiting > 0);
-    if (op->turn.previous != NULL)
-        op->turn.previous->turn.next = op->turn.next;
+    QUO_INVARIANT(head != NULL && head->consensus.turn.waiting > 0);
+    if (op->consensus.turn.previous != NULL)
+        op->consensus.turn.previous->consensus.turn.next = op->consensus.turn.next;
     else
-        head->turn.first = op->turn.next;
-    if (op->turn.next != NULL)
-        op->turn.next->turn.previous = op->turn.previous;
+        head->consensus.turn.first = op->consensus.turn.next;
+    if (op->consensus.turn.next != NULL)
+        op->consensus.turn.next->consensus.turn.previous = op->consensus.turn.previous;
     else
-        head->turn.last = op->turn.previous;
-    head->turn.waiting--;
+        head->consensus.turn.last = op->consensus.turn.previous;
+    head->consensus.turn.waiting--;
 }
 
 /* The first that waits takes over the turn and whoever else waits. */
 static struct quo_op *succeed(const struct quo_op *op)
 {
-    struct quo_op *next = op->turn.first;
+    struct quo_op *next = op->consensus.turn.first;
 
     if (next == NULL)
         return NULL;
-    struct quo_op *rest = next->turn.next;
-    next->turn = (struct quo_turn){
+    struct quo_op *rest = next->consensus.turn.next;
+    next->consensus.turn = (struct quo_turn){
         .state = QUO_TURN_HAS,
-        .in_bucket = op->turn.in_bucket,
+        .in_bucket = op->consensus.turn.in_bucket,
         .first = rest,
-        .last = rest != NULL ? op->turn.last : NULL,
-        .waiting = op->turn.waiting - 1,
+        .last = rest != NULL ? op->consensus.turn.last : NULL,
+        .waiting = op->consensus.turn.waiting - 1,
     };
     if (rest != NULL)
-        rest->turn.previous = NULL;
+        rest->consensus.turn.previous = NULL;
     return next;
 }
 
 static void add_ready(struct quo_queue *queue, struct quo_op *op)
 {
     if (queue->ready_last != NULL)
-        queue->ready_last->turn.next = op;
+        queue->ready_last->consensus.turn.next = op;
     else
         queue->ready_first = op;
     queue->ready_last = op;
@@ -124,26 +124,26 @@ static void add_ready(struct quo_queue *queue, struct quo_op *op)
 
 void quo_queue_leave(struct quo_queue *queue, struct quo_op *op)
 {
-    if (op->turn.state == QUO_TURN_WAITS) {
+    if (op->consensus.turn.state == QUO_TURN_WAITS) {
         stop_waiting(queue, op);
-    } else if (op->turn.state == QUO_TURN_HAS) {
-        struct quo_op **link = link_of(queue, &op->name);
+    } else if (op->consensus.turn.state == QUO_TURN_HAS) {
+        struct quo_op **link = link_of(queue, &op->consensus.name);
         struct quo_op *next = succeed(op);
         QUO_INVARIANT(*link == op);
-        *link = next != NULL ? next : op->turn.in_bucket;
+        *link = next != NULL ? next : op->consensus.turn.in_bucket;
         if (next != NULL)
             add_ready(queue, next);
     }
-    op->turn = (struct quo_turn){.state = QUO_TURN_NONE};
+    op->consensus.turn = (struct quo_turn){.state = QUO_TURN_NONE};
 }
 
 void quo_queue_wake(struct quo_queue *queue, const struct quo_name *name)
 {
     struct quo_op *op = *link_of(queue, name);
 
-    if (op == NULL || !op->is_put_off)
+    if (op == NULL || !op->consensus.is_put_off)
         return;
-    op->is_put_off = false;
+    op->consensus.is_put_off = false;
     add_ready(queue, op);
 }
 
@@ -153,9 +153,9 @@ struct quo_op *quo_queue_ready(struct quo_queue *queue)
 
     if (op == NULL)
         return NULL;
-    queue->ready_first = op->turn.next;
+    queue->ready_first = op->consensus.turn.next;
     if (queue->ready_first == NULL)
         queue->ready_last = NULL;
-    op->turn.next = NULL;
+    op->consensus.turn.next = NULL;
     return op;
 }

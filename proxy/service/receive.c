@@ -65,10 +65,10 @@ static void observe_latency(struct quo_service *service, struct quo_op *op, uint
 static void observe_promise(struct quo_service *service, struct quo_op *op, uint64_t peer,
                             const struct quo_event *event)
 {
-    if (op->prep_us != 0 && op->prep_round == event->round &&
+    if (op->consensus.prep_us != 0 && op->consensus.prep_round == event->round &&
         event->reply->record.len <= QUO_INLINE_VALUE_MAX)
         quo_distance_record_round_trip(&service->liveness.peers[peer].distance,
-                                       event->now_us - op->prep_us);
+                                       event->now_us - op->consensus.prep_us);
     /* The operation may have begun before any distance was known. */
     if (event->reply->status == QUO_NACK && op->coordinator.type == QUO_COORDINATOR_RMW &&
         op->coordinator.rmw.plan.far_us == 0)
@@ -79,9 +79,9 @@ static void observe_promise(struct quo_service *service, struct quo_op *op, uint
  * answers after a long silence must not make them wait as long, so the estimate grows in steps. */
 static void observe_phase(struct quo_service *service, const struct quo_op *op, uint16_t round)
 {
-    if (op->is_answered || op->phase_us == 0 || op->phase_round != round)
+    if (op->is_answered || op->consensus.phase_us == 0 || op->consensus.phase_round != round)
         return;
-    const uint64_t us = quo_mono_us(service->env) - op->phase_us;
+    const uint64_t us = quo_mono_us(service->env) - op->consensus.phase_us;
     quo_hedge_observe(&service->phases, QUO_MIN(us, 2 * quo_hedge_typical_us(&service->phases)));
 }
 
@@ -114,7 +114,7 @@ static void on_reply(struct quo_service *service, struct quo_op *op, uint64_t pe
     if (reply->status == QUO_WRONG_EPOCH)
         event->newer = learn_epoch(service, op, reply, &plan);
     if (quo_coordinator_is_noting(&op->coordinator))
-        event->note = quo_notes_find_dedup_ring_index(service, op, reply->version);
+        event->note = quo_notes_find_ring_index(service, op, reply->version);
     observe_latency(service, op, event->member, event->round, reply);
     observe_promise(service, op, peer, event);
     observe_phase(service, op, event->round);

@@ -167,14 +167,14 @@ static void note_phase(struct quo_service *service, struct quo_op *op,
 {
     bool is_prep = effect->type == QUO_EFFECT_PREP;
 
-    if (op->phase_us != 0 && op->phase_round == effect->round)
+    if (op->consensus.phase_us != 0 && op->consensus.phase_round == effect->round)
         return;
-    op->phase_round = effect->round;
-    op->phase_us = quo_mono_us(service->env);
-    op->has_prepared |= is_prep;
+    op->consensus.phase_round = effect->round;
+    op->consensus.phase_us = quo_mono_us(service->env);
+    op->consensus.has_prepared |= is_prep;
     if (is_prep) {
-        op->prep_round = op->phase_round;
-        op->prep_us = op->phase_us;
+        op->consensus.prep_round = op->consensus.phase_round;
+        op->consensus.prep_us = op->consensus.phase_us;
     }
     if (op->is_consensus)
         quo_count(is_prep ? &service->stats.prepares : &service->stats.accepts, 1);
@@ -192,9 +192,9 @@ bool quo_send(struct quo_service *service, struct quo_op *op, const struct quo_e
     case QUO_EFFECT_SLOT:
         return send_slot(service, op, effect);
     case QUO_EFFECT_RECALL:
-        return quo_notes_send_dedup_recall(service, op, effect);
+        return quo_notes_send_recall(service, op, effect);
     case QUO_EFFECT_NOTE:
-        return quo_notes_store_dedup_notes(service, op, effect);
+        return quo_notes_store(service, op, effect);
     case QUO_EFFECT_STORE:
         /* Without memory the record was not kept. */
         return record.len > 0 && send_store(service, op, effect, record);

@@ -109,7 +109,7 @@ static bool prefers_early(struct quo_service *service, const struct quo_op *op,
 
     if (plan->early == 0 || plan->far_us == 0 || op->want.r != op->want.w)
         return false;
-    const struct quo_slice bytes = quo_warm_record(&service->warm, &op->name, &since_us);
+    const struct quo_slice bytes = quo_warm_record(&service->warm, &op->consensus.name, &since_us);
     return bytes.len > 0 && quo_mono_us(service->env) - since_us > plan->far_us / 2 &&
            quo_record_decode(bytes, &record) == QUO_OK &&
            !quo_ring_has_notes(record.ring, record.keyed_from, &from);
@@ -125,24 +125,25 @@ static struct quo_version take_warm(struct quo_service *service, struct quo_op *
     struct quo_warm_start start;
 
     if (prefers_early(service, op, plan))
-        quo_warm_drop(&service->warm, &op->name);
-    if (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op) ||
-        !quo_warm_take(&service->warm, &op->name, plan->entry.epoch, quo_mono_us(service->env),
-                       &start))
+        quo_warm_drop(&service->warm, &op->consensus.name);
+    if (op->consensus.forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op) ||
+        !quo_warm_take(&service->warm, &op->consensus.name, plan->entry.epoch,
+                       quo_mono_us(service->env), &start))
         return QUO_VERSION_NONE;
-    if (op->origin.is_set && quo_version_compare(start.ballot, op->origin.first) <= 0)
+    if (op->consensus.origin.is_set &&
+        quo_version_compare(start.ballot, op->consensus.origin.first) <= 0)
         return QUO_VERSION_NONE;
     /* An old promise would let a write in although its period is over. */
     if (start.ballot.hlc <= op->above || op->want.period.not_after_ms != 0)
         return QUO_VERSION_NONE;
     if (start.ballot.hlc <= op->write.since) {
-        if (op->origin.is_set || op->type == QUO_REQUEST_RESOLVE)
+        if (op->consensus.origin.is_set || op->type == QUO_REQUEST_RESOLVE)
             return QUO_VERSION_NONE;
         op->write.since = start.ballot.hlc;
     }
     if (!keep_warm_record(service, op, start.record))
         return QUO_VERSION_NONE;
-    op->is_warm = true;
+    op->consensus.is_warm = true;
     quo_count(&service->stats.warm_starts, 1);
     return start.ballot;
 }
@@ -155,9 +156,9 @@ static bool may_forward(const struct quo_service *service, const struct quo_op *
     if (quo_op_is_of_convoy(op))
         return op->several.type == QUO_PART_CONVOY_HOLD && service->seats.transport != NULL &&
                quo_proposer_seat_for_convoys(service, QUO_RIVAL_PROXY) != UINT32_MAX;
-    if (op->bundle.count == 0)
+    if (op->consensus.bundle.count == 0)
         return quo_proposer_may_forward(service, op);
-    return plan->far_us != 0 && quo_proposer_may_forward(service, op->turn.first) &&
+    return plan->far_us != 0 && quo_proposer_may_forward(service, op->consensus.turn.first) &&
            quo_proposer_preferred_seat(service, op) != UINT32_MAX;
 }
 
@@ -171,13 +172,13 @@ static void init_rmw(struct quo_service *service, struct quo_op *op, const struc
         .patience_us = quo_settle_intent_grace_us(service),
         .seed = quo_random(service->env),
         .seen = quo_op_above(op),
-        .dated = quo_opid_is_keyed(&op->write.opid) || op->bundle.keyed > 0,
+        .dated = quo_opid_is_keyed(&op->write.opid) || op->consensus.bundle.keyed > 0,
         .first = quo_bundle_first_ballot_of(op),
         .sent = quo_op_was_sent(op),
-        .is_bundle = op->bundle.count > 0,
-        .keyed = op->bundle.keyed,
+        .is_bundle = op->consensus.bundle.count > 0,
+        .keyed = op->consensus.bundle.keyed,
         .may_forward = may_forward(service, op, plan),
-        .forward_first = op->forward.route != QUO_PROPOSER_HERE,
+        .forward_first = op->consensus.forward.route != QUO_PROPOSER_HERE,
         .warm = take_warm(service, op, plan),
         .piggyback = true,
     };
@@ -213,14 +214,14 @@ static uint64_t held_until_us(struct quo_service *service, const struct quo_op *
     uint64_t since_us = 0;
     uint8_t flags;
 
-    if (!op->is_consensus || op->is_urgent || quo_op_is_of_convoy(op))
+    if (!op->is_consensus || op->consensus.role == QUO_ROLE_RELEASES || quo_op_is_of_convoy(op))
         return 0;
-    const uint64_t held_us = quo_convoys_key_held_since_us(service, &op->name);
+    const uint64_t held_us = quo_convoys_key_held_since_us(service, &op->consensus.name);
     if (held_us != 0)
         return held_us + quo_settle_intent_grace_us(service);
     if (op->type == QUO_REQUEST_RESOLVE)
         return 0;
-    const struct quo_slice record = quo_warm_record(&service->warm, &op->name, &since_us);
+    const struct quo_slice record = quo_warm_record(&service->warm, &op->consensus.name, &since_us);
     const bool is_held = record.len > 0 && quo_record_peek(record, &version, &flags) == QUO_OK &&
                          (flags & QUO_RECORD_INTENT) != 0;
     return is_held ? since_us + quo_settle_intent_grace_us(service) : 0;
@@ -244,14 +245,15 @@ static void wait_for_turn(struct quo_service *service, struct quo_op *op)
 /* Its turn has come. If the key is not released soon, it looks for itself. */
 static void start_or_put_off(struct quo_service *service, struct quo_op *op)
 {
-    const uint64_t until_us = op->turn.state == QUO_TURN_HAS ? held_until_us(service, op) : 0;
+    const uint64_t until_us =
+        op->consensus.turn.state == QUO_TURN_HAS ? held_until_us(service, op) : 0;
 
     if (until_us <= quo_mono_us(service->env)) {
         start(service, quo_bundle_gather_writes(service, op));
         return;
     }
     QUO_PROBE(WRITE_PUT_OFF);
-    op->is_put_off = true;
+    op->consensus.is_put_off = true;
     quo_deadlines_set(&service->deadlines, op, QUO_MIN(until_us, patience_us(op)));
 }
 
@@ -260,7 +262,7 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
 static bool must_give_way(struct quo_service *service, const struct quo_op *op)
 {
     return quo_part_must_not_wait_for_key(op->write.part) &&
-           (quo_queue_is_busy(&service->queue, &op->name) ||
+           (quo_queue_is_busy(&service->queue, &op->consensus.name) ||
             held_until_us(service, op) > quo_mono_us(service->env));
 }
 
@@ -285,9 +287,10 @@ static void start_submitted(struct quo_service *service, struct quo_later *step)
 enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
 {
     if (op->is_consensus) {
-        op->forward.route = quo_proposer_choose(service, op);
+        op->consensus.forward.route = quo_proposer_choose(service, op);
         /* Elsewhere it waits there. */
-        const bool waits = op->forward.route == QUO_PROPOSER_HERE && !op->is_urgent;
+        const bool waits = op->consensus.forward.route == QUO_PROPOSER_HERE &&
+                           op->consensus.role != QUO_ROLE_RELEASES;
         if (waits && must_give_way(service, op)) {
             quo_later_add(&service->later, &op->start, give_way);
             return QUO_OK;
@@ -296,7 +299,7 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
         if (status != QUO_OK)
             return status;
     }
-    if (op->turn.state == QUO_TURN_WAITS)
+    if (op->consensus.turn.state == QUO_TURN_WAITS)
         wait_for_turn(service, op);
     else
         quo_later_add(&service->later, &op->start, start_submitted);
@@ -335,8 +338,8 @@ static void take_turn(struct quo_service *service, struct quo_op *op)
         return;
     }
     /* The one before it may have learned that the key is elsewhere. */
-    op->forward.route = quo_proposer_choose(service, op);
-    if (op->forward.route != QUO_PROPOSER_HERE)
+    op->consensus.forward.route = quo_proposer_choose(service, op);
+    if (op->consensus.forward.route != QUO_PROPOSER_HERE)
         quo_queue_leave(&service->queue, op);
     start_or_put_off(service, op);
 }
@@ -348,8 +351,8 @@ void quo_start_pass_on(struct quo_service *service, struct quo_op *op)
 
 void quo_start_released(struct quo_service *service, const struct quo_op *op)
 {
-    if (op->is_urgent)
-        quo_queue_wake(&service->queue, &op->name);
+    if (op->consensus.role == QUO_ROLE_RELEASES)
+        quo_queue_wake(&service->queue, &op->consensus.name);
 }
 
 void quo_start_ready(struct quo_service *service)
@@ -364,9 +367,9 @@ void quo_start_give_up(struct quo_service *service, struct quo_op *op)
 {
     const uint64_t end_us = op->started_us + op->want.timeout_ms * UINT64_C(1000);
 
-    QUO_REQUIRE(op->turn.state == QUO_TURN_WAITS || op->is_put_off);
-    if (op->is_put_off && quo_mono_us(service->env) < patience_us(op)) {
-        op->is_put_off = false;
+    QUO_REQUIRE(op->consensus.turn.state == QUO_TURN_WAITS || op->consensus.is_put_off);
+    if (op->consensus.is_put_off && quo_mono_us(service->env) < patience_us(op)) {
+        op->consensus.is_put_off = false;
         start(service, op);
         return;
     }

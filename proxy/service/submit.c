@@ -108,7 +108,7 @@ static void name_operation(struct quo_service *service, struct quo_op *op,
     const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
     bool is_named = is_handed || request->type == QUO_REQUEST_RESOLVE;
 
-    op->clock_node = service->clock.node;
+    op->consensus.clock_node = service->clock.node;
     op->write.since = is_named ? request->write.since : now;
     op->write.opid = is_named || request->write.has_opid
                          ? request->write.opid
@@ -120,7 +120,7 @@ static enum quo_status copy_request(struct quo_service *service, struct quo_op *
                                     const struct quo_request *request)
 {
     struct quo_slice type = request->write.content_type, value = request->write.value;
-    struct quo_slice home = op->is_part ? request->write.part->key : quo_slice(NULL, 0);
+    struct quo_slice home = quo_op_is_of_batch(op) ? request->write.part->key : quo_slice(NULL, 0);
     const size_t size = type.len + value.len + home.len;
     uint8_t *out;
 
@@ -143,12 +143,12 @@ static enum quo_status make_change(struct quo_service *service, struct quo_op *o
 {
     op->write = request->write;
     op->write.type = quo_change_type_of(request->type);
-    if (op->is_part) {
+    if (quo_op_is_of_batch(op)) {
         op->several = *request->write.part;
         op->write.part = &op->several;
     }
     name_operation(service, op, request, is_handed);
-    op->name = quo_name_of(service->name_seed, op->ns, op->part[QUO_OP_KEY]);
+    op->consensus.name = quo_name_of(service->name_seed, op->ns, op->part[QUO_OP_KEY]);
     op->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};
     return copy_request(service, op, request);
 }
@@ -179,6 +179,19 @@ static enum quo_status make_parts(struct quo_service *service, struct quo_op *op
                             : make_record(service, op, &request->write);
 }
 
+static enum quo_batch_role role_in_batch(const struct quo_request *request, uint32_t ns)
+{
+    const struct quo_part *part = request->write.part;
+
+    if (part == NULL)
+        return QUO_ROLE_NONE;
+    if (quo_part_is_batch_deciding_itself(part, ns, request->key))
+        return QUO_ROLE_DECIDES;
+    return request->type == QUO_REQUEST_RESOLVE && part->type != QUO_PART_CONVOY_HOLD
+               ? QUO_ROLE_RELEASES
+               : QUO_ROLE_STEP;
+}
+
 static void fill(struct quo_service *service, struct quo_op *op, const struct quo_request *request,
                  const struct quo_handed *handed)
 {
@@ -202,28 +215,24 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
                         request->type != QUO_REQUEST_ADD);
     op->naming = request->naming;
     op->version = request->version;
-    op->is_part = op->is_consensus && request->write.part != NULL;
-    op->decides =
-        op->is_part && quo_part_is_batch_deciding_itself(request->write.part, op->ns, request->key);
-    op->is_urgent = op->is_part && !op->decides && request->type == QUO_REQUEST_RESOLVE &&
-                    request->write.part->type != QUO_PART_CONVOY_HOLD;
-    op->uses_reserve &= !op->is_part || !request->write.part->brings_data;
+    op->consensus.role = op->is_consensus ? role_in_batch(request, op->ns) : QUO_ROLE_NONE;
+    op->uses_reserve &= !quo_op_is_of_batch(op) || !request->write.part->brings_data;
     if (handed == NULL)
         return;
-    op->origin.is_set = true;
-    op->origin.hops = handed->hops;
-    op->is_shared = handed->hops > 0;
-    op->origin.sent = handed->sent;
-    op->origin.first = handed->first;
-    op->origin.peer = handed->peer;
-    op->origin.id = handed->id;
+    op->consensus.origin.is_set = true;
+    op->consensus.origin.hops = handed->hops;
+    op->consensus.is_shared = handed->hops > 0;
+    op->consensus.origin.sent = handed->sent;
+    op->consensus.origin.first = handed->first;
+    op->consensus.origin.peer = handed->peer;
+    op->consensus.origin.id = handed->id;
 }
 
 void quo_submit_go_blind(struct quo_service *service, struct quo_op *op)
 {
     const struct quo_write write = op->write;
 
-    QUO_REQUIRE(op->is_consensus && !op->origin.is_set);
+    QUO_REQUIRE(op->is_consensus && !op->consensus.origin.is_set);
     op->is_consensus = false;
     quo_start_pass_on(service, op);
     quo_op_drop(&service->ops, op, QUO_OP_BASE);

@@ -115,8 +115,7 @@ static void copy_counter_slot_to_peers(struct quo_server *server, struct quo_slo
 }
 
 /* Stores the slot's older keys as notes [Q2]. Returns false if the slot is already short enough. */
-static bool store_old_opids_as_dedup_notes(struct quo_server *server,
-                                           struct quo_slot_noting *noting)
+static bool store_old_opids_as_notes(struct quo_server *server, struct quo_slot_noting *noting)
 {
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
     struct quo_ring_entry entry;
@@ -138,7 +137,7 @@ static bool store_old_opids_as_dedup_notes(struct quo_server *server,
         for (size_t at = 0;
              !side->has_failed &&
              quo_ring_next_note(slot.ring, noting->noted, QUO_VERSION_NONE, 0, &at, &entry);) {
-            quo_dedup_note_encode_record(&entry, note);
+            quo_note_encode_record(&entry, note);
             store_record_on_replica(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
                                     quo_slice(note, sizeof note));
         }
@@ -148,7 +147,7 @@ static bool store_old_opids_as_dedup_notes(struct quo_server *server,
 }
 
 /* Advances through the steps whose replies have arrived. Returns false when the work is over. */
-static bool advance_dedup_ring_trim(struct quo_server *server, struct quo_slot_noting *noting)
+static bool advance_ring_trim(struct quo_server *server, struct quo_slot_noting *noting)
 {
     while (noting->step != PAUSE) {
         uint8_t done = 0, failed = 0;
@@ -165,7 +164,7 @@ static bool advance_dedup_ring_trim(struct quo_server *server, struct quo_slot_n
             copy_counter_slot_to_peers(server, noting);
         } else if (noting->step != COPY) {
             request_local_counter_slot(server, noting);
-        } else if (!store_old_opids_as_dedup_notes(server, noting)) {
+        } else if (!store_old_opids_as_notes(server, noting)) {
             return false;
         }
     }
@@ -200,8 +199,7 @@ static bool find_reachable_replicas(struct quo_server *server,
     return count >= *ret_need;
 }
 
-static bool schedule_dedup_ring_trim(struct quo_server *server,
-                                     const struct quo_data_request *request)
+static bool schedule_ring_trim(struct quo_server *server, const struct quo_data_request *request)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
     struct quo_slot_noting *noting;
@@ -233,7 +231,7 @@ static void advance_or_cancel_ring_trims(struct quo_server *server, bool all)
 {
     for (struct quo_slot_noting **at = &server->background->notings; *at != NULL;) {
         struct quo_slot_noting *noting = *at;
-        if (!all && advance_dedup_ring_trim(server, noting)) {
+        if (!all && advance_ring_trim(server, noting)) {
             at = &noting->next;
             continue;
         }
@@ -243,18 +241,17 @@ static void advance_or_cancel_ring_trims(struct quo_server *server, bool all)
     }
 }
 
-static void advance_dedup_ring_trims(struct quo_server *server)
+static void advance_ring_trims(struct quo_server *server)
 {
     advance_or_cancel_ring_trims(server, quo_tasks_must_stop(server));
 }
 
-static void free_dedup_ring_trims(struct quo_server *server)
+static void free_ring_trims(struct quo_server *server)
 {
     advance_or_cancel_ring_trims(server, true);
 }
 
 /* The task needs no deadline: each reply causes a turn, and so does the next addition after a
  * pause. */
-const struct quo_node_task quo_slot_notes_task = {.free = free_dedup_ring_trims,
-                                                  .turn = advance_dedup_ring_trims,
-                                                  .shorten_slot = schedule_dedup_ring_trim};
+const struct quo_node_task quo_slot_notes_task = {
+    .free = free_ring_trims, .turn = advance_ring_trims, .shorten_slot = schedule_ring_trim};

@@ -193,7 +193,7 @@ static void take_note(struct quo_server *server, struct quo_data_request *reques
         const struct quo_slice bytes = found->record.bytes;
         addition->note = QUO_NOTE_ABSENT;
         if (bytes.len > 0 && quo_record_decode(bytes, &record) == QUO_OK &&
-            quo_dedup_note_decode_record(&record, &addition->opid, &note) == QUO_OK)
+            quo_note_decode_record(&record, &addition->opid, &note) == QUO_OK)
             addition->note = note.digest == addition->digest ? QUO_NOTE_SAME : QUO_NOTE_OTHER;
         else if (bytes.len > 0 || !quo_holes_may_answer_request(server, &query, &found->view))
             status = QUO_CORRUPT;
@@ -247,7 +247,7 @@ struct quo_slice quo_slot_note_key(struct quo_slice slot_key, const struct quo_o
     const struct quo_slice name = quo_collection_name(quo_user_key(slot_key));
     memcpy(out, slot_key.data, 2);
     quo_put_u32(out + 2, quo_collection_ns(quo_collection_base(id), QUO_COLLECTION_NOTES));
-    quo_dedup_note_encode_key(id, name, opid, out + QUO_STORAGE_KEY_PREFIX);
+    quo_note_encode_key(id, name, opid, out + QUO_STORAGE_KEY_PREFIX);
     return quo_slice(out, QUO_SLOT_NOTE_KEY_SIZE);
 }
 

@@ -212,7 +212,7 @@ static uint32_t key_of_note(struct quo_slice note, const struct quo_opid *opid)
 {
     uint8_t its[QUO_NOTE_KEY_SIZE];
     for (uint32_t key = 0; key < SIM_KEYS_MAX; key++) {
-        quo_dedup_note_encode_key(sim_key_namespace(key), sim_key(key), opid, its);
+        quo_note_encode_key(sim_key_namespace(key), sim_key(key), opid, its);
         if (quo_slice_equal(note, quo_slice(its, sizeof its)))
             return key;
     }
@@ -235,7 +235,7 @@ bool sim_lineage_noted(struct sim *sim, uint32_t node, struct quo_slice data_key
     uint32_t key =
         key_of_note(quo_slice(data_key.data + QUO_STORAGE_KEY_PREFIX, QUO_NOTE_KEY_SIZE), &opid);
     if (key == SIM_KEYS_MAX || quo_record_decode(bytes, &record) != QUO_OK ||
-        quo_dedup_note_decode_record(&record, &opid, &entry) != QUO_OK) {
+        quo_note_decode_record(&record, &opid, &entry) != QUO_OK) {
         sim_accuse(sim, key, "%s wrote what is not a note", name);
         return true;
     }

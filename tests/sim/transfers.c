@@ -35,7 +35,7 @@ bool sim_is_account(struct quo_slice data_key)
             return true;
         if (quo_collection_of(ns) != QUO_COLLECTION_NOTES || key.len != QUO_NOTE_KEY_SIZE)
             continue;
-        quo_dedup_note_encode_key(NAMESPACE, quo_slice_of(names[i]), &(struct quo_opid){{0}}, note);
+        quo_note_encode_key(NAMESPACE, quo_slice_of(names[i]), &(struct quo_opid){{0}}, note);
         if (memcmp(note, key.data, QUO_NOTE_KEY_SIZE - sizeof(struct quo_opid)) == 0)
             return true;
     }

@@ -23,7 +23,7 @@ struct quo_move_item {
     uint32_t epoch;   /* The epoch of its entry; 0 if it has not reported. */
     /* The replicas not yet found equal with it: a bit for each of quo_entry_list_all_replicas. */
     uint16_t waits;
-    uint8_t stage; /* enum quo_move_stage */
+    uint8_t stage; /* enum quo_moving_stage */
 };
 
 /* The nodes' reports, and conclusions drawn from them. Zero-initialise it, and keep it from step to

@@ -130,8 +130,8 @@ static void on_reply(struct quo_rmw *rmw, const struct quo_event *event,
         on_newer_epoch(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_PREP)
         quo_rmw_on_promise(rmw, event, effects);
-    else if (quo_rmw_is_in_dedup_note_phase(rmw))
-        quo_rmw_on_dedup_note_reply(rmw, event, effects);
+    else if (quo_rmw_is_in_note_phase(rmw))
+        quo_rmw_on_note_reply(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_on_ack(rmw, event, effects);
 }
@@ -151,7 +151,7 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
             continue;
         if (rmw->phase == QUO_RMW_ACC)
             quo_tally_unreachable(&rmw->acks, i);
-        else if (quo_rmw_is_in_dedup_note_phase(rmw))
+        else if (quo_rmw_is_in_note_phase(rmw))
             quo_tally_unreachable(&rmw->noted, i);
         else if (quo_members_has(quo_fetch_waiting(&rmw->fetch), i))
             quo_fetch_end(&rmw->fetch, false);
@@ -160,8 +160,8 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
     }
     if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_judge_acks(rmw, event->now_us, effects);
-    else if (quo_rmw_is_in_dedup_note_phase(rmw))
-        quo_rmw_judge_dedup_note_replies(rmw, effects);
+    else if (quo_rmw_is_in_note_phase(rmw))
+        quo_rmw_judge_note_replies(rmw, effects);
     else
         quo_rmw_judge_promises(rmw, event->now_us, effects);
 }
@@ -243,7 +243,7 @@ static void after_answer(struct quo_rmw *rmw, const struct quo_event *event)
         return;
     if (event->type == QUO_EVENT_REPLY)
         QUO_PROBE(LATE_REPLY);
-    if (quo_rmw_is_in_dedup_note_phase(rmw))
+    if (quo_rmw_is_in_note_phase(rmw))
         rmw->noted.unreachable |= late;
     else if (rmw->phase != QUO_RMW_ACC)
         rmw->promises.replies.unreachable |= late;
@@ -337,7 +337,7 @@ void quo_rmw_step(struct quo_rmw *rmw, const struct quo_event *event, struct quo
                            quo_rmw_handle_late_reply(rmw, event, effects)))
         return;
     if (quo_event_members(event) != 0 && event->round != rmw->round &&
-        !quo_rmw_is_dedup_note_recall_reply(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
+        !quo_rmw_is_note_recall_reply(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
         return;
     if (rmw->answered)
         after_answer(rmw, event);
@@ -368,7 +368,7 @@ quo_members quo_rmw_waiting(const struct quo_rmw *rmw)
     /* Answered after APPLY: the others' promises are still on their way. */
     if (rmw->phase == QUO_RMW_PREP || (rmw->phase == QUO_RMW_APPLY && rmw->answered))
         return quo_query_waiting(&rmw->promises) | quo_fetch_waiting(&rmw->fetch);
-    if (quo_rmw_is_in_dedup_note_phase(rmw))
+    if (quo_rmw_is_in_note_phase(rmw))
         return quo_plan_all(&rmw->plan) & (quo_members)~quo_tally_voted(&rmw->noted);
     if (rmw->phase == QUO_RMW_ACC)
         return rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);

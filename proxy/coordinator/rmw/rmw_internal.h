@@ -134,7 +134,7 @@ bool quo_rmw_is_chosen(const struct quo_rmw *rmw);
 
 /* rmw_notes.c. Each may answer. */
 
-static inline bool quo_rmw_is_in_dedup_note_phase(const struct quo_rmw *rmw)
+static inline bool quo_rmw_is_in_note_phase(const struct quo_rmw *rmw)
 {
     return rmw->phase == QUO_RMW_RECALL || rmw->phase == QUO_RMW_NOTE;
 }
@@ -142,13 +142,13 @@ static inline bool quo_rmw_is_in_dedup_note_phase(const struct quo_rmw *rmw)
 void quo_rmw_recall_idempotency_notes(struct quo_rmw *rmw, uint64_t now_us,
                                       struct quo_effects *effects);
 /* Whether the event answers one of the questions that RECALL has asked. */
-bool quo_rmw_is_dedup_note_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event);
+bool quo_rmw_is_note_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event);
 /* `count`: of entries, each of which is answered by itself. */
 void quo_rmw_store_idempotency_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
                                      struct quo_effects *effects);
-void quo_rmw_on_dedup_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
-                                 struct quo_effects *effects);
-void quo_rmw_judge_dedup_note_replies(struct quo_rmw *rmw, struct quo_effects *effects);
+void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                           struct quo_effects *effects);
+void quo_rmw_judge_note_replies(struct quo_rmw *rmw, struct quo_effects *effects);
 
 /* rmw_accept.c. All but quo_rmw_open_accept and quo_rmw_take_ack may answer. */
 

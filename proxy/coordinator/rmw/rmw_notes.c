@@ -3,8 +3,8 @@
 
 /* Begins a phase that reads or writes notes. Outstanding promises belong to a round that is over,
  * so they are no longer awaited. */
-static void begin_dedup_note_phase(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need,
-                                   uint16_t count, struct quo_effects *effects)
+static void begin_note_phase(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need,
+                             uint16_t count, struct quo_effects *effects)
 {
     rmw->promises.replies.unreachable |= quo_query_waiting(&rmw->promises);
     quo_fetch_reset(&rmw->fetch);
@@ -20,7 +20,7 @@ static void begin_dedup_note_phase(struct quo_rmw *rmw, enum quo_rmw_phase phase
     }
 }
 
-static uint16_t count_dedup_notes_to_recall(const struct quo_rmw *rmw)
+static uint16_t count_notes_to_recall(const struct quo_rmw *rmw)
 {
     return rmw->options.is_bundle ? rmw->options.keyed : 1;
 }
@@ -37,16 +37,14 @@ void quo_rmw_recall_idempotency_notes(struct quo_rmw *rmw, uint64_t now_us,
         return;
     QUO_PROBE(RMW_RECALLED);
     /* A "not found" reply does not name its note, so each lookup gets its own round number. */
-    rmw->round += (uint16_t)(count_dedup_notes_to_recall(rmw) - 1);
-    begin_dedup_note_phase(rmw, QUO_RMW_RECALL, rmw->plan.rs, count_dedup_notes_to_recall(rmw),
-                           effects);
+    rmw->round += (uint16_t)(count_notes_to_recall(rmw) - 1);
+    begin_note_phase(rmw, QUO_RMW_RECALL, rmw->plan.rs, count_notes_to_recall(rmw), effects);
 }
 
-bool quo_rmw_is_dedup_note_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event)
+bool quo_rmw_is_note_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event)
 {
     return rmw->phase == QUO_RMW_RECALL && event->type == QUO_EVENT_REPLY &&
-           event->round <= rmw->round &&
-           rmw->round - event->round < count_dedup_notes_to_recall(rmw);
+           event->round <= rmw->round && rmw->round - event->round < count_notes_to_recall(rmw);
 }
 
 void quo_rmw_store_idempotency_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
@@ -55,32 +53,32 @@ void quo_rmw_store_idempotency_notes(struct quo_rmw *rmw, uint16_t count, uint64
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     QUO_PROBE(RMW_NOTED);
-    begin_dedup_note_phase(rmw, QUO_RMW_NOTE, QUO_MUTANT(NOTED_BY_ONE) ? 1 : rmw->plan.ws, count,
-                           effects);
+    begin_note_phase(rmw, QUO_RMW_NOTE, QUO_MUTANT(NOTED_BY_ONE) ? 1 : rmw->plan.ws, count,
+                     effects);
     /* Every candidate is too old to need a note, and leaves the ring without one. */
     if (count == 0) {
         rmw->noted.yes = quo_plan_all(&rmw->plan);
-        quo_rmw_judge_dedup_note_replies(rmw, effects);
+        quo_rmw_judge_note_replies(rmw, effects);
     }
 }
 
 /* Two refusals are harmless. A node that does not support notes refuses their namespace id, and
  * nodes up to release 0.2.0 refuse a note below their gate. Any other refusal would also apply to
  * the ACC. */
-static bool is_dedup_note_refusal_harmless(const struct quo_tally *noted)
+static bool is_note_refusal_harmless(const struct quo_tally *noted)
 {
     return quo_tally_blame(noted) == QUO_VERDICT_REFUSED &&
            (noted->refusal == QUO_BAD_KIND || noted->refusal == QUO_NACK);
 }
 
-void quo_rmw_judge_dedup_note_replies(struct quo_rmw *rmw, struct quo_effects *effects)
+void quo_rmw_judge_note_replies(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     const enum quo_vote vote = quo_tally_vote(&rmw->noted);
     const bool is_recall = rmw->phase == QUO_RMW_RECALL;
 
     if (vote == QUO_VOTE_OPEN)
         return;
-    if (vote == QUO_VOTE_LOST && !is_dedup_note_refusal_harmless(&rmw->noted)) {
+    if (vote == QUO_VOTE_LOST && !is_note_refusal_harmless(&rmw->noted)) {
         quo_rmw_fail(rmw, &rmw->noted, effects);
         return;
     }
@@ -93,8 +91,8 @@ void quo_rmw_judge_dedup_note_replies(struct quo_rmw *rmw, struct quo_effects *e
 
 /* A note never changes, so one reply that has it is enough. It is decoded without its operation's
  * id, which only the driver knows. */
-static enum quo_status decode_recalled_dedup_note(struct quo_rmw *rmw, uint16_t question,
-                                                  const struct quo_msg_reply *reply)
+static enum quo_status decode_recalled_note(struct quo_rmw *rmw, uint16_t question,
+                                            const struct quo_msg_reply *reply)
 {
     struct quo_record record;
 
@@ -107,7 +105,7 @@ static enum quo_status decode_recalled_dedup_note(struct quo_rmw *rmw, uint16_t 
     }
     if ((reply->flags & QUO_REPLY_VALUE) == 0 ||
         quo_record_decode(reply->record, &record) != QUO_OK ||
-        quo_dedup_note_decode_record(&record, &(struct quo_opid){{0}}, &rmw->notes.entry) != QUO_OK)
+        quo_note_decode_record(&record, &(struct quo_opid){{0}}, &rmw->notes.entry) != QUO_OK)
         return QUO_CORRUPT;
     rmw->notes.recall = QUO_RECALL_FOUND;
     return QUO_OK;
@@ -115,7 +113,7 @@ static enum quo_status decode_recalled_dedup_note(struct quo_rmw *rmw, uint16_t 
 
 /* Counts a replica's reply for a note once, even if it is repeated. Returns whether this was the
  * last reply that the replica owed. */
-static bool count_dedup_note_reply(struct quo_rmw *rmw, uint8_t member, uint16_t note)
+static bool count_note_reply(struct quo_rmw *rmw, uint8_t member, uint16_t note)
 {
     uint8_t *noted = &rmw->noted_by[member][note / 8];
     const uint8_t bit = (uint8_t)(1u << note % 8);
@@ -126,12 +124,12 @@ static bool count_dedup_note_reply(struct quo_rmw *rmw, uint8_t member, uint16_t
     return --rmw->unnoted[member] == 0;
 }
 
-void quo_rmw_on_dedup_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
-                                 struct quo_effects *effects)
+void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
+                           struct quo_effects *effects)
 {
     const struct quo_msg_reply *reply = event->reply;
     const uint8_t member = event->member;
-    const uint16_t note = quo_rmw_is_dedup_note_recall_reply(rmw, event)
+    const uint16_t note = quo_rmw_is_note_recall_reply(rmw, event)
                               ? (uint16_t)(rmw->round - event->round)
                               : event->note;
     enum quo_status status = quo_query_judge(reply);
@@ -141,7 +139,7 @@ void quo_rmw_on_dedup_note_reply(struct quo_rmw *rmw, const struct quo_event *ev
     if (status == QUO_OK && (reply->flags & QUO_REPLY_DURABLE) == 0)
         status = QUO_IO_ERROR;
     if (status == QUO_OK && rmw->phase == QUO_RMW_RECALL)
-        status = decode_recalled_dedup_note(rmw, note, reply);
+        status = decode_recalled_note(rmw, note, reply);
     else if (status == QUO_OK && note >= QUO_RING_MAX)
         status = QUO_MALFORMED;
     if (rmw->notes.recall == QUO_RECALL_FOUND && rmw->phase == QUO_RMW_RECALL) {
@@ -151,7 +149,7 @@ void quo_rmw_on_dedup_note_reply(struct quo_rmw *rmw, const struct quo_event *ev
     }
     if (status != QUO_OK)
         quo_tally_refused(&rmw->noted, member, status);
-    else if (count_dedup_note_reply(rmw, member, note))
+    else if (count_note_reply(rmw, member, note))
         quo_tally_yes(&rmw->noted, member);
-    quo_rmw_judge_dedup_note_replies(rmw, effects);
+    quo_rmw_judge_note_replies(rmw, effects);
 }

@@ -205,7 +205,7 @@ void quo_answer_for_applied_write(const struct quo_answer_case *of, struct quo_a
 /* Answers the verdict DECLINED. */
 void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_answer *ret);
 /* Returns the seconds until a record or counter slot whose ring is full has room again. */
-uint32_t quo_seconds_until_dedup_ring_room(const struct quo_answer_case *of);
+uint32_t quo_seconds_until_ring_room(const struct quo_answer_case *of);
 /* Sets the problem for UNAVAILABLE, TIMEOUT or REFUSED, without the link to the operation. */
 void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_problem *problem);
 /* Answers the verdicts UNAVAILABLE, TIMEOUT and REFUSED. */

@@ -199,7 +199,7 @@ static bool is_counter_slot_refusal(enum quo_status refusal)
            refusal == QUO_HISTORY_LOST;
 }
 
-uint32_t quo_seconds_until_dedup_ring_room(const struct quo_answer_case *of)
+uint32_t quo_seconds_until_ring_room(const struct quo_answer_case *of)
 {
     const uint64_t room_ms = of->response->room_ms;
 
@@ -219,7 +219,7 @@ static void set_counter_add_refused_problem(struct quo_problem *problem,
                     quo_status_text(response->refusal));
     problem->outcome = response->outcome;
     if (response->refusal == QUO_RING_FULL)
-        problem->retry_after_s = quo_seconds_until_dedup_ring_room(of);
+        problem->retry_after_s = quo_seconds_until_ring_room(of);
     /* This attempt did nothing; an earlier one of the same operation may have. */
     if (response->refusal == QUO_HISTORY_LOST)
         problem->outcome = QUO_UNKNOWN;

@@ -237,7 +237,7 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
                         "s, the retention of namespace %s.",
                         QUO_RING_KEYED_MAX, of->operation->ns->retention_s,
                         of->operation->ns->name);
-        ret->retry_after_s = quo_seconds_until_dedup_ring_room(of);
+        ret->retry_after_s = quo_seconds_until_ring_room(of);
         break;
     case QUO_CHANGE_IS_NEW:
         quo_problem_quota(ret, of->operation->ns, of->operation->bytes_held);

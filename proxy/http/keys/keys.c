@@ -46,7 +46,7 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
     if (exchange->request == NULL)
         quo_http_exchange_resume(exchange, NULL);
     else
-        send_key_answer(exchange, quo_dedup_note_lookup_end(exchange->kept, response));
+        send_key_answer(exchange, quo_note_lookup_end(exchange->kept, response));
 }
 
 static uint32_t time_left_ms(const struct quo_http_exchange *exchange)
@@ -71,7 +71,7 @@ static void read_idempotency_note(struct quo_http_exchange *exchange,
     lookup->opid = operation->id.opid;
     exchange->kept = lookup;
     const struct quo_request request =
-        quo_dedup_note_lookup_begin(lookup, operation->key, response, time_left_ms(exchange), key);
+        quo_note_lookup_begin(lookup, operation->key, response, time_left_ms(exchange), key);
     quo_http_track_work_or_refuse(exchange,
                                   quo_service_submit(exchange->http->options.service, &request,
                                                      on_idempotency_note_read, exchange,

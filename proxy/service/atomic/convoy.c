@@ -23,7 +23,7 @@ static void release_convoy(struct quo_job *job)
     struct quo_convoy *c = QUO_CONTAINER_OF(job, struct quo_convoy, job);
 
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
-        quo_convoy_free_working_value(&slot->passage);
+        quo_passage_free(&slot->passage);
 }
 
 /* ---- operations ---- */
@@ -189,7 +189,7 @@ static void finish_keys_and_convoy(struct quo_convoy *c)
     if (c->slot_count > 0 || c->is_due)
         return;
     if (m != NULL)
-        quo_member_answer_batch(m, c->has_failed_carry ? QUO_ATOMIC_LATE : m->ending, m->fault);
+        quo_batch_answer(m, c->has_failed_carry ? QUO_ATOMIC_LATE : m->ending, m->fault);
     quo_job_end(&c->job);
 }
 
@@ -207,7 +207,7 @@ static void requeue_batch(struct quo_convoy_member *m)
     m->convoy->members[m->number] = NULL;
     m->convoy = NULL;
     m->tries += m->tries < UINT8_MAX;
-    quo_member_queue_batch(m);
+    quo_batch_queue(m);
 }
 
 static void on_decision_written(void *context, const struct quo_response *response)
@@ -239,7 +239,7 @@ static void answer_decided_batch(struct quo_convoy_member *m)
     for (uint8_t i = 0; i < m->lines.count; i++)
         quo_receipt_count(&m->lines.list[i].response.receipt.round_trips, decision->round_trips);
     if (!m->needs_all || m->is_read || m->ending != QUO_ATOMIC_WRITTEN)
-        quo_member_answer_batch(m, m->ending, m->fault);
+        quo_batch_answer(m, m->ending, m->fault);
 }
 
 /* Members are answered only now, for only the decision proves that all their keys were held at one
@@ -267,8 +267,8 @@ static void answer_batches_by_decision(struct quo_convoy *c)
             QUO_PROBE(CONVOY_FENCED);
             requeue_batch(m);
         } else if (m != NULL) {
-            quo_member_fail_batch(m, is_unsent ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_UNKNOWN,
-                                  find_deciding_line(m), response);
+            quo_batch_fail(m, is_unsent ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_UNKNOWN,
+                           find_deciding_line(m), response);
         }
     }
 }
@@ -287,15 +287,15 @@ static void retry_or_fail_batch(struct quo_convoy_member *m, uint8_t line)
 
     if (response->refusal == QUO_BAD_KIND) {
         m->job.service->convoys.older_until_us = quo_mono_us(m->job.env) + OLDER_US;
-        quo_member_run_older_protocol(m);
+        quo_batch_run_older_protocol(m);
     } else if (slot->users > 1 && quo_mono_us(m->job.env) < m->job.deadline_us) {
         m->is_alone = true;
         requeue_batch(m);
     } else if (response->change.code == QUO_CHANGE_TOO_LARGE) {
         /* The older steps have a smaller intent, and none at the last key. */
-        quo_member_run_older_protocol(m);
+        quo_batch_run_older_protocol(m);
     } else {
-        quo_member_fail_batch(m, QUO_ATOMIC_UNDONE, line, response);
+        quo_batch_fail(m, QUO_ATOMIC_UNDONE, line, response);
     }
 }
 
@@ -343,14 +343,14 @@ static void evaluate_batches_and_decide(struct quo_convoy *c)
         has_memory = has_memory && quo_convoy_evaluate_batch(m);
         count++;
         if (has_memory && mutant_answers_early(m))
-            quo_member_answer_batch(m, m->ending, m->fault);
+            quo_batch_answer(m, m->ending, m->fault);
     }
     if (count == 0 || !has_memory) {
         c->verdicts = (struct quo_verdicts){0, 0};
         enter_ending_phase(c);
         for (uint8_t i = 0; i < c->count; i++)
             if (c->members[i] != NULL)
-                quo_member_refuse_batch(c->members[i], QUO_NO_MEMORY);
+                quo_batch_refuse(c->members[i], QUO_NO_MEMORY);
         return;
     }
     if (count > 1)
@@ -361,7 +361,7 @@ static void evaluate_batches_and_decide(struct quo_convoy *c)
     restart_convoy_timer(c);
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
         if (is_key_held_by_own_intent(slot))
-            quo_convoy_slot_store_dedup_notes(slot);
+            quo_convoy_slot_store_notes(slot);
     const struct quo_part part = {
         .type = QUO_PART_CONVOY_DECIDE, .from = c->from, .verdicts = c->verdicts};
     submit_consensus_step_on_key(c->decider, &part, on_decision_written);
@@ -406,7 +406,7 @@ static bool copy_held_record(struct quo_convoy_slot *slot, const struct quo_resp
     record->ring = quo_slice_put(&at, record->ring);
     record->content_type = quo_slice_put(&at, record->content_type);
     record->value = quo_slice_put(&at, record->value);
-    quo_convoy_init_working_value(&slot->passage, record);
+    quo_passage_init(&slot->passage, record);
     return true;
 }
 
@@ -464,7 +464,7 @@ static void on_intent_write_result(void *context, const struct quo_response *res
         if (quo_intent_decode_if_opid(&response->record, &slot->convoy->id, &intent) &&
             copy_held_record(slot, response)) {
             slot->intent.next.version = intent.next.version;
-            quo_convoy_slot_recall_dedup_notes(slot, &response->record);
+            quo_convoy_slot_recall_notes(slot, &response->record);
         } else {
             quo_convoy_slot_fail(slot, response);
         }
@@ -478,7 +478,7 @@ void quo_convoys_on_intent_proposed(struct quo_op *op, const struct quo_record *
     struct quo_convoy_slot *slot = op->context;
 
     slot->floor = quo_version_max(slot->floor, floor);
-    quo_convoy_slot_recall_dedup_notes(slot, made);
+    quo_convoy_slot_recall_notes(slot, made);
     slot->has_proposed = true;
 }
 
@@ -591,5 +591,5 @@ void quo_convoy_begin(struct quo_service *service, struct quo_convoy_member *con
         quo_convoy_schedule_run(c);
     }
     for (uint8_t i = 0; i < count; i++)
-        quo_member_refuse_batch(members[i], status);
+        quo_batch_refuse(members[i], status);
 }

@@ -138,7 +138,7 @@ static size_t encode_response(const struct quo_response *response, uint8_t *scra
 
 static void schedule_stall_check(struct quo_convoy_member *m)
 {
-    quo_member_set_batch_timer(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
+    quo_batch_set_timer(m, quo_mono_us(m->job.env) + QUO_STALLED_MS * UINT64_C(1000));
 }
 
 bool quo_handing_try_forward_batch(struct quo_convoy_member *m)
@@ -177,7 +177,7 @@ static void requeue_batch_locally(struct quo_convoy_member *m, bool was_taken)
 {
     m->must_stay = true;
     m->may_be_applied |= was_taken && !m->is_read && !QUO_MUTANT(BATCH_FORGETS_FORWARD);
-    quo_member_queue_batch(m);
+    quo_batch_queue(m);
 }
 
 void quo_handing_requeue_if_stalled(struct quo_convoy_member *m)
@@ -249,7 +249,7 @@ static void on_forwarded_batch_answer(struct quo_convoy_member *m, struct quo_sl
     } else {
         QUO_PROBE(BATCH_FORWARDED);
         renew_contention_marks(m, batch.shared);
-        quo_member_answer_batch(m, (enum quo_atomic_ending)batch.ending, batch.line);
+        quo_batch_answer(m, (enum quo_atomic_ending)batch.ending, batch.line);
     }
 }
 
@@ -309,7 +309,7 @@ static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
     request.timeout_ms = lines[0].consistency.timeout_ms;
     request.opid = lines[0].write.opid;
     request.digest = lines[0].write.digest;
-    if (quo_member_new_batch(service, &request, &m) != QUO_OK)
+    if (quo_batch_new(service, &request, &m) != QUO_OK)
         return false;
     m->since = QUO_MIN(m->since, lines[0].write.since);
     m->must_stay = hops > 0;
@@ -317,7 +317,7 @@ static bool accept_forwarded_batch(struct quo_service *service, uint64_t peer,
     m->origin.peer = peer;
     m->origin.id = frame->id;
     quo_count(&service->stats.forwarded_in, 1);
-    quo_member_queue_batch(m);
+    quo_batch_queue(m);
     return true;
 }
 

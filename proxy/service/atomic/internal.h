@@ -126,31 +126,29 @@ struct quo_convoy {
 
 /* member.c */
 
-/* Makes a member of a request, which then needs quo_member_queue_batch. Returns as
+/* Makes a member of a request, which then needs quo_batch_queue. Returns as
  * quo_job_new. */
-enum quo_status quo_member_new_batch(struct quo_service *service,
-                                     const struct quo_atomic_request *request,
-                                     struct quo_convoy_member **ret);
+enum quo_status quo_batch_new(struct quo_service *service, const struct quo_atomic_request *request,
+                              struct quo_convoy_member **ret);
 /* Like quo_service_write_atomic, for reads too. Reads need quo_convoys_are_supported. */
-enum quo_status quo_member_submit_batch(struct quo_service *service,
-                                        const struct quo_atomic_request *request,
-                                        quo_atomic_fn *answer, void *context,
-                                        struct quo_job **ret_job);
+enum quo_status quo_batch_submit(struct quo_service *service,
+                                 const struct quo_atomic_request *request, quo_atomic_fn *answer,
+                                 void *context, struct quo_job **ret_job);
 /* Returns whether the nodes can be expected to accept the intents of convoys. */
 bool quo_convoys_are_supported(const struct quo_service *service);
 /* Makes it wait for a convoy, here or at another proposer. It must be in none. */
-void quo_member_queue_batch(struct quo_convoy_member *member);
+void quo_batch_queue(struct quo_convoy_member *member);
 /* Sets its timer to this time, or to its deadline if that is earlier. */
-void quo_member_set_batch_timer(struct quo_convoy_member *member, uint64_t until_us);
+void quo_batch_set_timer(struct quo_convoy_member *member, uint64_t until_us);
 /* Runs it with the steps of older releases instead. */
-void quo_member_run_older_protocol(struct quo_convoy_member *member);
+void quo_batch_run_older_protocol(struct quo_convoy_member *member);
 /* Answers with the responses of its lines, and ends it. */
-void quo_member_answer_batch(struct quo_convoy_member *member, enum quo_atomic_ending ending,
-                             uint8_t line);
+void quo_batch_answer(struct quo_convoy_member *member, enum quo_atomic_ending ending,
+                      uint8_t line);
 /* Answers that this line failed. The first has the response of a step, which may be unknown. */
-void quo_member_fail_batch(struct quo_convoy_member *member, enum quo_atomic_ending ending,
-                           uint8_t line, const struct quo_response *response);
-void quo_member_refuse_batch(struct quo_convoy_member *member, enum quo_status why);
+void quo_batch_fail(struct quo_convoy_member *member, enum quo_atomic_ending ending, uint8_t line,
+                    const struct quo_response *response);
+void quo_batch_refuse(struct quo_convoy_member *member, enum quo_status why);
 
 /* gather.c */
 
@@ -189,10 +187,9 @@ bool quo_convoy_evaluate_batch(struct quo_convoy_member *member);
 struct quo_request quo_convoy_slot_make_quorum_read(const struct quo_convoy_slot *slot,
                                                     struct quo_slice key);
 /* Asks for the notes of the slot's lines, unless that was done for a record with as many [X4]. */
-void quo_convoy_slot_recall_dedup_notes(struct quo_convoy_slot *slot,
-                                        const struct quo_record *record);
+void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record);
 /* Stores notes for the oldest entries of the held record, if it has too many. */
-void quo_convoy_slot_store_dedup_notes(struct quo_convoy_slot *slot);
+void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot);
 
 /* handing.c */
 

@@ -46,8 +46,8 @@ static void fail_batch_at_line(struct quo_convoy_member *m, enum quo_atomic_endi
 
 /* ---- repeated requests ---- */
 
-static bool find_dedup_result_of_line(const struct quo_convoy_member *m, uint8_t line,
-                                      struct quo_ring_entry *ret)
+static bool find_result_of_line(const struct quo_convoy_member *m, uint8_t line,
+                                struct quo_ring_entry *ret)
 {
     const struct quo_convoy_slot *slot = key_slot_of_line(m, line);
     const struct quo_slot_line *ours = &slot->lines[m->places[line]];
@@ -67,7 +67,7 @@ static bool is_id_reused(const struct quo_convoy_member *m, const struct quo_rin
 }
 
 /* If the keys remember different things, the entry with the highest rank counts. */
-static int rank_dedup_result(const struct quo_convoy_member *m, const struct quo_ring_entry *entry)
+static int rank_result(const struct quo_convoy_member *m, const struct quo_ring_entry *entry)
 {
     if (is_id_reused(m, entry))
         return 4;
@@ -81,8 +81,8 @@ static void replay_success(struct quo_convoy_member *m)
 
     m->ending = QUO_ATOMIC_WRITTEN;
     for (uint8_t i = 0; i < m->lines.count; i++) {
-        const bool is_known = find_dedup_result_of_line(m, i, &entry) &&
-                              entry.code == QUO_CHANGE_DONE && entry.digest != 0;
+        const bool is_known =
+            find_result_of_line(m, i, &entry) && entry.code == QUO_CHANGE_DONE && entry.digest != 0;
         set_line_response(
             m, i,
             &(struct quo_change_result){.replayed = !m->may_be_applied,
@@ -120,10 +120,9 @@ static bool replay_if_already_run(struct quo_convoy_member *m)
     int rank = 0;
 
     for (uint8_t i = 0; i < count; i++) {
-        if (!find_dedup_result_of_line(m, m->lines.order[i], &entry) ||
-            rank_dedup_result(m, &entry) <= rank)
+        if (!find_result_of_line(m, m->lines.order[i], &entry) || rank_result(m, &entry) <= rank)
             continue;
-        rank = rank_dedup_result(m, &entry);
+        rank = rank_result(m, &entry);
         best = entry;
         line = m->lines.order[i];
     }
@@ -140,7 +139,7 @@ static bool replay_if_already_run(struct quo_convoy_member *m)
 }
 
 /* Returns whether a key may have forgotten an earlier request with the same id, and refuses it. */
-static bool refuse_if_dedup_history_lost(struct quo_convoy_member *m)
+static bool refuse_if_history_lost(struct quo_convoy_member *m)
 {
     const uint64_t submitted = m->since + ((uint64_t)QUO_WARM_IDLE_MS << 16);
 
@@ -182,7 +181,7 @@ static struct quo_change_result check_or_apply_line(const struct quo_convoy_memb
     struct quo_intent_line line;
 
     if (QUO_MUTANT(CONVOY_SEES_BASE))
-        quo_convoy_init_working_value(&slot->passage, &slot->response.record);
+        quo_passage_init(&slot->passage, &slot->response.record);
     quo_intent_line_decode(&slot->intent, slot->lines[place].at, &line);
     return quo_convoy_evaluate_batch_line(&slot->passage, m->job.service->changer, &slot->intent,
                                           &line, place, applies);
@@ -217,8 +216,8 @@ bool quo_convoy_evaluate_batch(struct quo_convoy_member *m)
 {
     m->fault = 0;
     if (!m->is_read)
-        return replay_if_already_run(m) || refuse_if_dedup_history_lost(m) ||
-               refuse_if_over_quota(m) || check_then_apply_lines(m);
+        return replay_if_already_run(m) || refuse_if_history_lost(m) || refuse_if_over_quota(m) ||
+               check_then_apply_lines(m);
     QUO_PROBE(CONVOY_READ);
     m->ending = QUO_ATOMIC_WRITTEN;
     for (uint8_t i = 0; i < m->lines.count; i++) {

@@ -58,8 +58,7 @@ static void count_batch_outcome(const struct quo_convoy_member *m, enum quo_atom
         quo_count(ending == QUO_ATOMIC_REFUSED ? &stats->atomic_refused : &stats->atomic_failed, 1);
 }
 
-void quo_member_answer_batch(struct quo_convoy_member *m, enum quo_atomic_ending ending,
-                             uint8_t line)
+void quo_batch_answer(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line)
 {
     struct quo_response *blamed = &m->lines.list[line].response;
 
@@ -84,21 +83,21 @@ void quo_member_answer_batch(struct quo_convoy_member *m, enum quo_atomic_ending
     quo_job_end(&m->job);
 }
 
-void quo_member_fail_batch(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line,
-                           const struct quo_response *response)
+void quo_batch_fail(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line,
+                    const struct quo_response *response)
 {
     struct quo_response *blamed = &m->lines.list[line].response;
 
     *blamed = *response;
     blamed->record = (struct quo_record){.flags = 0};
     blamed->outcome = QUO_NOT_APPLIED;
-    quo_member_answer_batch(m, m->is_read ? QUO_ATOMIC_UNDONE : ending, line);
+    quo_batch_answer(m, m->is_read ? QUO_ATOMIC_UNDONE : ending, line);
 }
 
-void quo_member_refuse_batch(struct quo_convoy_member *m, enum quo_status why)
+void quo_batch_refuse(struct quo_convoy_member *m, enum quo_status why)
 {
     quo_atomic_store_line_failure(&m->job, &m->lines.list[0], QUO_VERDICT_REFUSED, why);
-    quo_member_answer_batch(m, QUO_ATOMIC_UNDONE, 0);
+    quo_batch_answer(m, QUO_ATOMIC_UNDONE, 0);
 }
 
 /* ---- the deadline ---- */
@@ -121,13 +120,13 @@ static void time_out_batch(struct quo_convoy_member *m)
     enum quo_atomic_ending ending = QUO_ATOMIC_UNDONE;
 
     if (m->convoy != NULL && m->convoy->phase == QUO_CONVOY_ENDING) {
-        quo_member_answer_batch(m, QUO_ATOMIC_LATE, line);
+        quo_batch_answer(m, QUO_ATOMIC_LATE, line);
         return;
     }
     if (!m->is_read && (m->ending != 0 || m->place == QUO_MEMBER_AWAY))
         ending = QUO_ATOMIC_UNKNOWN;
     quo_atomic_store_line_failure(&m->job, &m->lines.list[line], QUO_VERDICT_TIMEOUT, QUO_OK);
-    quo_member_answer_batch(m, ending, line);
+    quo_batch_answer(m, ending, line);
 }
 
 static void on_batch_timer(struct quo_sleeper *sleeper)
@@ -140,7 +139,7 @@ static void on_batch_timer(struct quo_sleeper *sleeper)
         time_out_batch(m);
 }
 
-void quo_member_set_batch_timer(struct quo_convoy_member *m, uint64_t until_us)
+void quo_batch_set_timer(struct quo_convoy_member *m, uint64_t until_us)
 {
     quo_job_cancel_sleep(&m->job);
     quo_job_sleep(&m->job, QUO_MIN(until_us, m->job.deadline_us + STEP_LEAD_US), on_batch_timer);
@@ -163,10 +162,10 @@ static void on_older_protocol_answer(void *context, const struct quo_atomic_answ
         quo_atomic_store_line_response(&m->job, &m->lines.list[i], answer->responses[i]);
         m->lines.list[i].response.change.replayed &= !m->may_be_applied;
     }
-    quo_member_answer_batch(m, answer->ending, answer->line);
+    quo_batch_answer(m, answer->ending, answer->line);
 }
 
-void quo_member_run_older_protocol(struct quo_convoy_member *m)
+void quo_batch_run_older_protocol(struct quo_convoy_member *m)
 {
     struct quo_request lines[QUO_ATOMIC_MAX];
     const struct quo_atomic_request request = {lines, m->lines.count, quo_job_left_ms(&m->job),
@@ -182,12 +181,12 @@ void quo_member_run_older_protocol(struct quo_convoy_member *m)
             ? QUO_BAD_KIND
             : quo_older_write_atomic(m->job.service, &request, on_older_protocol_answer, m, &job);
     if (status != QUO_OK)
-        quo_member_refuse_batch(m, status);
+        quo_batch_refuse(m, status);
 }
 
 /* ---- beginning ---- */
 
-void quo_member_queue_batch(struct quo_convoy_member *m)
+void quo_batch_queue(struct quo_convoy_member *m)
 {
     m->ending = 0;
     if (m->place == QUO_MEMBER_AWAY)
@@ -195,19 +194,18 @@ void quo_member_queue_batch(struct quo_convoy_member *m)
     if (quo_mono_us(m->job.env) >= m->job.deadline_us) {
         time_out_batch(m);
     } else if (!quo_convoys_are_supported(m->job.service)) {
-        quo_member_run_older_protocol(m);
+        quo_batch_run_older_protocol(m);
     } else if (!quo_handing_try_forward_batch(m)) {
-        quo_member_set_batch_timer(m, UINT64_MAX);
+        quo_batch_set_timer(m, UINT64_MAX);
         if (m->place == QUO_MEMBER_HERE)
             m->job.service->convoys.may_gather = true;
         else if (!quo_gather_add_batch(m))
-            quo_member_refuse_batch(m, QUO_NO_MEMORY);
+            quo_batch_refuse(m, QUO_NO_MEMORY);
     }
 }
 
-enum quo_status quo_member_new_batch(struct quo_service *service,
-                                     const struct quo_atomic_request *request,
-                                     struct quo_convoy_member **ret)
+enum quo_status quo_batch_new(struct quo_service *service, const struct quo_atomic_request *request,
+                              struct quo_convoy_member **ret)
 {
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof **ret, quo_atomic_lines_size(request),
@@ -239,16 +237,15 @@ enum quo_status quo_member_new_batch(struct quo_service *service,
 
 static void queue_submitted_batch(struct quo_job *job)
 {
-    quo_member_queue_batch(QUO_CONTAINER_OF(job, struct quo_convoy_member, job));
+    quo_batch_queue(QUO_CONTAINER_OF(job, struct quo_convoy_member, job));
 }
 
-enum quo_status quo_member_submit_batch(struct quo_service *service,
-                                        const struct quo_atomic_request *request,
-                                        quo_atomic_fn *answer, void *context,
-                                        struct quo_job **ret_job)
+enum quo_status quo_batch_submit(struct quo_service *service,
+                                 const struct quo_atomic_request *request, quo_atomic_fn *answer,
+                                 void *context, struct quo_job **ret_job)
 {
     struct quo_convoy_member *m = NULL;
-    const enum quo_status status = quo_member_new_batch(service, request, &m);
+    const enum quo_status status = quo_batch_new(service, request, &m);
 
     if (status != QUO_OK)
         return status;
@@ -263,5 +260,5 @@ enum quo_status quo_service_write_atomic(struct quo_service *service,
                                          struct quo_job **ret_job)
 {
     QUO_REQUIRE(quo_opid_is_atomic(&request->opid) && (request->digest & QUO_PART_LINES) == 0);
-    return quo_member_submit_batch(service, request, answer, context, ret_job);
+    return quo_batch_submit(service, request, answer, context, ret_job);
 }

@@ -28,7 +28,7 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
 
     slot->floor = quo_version_max(slot->floor, response->gate);
     if (response->verdict == QUO_VERDICT_FOUND &&
-        quo_dedup_note_decode_record(&response->record, &opid, &line->note) == QUO_OK) {
+        quo_note_decode_record(&response->record, &opid, &line->note) == QUO_OK) {
         QUO_PROBE(CONVOY_RECALLED);
         line->is_noted = true;
     } else if (response->verdict != QUO_VERDICT_ABSENT && slot->state <= QUO_SLOT_HELD) {
@@ -44,8 +44,7 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
 
 /* The notes of all entries that have left a record were on a write quorum before it was made. So a
  * recall counts for any record that has lost no more entries than the one that it followed. */
-void quo_convoy_slot_recall_dedup_notes(struct quo_convoy_slot *slot,
-                                        const struct quo_record *record)
+void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE];
     struct quo_version from;
@@ -59,8 +58,7 @@ void quo_convoy_slot_recall_dedup_notes(struct quo_convoy_slot *slot,
     struct quo_request request = quo_convoy_slot_make_quorum_read(slot, quo_slice(key, sizeof key));
     request.collection = QUO_COLLECTION_NOTES;
     for (uint8_t i = 0; i < slot->intent.count && !QUO_MUTANT(NOTES_UNASKED); i++) {
-        quo_dedup_note_encode_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid,
-                                  key);
+        quo_note_encode_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid, key);
         quo_convoy_slot_submit_request(slot, &request, on_idempotency_note_read, &slot->lines[i]);
     }
 }
@@ -80,8 +78,8 @@ static void store_idempotency_note(struct quo_convoy_slot *slot, const struct qu
     struct quo_request request = quo_convoy_slot_make_quorum_read(slot, quo_slice(key, sizeof key));
     struct quo_record note;
 
-    quo_dedup_note_encode_key(slot->ns->id, slot->key->name.key, &entry->opid, key);
-    quo_dedup_note_encode_record(entry, bytes);
+    quo_note_encode_key(slot->ns->id, slot->key->name.key, &entry->opid, key);
+    quo_note_encode_record(entry, bytes);
     QUO_INVARIANT(quo_record_decode(quo_slice(bytes, sizeof bytes), &note) == QUO_OK);
     request.type = QUO_REQUEST_PUT;
     request.collection = QUO_COLLECTION_NOTES;
@@ -95,7 +93,7 @@ static void store_idempotency_note(struct quo_convoy_slot *slot, const struct qu
 
 /* The held record is chosen, so its entries are final. Those above the intent must stay, because
  * the intent's lines will enter the ring below them. */
-void quo_convoy_slot_store_dedup_notes(struct quo_convoy_slot *slot)
+void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot)
 {
     const struct quo_record *record = &slot->response.record;
     const struct quo_version upto =

@@ -77,7 +77,7 @@ static void read_through_convoy(struct atomic_read *r)
 
     for (uint8_t i = 0; i < r->lines.count; i++)
         lines[i] = r->lines.list[i].request;
-    if (quo_member_submit_batch(r->job.service, &request, on_convoy_read_done, r, &job) != QUO_OK)
+    if (quo_batch_submit(r->job.service, &request, on_convoy_read_done, r, &job) != QUO_OK)
         start_read_round(&r->job);
 }
 

@@ -156,7 +156,8 @@ static bool answer_shows_live_value(const struct quo_op *op, const struct quo_ou
 {
     return outcome->verdict == QUO_VERDICT_FOUND ||
            (response->verdict == QUO_VERDICT_WRITTEN && op->type != QUO_REQUEST_DELETE &&
-            op->type != QUO_REQUEST_RESOLVE && !op->is_part && !response->change.replayed &&
+            op->type != QUO_REQUEST_RESOLVE && !quo_op_is_of_batch(op) &&
+            !response->change.replayed &&
             quo_version_equal(response->change.changed, response->record.changed));
 }
 

@@ -8,9 +8,9 @@
 /* Within the proxy where it began, a hop to its own loop is none. */
 static uint8_t hops_to_be(const struct quo_op *op)
 {
-    bool to_owner = op->forward.route == QUO_PROPOSER_OWNER;
+    bool to_owner = op->consensus.forward.route == QUO_PROPOSER_OWNER;
 
-    return to_owner && !op->origin.is_set ? 0 : (uint8_t)(op->origin.hops + 1);
+    return to_owner && !op->consensus.origin.is_set ? 0 : (uint8_t)(op->consensus.origin.hops + 1);
 }
 
 /* Whoever takes it may start it with a promise as old as that. What names the submission must be no
@@ -21,7 +21,7 @@ static void backdate(struct quo_op *op)
 
     bool may_be_warm = quo_coordinator_plan(&op->coordinator)->kind == QUO_KIND_CAS;
 
-    if (may_be_warm && op->type != QUO_REQUEST_RESOLVE && !op->origin.is_set)
+    if (may_be_warm && op->type != QUO_REQUEST_RESOLVE && !op->consensus.origin.is_set)
         op->write.since -= QUO_MIN(op->write.since, margin);
 }
 
@@ -37,8 +37,8 @@ static struct quo_msg_forward message_of(const struct quo_op *op, const struct q
         .ns = op->ns,
         .timeout_ms = timeout_ms,
         .deadline_us = op->started_us + op->want.timeout_ms * UINT64_C(1000),
-        .first =
-            quo_version_max(quo_version_max(effect->first, quo_op_above(op)), op->origin.first),
+        .first = quo_version_max(quo_version_max(effect->first, quo_op_above(op)),
+                                 op->consensus.origin.first),
         .key = op->part[QUO_OP_KEY],
     };
 }
@@ -68,7 +68,7 @@ static enum quo_status send(struct quo_service *service, struct quo_op *op, uint
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
 
     quo_forward_encode_write(&op->write, tags, &message);
-    if (op->is_part)
+    if (quo_op_is_of_batch(op))
         return send_part(service, op, seat, effect->round, &message);
     return quo_send_forward(service->seats.transport, seat, quo_op_id(op, effect->round), &message);
 }
@@ -77,21 +77,21 @@ static enum quo_status send(struct quo_service *service, struct quo_op *op, uint
  * who does not. Returns whether it waits. `sent`: the other one may have tried. */
 static bool must_wait(struct quo_service *service, struct quo_op *op, bool sent)
 {
-    op->forward.under_way = false;
-    op->forward.came_back = true;
-    op->forward.sent = sent;
-    op->is_shared |= sent;
-    quo_contended_clear(&service->contended, op->name.hash);
-    if (op->turn.state == QUO_TURN_NONE && !op->is_urgent)
+    op->consensus.forward.under_way = false;
+    op->consensus.forward.came_back = true;
+    op->consensus.forward.sent = sent;
+    op->consensus.is_shared |= sent;
+    quo_contended_clear(&service->contended, op->consensus.name.hash);
+    if (op->consensus.turn.state == QUO_TURN_NONE && op->consensus.role != QUO_ROLE_RELEASES)
         (void)quo_queue_join(&service->queue, op);
-    return op->turn.state == QUO_TURN_WAITS;
+    return op->consensus.turn.state == QUO_TURN_WAITS;
 }
 
 /* Returns QUO_OK if it is on its way. */
 static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
                                const struct quo_effect *effect)
 {
-    bool to_owner = op->forward.route == QUO_PROPOSER_OWNER;
+    bool to_owner = op->consensus.forward.route == QUO_PROPOSER_OWNER;
     uint64_t now_us = quo_mono_us(service->env);
     uint64_t deadline_us = op->started_us + op->want.timeout_ms * UINT64_C(1000);
     uint32_t seat = to_owner ? quo_proposer_owner_loop_seat(service, op)
@@ -104,9 +104,9 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
         send(service, op, seat, effect, (uint32_t)((deadline_us - now_us) / 1000));
     if (status != QUO_OK)
         return status;
-    op->forward.under_way = true;
-    op->forward.seat = seat;
-    op->forward.round = effect->round;
+    op->consensus.forward.under_way = true;
+    op->consensus.forward.seat = seat;
+    op->consensus.forward.round = effect->round;
     quo_proposer_on_write_sent(service, seat);
     return QUO_OK;
 }
@@ -121,18 +121,19 @@ enum quo_forwarding quo_forward(struct quo_service *service, struct quo_op *op,
     if (status == QUO_OK) {
         QUO_PROBE(RMW_FORWARDED);
         quo_count(&service->stats.forwards, 1);
-        if (op->forward.route != QUO_PROPOSER_OWNER)
-            quo_contended_mark(&service->contended, op->name.hash, quo_mono_us(service->env));
+        if (op->consensus.forward.route != QUO_PROPOSER_OWNER)
+            quo_contended_mark(&service->contended, op->consensus.name.hash,
+                               quo_mono_us(service->env));
         /* The writes behind it would otherwise wait for its long way there and back [P11]. */
         if (quo_coordinator_plan(&op->coordinator)->far_us != 0)
             quo_queue_leave(&service->queue, op);
         return QUO_FORWARDING_GOES_ON;
     }
-    if (status == QUO_BUSY && op->forward.route == QUO_PROPOSER_OWNER)
+    if (status == QUO_BUSY && op->consensus.forward.route == QUO_PROPOSER_OWNER)
         return QUO_FORWARDING_REFUSED;
     if (must_wait(service, op, false))
         return QUO_FORWARDING_GOES_ON;
-    op->forward.came_back = false;
+    op->consensus.forward.came_back = false;
     return QUO_FORWARDING_STUCK;
 }
 
@@ -151,11 +152,11 @@ void quo_forward_go_on(struct quo_service *service, struct quo_op *op)
     struct quo_event event = {
         .type = QUO_EVENT_FORWARDED,
         .now_us = quo_mono_us(service->env),
-        .sent = op->forward.sent,
+        .sent = op->consensus.forward.sent,
     };
 
-    QUO_REQUIRE(op->forward.came_back);
-    op->forward.came_back = false;
+    QUO_REQUIRE(op->consensus.forward.came_back);
+    op->consensus.forward.came_back = false;
     quo_drive(service, op, &event);
 }
 
@@ -171,7 +172,7 @@ static void give_up(struct quo_service *service, struct quo_op *op)
     struct quo_event event = {
         .type = QUO_EVENT_FORWARDED, .now_us = quo_mono_us(service->env), .outcome = &outcome};
 
-    op->forward.under_way = false;
+    op->consensus.forward.under_way = false;
     quo_drive(service, op, &event);
 }
 
@@ -183,7 +184,7 @@ static bool may_be_done_twice(const struct quo_op *op)
 /* The other one has not decided it. */
 static void come_back(struct quo_service *service, struct quo_op *op, bool sent)
 {
-    if (op->decides && QUO_MUTANT(DECISION_FORGETS_FORWARD))
+    if (op->consensus.role == QUO_ROLE_DECIDES && QUO_MUTANT(DECISION_FORGETS_FORWARD))
         sent = false;
     if (sent && !may_be_done_twice(op) && !QUO_MUTANT(HANDED_TWICE)) {
         give_up(service, op);
@@ -200,11 +201,11 @@ static void on_refusal(struct quo_service *service, struct quo_op *op, enum quo_
     struct quo_event event = {
         .type = QUO_EVENT_FORWARDED, .now_us = quo_mono_us(service->env), .outcome = &outcome};
 
-    if (op->forward.route != QUO_PROPOSER_OWNER || status != QUO_BUSY) {
+    if (op->consensus.forward.route != QUO_PROPOSER_OWNER || status != QUO_BUSY) {
         come_back(service, op, false);
         return;
     }
-    op->forward.under_way = false;
+    op->consensus.forward.under_way = false;
     quo_drive(service, op, &event);
 }
 
@@ -269,7 +270,8 @@ static void take_result(struct quo_op *op, const struct quo_msg_forwarded *m)
 {
     op->no_memory = false;
     op->result = result_of(m);
-    op->result.line = op->is_part && m->verdict == QUO_VERDICT_DECLINED ? m->refusal : (uint8_t)0;
+    op->result.line =
+        quo_op_is_of_batch(op) && m->verdict == QUO_VERDICT_DECLINED ? m->refusal : (uint8_t)0;
 }
 
 bool quo_forward_read_response(struct quo_service *service, struct quo_slice body,
@@ -313,10 +315,10 @@ static void on_answer(struct quo_service *service, struct quo_op *op,
 
     quo_hlc_observe(&service->clock, m->version.hlc, quo_wall_ms(service->env));
     if (m->verdict == QUO_VERDICT_WRITTEN || m->verdict == QUO_VERDICT_DECLINED)
-        quo_proposer_on_write_decided(service, op->forward.seat);
+        quo_proposer_on_write_decided(service, op->consensus.forward.seat);
     take_result(op, m);
     note_clock(service, m);
-    op->forward.under_way = false;
+    op->consensus.forward.under_way = false;
     quo_drive_forwarded(service, op, &event, m->record);
 }
 
@@ -325,7 +327,7 @@ static void on_answer(struct quo_service *service, struct quo_op *op,
 static bool is_worth_retrying(const struct quo_service *service, const struct quo_op *op,
                               const struct quo_msg_forwarded *m)
 {
-    if (op->forward.seat < service->seats.loops || QUO_MUTANT(FORWARDED_TO_CUT_OFF))
+    if (op->consensus.forward.seat < service->seats.loops || QUO_MUTANT(FORWARDED_TO_CUT_OFF))
         return false;
     if (m->outcome == QUO_UNKNOWN)
         return may_be_done_twice(op);
@@ -339,8 +341,8 @@ void quo_forward_on_frame(struct quo_service *service, uint64_t seat, const stru
     uint16_t round;
     struct quo_op *op = quo_ops_find(&service->ops, frame->id, &round);
 
-    if (op == NULL || !op->forward.under_way || op->forward.seat != seat ||
-        op->forward.round != round) {
+    if (op == NULL || !op->consensus.forward.under_way || op->consensus.forward.seat != seat ||
+        op->consensus.forward.round != round) {
         quo_count(&service->stats.late_replies, 1);
         return;
     }
@@ -360,7 +362,7 @@ void quo_forward_on_down(struct quo_service *service, uint64_t seat)
 {
     for (uint32_t slot = 0; slot < service->ops.made; slot++) {
         struct quo_op *op = quo_ops_at(&service->ops, slot);
-        if (op->in_use && op->forward.under_way && op->forward.seat == seat)
+        if (op->in_use && op->consensus.forward.under_way && op->consensus.forward.seat == seat)
             come_back(service, op, true);
     }
 }

@@ -263,7 +263,7 @@ void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
 
     /* It was begun by a clock that is ahead, which its own proposer can set right. */
     if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_SKEW)
-        refuse(service, op->origin.peer, op->origin.id, QUO_SKEW);
+        refuse(service, op->consensus.origin.peer, op->consensus.origin.id, QUO_SKEW);
     else
-        send(service, op->origin.peer, op->origin.id, &message);
+        send(service, op->consensus.origin.peer, op->consensus.origin.id, &message);
 }

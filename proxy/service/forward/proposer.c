@@ -14,10 +14,11 @@ static bool is_forwarding_on(const struct quo_service *service)
 static enum quo_rival rival_convoy_location(const struct quo_service *service,
                                             const struct quo_op *op)
 {
-    const enum quo_rival rival =
-        op->is_part ? QUO_RIVAL_NONE : quo_convoys_rival_of_key(service, op->name.hash);
+    const enum quo_rival rival = quo_op_is_of_batch(op)
+                                     ? QUO_RIVAL_NONE
+                                     : quo_convoys_rival_of_key(service, op->consensus.name.hash);
 
-    return op->origin.hops > 0 ? QUO_MIN(rival, QUO_RIVAL_LOOP) : rival;
+    return op->consensus.origin.hops > 0 ? QUO_MIN(rival, QUO_RIVAL_LOOP) : rival;
 }
 
 uint32_t quo_proposer_owner_loop_seat(const struct quo_service *service, const struct quo_op *op)
@@ -29,13 +30,13 @@ uint32_t quo_proposer_owner_loop_seat(const struct quo_service *service, const s
 
 static bool came_from_sibling_loop(const struct quo_service *service, const struct quo_op *op)
 {
-    return op->origin.is_set && op->origin.peer < service->seats.loops;
+    return op->consensus.origin.is_set && op->consensus.origin.peer < service->seats.loops;
 }
 
 static bool is_owned_by_other_loop(const struct quo_service *service, const struct quo_op *op)
 {
     if (!is_forwarding_on(service) || came_from_sibling_loop(service, op) ||
-        op->origin.hops >= QUO_FORWARD_HOPS_MAX)
+        op->consensus.origin.hops >= QUO_FORWARD_HOPS_MAX)
         return false;
     uint32_t owner = quo_proposer_owner_loop_seat(service, op);
     return owner != service->seats.loop && service->seat_up[owner];
@@ -46,14 +47,16 @@ static bool is_owned_by_other_loop(const struct quo_service *service, const stru
  */
 static bool must_run_locally(const struct quo_op *op)
 {
-    return op->want.fallback != 0 || op->bundled.sent || op->settles_removed ||
+    return op->want.fallback != 0 || op->consensus.bundled.sent || op->settles_removed ||
            op->write.only_replays || quo_op_has_period(op) || quo_op_is_of_convoy(op);
 }
 
 bool quo_proposer_may_forward(const struct quo_service *service, const struct quo_op *op)
 {
-    return is_forwarding_on(service) && (!op->is_part || op->decides) && !must_run_locally(op) &&
-           service->map->proxy_count > 0 && op->origin.hops < QUO_FORWARD_HOPS_MAX;
+    return is_forwarding_on(service) &&
+           (!quo_op_is_of_batch(op) || op->consensus.role == QUO_ROLE_DECIDES) &&
+           !must_run_locally(op) && service->map->proxy_count > 0 &&
+           op->consensus.origin.hops < QUO_FORWARD_HOPS_MAX;
 }
 
 /* A proxy that is connected may still be unable to reach the nodes, and may not know it yet. */
@@ -107,7 +110,7 @@ bool quo_proposer_should_go_to_convoy_seat(const struct quo_service *service,
                                            const struct quo_op *op)
 {
     return is_forwarding_on(service) && !must_run_locally(op) &&
-           op->origin.hops < QUO_FORWARD_HOPS_MAX &&
+           op->consensus.origin.hops < QUO_FORWARD_HOPS_MAX &&
            quo_proposer_seat_for_convoys(service, rival_convoy_location(service, op)) != UINT32_MAX;
 }
 
@@ -119,8 +122,9 @@ uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const st
     if (rival_convoy_location(service, op) != QUO_RIVAL_NONE)
         return quo_proposer_seat_for_convoys(service, rival_convoy_location(service, op));
     for (uint32_t i = 0; i < service->map->proxy_count; i++)
-        is_up[i] = i == seats->proxy ||
-                   can_forward_to_proxy(service, i, op->is_part ? QUO_PROTOCOL_DECISIONS : 0);
+        is_up[i] =
+            i == seats->proxy ||
+            can_forward_to_proxy(service, i, quo_op_is_of_batch(op) ? QUO_PROTOCOL_DECISIONS : 0);
     uint32_t proxy = quo_affinity(service->map, is_up, op->ns, op->part[QUO_OP_KEY]);
     return proxy == UINT32_MAX || proxy == seats->proxy ? UINT32_MAX : seats->loops + proxy;
 }
@@ -135,7 +139,8 @@ enum quo_proposer quo_proposer_choose(const struct quo_service *service, const s
     if (is_owned_by_other_loop(service, op))
         return QUO_PROPOSER_OWNER;
     if (quo_proposer_may_forward(service, op) &&
-        quo_contended_has(&service->contended, op->name.hash, quo_mono_us(service->env)) &&
+        quo_contended_has(&service->contended, op->consensus.name.hash,
+                          quo_mono_us(service->env)) &&
         quo_proposer_preferred_seat(service, op) != UINT32_MAX)
         return QUO_PROPOSER_AFFINE;
     return QUO_PROPOSER_HERE;

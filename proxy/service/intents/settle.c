@@ -272,12 +272,12 @@ void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
 
     if (!quo_intent_decode(record, &intent))
         return;
-    if (!quo_version_equal(op->held, intent.next.version)) {
-        op->held = intent.next.version;
-        op->held_us = now_us;
+    if (!quo_version_equal(op->consensus.held, intent.next.version)) {
+        op->consensus.held = intent.next.version;
+        op->consensus.held_us = now_us;
     }
-    if (now_us - op->held_us >= op->coordinator.rmw.options.patience_us ||
-        quo_settle_is_due(service, &intent, op->held_us))
+    if (now_us - op->consensus.held_us >= op->coordinator.rmw.options.patience_us ||
+        quo_settle_is_due(service, &intent, op->consensus.held_us))
         schedule_settlement(service, op->ns, op->part[QUO_OP_KEY], record, 0);
 }
 

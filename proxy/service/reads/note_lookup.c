@@ -2,9 +2,9 @@
 
 #include "quorate/note.h"
 
-struct quo_request quo_dedup_note_lookup_begin(struct quo_note_lookup *lookup, struct quo_slice key,
-                                               const struct quo_response *of_key,
-                                               uint32_t timeout_ms, uint8_t *note_key)
+struct quo_request quo_note_lookup_begin(struct quo_note_lookup *lookup, struct quo_slice key,
+                                         const struct quo_response *of_key, uint32_t timeout_ms,
+                                         uint8_t *note_key)
 {
     const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_QUORUM, timeout_ms);
     struct quo_request request = {
@@ -14,7 +14,7 @@ struct quo_request quo_dedup_note_lookup_begin(struct quo_note_lookup *lookup, s
 
     QUO_INVARIANT(quo_consistency_resolve(lookup->ns, &ask, false, &request.consistency, why,
                                           sizeof why) == QUO_OK);
-    quo_dedup_note_encode_key(lookup->ns->id, key, &lookup->opid, note_key);
+    quo_note_encode_key(lookup->ns->id, key, &lookup->opid, note_key);
     request.key = quo_slice(note_key, QUO_NOTE_KEY_SIZE);
     lookup->response = *of_key;
     record->ring = quo_slice_copy(lookup->ring, record->ring);
@@ -22,14 +22,14 @@ struct quo_request quo_dedup_note_lookup_begin(struct quo_note_lookup *lookup, s
     return request;
 }
 
-const struct quo_response *quo_dedup_note_lookup_end(struct quo_note_lookup *lookup,
-                                                     const struct quo_response *of_note)
+const struct quo_response *quo_note_lookup_end(struct quo_note_lookup *lookup,
+                                               const struct quo_response *of_note)
 {
     struct quo_ring_past past = {.ring = quo_slice(NULL, 0)};
     struct quo_ring_entry entry;
 
     if (of_note->verdict == QUO_VERDICT_FOUND) {
-        if (quo_dedup_note_decode_record(&of_note->record, &lookup->opid, &entry) == QUO_OK &&
+        if (quo_note_decode_record(&of_note->record, &lookup->opid, &entry) == QUO_OK &&
             quo_ring_append(&past, &entry, lookup->ns->retention_s, lookup->ring, &past) == QUO_OK)
             lookup->response.record.ring = past.ring;
     } else if (of_note->verdict == QUO_VERDICT_REFUSED && of_note->refusal == QUO_BAD_KIND) {

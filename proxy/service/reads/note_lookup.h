@@ -16,12 +16,12 @@ struct quo_note_lookup {
 
 /* Saves `of_key`, the response to the key's read, and returns the request that reads the note. The
  * request borrows `note_key`, which has QUO_NOTE_KEY_SIZE bytes. */
-struct quo_request quo_dedup_note_lookup_begin(struct quo_note_lookup *lookup, struct quo_slice key,
-                                               const struct quo_response *of_key,
-                                               uint32_t timeout_ms, uint8_t *note_key);
+struct quo_request quo_note_lookup_begin(struct quo_note_lookup *lookup, struct quo_slice key,
+                                         const struct quo_response *of_key, uint32_t timeout_ms,
+                                         uint8_t *note_key);
 
 /* Returns the result, which borrows from `lookup`, or `of_note` itself if that read has failed. */
-const struct quo_response *quo_dedup_note_lookup_end(struct quo_note_lookup *lookup,
-                                                     const struct quo_response *of_note);
+const struct quo_response *quo_note_lookup_end(struct quo_note_lookup *lookup,
+                                               const struct quo_response *of_note);
 
 #endif

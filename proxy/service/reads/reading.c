@@ -38,7 +38,7 @@ static void release_reading(struct quo_job *job)
 {
     struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
 
-    quo_convoy_free_working_value(&r->passage);
+    quo_passage_free(&r->passage);
     free(r->kept);
 }
 
@@ -258,8 +258,7 @@ static void on_key_reread(void *context, const struct quo_response *response)
 static void answer_as_if_intent_applied(struct reading *r)
 {
     QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
-    quo_convoy_init_working_value(&r->passage,
-                                  r->intent.is_convoy ? &r->met.record : &r->intent.next);
+    quo_passage_init(&r->passage, r->intent.is_convoy ? &r->met.record : &r->intent.next);
     if (!quo_convoy_apply_committed_lines(&r->passage, r->job.service->changer, &r->intent,
                                           r->verdicts)) {
         fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
@@ -274,7 +273,7 @@ static bool intent_changes_key(struct reading *r, const struct quo_ring_entry *d
 {
     if (!r->intent.is_convoy)
         return quo_intent_is_committed(&r->intent, decision);
-    r->verdicts = quo_convoy_verdicts_from_dedup_entry(decision);
+    r->verdicts = quo_convoy_verdicts_from_entry(decision);
     return quo_convoy_has_line_from_batches(&r->intent, r->verdicts.judged);
 }
 
@@ -291,7 +290,7 @@ static void act_on_batch_decision(struct reading *r, const struct quo_ring_entry
     }
 }
 
-static void on_decision_dedup_note_read(void *context, const struct quo_response *response)
+static void on_decision_note_read(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
     struct quo_ring_entry entry;
@@ -300,7 +299,7 @@ static void on_decision_dedup_note_read(void *context, const struct quo_response
         return;
     const bool is_noted =
         response->verdict == QUO_VERDICT_FOUND &&
-        quo_dedup_note_decode_record(&response->record, &r->intent.opid, &entry) == QUO_OK;
+        quo_note_decode_record(&response->record, &r->intent.opid, &entry) == QUO_OK;
     act_on_batch_decision(r, is_noted ? &entry : NULL);
 }
 
@@ -321,7 +320,7 @@ static void read_batch_decision(struct reading *r, enum quo_collection collectio
                                   .consistency = quo_strong_consistency(ns, 0),
                                   .settles_batch = true};
     if (collection == QUO_COLLECTION_NOTES) {
-        quo_dedup_note_encode_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
+        quo_note_encode_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
         request.key = quo_slice(r->note_key, sizeof r->note_key);
         request.consistency.level = QUO_LEVEL_QUORUM;
         request.consistency.strong = false;
@@ -342,7 +341,7 @@ static void on_deciding_key_read(void *context, const struct quo_response *respo
         act_on_batch_decision(r, &entry);
     else if (response->record.keyed_from.hlc >
              (r->intent.is_convoy ? r->intent.from : r->intent.next.version.hlc))
-        read_batch_decision(r, QUO_COLLECTION_NOTES, on_decision_dedup_note_read);
+        read_batch_decision(r, QUO_COLLECTION_NOTES, on_decision_note_read);
     else
         act_on_batch_decision(r, NULL);
 }

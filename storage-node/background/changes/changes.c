@@ -85,7 +85,7 @@ static void append_change_line(struct line_writer *w, const struct quo_line *lin
     w->count++;
 }
 
-static bool is_timeline_dedup_claim(const struct quo_line *line)
+static bool is_timeline_claim(const struct quo_line *line)
 {
     return quo_collection_of(line->ns) == QUO_COLLECTION_TIMELINE &&
            line->key.len == 2 + quo_collection_name(line->key).len + CLAIM_TAIL &&
@@ -105,7 +105,7 @@ static void append_record_change_lines(struct line_writer *w, const struct quo_u
         .key = quo_user_key(key),
     };
     append_change_line(w, &line);
-    if (is_dropped || !is_timeline_dedup_claim(&line) || quo_version_is_none(record->replaced) ||
+    if (is_dropped || !is_timeline_claim(&line) || quo_version_is_none(record->replaced) ||
         QUO_MUTANT(REPLACED_CLAIM_UNLISTED))
         return;
     line.version = record->replaced;

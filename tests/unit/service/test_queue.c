@@ -15,7 +15,7 @@ static struct quo_op *join(uint64_t hash, const char *key)
     struct quo_op *op = quo_ops_acquire(&ops);
 
     assert_non_null(op);
-    op->name = (struct quo_name){hash, 1, quo_slice_of(key)};
+    op->consensus.name = (struct quo_name){hash, 1, quo_slice_of(key)};
     assert_int_equal(quo_queue_join(&queue, op), QUO_OK);
     return op;
 }
@@ -39,23 +39,23 @@ TEST_WITH(the_turn_passes_in_order, NULL, NULL)
     begin_table(16);
     for (int i = 0; i < 4; i++)
         op[i] = join(7, "k");
-    assert_int_equal(op[0]->turn.state, QUO_TURN_HAS);
+    assert_int_equal(op[0]->consensus.turn.state, QUO_TURN_HAS);
     for (int i = 1; i < 4; i++)
-        assert_int_equal(op[i]->turn.state, QUO_TURN_WAITS);
+        assert_int_equal(op[i]->consensus.turn.state, QUO_TURN_WAITS);
     assert_null(quo_queue_ready(&queue));
     for (int i = 0; i < 3; i++) {
         quo_queue_leave(&queue, op[i]);
         quo_queue_leave(&queue, op[i]);
         assert_ptr_equal(quo_queue_ready(&queue), op[i + 1]);
-        assert_int_equal(op[i + 1]->turn.state, QUO_TURN_HAS);
+        assert_int_equal(op[i + 1]->consensus.turn.state, QUO_TURN_HAS);
         assert_null(quo_queue_ready(&queue));
     }
     /* Whoever comes while the last one runs waits for it. */
     struct quo_op *late = join(7, "k");
-    assert_int_equal(late->turn.state, QUO_TURN_WAITS);
+    assert_int_equal(late->consensus.turn.state, QUO_TURN_WAITS);
     quo_queue_leave(&queue, op[3]);
     quo_queue_leave(&queue, late);
-    assert_int_equal(join(7, "k")->turn.state, QUO_TURN_HAS);
+    assert_int_equal(join(7, "k")->consensus.turn.state, QUO_TURN_HAS);
     end_table();
 }
 
@@ -94,15 +94,15 @@ TEST_WITH(keys_that_meet_in_a_bucket_do_not_wait_for_each_other, NULL, NULL)
     for (int i = 0; i < 3; i++)
         op[i] = join(i == 2 ? 11 : 7, keys[i]);
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(op[i]->turn.state, QUO_TURN_HAS);
+        assert_int_equal(op[i]->consensus.turn.state, QUO_TURN_HAS);
         waits[i] = join(i == 2 ? 11 : 7, keys[i]);
-        assert_int_equal(waits[i]->turn.state, QUO_TURN_WAITS);
+        assert_int_equal(waits[i]->consensus.turn.state, QUO_TURN_WAITS);
     }
     /* In another namespace it is another key. */
     struct quo_op *other = quo_ops_acquire(&ops);
-    other->name = (struct quo_name){7, 2, quo_slice_of("a")};
+    other->consensus.name = (struct quo_name){7, 2, quo_slice_of("a")};
     assert_int_equal(quo_queue_join(&queue, other), QUO_OK);
-    assert_int_equal(other->turn.state, QUO_TURN_HAS);
+    assert_int_equal(other->consensus.turn.state, QUO_TURN_HAS);
     for (int i = 2; i >= 0; i--)
         quo_queue_leave(&queue, op[i]);
     for (int i = 2; i >= 0; i--)
@@ -118,9 +118,9 @@ TEST_WITH(only_so_many_wait, NULL, NULL)
     for (uint32_t i = 0; i < QUO_KEY_QUEUE_MAX; i++)
         join(7, "k");
     struct quo_op *op = quo_ops_acquire(&ops);
-    op->name = first->name;
+    op->consensus.name = first->consensus.name;
     assert_int_equal(quo_queue_join(&queue, op), QUO_BUSY);
-    assert_int_equal(op->turn.state, QUO_TURN_NONE);
+    assert_int_equal(op->consensus.turn.state, QUO_TURN_NONE);
     quo_queue_leave(&queue, first);
     assert_int_equal(quo_queue_join(&queue, op), QUO_OK);
     end_table();

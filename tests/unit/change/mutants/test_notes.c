@@ -278,18 +278,18 @@ TEST_WITH(a_note_is_the_same_for_everybody, NULL, NULL)
     struct quo_record record;
     struct quo_ring_entry got;
 
-    quo_dedup_note_encode_record(&entry, bytes);
+    quo_note_encode_record(&entry, bytes);
     assert_memory_equal(bytes, golden, sizeof golden);
     assert_int_equal(quo_record_decode(quo_slice(bytes, sizeof bytes), &record), QUO_OK);
-    assert_int_equal(quo_dedup_note_decode_record(&record, &opid, &got), QUO_OK);
+    assert_int_equal(quo_note_decode_record(&record, &opid, &got), QUO_OK);
     assert_true(quo_opid_equal(&got.opid, &opid) && quo_version_equal(got.at, entry.at));
     assert_int_equal(got.code, entry.code);
     assert_int_equal(got.digest, entry.digest);
     assert_int_equal(got.result, entry.result);
     bytes[sizeof bytes - QUO_NOTE_VALUE_SIZE] = QUO_CHANGE_STORED_COUNT;
-    assert_int_equal(quo_dedup_note_decode_record(&record, &opid, &got), QUO_MALFORMED);
+    assert_int_equal(quo_note_decode_record(&record, &opid, &got), QUO_MALFORMED);
     record.value.len--;
-    assert_int_equal(quo_dedup_note_decode_record(&record, &opid, &got), QUO_MALFORMED);
+    assert_int_equal(quo_note_decode_record(&record, &opid, &got), QUO_MALFORMED);
 }
 
 /* The first record was collected, and a warm start sees no floor. */
