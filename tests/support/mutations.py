@@ -1,5 +1,6 @@
-"""Finds the small changes that can be made to a file of C or Python: a comparison is flipped, or a
-condition or a statement is dropped. Whether the result compiles is for the caller to find out."""
+"""Finds the small changes that can be made to a file of C or Python: a comparison is flipped, a
+bound is off by one, or a condition or a statement is dropped. Whether the result compiles is for
+the caller to find out."""
 import ast
 import dataclasses
 import itertools
@@ -7,6 +8,8 @@ import re
 import typing
 
 OPPOSITES = {"==": "!=", "!=": "==", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
+OFF_BY_ONE = {"<": "<=", "<=": "<", ">": ">=", ">=": ">"}
+PYTHON_OFF_BY_ONE = {ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt}
 # The first group matches comments and directives, which are passed over.
 C_TOKEN = re.compile(r"""(/\*.*?\*/|^\#(?:\\\n|[^\n])*)|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|"""
                      r"->|<<=?|>>=?|&&|\|\||[-+*/%&|^=!<>]=|\S", re.S | re.M)
@@ -53,6 +56,11 @@ def walk(words: list[str], at: int, step: int, ends: typing.Container[str]) -> i
     return at
 
 
+def is_operand(word: str) -> bool:
+    """Whether a sign after this word is an operator."""
+    return word != "return" and re.fullmatch(r"\w+|[])]", word) is not None
+
+
 def c_spans(source: str) -> typing.Iterator[Span]:
     tokens = [token for token in C_TOKEN.finditer(source) if not token[1]]
     words = [token[0] for token in tokens]
@@ -64,7 +72,9 @@ def c_spans(source: str) -> typing.Iterator[Span]:
         if at <= checked_until:
             continue
         if word in OPPOSITES:
-            found = [(at, at, OPPOSITES[word])]
+            found = [(at, at, table[word]) for table in (OPPOSITES, OFF_BY_ONE) if word in table]
+        elif word in ("1", "1u") and words[at - 1] in ("+", "-") and is_operand(words[at - 2]):
+            found = [(at, at, "0")]
         elif word in ("&&", "||"):
             ends, neutral = C_OPERAND_ENDS | {word}, "1" if word == "&&" else "0"
             found = [(walk(words, at, -1, ends), at - 1, neutral),
@@ -109,6 +119,12 @@ def python_spans(source: str) -> typing.Iterator[Span]:
             nodes += ast.iter_child_nodes(node)
         if isinstance(node, ast.Compare):
             yield span(node, f"(not {ast.unparse(node)})")
+            if other := PYTHON_OFF_BY_ONE.get(type(node.ops[-1])):
+                yield span(node, ast.unparse(
+                    ast.Compare(node.left, [*node.ops[:-1], other()], node.comparators)))
+        elif (isinstance(node, ast.BinOp) and isinstance(node.op, (ast.Add, ast.Sub))
+              and isinstance(node.right, ast.Constant) and node.right.value == 1):
+            yield span(node.right, "0")
         elif isinstance(node, ast.BoolOp):
             yield from (span(value, str(isinstance(node.op, ast.And))) for value in node.values)
         elif isinstance(node, ast.If):

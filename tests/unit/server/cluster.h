@@ -430,8 +430,8 @@ static inline void client_send(struct cluster *c, uint32_t node, uint8_t type,
 }
 
 /* A blind write at one node. */
-static inline void client_put(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,
-                              const char *key, uint64_t n, struct quo_slice value)
+static inline void client_store(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,
+                                struct quo_slice key, uint64_t n, struct quo_slice value)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(&c->map->entries[partition], entry);
@@ -443,16 +443,21 @@ static inline void client_put(struct cluster *c, uint32_t node, uint16_t partiti
     struct quo_msg_store message = {
         .partition = partition,
         .ns = ns,
-        .kind = kind_of(ns),
+        .kind = quo_collection_of(ns) == QUO_COLLECTION_COUNTER ? QUO_KIND_CRDT : kind_of(ns),
         .entry = quo_slice(entry, quo_entry_encoded_size(&c->map->entries[partition])),
         .flags = QUO_STORE_SYNC,
-        .key = quo_slice_of(key),
+        .key = key,
         .record = quo_slice(bytes, len),
     };
     struct packet *packet = packet_new(c, quo_msg_store_size(&message));
     quo_msg_store_encode(&message, packet->body);
     client_send(c, node, QUO_MESSAGE_STORE, packet);
     free(bytes);
+}
+static inline void client_put(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,
+                              const char *key, uint64_t n, struct quo_slice value)
+{
+    client_store(c, node, partition, ns, quo_slice_of(key), n, value);
 }
 /* What a read-modify-write proposes, at one node; a tombstone if `value` is NULL. */
 static inline void client_acc(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,

@@ -5,6 +5,7 @@ import pathlib
 import runpy
 import sys
 import unittest
+from unittest import mock
 
 SUPPORT = pathlib.Path(__file__).resolve().parents[2] / "support"
 sys.path.insert(0, str(SUPPORT))
@@ -22,7 +23,7 @@ int f(struct s *p)
     if (p->a < n || (h(n, 1) && !QUO_MUTANT(RULE)))
         p->a = h(n << 1,
                  2);
-    return n;
+    return n - 1;
 }
 """
 PYTHON = '''def f(a):
@@ -46,31 +47,39 @@ class Blind(unittest.TestCase):
     def test_changes_of_c_leave_out_comments_strings_and_checks(self):
         self.assertEqual(changes("a.c", C), [
             "`p->a < n` becomes `0`", "`p->a < n || (h(n, 1) && !QUO_MUTANT(RULE))` becomes `1`",
-            "`<` becomes `>=`", "`(h(n, 1) && !QUO_MUTANT(RULE))` becomes `0`",
+            "`<` becomes `<=`", "`<` becomes `>=`", "`(h(n, 1) && !QUO_MUTANT(RULE))` becomes `0`",
             "`h(n, 1)` becomes `1`", "`p->a = h(n << 1, 2);` becomes `{}`",
-            "`return n;` becomes `{}`"])
+            "`return n - 1;` becomes `{}`", "`1` becomes `0`"])
         for found in find_mutations("a.c", C):
             self.assertEqual(found.apply().count("\n"), C.count("\n"))
 
     def test_changes_of_python(self):
         self.assertEqual(changes("a.py", PYTHON), [
             '`"å"` becomes `True`', "`a < 1` becomes `(not a < 1)`", "`a < 1` becomes `True`",
-            "`b` becomes `True`", '`raise ValueError(f"{a > 1}")` becomes `pass`'])
+            "`a < 1` becomes `a <= 1`", "`b` becomes `True`",
+            '`raise ValueError(f"{a > 1}")` becomes `pass`'])
 
-    def test_a_seed_decides_the_bugs_and_the_parts_take_turns(self):
-        drawn = draw(["quotas", "queue"], 1, 6)
-        self.assertEqual([part for part, _ in drawn], ["queue", "quotas"] * 3)
-        self.assertEqual(drawn[::2], draw(["queue"], 1, 3))
-        self.assertNotEqual(drawn[::2], draw(["queue"], 2, 3))
+    def test_a_seed_decides_the_bugs_and_each_line_gets_one_first(self):
+        drawn = draw(["api/fair_queue.c"], 1, 30)
+        self.assertEqual(len({found.split(":")[1] for _, found in drawn}), 30)
+        self.assertEqual(drawn, draw(["api/fair_queue.c"], 1, 30))
+        self.assertNotEqual(drawn, draw(["api/fair_queue.c"], 2, 30))
         with self.assertRaisesRegex(SystemExit, "nothing can be changed in api/fair_queue.c:1"):
             draw(["api/fair_queue.c:1"], 1, 1)
 
-    def test_every_part_has_its_files_and_some_tests(self):
-        names = [test.name for test in blind["find_tests"](blind["ROOT"])]
-        for part, (patterns, tests) in blind["PARTS"].items():
-            for pattern in patterns.split():
-                self.assertTrue(list(blind["ROOT"].glob(pattern)), pattern)
-            self.assertRegex("\n".join(names), f"(?m)^({tests})", part)
+    def test_every_part_has_its_files_and_its_tests(self):
+        tests = list(blind["find_tests"](blind["ROOT"]))
+        for part, (places, _) in blind["PARTS"].items():
+            for place in places.split():
+                self.assertTrue((blind["ROOT"] / place).exists(), place)
+            self.assertTrue(blind["tests_of"](part, tests)[-1].has_cluster, part)
+
+    def test_only_a_failure_that_repeats_counts(self):
+        for results, is_noticed in (([False, False], True), ([False, True], False)):
+            workshop = mock.MagicMock(**{"passes.side_effect": results})
+            with mock.patch("sys.stdout"):
+                self.assertEqual(blind["Workshop"].notices(workshop, mock.Mock(), mock.Mock()),
+                                 is_noticed)
 
 
 if __name__ == "__main__":

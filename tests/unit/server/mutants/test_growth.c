@@ -1,4 +1,5 @@
 /* A fourth replica takes over the records of a namespace that has had three. */
+#include "api/rpc/deferred.h"
 #include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/moves.h"
@@ -126,4 +127,29 @@ TEST(only_the_strays_are_deleted)
     quo_mutant_planted = QUO_MUTANT_STRAYS_STAY;
     assert_int_equal(count_records_after_two_attempts(false), 2);
     quo_mutant_planted = QUO_MUTANT_NONE;
+}
+
+/* Nobody would fold it here. The planted bug only keeps the stray from being deleted first. */
+TEST(a_stray_addition_does_not_count_as_deferred)
+{
+    const struct quo_opid opid = {{1}};
+    uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
+    struct cluster c;
+
+    start_cluster(&c, 4);
+    begin_growth(&c, NS_CRDT);
+    client_store(&c, COMER, MOVED, quo_collection_ns(NS_CRDT, QUO_COLLECTION_COUNTER),
+                 quo_deferred_add_encode_key(quo_slice_of("likes"), &opid, QUO_DEFERRED_VOID, key),
+                 1, quo_deferred_add_encode_value(&(struct quo_deferred_value){.by = 1}, value));
+    cluster_run(&c, SECOND_US / 100);
+    assert_int_equal(quo_server_count_deferring_partitions(c.nodes[COMER].server), 1);
+    quo_mutant_planted = QUO_MUTANT_STRAYS_STAY;
+    set_growth(&c, QUO_ENTRY_NORMAL, (struct quo_growth){0});
+    moves_tell_all(&c);
+    links_set(&c, true);
+    cluster_run(&c, 2 * SECOND_US);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    assert_int_equal(contents_of(&c.nodes[COMER]).records, 1);
+    assert_int_equal(quo_server_count_deferring_partitions(c.nodes[COMER].server), 0);
+    cluster_stop(&c);
 }
