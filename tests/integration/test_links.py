@@ -144,8 +144,9 @@ class SwitchingOn(unittest.TestCase):
                 self.restart_all("both")
                 wait_until(lambda: cluster.plain_links() == 0, 30, "all links are encrypted")
                 self.restart_all("only")
+                wait_until(lambda: min(self.done) > 10 or self.threads.problems, 30,
+                           "every client has been served")
             self.assertEqual(cluster.plain_links(), 0)
-            self.assertGreater(min(self.done), 10)
 
 
 class Only(unittest.TestCase):

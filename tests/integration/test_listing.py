@@ -263,10 +263,11 @@ class Listing(ClusterTest):
         writers = Threads(write, 2)
         with writers:
             for limit in (1, 5, 17, 100, 1000):
+                wait_until(lambda done=len(writes): len(writes) > done + 2 or writers.problems, 30,
+                           "the writers go on")
                 keys = [key["key"] for key in self.pages(self.prefixed(f"&limit={limit}"))]
                 self.assertEqual(len(keys), len(set(keys)))
                 self.assertEqual(set(keys) & stays, stays)
-        self.assertGreater(len(writes), 10)
         self.assertEqual(set(writes), {204})
 
     def test_clients_that_go_away_leave_nothing_behind(self):

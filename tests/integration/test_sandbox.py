@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration clock
 """What the sandbox of the packaged services hides of /proc, the programs do without."""
 import os
 import pathlib

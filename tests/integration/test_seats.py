@@ -129,8 +129,8 @@ class Strangers(unittest.TestCase):
         with Cluster(namespaces=NAMESPACES, proxies=2) as cluster:
             with Load(cluster, [0, 1], 8, ["hot", "hotter"]) as load:
                 wait_until(lambda: load.written > 3000, 60, "3000 writes")
+                wait_until(lambda: metric(cluster.proxies[0], "preemptions"), 60, "a preemption")
             self.assertEqual(load.wrong, [])
-            self.assertGreater(metric(cluster.proxies[0], "preemptions"), 0)
 
 
 class Proxies(unittest.TestCase):
