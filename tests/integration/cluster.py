@@ -55,14 +55,16 @@ def wait_until(condition, seconds, what):
     what it takes at most on a machine that is free; a busy disk may need many times that."""
     if beat.is_standing():
         return beat.wait_meanwhile(condition, what)
-    deadline = time.monotonic() + seconds * PATIENCE * BUSY_DISK
+    began = time.monotonic()
+    deadline = began + seconds * PATIENCE * BUSY_DISK
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {seconds:g} s: {what}")
-        time.sleep(0.02)
+        # Every look costs processor time, so a long wait looks less often.
+        time.sleep(min(max(0.02, (time.monotonic() - began) / 10), 0.25))
 
 
 class Threads:

@@ -52,6 +52,20 @@ class Archive(unittest.TestCase):
         release = self.quorate("--version")[1].split()[-1].partition("+")[0]
         self.assertRegex(self.archive.name, rf"^quorate-{re.escape(release)}-linux-\w+\.tar\.gz$")
 
+    def test_the_links_of_its_pages_lead_somewhere(self):
+        pages = self.top / "share" / "doc" / "quorate"
+        count = 0
+        for page in pages.rglob("*.md"):
+            source = (ROOT / page.relative_to(pages)).read_text()
+            text = page.read_text()
+            for target in re.findall(r"\]\(([^):#\s]+)(?:#[^)]*)?\)", text):
+                self.assertTrue((page.parent / target).exists(), f"{page.name}: {target}")
+                count += 1
+            # Nothing else is changed.
+            self.assertEqual(re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", text),
+                             re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", source))
+        self.assertGreater(count, 50)
+
     def test_the_programs_bring_their_libraries_with_licences(self):
         for program in ("quorate-node", "quorate-proxy"):
             brought = {file.name for file in (self.top / "lib" / program).iterdir()}

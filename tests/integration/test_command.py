@@ -17,9 +17,9 @@ import unittest
 import urllib.request
 
 from client import ROOT
+from preloaded import COMMAND, run_preloaded
 from quickstart import Quickstart
 
-COMMAND = ROOT / "deploy" / "quorate"
 PROBLEM = {"type": "/problems/forbidden", "title": "No right", "status": 403,
            "detail": "It may \x1b[31mread.", "do": "Ask an operator.", "outcome": "not-applied"}
 
@@ -72,11 +72,15 @@ class Command(unittest.TestCase):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-"))
         self.addCleanup(shutil.rmtree, self.folder)
 
-    def run_it(self, *arguments, program=COMMAND, stdin=None, **environment):
+    def run_it(self, *arguments, program=None, stdin=subprocess.DEVNULL, **environment):
         """Never without an address: what listens at the usual one is not ours."""
         clean = {name: text for name, text in os.environ.items() if "QUORATE" not in name}
-        run = subprocess.run([program, *arguments], capture_output=True, text=True, check=False,
-                             stdin=stdin, env={**clean, "QUORATE_URL": self.url, **environment})
+        options = {"stdin": stdin, "env": {**clean, "QUORATE_URL": self.url, **environment}}
+        if program:
+            run = subprocess.run([program, *arguments], capture_output=True, text=True,
+                                 check=False, **options)
+        else:
+            run = run_preloaded(arguments, **options)
         self.assertNotIn("Traceback", run.stderr)
         self.assertNotIn("internal error", run.stderr)
         return run

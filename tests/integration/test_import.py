@@ -13,9 +13,10 @@ import unittest
 
 from client import ROOT
 from cluster import Cluster
+from command import run_command
+from preloaded import run_preloaded
 from printed import examples_of
 
-COMMAND = ROOT / "deploy" / "quorate"
 # What the command finds wrong with each of several files.
 READ = """
 import ast, io, sys
@@ -63,19 +64,17 @@ class Import(unittest.TestCase):
         with open(self.cluster.folder / "lines", "wb+") as file:
             file.write(data)
             file.seek(0)
-            run = subprocess.run(
-                [COMMAND, "import", namespace, *options], check=False, capture_output=True,
-                env={**clean, "QUORATE_URL": f"http://127.0.0.1:{self.client.port}"},
-                **({"input": data} if from_pipe else {"stdin": file}))
+            run = run_preloaded(
+                ["import", namespace, *options], stdin=data if from_pipe else file, text=False,
+                env={**clean, "QUORATE_URL": f"http://127.0.0.1:{self.client.port}"})
         said = run.stderr.decode()
         self.assertEqual(run.returncode, status, said)
         self.assertNotIn("internal error", said)
         return said if status else run.stdout.decode()
 
     def export(self, namespace):
-        url = f"http://127.0.0.1:{self.client.port}"
-        return subprocess.run([COMMAND, "export", namespace], check=True, stdout=subprocess.PIPE,
-                              env={**os.environ, "QUORATE_URL": url}).stdout
+        return run_command(self.cluster.proxies[0], "export", namespace, status=0,
+                           text=False).stdout
 
     def test_files_of_other_systems(self):
         for data, count in ((b"", "0 lines,"), (b"\n \n", "0 lines,"), (GOOD, "1 line,"),

@@ -2,12 +2,9 @@
 # labels: integration
 """Namespaces are added and changed by a command, in a cluster whose map came from a file."""
 import json
-import os
 import re
-import subprocess
 import unittest
 
-from client import ROOT
 from cluster import Cluster, wait_until
 from command import run_command
 
@@ -21,10 +18,7 @@ class Namespaces(unittest.TestCase):
 
     def run_it(self, *arguments: str, status: int = 0) -> str:
         """What the command prints, or says if it fails as it should."""
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "quorate", "namespace", *arguments], check=False,
-                             capture_output=True, text=True, env={**os.environ, "QUORATE_URL": url})
-        self.assertEqual(run.returncode, status, run.stdout + run.stderr)
+        run = run_command(self.cluster.proxies[0], "namespace", *arguments, status=status)
         return run.stderr if status else run.stdout
 
     def refuse(self, reason: str, verb: str, name: str, **members: str | int) -> None:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration long
+# labels: integration night
 """A cluster of the first release is upgraded as deploy/docs/upgrade.md says, process by process,
 while clients write and read. They notice nothing but the proxy that restarts, and find everything
 that they have written."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration night
+# labels: integration long
 """A cluster of release 0.3.0 is upgraded like one of release 0.2.0."""
 import unittest
 

@@ -10,9 +10,9 @@ import unittest
 
 from client import ROOT
 from cluster import PATIENCE, Cluster
+from preloaded import COMMAND, run_preloaded
 from printed import examples_of
 
-COMMAND = ROOT / "deploy" / "quorate"
 # Tab is pressed in a real bash, and the command is then replaced by one that prints its last word.
 COMPLETE = b"%s\t\x01last \n"
 LAST = b'last() { printf "<%s%s>\\n" "=" "${*: -1}"; }\n'
@@ -31,8 +31,7 @@ class Values(unittest.TestCase):
         cls.environment["QUORATE_URL"] = cls.url
 
     def run_it(self, *arguments, status=0, data=b""):
-        run = subprocess.run([COMMAND, *arguments], input=data, capture_output=True, check=False,
-                             env=self.environment)
+        run = run_preloaded(arguments, stdin=data, text=False, env=self.environment)
         self.assertEqual(run.returncode, status, run.stderr)
         self.assertNotIn(b"internal error", run.stderr)
         return run
