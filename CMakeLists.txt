@@ -81,7 +81,7 @@ if(QUO_SANITIZE)
     target_link_options(quo_options INTERFACE -fsanitize=${QUO_SANITIZE})
 endif()
 if(QUO_COVERAGE)
-    target_compile_options(quo_options INTERFACE --coverage)
+    target_compile_options(quo_options INTERFACE --coverage -Wno-maybe-uninitialized)
     target_link_options(quo_options INTERFACE --coverage)
 endif()
 

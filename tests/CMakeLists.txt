@@ -37,6 +37,13 @@ if("${${flags}}" MATCHES "-O[1-3s]" AND NOT QUO_SANITIZE MATCHES "thread")
     set(QUO_PLAIN_OPTIONS -O0 -U_FORTIFY_SOURCE $<$<C_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 endif()
 
+# Hundreds of programs are linked here, and gold needs half the time of the usual linker.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT QUO_WHOLE AND NOT QUO_SANITIZE)
+    include(CheckLinkerFlag)
+    check_linker_flag(C -fuse-ld=gold QUO_HAS_GOLD)
+    add_link_options($<$<BOOL:${QUO_HAS_GOLD}>:-fuse-ld=gold>)
+endif()
+
 # TEST() and main() of all tests in C.
 add_library(quo_test STATIC support/test.c)
 target_include_directories(quo_test PUBLIC ${CMAKE_SOURCE_DIR})
@@ -52,7 +59,8 @@ add_library(quo_check_trees STATIC support/check_trees.c)
 target_link_libraries(quo_check_trees PUBLIC quo_background)
 
 # These search or fill for long, so tests/run leaves them to the gate.
-set(searching unit.server.mutants.collect conformance.store_damage conformance.store_size)
+set(searching unit.server.divergence unit.server.mutants.collect
+    conformance.store_damage conformance.store_size)
 
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
 function(quo_tests folder)
@@ -174,15 +182,15 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUO_SANITIZE)
     target_link_libraries(bench-counts PRIVATE quo_options ${CMAKE_DL_LIBS})
     # It defines what the compiler thinks it knows.
     target_compile_options(bench-counts PRIVATE -fno-builtin -U_FORTIFY_SOURCE)
-    set(parts counts slow zones growth)
+    set(parts counts grouped slow zones growth)
     # Its bounds are of what one compiler makes.
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         list(APPEND parts instructions)
     endif()
-    # What needs valgrind takes minutes.
+    # What needs valgrind takes minutes, and the scheduler has a say in how operations are grouped.
     foreach(part ${parts})
         set(labels integration)
-        if(part MATCHES "instructions|growth")
+        if(part MATCHES "instructions|growth|grouped")
             list(APPEND labels night)
         endif()
         quo_add_test(bench.${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/with_clock

@@ -37,7 +37,7 @@ def check(tree):
     if tree.build is None or not (tree.build / "compile_commands.json").exists():
         raise CannotRun("tidy needs --build, a configured build directory")
     commands = json.loads((tree.build / "compile_commands.json").read_text(encoding="utf-8"))
-    # The product's files are compiled anew for tests, and clang-tidy looks at each compilation.
+    # A few files are compiled again for the simulator, and clang-tidy looks at each compilation.
     first = {}
     for entry in commands:
         first.setdefault(os.path.join(entry["directory"], entry["file"]), entry)

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""minutes SECONDS BUILD...: says where the processor time of a run went, which took SECONDS.
+"""seconds.py TOOK BUILD...: says where the processor time went in a run that took TOOK seconds.
 
 It reads what support/meter has written into the folder `seconds` of each build, and lists every
 test in seconds.txt beside the builds.
