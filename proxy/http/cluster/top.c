@@ -34,6 +34,8 @@ static void put_namespace_traffic(struct quo_json_writer *w,
         quo_json_number(w, "mean_us", counts[QUO_TRAFFIC_TIME_US] / counts[QUO_TRAFFIC_TIMED]);
     else
         quo_json_null(w, "mean_us");
+    if (counts[QUO_TRAFFIC_P99_US] > 0)
+        quo_json_number(w, "p99_us", counts[QUO_TRAFFIC_P99_US]);
     quo_json_close(w);
 }
 
@@ -69,13 +71,13 @@ static void put_namespace_history(struct quo_json_writer *w, const char *name,
 {
     quo_json_open_object(w, NULL);
     quo_json_string(w, "name", name);
-    for (int series = 0; series < 3; series++) {
-        quo_json_open_list(w, (const char *[]){"requests", "errors", "mean_us"}[series]);
+    for (int series = 0; series < 4; series++) {
+        quo_json_open_list(w, (const char *[]){"requests", "errors", "mean_us", "p99_us"}[series]);
         for (uint32_t i = count - QUO_MIN(count, QUO_HISTORY_POINTS); i < count; i++) {
             const struct quo_history_point *point = &points[i % QUO_HISTORY_POINTS];
 
-            if (series == 2)
-                quo_json_number(w, NULL, point->mean_us);
+            if (series >= 2)
+                quo_json_number(w, NULL, series == 2 ? point->mean_us : point->p99_us);
             else
                 put_rate_per_second(w, NULL, series == 0 ? point->requests : point->errors);
         }

@@ -18,18 +18,20 @@ const char *quo_traffic_result_name(enum quo_traffic_count result)
 }
 
 static void sum_over_event_loops(const struct quo_http_sources *sources, uint32_t index,
-                                 uint64_t ret[QUO_TRAFFIC_COUNTS])
+                                 uint64_t ret[QUO_TRAFFIC_TOTALS])
 {
-    memset(ret, 0, QUO_TRAFFIC_COUNTS * sizeof *ret);
+    memset(ret, 0, QUO_TRAFFIC_TOTALS * sizeof *ret);
     for (uint32_t loop = 0; loop < sources->loops; loop++) {
         const struct quo_traffic_counters *counters = &sources->at[loop].http->namespaces[index];
 
         for (size_t i = 0; i < QUO_COUNT(counters->counts); i++)
             ret[i] += quo_counted(&counters->counts[i]);
         for (size_t i = 0; i < QUO_HISTOGRAM_BUCKETS; i++)
-            ret[QUO_TRAFFIC_TIMED] += quo_counted(&counters->latency.buckets[i]);
+            ret[QUO_TRAFFIC_COUNTS + i] += quo_counted(&counters->latency.buckets[i]);
         ret[QUO_TRAFFIC_TIME_US] += quo_counted(&counters->latency.sum_us);
     }
+    for (size_t i = 0; i < QUO_HISTOGRAM_BUCKETS; i++)
+        ret[QUO_TRAFFIC_TIMED] += ret[QUO_TRAFFIC_COUNTS + i];
 }
 
 /* Keys */
@@ -96,6 +98,11 @@ bool quo_traffic_tick_report_schedule(struct quo_traffic *traffic,
     return is_due;
 }
 
+_Static_assert(QUO_NAMESPACES_MAX *(6 + 8 * QUO_TRAFFIC_COUNTS) +
+                       2 * QUO_TRAFFIC_KEYS_MAX * (6 + 8 + QUO_TRAFFIC_TEXT_MAX) + 1024 <=
+                   QUO_TRAFFIC_REPORT_MAX,
+               "the longest report fits, with 1 KiB for its first and last row");
+
 static void put_report_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, uint8_t count,
                            struct quo_slice text)
 {
@@ -120,6 +127,35 @@ static void put_hot_key_rows(struct quo_text *out, const struct quo_hot_keys *ho
     }
 }
 
+/* Assumes that times are spread evenly within a bucket, as Prometheus does. */
+static uint64_t estimate_p99_us(const uint64_t *buckets, uint64_t count)
+{
+    uint64_t rank = 99 * count, low = 0; /* The rank is in hundredths of a request. */
+
+    for (size_t i = 0; count > 0 && i < QUO_HISTOGRAM_BUCKETS - 1; i++) {
+        if (rank <= 100 * buckets[i])
+            return low + (quo_histogram_bounds_us[i] - low) * rank / (100 * buckets[i]);
+        rank -= 100 * buckets[i];
+        low = quo_histogram_bounds_us[i];
+    }
+    return low;
+}
+
+/* Turns the totals of a span into the counts of a report. Returns whether any is above zero. */
+static bool scale_to_report(uint64_t totals[QUO_TRAFFIC_TOTALS], uint64_t span_ms)
+{
+    const uint64_t mean_us = totals[QUO_TRAFFIC_TIME_US] / QUO_MAX(totals[QUO_TRAFFIC_TIMED], 1);
+    uint64_t any = 0;
+
+    totals[QUO_TRAFFIC_P99_US] =
+        estimate_p99_us(totals + QUO_TRAFFIC_COUNTS, totals[QUO_TRAFFIC_TIMED]);
+    /* Rounding must neither hide a single request nor change the mean. */
+    for (size_t i = 0; i < QUO_TRAFFIC_TIME_US; i++)
+        any |= totals[i] = (totals[i] * QUO_TRAFFIC_SECONDS * 1000 + span_ms / 2) / span_ms;
+    totals[QUO_TRAFFIC_TIME_US] = mean_us * totals[QUO_TRAFFIC_TIMED];
+    return any != 0;
+}
+
 bool quo_traffic_put_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
                             const struct quo_map *map, uint64_t now_us, struct quo_text *out)
 {
@@ -130,18 +166,15 @@ bool quo_traffic_put_report(struct quo_traffic *traffic, const struct quo_http_s
     const uint64_t span_ms = (QUO_MAX(now_us, began_us + PERIOD_US) - began_us) / 1000;
     put_report_row(out, 0, &traffic->id, 1, quo_slice_of(traffic->name));
     for (uint32_t i = 0; i < map->namespace_count; i++) {
-        uint64_t counts[QUO_TRAFFIC_COUNTS], any = 0;
+        uint64_t counts[QUO_TRAFFIC_TOTALS];
 
         sum_over_event_loops(sources, i, counts);
-        for (size_t at = 0; at < QUO_TRAFFIC_COUNTS; at++) {
+        for (size_t at = 0; at < QUO_TRAFFIC_TOTALS; at++)
             counts[at] -= traffic->previous.counts[i][at];
-            counts[at] = counts[at] * QUO_TRAFFIC_SECONDS * 1000 / span_ms;
-            any |= counts[at];
-        }
-        if (any != 0)
-            put_report_row(out, map->namespaces[i].id, counts, QUO_TRAFFIC_COUNTS,
-                           quo_slice(NULL, 0));
-        has_requests |= any != 0;
+        if (!scale_to_report(counts, span_ms))
+            continue;
+        put_report_row(out, map->namespaces[i].id, counts, QUO_TRAFFIC_COUNTS, quo_slice(NULL, 0));
+        has_requests = true;
     }
     put_hot_key_rows(out, &traffic->previous.hot, span_ms);
     put_hot_key_rows(out, &traffic->current.hot, span_ms);
@@ -168,7 +201,7 @@ static void add_namespace_metric(const struct quo_http_sources *sources, const s
                                  enum quo_traffic_count first, const char *name, const char *help,
                                  struct quo_text *text)
 {
-    uint64_t counts[QUO_TRAFFIC_COUNTS];
+    uint64_t counts[QUO_TRAFFIC_TOTALS];
     char labels[LABELS_MAX];
 
     quo_metric_head(text, name, "counter", help);

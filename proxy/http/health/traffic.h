@@ -37,8 +37,12 @@ enum quo_traffic_count {
     QUO_TRAFFIC_SENT,                           /* The bytes in the bodies of answers. */
     QUO_TRAFFIC_TIMED,                          /* The requests whose time was measured. */
     QUO_TRAFFIC_TIME_US,                        /* The sum of those times. */
+    QUO_TRAFFIC_P99_US, /* Their 99th percentile. It is not scaled, and a sum has the highest. */
     QUO_TRAFFIC_COUNTS,
 };
+
+/* Within a proxy, the counts are followed by the buckets of the times. */
+#define QUO_TRAFFIC_TOTALS (QUO_TRAFFIC_COUNTS + QUO_HISTOGRAM_BUCKETS)
 
 /* A proxy reports this about itself. Later releases append, as above. */
 enum quo_fact {
@@ -104,7 +108,7 @@ struct quo_traffic {
     uint64_t posted_us;
     struct quo_traffic_period {
         uint64_t began_us;
-        uint64_t counts[QUO_NAMESPACES_MAX][QUO_TRAFFIC_COUNTS]; /* As they were at began_us. */
+        uint64_t counts[QUO_NAMESPACES_MAX][QUO_TRAFFIC_TOTALS]; /* As they were at began_us. */
         struct quo_hot_keys hot;
     } previous, current;
 };
@@ -173,7 +177,7 @@ struct quo_history {
     _Atomic uint32_t count; /* The points so far; point i is at i % QUO_HISTORY_POINTS. */
     /* By index in the map. Requests and errors are counted over QUO_TRAFFIC_SECONDS. */
     struct quo_history_point {
-        _Atomic uint32_t requests, errors, mean_us;
+        _Atomic uint32_t requests, errors, mean_us, p99_us;
     } points[QUO_NAMESPACES_MAX][QUO_HISTORY_POINTS];
 };
 

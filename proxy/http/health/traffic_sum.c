@@ -92,7 +92,8 @@ static void add_namespace_traffic(struct quo_traffic_sum *sum, const struct quo_
     sum->namespace_count += to->ns == NULL;
     to->ns = ns;
     for (size_t i = 0; i < QUO_TRAFFIC_COUNTS; i++) {
-        to->counts[i] += counts[i];
+        to->counts[i] =
+            i == QUO_TRAFFIC_P99_US ? QUO_MAX(to->counts[i], counts[i]) : to->counts[i] + counts[i];
         to->requests += i < QUO_TRAFFIC_RESULTS ? counts[i] : 0;
     }
     if (bad <= to->worst)
@@ -218,6 +219,7 @@ void quo_history_add_traffic_point(struct quo_history *history, const struct quo
             clamp_to_u32(one->counts[QUO_TRAFFIC_OVERLOADED] + one->counts[QUO_TRAFFIC_FAILED]);
         point->mean_us = clamp_to_u32(one->counts[QUO_TRAFFIC_TIME_US] /
                                       QUO_MAX(one->counts[QUO_TRAFFIC_TIMED], 1));
+        point->p99_us = clamp_to_u32(one->counts[QUO_TRAFFIC_P99_US]);
     }
     history->count++;
 }

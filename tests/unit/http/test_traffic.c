@@ -90,6 +90,36 @@ TEST(traffic_is_forgotten_after_ten_seconds)
     assert_int_equal(sum.namespace_count + sum.key_count, 0);
 }
 
+static void time_requests(uint64_t count, uint64_t us)
+{
+    quo_count(&loops[0].namespaces[BANK].counts[QUO_TRAFFIC_SERVED], count);
+    while (count-- > 0)
+        quo_histogram_record(&loops[0].namespaces[BANK].latency, us);
+}
+
+TEST(the_p99_is_of_recent_requests_at_the_slowest_proxy)
+{
+    time_requests(1000, 900000);
+    pass_seconds(10);
+    time_requests(98, 300);
+    time_requests(2, 15000);
+    add_report(1, "slow");
+    time_requests(900, 300);
+    add_report(2, "fast");
+    assert_int_equal(sum.namespaces[0].counts[QUO_TRAFFIC_P99_US], 15000);
+}
+
+TEST(a_single_request_is_reported_with_its_time)
+{
+    time_requests(1, 700);
+    now_us += 7 * SECOND;
+    add_report(1, "early");
+    now_us += 4 * SECOND;
+    assert_true(add_report(2, "late"));
+    assert_int_equal(sum.namespaces[0].counts[QUO_TRAFFIC_TIMED], 2);
+    assert_int_equal(sum.namespaces[0].counts[QUO_TRAFFIC_TIME_US], 1400);
+}
+
 TEST(the_history_goes_round)
 {
     static struct quo_history history;
