@@ -205,6 +205,22 @@ static void write_health_summary_json(struct quo_json_writer *w,
     quo_json_string(w, "summary", line);
 }
 
+/* Returns the beginning of the headline of a cluster that has troubles. */
+static const char *describe_service(const struct quo_overview *overview, bool fails)
+{
+    const struct quo_map *map = overview->map;
+
+    if (overview->shortage.partitions == 0)
+        return fails ? "Some requests fail, and" : "Requests are served, but";
+    for (const struct quo_namespace *ns = map->namespaces;
+         ns < map->namespaces + map->namespace_count; ns++) {
+        if (!quo_namespace_is_hidden(ns) &&
+            quo_shortage_partitions_without_quorum(&overview->shortage, ns) < map->partition_count)
+            return "Some keys have no quorum, and";
+    }
+    return "No quorum: all strong requests fail, and";
+}
+
 static void write_troubles_json(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     char troubles[TROUBLES_SHOWN_MAX][QUO_TROUBLE_MAX];
@@ -221,9 +237,8 @@ static void write_troubles_json(struct quo_json_writer *w, const struct quo_over
         quo_json_string(w, "headline", "Requests are served, and all is well.");
     else
         quo_json_printf(w, "headline", "%s there %s %zu problem%s.",
-                        found.fails ? "Some requests fail, and" : "Requests are served, but",
-                        found.count == 1 ? "is" : "are", found.count,
-                        quo_plural_ending(found.count));
+                        describe_service(overview, found.fails), found.count == 1 ? "is" : "are",
+                        found.count, quo_plural_ending(found.count));
 }
 
 static void write_repair_debt_json(struct quo_json_writer *w, const struct quo_overview *overview)

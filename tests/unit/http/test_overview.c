@@ -362,8 +362,12 @@ TEST(only_the_namespaces_concerned_are_named)
     small_map_add_namespace(&map, 9, QUO_CLUSTER_NAMESPACE, 3);
     overview.shortage.partitions = overview.shortage.below[3][3] = 8;
     expect(one, QUO_COUNT(one));
+    expect((const char *[]){"\"headline\":\"Some keys have no quorum, and there is 1 "}, 1);
     overview.shortage.below[3][2] = 3;
     expect(all, QUO_COUNT(all));
+    expect((const char *[]){"\"headline\":\"Some keys have no quorum, and"}, 1);
+    overview.shortage.below[3][2] = 8;
+    expect((const char *[]){"\"headline\":\"No quorum: all strong requests fail, and"}, 1);
 }
 
 TEST(what_waits_for_a_node_is_added_up)
