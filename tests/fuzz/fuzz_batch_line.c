@@ -24,7 +24,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct quo_problem problem;
 
     if (!quo_batch_line_parse(quo_slice(data, size), &line, &problem)) {
-        QUO_INVARIANT(problem.type == QUO_PROBLEM_BAD_BODY && line.members == NULL);
+        QUO_INVARIANT(problem.type == QUO_PROBLEM_BAD_BODY ||
+                      problem.type == QUO_PROBLEM_BAD_QUERY);
+        QUO_INVARIANT(line.members == NULL);
         for (const char *c = problem.detail; *c != 0; c++)
             QUO_INVARIANT(*c >= 0x20 && *c <= 0x7e);
         return 0;

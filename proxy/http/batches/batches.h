@@ -51,8 +51,8 @@ struct quo_batch_line {
     char *text;
 };
 
-/* Returns true with *ret, to be freed, or false with a problem: BAD_BODY, VALUE_TOO_LARGE, or
- * OVERLOADED when out of memory. */
+/* Returns true with *ret, to be freed, or false with a problem: BAD_BODY, BAD_QUERY for an unknown
+ * member, VALUE_TOO_LARGE, or OVERLOADED when out of memory. */
 bool quo_batch_line_parse(struct quo_slice line, struct quo_batch_line *ret,
                           struct quo_problem *problem);
 void quo_batch_line_free(struct quo_batch_line *line);

@@ -3,6 +3,7 @@
 #include "proxy/change/counter.h"
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/batches/members.h"
+#include "proxy/http/common/query.h"
 #include "proxy/text/base64.h"
 #include "proxy/text/percent.h"
 
@@ -69,6 +70,12 @@ static bool is_one_of(struct quo_slice name, const char *const *names, size_t co
 
 #define IS_ONE_OF(name, names) is_one_of(name, names, QUO_COUNT(names))
 
+static bool is_parameter(struct quo_slice name)
+{
+    return !IS_ONE_OF(name, headers) && !IS_ONE_OF(name, bodies) && !IS_ONE_OF(name, numbers) &&
+           !IS_ONE_OF(name, lists) && !IS_ONE_OF(name, places);
+}
+
 static bool is_number_of(const struct quo_batch_member *member)
 {
     int64_t value;
@@ -86,6 +93,15 @@ static bool check_member(const struct op *op, const struct quo_batch_member *mem
     bool is_list = IS_ONE_OF(member->name, lists);
 
     const char *quoted = QUO_QUOTE(member->name);
+    enum quo_parameter parameter;
+    if (is_parameter(member->name) && !quo_parameter_find(member->name, &parameter))
+        return QUO_FAIL(
+            problem, QUO_PROBLEM_BAD_QUERY,
+            "%s is no member of a line. Depending on its op, a line may have ns, key, "
+            "key-base64, value, base64, by, min, max, elements, content-type, if-match, "
+            "if-none-match, prefer, session-token, idempotency-key, and the query "
+            "parameters of its request, such as level, max-stale and ttl.",
+            quoted);
     if ((is_number && op->content != NUMBERS) || (is_body && op->content != BYTES) ||
         (is_list && op->content != ELEMENTS))
         return REFUSE(problem, "%s has no member %s", op->name, quoted);
@@ -180,12 +196,6 @@ static void put(struct maker *m, const char *text)
 static void put_percent(struct maker *m, struct quo_slice bytes)
 {
     m->out += quo_percent_encode(bytes, m->out);
-}
-
-static bool is_parameter(struct quo_slice name)
-{
-    return !IS_ONE_OF(name, headers) && !IS_ONE_OF(name, bodies) && !IS_ONE_OF(name, numbers) &&
-           !IS_ONE_OF(name, lists) && !IS_ONE_OF(name, places);
 }
 
 static void make_query(struct maker *m)

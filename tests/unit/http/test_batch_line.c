@@ -174,9 +174,10 @@ TEST(idempotency_keys_name_the_same_operations)
 
 TEST(everything_else_is_a_parameter)
 {
-    parse("{\"level\":\"strong\",\"op\":\"get\",\"ns\":\"n\",\"w\":2,\"key\":\"k\",\"on\":true,"
-          "\"off\":false,\"a&b\":\"c=d e\",\"\":\"\"}");
-    assert_text(line.request.target, "/v1/kv/n/k?level=strong&w=2&on=1&off=0&a%26b=c%3Dd%20e&=");
+    parse("{\"level\":\"strong\",\"op\":\"get\",\"ns\":\"n\",\"w\":2,\"key\":\"k\",\"sloppy\":true,"
+          "\"order\":false,\"after\":\"c=d&e \",\"id\":\"\"}");
+    assert_text(line.request.target,
+                "/v1/kv/n/k?level=strong&w=2&sloppy=1&order=0&after=c%3Dd%26e%20&id=");
     quo_batch_line_free(&line);
 }
 
@@ -276,6 +277,15 @@ TEST(members_of_another_kind_are_named)
 }
 
 /* Every beginning of a line is less than a line. */
+TEST(a_misspelt_member_is_refused_with_all_that_a_line_may_have)
+{
+    static const char text[] = "{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"if_match\":\"*\"}";
+
+    assert_false(parse_bytes(text, strlen(text)));
+    assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
+    assert_non_null(strstr(problem.detail, " if-match, if-none-match,"));
+}
+
 TEST(unfinished_lines_are_refused)
 {
     static const char whole[] = "{\"op\":\"add\",\"ns\":\"n\\u0041\",\"key\":\"k\",\"by\":1}";
@@ -294,8 +304,8 @@ TEST(members_are_limited)
     for (int i = 0; i < 29; i++)
         at += snprintf(text + at, sizeof text - (size_t)at, ",\"a%d\":%d", i, i);
     snprintf(text + at, sizeof text - (size_t)at, "}");
-    parse(text);
-    quo_batch_line_free(&line);
+    assert_false(parse_bytes(text, strlen(text)));
+    assert_non_null(strstr(problem.detail, "\"a0\" is no member"));
     snprintf(text + at, sizeof text - (size_t)at, ",\"z\":1}");
     assert_false(parse_bytes(text, strlen(text)));
     assert_non_null(strstr(problem.detail, "too many members"));
