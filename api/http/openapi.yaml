@@ -4711,7 +4711,7 @@ components:
         namespaces:
           type: array
           items:
-            description: All numbers but `mean_us` are per second. `requests` is the sum of the six that follow it.
+            description: All numbers but the times are per second. `requests` is the sum of the six that follow it.
             type: object
             required: [name, requests, served, delayed, overloaded, failed, refused, cancelled, received_bytes,
                        sent_bytes, mean_us]
@@ -4727,6 +4727,7 @@ components:
               received_bytes: {type: number}
               sent_bytes: {type: number}
               mean_us: {type: [integer, 'null'], description: 'The mean time of requests that do not wait for a change.'}
+              p99_us: {type: integer, description: 'Their 99th percentile at the proxy where it is highest, estimated from a histogram.'}
         keys:
           description: At most 100 keys, names of collections, and prefixes of listings that the sender may read.
           type: array
@@ -4753,6 +4754,7 @@ components:
               requests: {type: array, items: {type: number}, description: Per second.}
               errors: {type: array, items: {type: number}, description: '`overloaded` and `failed`, per second.'}
               mean_us: {type: array, items: {type: integer}, description: 0 where no request was timed.}
+              p99_us: {type: array, items: {type: integer}, description: Likewise.}
     Debt:
       description: |
         If all numbers are zero, every record that the nodes know of is on all its replicas. Two replicas
@@ -4949,6 +4951,10 @@ components:
           type: string
         outcome:
           description: Whether the request took effect; of a read always not-applied.
+          type: string
+          enum: [not-applied, applied, unknown]
+        earlier_outcome:
+          description: With `idempotency-key-reused`, whether the request that first used the key took effect.
           type: string
           enum: [not-applied, applied, unknown]
         line:

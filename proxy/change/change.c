@@ -109,8 +109,10 @@ static bool tells_counter(const struct quo_write *change, const struct quo_ring_
 enum quo_decision quo_changing_replay(const struct quo_changing *a,
                                       const struct quo_ring_entry *entry)
 {
-    if (is_another_request(a->change, entry))
+    if (is_another_request(a->change, entry)) {
+        a->result->counter = quo_earlier_request_of(entry);
         return quo_changing_decline(a, QUO_CHANGE_KEY_REUSED);
+    }
     if (a->change->type != QUO_CHANGE_RESOLVE)
         QUO_PROBE(RMW_FOUND_ITSELF);
     a->result->code = entry->code;

@@ -105,11 +105,21 @@ struct quo_change_context {
     uint32_t ttl_s; /* for a value that a patch or an addition creates without a ttl; 0: none */
 };
 
+/* What became of the request that first used an Idempotency-Key. Older proxies do not say. */
+enum quo_earlier_request { QUO_EARLIER_UNKNOWN, QUO_EARLIER_APPLIED, QUO_EARLIER_REFUSED };
+
+static inline enum quo_earlier_request quo_earlier_request_of(const struct quo_ring_entry *entry)
+{
+    return entry->code == QUO_CHANGE_DONE ? QUO_EARLIER_APPLIED : QUO_EARLIER_REFUSED;
+}
+
 struct quo_change_result {
     enum quo_change_code code;
     bool replayed;    /* another request has decided the operation, or RESOLVE found it decided */
     bool has_counter; /* of a part that took effect: its entry says what it made, whatever it is */
-    int64_t counter;  /* ADD: after it, or of BOUND the value found, which refused */
+    /* ADD: after it, or of BOUND the value found, which refused. With KEY_REUSED it is an enum
+     * quo_earlier_request instead, because every release forwards this member. */
+    int64_t counter;
     /* What the answer names: the version that the change made, or that of the value which refused
      * it. None: the first is forgotten, or the second has been replaced since. */
     struct quo_version changed;

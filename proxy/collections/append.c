@@ -236,7 +236,9 @@ static void decline_append(struct append *a, enum quo_change_code code)
         .verdict = QUO_VERDICT_DECLINED,
         .outcome = QUO_NOT_APPLIED,
         .receipt = a->receipt,
-        .change = {.code = code},
+        /* A claim is stored only after its entry. */
+        .change = {.code = code,
+                   .counter = code == QUO_CHANGE_KEY_REUSED ? QUO_EARLIER_APPLIED : 0},
     };
 
     finish(a, &declined, false);

@@ -126,6 +126,7 @@ class Timelines(CollectionTest):
             self.assertEqual(again.headers["Idempotent-Replayed"], "?1")
         answer = self.append(b"twice", **key)
         self.assertEqual((answer.status, answer.slug), (422, "idempotency-key-reused"))
+        self.assertEqual(answer.problem["earlier_outcome"], "applied")
         self.assertEqual([e["value"] for e in self.entries("level=quorum")], ["once"])
 
     def test_tried_at_once(self):

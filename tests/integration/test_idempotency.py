@@ -96,6 +96,7 @@ class Replays(ClusterTest):
         for answer in other:
             self.assertEqual((answer.status, answer.slug), (422, "idempotency-key-reused"), answer)
             self.assertEqual(answer.problem["outcome"], "not-applied")
+            self.assertEqual(answer.problem["earlier_outcome"], "applied")
         got = self.client.get(self.prefix)
         self.assertEqual((got.body, got.headers["ETag"]), (b"one", tag))
         # Another key of the namespace is another story, and consistency does not matter.

@@ -213,6 +213,24 @@ static void describe_counter_out_of_bounds(const struct quo_answer_case *of,
     ret->value_is_text = of->operation->numbers_are_text;
 }
 
+static void describe_reused_key(int64_t earlier, struct quo_problem *ret)
+{
+    quo_problem_set(ret, QUO_PROBLEM_IDEMPOTENCY_KEY_REUSED,
+                    "An earlier request with this Idempotency-Key and other content %s. This one "
+                    "has changed nothing.",
+                    earlier == QUO_EARLIER_APPLIED   ? "took effect"
+                    : earlier == QUO_EARLIER_REFUSED ? "was refused"
+                                                     : "may have taken effect");
+    if (earlier == QUO_EARLIER_APPLIED) {
+        ret->earlier = QUO_APPLIED;
+        ret->advice = "Send the earlier request unchanged to get its answer. Use a new key only if "
+                      "you want a second write in addition to it.";
+    } else if (earlier == QUO_EARLIER_REFUSED) {
+        ret->earlier = QUO_NOT_APPLIED;
+        ret->advice = "Send this request with a new Idempotency-Key.";
+    }
+}
+
 static void describe_declined_write(const struct quo_answer_case *of, struct quo_problem *ret)
 {
     const struct quo_change_result *change = &of->response->change;
@@ -224,6 +242,9 @@ static void describe_declined_write(const struct quo_answer_case *of, struct quo
         break;
     case QUO_CHANGE_BOUND:
         describe_counter_out_of_bounds(of, ret);
+        break;
+    case QUO_CHANGE_KEY_REUSED:
+        describe_reused_key(change->counter, ret);
         break;
     case QUO_CHANGE_TOO_LARGE:
         quo_problem_set(ret, type,

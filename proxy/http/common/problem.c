@@ -35,6 +35,7 @@ void quo_problem_set(struct quo_problem *problem, enum quo_problem_type type, co
 
     problem->type = type;
     problem->outcome = QUO_NOT_APPLIED;
+    problem->earlier = QUO_UNKNOWN;
     problem->need = problem->got = QUO_PROBLEM_UNSAID;
     problem->limit = problem->actual = QUO_PROBLEM_UNSAID;
     problem->has_value = problem->value_is_text = false;
@@ -103,6 +104,8 @@ size_t quo_problem_render(const struct quo_problem *problem, const char *request
     if (line > 0)
         quo_json_int64(w, "line", line);
     quo_json_string(w, "outcome", quo_effectuality_name(problem->outcome));
+    if (problem->type == QUO_PROBLEM_IDEMPOTENCY_KEY_REUSED)
+        quo_json_string(w, "earlier_outcome", quo_effectuality_name(problem->earlier));
     put_if_said(w, "need", problem->need);
     put_if_said(w, "got", problem->got);
     put_if_said(w, "limit", problem->limit);

@@ -36,8 +36,9 @@ struct quo_problem_info {
 struct quo_problem {
     enum quo_problem_type type;
     enum quo_effectuality outcome;
-    int64_t need, got;     /* replicas; QUO_PROBLEM_UNSAID when numbers say nothing */
-    int64_t limit, actual; /* bytes, or QUO_PROBLEM_UNSAID */
+    enum quo_effectuality earlier; /* of the request that first used a reused Idempotency-Key */
+    int64_t need, got;             /* replicas; QUO_PROBLEM_UNSAID when numbers say nothing */
+    int64_t limit, actual;         /* bytes, or QUO_PROBLEM_UNSAID */
     bool has_value;
     int64_t value;                       /* of a counter */
     bool value_is_text;                  /* it is shown as such */

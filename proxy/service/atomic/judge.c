@@ -70,7 +70,7 @@ static bool is_id_reused(const struct quo_convoy_member *m, const struct quo_rin
 static int rank_result(const struct quo_convoy_member *m, const struct quo_ring_entry *entry)
 {
     if (is_id_reused(m, entry))
-        return 4;
+        return entry->code == QUO_CHANGE_DONE ? 5 : 4;
     return entry->code == QUO_CHANGE_DONE ? 3 : entry->code != QUO_CHANGE_FENCED ? 2 : 1;
 }
 
@@ -130,7 +130,8 @@ static bool replay_if_already_run(struct quo_convoy_member *m)
         return false;
     if (is_id_reused(m, &best))
         fail_batch_at_line(m, QUO_ATOMIC_UNDONE, line,
-                           &(struct quo_change_result){.code = QUO_CHANGE_KEY_REUSED});
+                           &(struct quo_change_result){.code = QUO_CHANGE_KEY_REUSED,
+                                                       .counter = quo_earlier_request_of(&best)});
     else if (best.code == QUO_CHANGE_DONE)
         replay_success(m);
     else
