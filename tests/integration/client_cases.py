@@ -33,6 +33,8 @@ class Tagged:
 class _Loader(yaml.SafeLoader):
     def tagged(self, tag: str, node: Any) -> Tagged:
         is_list = isinstance(node, yaml.SequenceNode)
+        if isinstance(node, yaml.MappingNode):
+            return Tagged(tag, self.construct_mapping(node, deep=True))
         return Tagged(tag, self.construct_sequence(node, deep=True) if is_list else node.value)
 
 
@@ -118,10 +120,29 @@ class Play:
             "hex": lambda: bytes.fromhex(inner), "iterator": lambda: iter(inner),
             "times": lambda: inner[0] * inner[1], "joined": lambda: sum(inner[1:], inner[0]),
             "bytes": lambda: inner.encode(), "function": lambda: id,
+            "line": lambda: self.line(inner), "appends": lambda: self.appending(*inner),
             "undefined": lambda: javascript.UNDEFINED if self.test.program else None}
         if value.tag == "joined" and not isinstance(inner[0], list):
             return inner[0][:0].join(inner)
         return makers[value.tag]() if value.tag in makers else Tagged(value.tag, inner)
+
+    def line(self, given: Step) -> Any:
+        (op, arguments), *options = given.items()
+        return javascript.Line(op, arguments, dict(options))
+
+    def appending(self, end: str | None, *meanwhile: Step) -> Any:
+        """A function for update(), which plays one of the steps each time, while there are any."""
+        left = list(meanwhile)
+
+        def function(old: Any) -> str | None:
+            self.steps([left.pop(0)] if left else [])
+            return None if end is None else (old.text if old else "") + end
+        return javascript.Function(function)
+
+    def with_lines(self, value: Any) -> Any:
+        if isinstance(value, javascript.Line) and not self.test.program:
+            return getattr(quorate.Line, value.op)(*value.arguments, **value.options)
+        return list(map(self.with_lines, value)) if isinstance(value, list) else value
 
     def steps(self, steps: list[Step], **more: Any) -> None:
         for step in steps:
@@ -180,7 +201,8 @@ class Play:
             options["on_receipt"] = receipts.append
         if "cancel" in step:
             options["signal"] = step["cancel"]
-        result = getattr(step.get("by", self.client), method)(*step[method], **options)
+        client = step.get("by", self.client)
+        result = getattr(client, method)(*self.with_lines(step[method]), **options)
         if method.startswith("follow"):
             self.test.addCleanup(result.close)
             return result

@@ -19,6 +19,8 @@
 #   relay    the faults of the next requests (faulty_relay.py), the last of them for all that follow; ~ is none
 #   sent     waits for so many requests since then, and gives all
 # Tags make values: !hex, !bytes, !iterator, !times [N, TEXT], !each [N, VALUE with $i], !joined, !function, !undefined.
+#   !line {OP: ARGUMENTS, OPTIONS} is a Line. !appends [TEXT, STEPS] is a function for update(): it plays its next step,
+#   and returns the old value with the text behind it.
 # Others compare: !between [LEAST, MOST], !matches PATTERN, !unordered [LIST].
 
 namespaces:
@@ -104,6 +106,13 @@ arguments:
     right: [~, !times [64, a]]
     wrong: ["", 0, yesterday]
   after: *place
+  after of keys: &start
+    right: [~, "", k, !hex ff00]
+    wrong: [0, [k], "\ud800"]
+  after of items: *start
+  function:
+    right: [!function ""]
+    wrong: [~, x]
   entry_id: *place
   keep:
     right: [~, 0, 20]
@@ -150,6 +159,11 @@ outages:
       call: {delete: [bank, $k], if_match: "*"}
       not-applied: [{get: [bank, $k], gives: old}]
       done: [*absent]
+    update:
+      before: [*old]
+      call: {update: [bank, $k, !appends [er]], gives: older}
+      not-applied: [{get: [bank, $k], gives: old}]
+      done: [{get: [bank, $k], gives: older}]
     add:
       call: {add: [bank, $k, 5], gives: 5}
       not-applied: [*absent]
@@ -219,6 +233,90 @@ cases:
     - {delete: [bank, $k], if_match: $old, raises: ConditionFailed, error: *stale}
     - {put: [bank, $k, x], if_match: $new, only_new: true, raises: TypeError}
     - {delete: [bank, $k], if_match: $new}
+
+  an update goes on after conflicts:
+    in: *all
+    steps:
+    - {update: [bank, $k, !appends [c, {put: [bank, $k, a]}, {put: [bank, $k, b]}]], gives: bc}
+    - {update: [bank, $k, !appends [d, {delete: [bank, $k]}]], gives: d, receipt: {asked: strong}}
+    - {threads: 4, steps: [{repeat: 5, steps: [{update: [default, $k, !appends [x]]}]}]}
+    - {get: [default, $k], gives: !times [20, x]}
+    - {update: [bank, $k, !appends [~]], raises: TypeError}
+    - {update: [bank, $k, !appends [e]], idempotency_key: !times [241, k], raises: TypeError}
+    - {update: [cache, $k, !appends [e]], raises: NotApplied, error: {slug: kind-mismatch}}
+    - {get: [bank, $k], gives: d}
+
+  an update keeps the type and expiry of the value:
+    steps:
+    - {put: [bank, $k, a], content_type: a/b, ttl: 600}
+    - {update: [bank, $k, !appends [b]], gives: &kept {value: ab, content_type: a/b, ttl: !between [400, 601]}}
+    - {get: [bank, $k], gives: *kept}
+    - {update: [bank, $k, !appends [c]], content_type: a/c, ttl: none}
+    - {get: [bank, $k], gives: {value: abc, content_type: a/c, ttl: ~}}
+
+  an update takes effect once:
+    relay: true
+    steps:
+    # The answer to the write that succeeds is lost, and then that to a conflict.
+    - {put: [bank, $k, a]}
+    - {update: [bank, $k, !appends [c, {put: [bank, $k, b]}, {relay: [answer-lost, ~]}]], gives: bc}
+    - {relay: [~, ~, answer-lost, ~]}
+    - {update: [bank, $k, !appends [d, {put: [bank, $k, c]}]], gives: cd}
+    # Its second turn takes effect unseen, and somebody else writes before it is continued.
+    - {update: [bank, $k, !appends [e, {put: [bank, $k, d]}, {relay: [answer-lost, outage]}]], raises: OutcomeUnknown, as: key}
+    - {relay: [~]}
+    - {update: [bank, $k, !appends [f]], gives: def}
+    - {update: [bank, $k, !appends [~]], idempotency_key: $key, gives: def}
+    # A second call with the same key overtakes the first.
+    - {update: [bank, $k, !appends [g, {update: [bank, $k, !appends [g]], idempotency_key: $k}]], idempotency_key: $k, gives: defg}
+    - {delete: [bank, $k]}
+    - {update: [bank, $k, !appends [g]], idempotency_key: $k, gives: ~}
+
+  keys are paged:
+    in: *all
+    steps:
+    - {batch: [!each [12, !line {put: [bank, $k$i, $i]}]], gives: !each [12, {status: 204}]}
+    - {delete: [bank, "${k}00003"]}
+    - {keys: [bank, $k], limit: 3, gives: !each [3, $k$i]}
+    - {keys: [bank, $k], after: "", limit: 1, gives: ["${k}00000"]}
+    - {keys: [bank, $k], after: "${k}00002", limit: 2, gives: ["${k}00004", "${k}00005"]}
+    - {items: [bank, $k], after: "${k}00003", limit: 1, gives: [["${k}00004", "00004"]]}
+    - {items: [bank, $k], after: "${k}00010", gives: [["${k}00011", "00011"]]}
+    - {items: [bank, $k], after: "${k}00011", limit: 5, gives: []}
+
+  lines in the library's spelling:
+    in: *all
+    steps:
+    - {put: [bank, "${k}lock", x], as: lock}
+    - {put: [bank, "${k}old", x]}
+    - transaction: [[!line {check: [bank, "${k}lock"], if_match: $lock}, !line {delete: [bank, "${k}old"], if_match: "*"},
+                     !line {put: [bank, &odd !joined [!bytes $k, !hex ff], !hex 00ff], only_new: true, ttl: 600, content_type: a/b},
+                     !line {patch: [bank, "${k}j", {a: ü}]}, !line {add: [bank, $k, 9007199254740993], min: 0},
+                     {op: add, ns: bank, key: "${k}b", by: 1}]]
+      gives: [~, ~, &etag !matches '^"[0-9a-f]{32}"$', *etag, 9007199254740993, {document: {value: 1}}]
+    - transaction: [[!line {get: [bank, *odd]}, !line {get: [bank, "${k}j"]}, !line {get: [bank, "${k}old"]}]]
+      gives: [{value: !hex 00ff, etag: *etag, content_type: a/b, ttl: !between [400, 600], receipt: {level: strong}}, '{"a":"ü"}', ~]
+    - {transaction: [[!line {add: [bank, "${k}b", 1]}, !line {add: [bank, $k, 1], max: 5}]], raises: ConditionFailed,
+       error: {line: 2, failed_line: {op: add, namespace: bank, key: $k}, value: 9007199254740993}}
+    - {transaction: [[!line {check: [bank, "${k}lock"], only_new: true}, !line {add: [bank, "${k}b", 1]}]], raises: ConditionFailed,
+       error: {failed_line: {key: "${k}lock"}, etag: $lock, value: ~}}
+    - {add: [bank, "${k}b", -2], min: 0, raises: ConditionFailed, error: {value: 1}}
+    - {transaction: [[{op: put, ns: bank, key: $k, if_match: $lock}, !line {add: [bank, "${k}b", 1]}]], raises: NotApplied,
+       error: {failed_line: {key: $k}, detail: !matches if-match}}
+    - {transaction: [[!line {check: [bank, $k]}]], raises: TypeError}
+    - {transaction: [[!line {put: [bank, $k, 5]}]], raises: TypeError}
+    - {transaction: [[!line {put: [bank, "", x]}]], raises: TypeError}
+    - {transaction: [[!line {add: [bank, $k, 1], mni: 0}]], raises: TypeError}
+    - {counter: [bank, "${k}b"], gives: 1}
+
+  a changed order says what became of the first:
+    steps:
+    - {transaction: [*pay], idempotency_key: $k}
+    - {transaction: [&more [!line {add: [bank, $k, 6]}, !line {add: [bank, "${k}b", -6]}]], idempotency_key: $k, raises: NotApplied,
+       error: {earlier_outcome: applied, detail: !matches took effect, remedy: !matches in addition}}
+    - {transaction: [[!line {add: [bank, $k, 1], max: 0}, !line {add: [bank, "${k}b", 1]}]], idempotency_key: "${k}2", raises: ConditionFailed}
+    - {transaction: [*more], idempotency_key: "${k}2", raises: NotApplied, error: {earlier_outcome: not-applied}}
+    - *five
 
   what is refused changes nothing:
     steps:
@@ -707,6 +805,7 @@ cases:
     - {append: [social, $k, skipped], as: skipped}
     - {append: [social, $k, one]}
     - {put: [bank, $k, one]}
+    - {keys: [cache, $k], after: $k, limit: 1002, gives: !each [1002, $k$i]}
     - {follow: [bank, $k], as: value}
     - {follow_prefix: [cache, $k], as: prefix}
     - {follow_timeline: [social, $k], after: $skipped, as: timeline}

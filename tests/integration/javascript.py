@@ -44,6 +44,25 @@ class Cancelled(Exception):
     """The signal of the call was aborted."""
 
 
+@dataclasses.dataclass
+class Line:
+    """What the program makes a Line of."""
+
+    op: str
+    arguments: list[Any]
+    options: dict[str, Any]
+
+
+@dataclasses.dataclass
+class Function:
+    """A callback whose result the client waits for."""
+
+    function: Callable[[Any], Any]
+
+    def __call__(self, value: Any) -> Any:
+        return self.function(value)
+
+
 class Program:
     """Where the client runs. Each line is a call, its answer, or the call of a callback."""
 
@@ -57,10 +76,20 @@ class Program:
 
     def receive(self, line: str | bytes) -> None:
         reply = json.loads(line, object_hook=_from_json)
-        if "callback" in reply:
+        if "resolver" in reply:  # in a thread, since the function may call the client
+            threading.Thread(target=self.resolve, args=(reply,), daemon=True).start()
+        elif "callback" in reply:
             self.callbacks[reply["callback"]](reply["value"])
         else:
             self.replies.pop(reply["number"]).set_result(reply)
+
+    def resolve(self, request: Reply) -> None:
+        try:
+            result = self.callbacks[request["callback"]](request["value"])
+        except Exception as error:
+            self.call(request["resolver"], "reject", repr(error))
+        else:
+            self.call(request["resolver"], "resolve", result)
 
     def call(self, target: int, method: str, *arguments: Any) -> Any:
         """Calls a method of an object that the program keeps; 0: a constructor."""
@@ -82,6 +111,8 @@ class Program:
             return {name: self.to_json(member) for name, member in value.items()}
         if isinstance(value, (list, tuple)):
             return [self.to_json(member) for member in value]
+        if isinstance(value, Line):
+            return {"$line": self.to_json([value.op, *value.arguments, _options(value.options)])}
         if isinstance(value, Signal):
             return {"$signal": value.target}
         if isinstance(value, Iterator):
@@ -94,7 +125,8 @@ class Program:
             return {"$number": json.dumps(value)}
         if callable(value):
             self.callbacks.append(value)
-            return {"$callback": len(self.callbacks) - 1}
+            kind = "$function" if isinstance(value, Function) else "$callback"
+            return {kind: len(self.callbacks) - 1}
         return value
 
 
@@ -263,6 +295,7 @@ def _from_json(members: dict[str, Any]) -> Any:
 
 def _error(facts: dict[str, Any]) -> Exception:
     error: Exception = getattr(quorate, facts["name"])(*(facts[name] for name in FACTS))
-    for name in ("receipt", "etag", "line", "operation", "idempotency_key"):
+    for name in ("receipt", "etag", "value", "line", "failed_line", "earlier_outcome", "operation",
+                 "idempotency_key"):
         setattr(error, name, facts.get(_camel(name)))
     return error

@@ -1,5 +1,5 @@
 // Calls the client for JavaScript as javascript.py says, in Node.js or in a page of a browser.
-import { Quorate, QuorateError, Receipt, Value } from '../../api/clients/javascript/quorate.js';
+import { Line, Quorate, QuorateError, Receipt, Value } from '../../api/clients/javascript/quorate.js';
 
 const targets = [{
     Quorate: (...given) => new Quorate(...given),
@@ -16,7 +16,14 @@ const REVIVERS = {
     $undefined: () => undefined,
     $signal: (target) => targets[target].signal,
     $callback: (callback) => (value) => send(JSON.stringify({ callback, value }, pack)),
+    $function: (callback) => (value) => new Promise((resolve, reject) => send(JSON.stringify(
+        { callback, value, resolver: targets.push({ resolve, reject }) - 1 }, pack))),
+    // It is made when the call is, so that a wrong argument is the call's error.
+    $line: ([op, ...given]) => ({ makeLine: () => Line[op](...given) }),
 };
+
+const withLines = (value) => Array.isArray(value) ? value.map(withLines) :
+    value?.makeLine ? value.makeLine() : value;
 
 // A reviver of JSON.parse() could not make a member undefined.
 function revive(value) {
@@ -51,7 +58,7 @@ async function answer(line) {
     const { number, target, method, arguments: given } = revive(JSON.parse(line));
     let reply;
     try {
-        reply = { result: keep(await targets[target][method](...given)) };
+        reply = { result: keep(await targets[target][method](...withLines(given))) };
     } catch (error) {
         reply = error instanceof QuorateError ? { error: { ...error } } :
             { crash: error.name, text: error.stack ?? error.message };

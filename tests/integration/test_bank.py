@@ -45,10 +45,12 @@ class Commands(BankTest):
         self.bank.open("ada")
         for _ in range(2):
             self.assertEqual(self.command("pay vault ada 100 --payment p"), (0, "vault has -100"))
-        self.assertEqual(self.command("pay ada vault 101"), (1, "bank: ada has less than 101"))
+        self.assertEqual(self.command("pay ada vault 101"),
+                         (1, "bank: ada has 100, less than 101"))
         for words, why in ((("q", "ada", "eda", 1), "eda has no account"),
                            (("r", "eda", "ada", 1), "eda has no account"),
-                           (("p", "vault", "ada", 5), "already is a payment p")):
+                           (("p", "vault", "ada", 5), "already is a payment p"),
+                           (("q", "ada", "eda", 2), "already is a refused payment q")):
             self.assertRaisesRegex(bank.Refused, why, self.bank.pay, *words)
         self.assertEqual(self.command("statement ada")[1].split(), ["+100", "p", "100", "balance"])
         self.assertEqual(self.command("audit"), (0, "the books are right"))
@@ -58,6 +60,19 @@ class Commands(BankTest):
         for name in 2 * ["caf\u00e9", 256 * "p"]:
             self.bank.pay(name, "vault", "ada", 1)
         self.assertEqual(self.q.counter("bank", "account/ada"), 103)
+
+    def test_a_statement_has_no_payment_that_only_a_snapshot_shows(self):
+        """This is how a payment looks that was in progress in the snapshot, and then refused."""
+        self.bank.open("bob")
+        entry = json.dumps({"payment": "p", "payer": "eve", "payee": "bob", "amount": 100})
+        self.q.transaction([quorate.Line.add("bank", "account/bob", 100),
+                            quorate.Line.put("bank", "entry/bob/p", entry)])
+        during = self.q.take_snapshot()
+        self.q.transaction([quorate.Line.add("bank", "account/bob", -100),
+                            quorate.Line.delete("bank", "entry/bob/p")])
+        snapshots = [during, self.q.take_snapshot()]
+        with unittest.mock.patch.object(self.q, "take_snapshot", side_effect=snapshots):
+            self.assertEqual(self.bank.statement("bob"), ([], 0))
 
     def test_it_says_why_it_waits(self):
         outage = quorate.NotApplied("unreachable", 0, "not-applied", "No proxy answers", "", "")
@@ -112,7 +127,7 @@ class Killed(BankTest):
                     self.bank.pay(f"{number}-{turn}", *payment)
                     paid[f"{number}-{turn}"] = payment
                 except bank.Refused as refused:
-                    self.assertIn("has less than", str(refused))
+                    self.assertIn(", less than", str(refused))
 
         def await_progress():
             payments, looks = len(paid), len(audits)

@@ -74,6 +74,9 @@ class Examples(ClusterTest):
                           PYTHONPATH=str(CLIENTS / "python"))
         self.assertEqual(self.call(sys.executable, self.program(README, "python", "feed.py", 1),
                                    PYTHONPATH=str(CLIENTS / "python")), "quorum\nhello \n")
+        self.assertEqual(self.call(sys.executable, self.program(README, "python", "shop.py", 2),
+                                   PYTHONPATH=str(CLIENTS / "python")),
+                         "refused: seats 0\norder/b\n")
 
     def test_javascript(self):
         """From the packed file, without a network."""

@@ -70,6 +70,15 @@ export interface EntriesOptions extends SnapshotOptions {
     limit?: number;
 }
 
+export interface ListOptions extends SnapshotOptions {
+    /** Only the keys that follow this one, sorted. */
+    after?: Key | null;
+    /** Yields at most this many keys, sorted. */
+    limit?: number;
+}
+
+export interface UpdateOptions extends Omit<PutOptions, 'ifMatch' | 'onlyNew' | 'level'> {}
+
 export interface AddOptions extends ReadOptions {
     /** Bounds of the sum: an addition that would leave them throws ConditionFailed. */
     min?: number | bigint;
@@ -159,6 +168,33 @@ export interface Line {
     [member: string]: unknown;
 }
 
+/** A line that was made with `Line`. A transaction returns a `Result` for it. */
+export interface TypedLine<Result = unknown> {
+    readonly op: string;
+    readonly namespace: string;
+    readonly key: Key;
+    /** It only carries the type, and is never there. */
+    readonly result?: [Result];
+}
+
+/** Makes the lines of a transaction or a batch, from the arguments of the client's methods. */
+export const Line: {
+    /** Gives null if the key has no value. A transaction has only such lines, or none. */
+    get(namespace: string, key: Key): TypedLine<Value | null>;
+    put(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
+        options?: Pick<PutOptions, 'contentType' | 'ttl' | 'ifMatch' | 'onlyNew'>): TypedLine<string>;
+    delete(namespace: string, key: Key, options?: Pick<PutOptions, 'ifMatch'>): TypedLine<null>;
+    patch(namespace: string, key: Key, document: unknown,
+        options?: Pick<PutOptions, 'ttl' | 'ifMatch' | 'onlyNew'>): TypedLine<string>;
+    /** With `ifMatch: "*"`, a counter that does not exist is refused instead of created. */
+    add(namespace: string, name: Key, by?: number | bigint,
+        options?: Pick<AddOptions & PutOptions, 'min' | 'max' | 'ifMatch'>): TypedLine<number>;
+    /** Makes the transaction depend on a key that it does not write. */
+    check(namespace: string, key: Key, options: { ifMatch: string } | { onlyNew: true }):
+        TypedLine<null>;
+};
+export type ResultOf<L> = L extends TypedLine<infer Result> ? Result : LineAnswer;
+
 /** The answer to a line, as in the HTTP reference. */
 export interface LineAnswer {
     status: number;
@@ -184,13 +220,20 @@ export class Quorate {
     delete(namespace: string, key: Key, options?: WriteOptions): Promise<void>;
     /** Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag. */
     patch(namespace: string, key: Key, document: unknown, options?: PatchOptions): Promise<string>;
+    /** Replaces a value by what `change` makes of it, once, and returns the new Value. `change` is
+     * called again if somebody else writes in between; after the timeout that throws
+     * ConditionFailed. To write nothing, let it throw. The value keeps its content type and expiry,
+     * unless they are given. If an earlier call with this `idempotencyKey` took effect, the result
+     * is the current Value instead, or null if the key has since been deleted. */
+    update(namespace: string, key: Key, change: (old: Value | null) =>
+        string | Uint8Array | Promise<string | Uint8Array>, options?: UpdateOptions):
+        Promise<Value | null>;
 
     /** Yields the keys that begin with the prefix, as bytes if they are not UTF-8. The timeout is
      * for each page. */
-    keys(namespace: string, prefix?: Key, options?: SnapshotOptions): AsyncGenerator<Key, void>;
+    keys(namespace: string, prefix?: Key, options?: ListOptions): AsyncGenerator<Key, void>;
     /** Yields the keys that begin with the prefix, sorted, with their values. */
-    items(namespace: string, prefix?: Key, options?: SnapshotOptions):
-        AsyncGenerator<[Key, Value], void>;
+    items(namespace: string, prefix?: Key, options?: ListOptions): AsyncGenerator<[Key, Value], void>;
     /** Deletes the keys that begin with the prefix, up to 1,000 with each request, at level "quorum"
      * at least. Returns how many; fewer if an answer was lost. The timeout is for each request.
      * After OutcomeUnknown, repeat the call. */
@@ -261,15 +304,19 @@ export class Quorate {
 
     /** Sends many operations in a few requests. Lines that fail for a moment are sent again, and
      * take effect once. A failed line throws nothing: its answer has `status`, `outcome` and
-     * `problem`. If the outcome is unknown, the same line with the answer's `idempotency-key`
-     * continues it. Sums beyond 2^53 are bigints. */
-    batch(lines: Iterable<Line>, options?: CallOptions): Promise<LineAnswer[]>;
-    /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. If a condition or bound
-     * does not hold, throws ConditionFailed, whose `line` says which. A `check` line has a
-     * condition and writes nothing. If all are `get`, they show the values as of one moment.
-     * Sessions do not track transactions: to see one at once, read at level "strong". */
+     * `problem`. If the outcome is unknown, the same line as an object with the answer's
+     * `idempotency-key` continues it. Sums beyond 2^53 are bigints. */
+    batch(lines: Iterable<Line | TypedLine>, options?: CallOptions): Promise<LineAnswer[]>;
+    /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of each
+     * line, such as its ETag or sum; that is null if the call is repeated after a day and the key
+     * has forgotten it. If a condition or bound does not hold, throws ConditionFailed with
+     * `failedLine`. If all lines are `get`, they show the values as of one moment. Sessions do not
+     * track transactions: to see one at once, read at level "strong". */
     transaction(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
+    transaction<Lines extends readonly (Line | TypedLine)[]>(lines: readonly [...Lines],
+        options?: CallOptions & { idempotencyKey?: string }):
+        Promise<{ [Place in keyof Lines]: ResultOf<Lines[Place]> }>;
     /** The name of `transaction` in earlier releases. */
     transfer(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
@@ -297,6 +344,12 @@ export class QuorateError extends Error {
     readonly etag?: string;
     /** The line, counted from 1, for which a transaction was refused. */
     readonly line?: number;
+    /** That line itself, as it was given. */
+    readonly failedLine?: Line | TypedLine;
+    /** The counter's value, if the sum would have left its bounds. Beyond 2^53 it is a bigint. */
+    readonly value?: number;
+    /** With "idempotency-key-reused", the outcome of the write that first had the key. */
+    readonly earlierOutcome?: Outcome;
     /** The path at which a proxy reports the outcome of the write, if it is unknown. */
     readonly operation?: string;
     /** Pass this key to the same call to continue the write, also in another process. */

@@ -23,6 +23,8 @@ const ATTEMPT_MIN = 100;
 const TIMER_MAX = 2 ** 31 - 1; // setTimeout() treats anything longer as 1 ms
 const WAIT_SECONDS = 50; // this is below the usual idle timeout of load balancers
 const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, in addition to any Retry-After
+// After a conflict, update() waits up to this long; the limit doubles with each one.
+const CONFLICT_MIN = 5, CONFLICT_MAX = 200;
 const CALLS_MAX = 64; // this many calls run at once; further ones wait for their turn
 const WAITING_MAX = 100000;
 const TOKENS_MAX = 64; // session tokens in one request; more are merged first
@@ -52,8 +54,9 @@ const READ = ['level', 'timeout'];
 const READ_AS_OF = [...READ, 'snapshot'];
 const WRITE = [...READ, 'ifMatch', 'onlyNew', 'idempotencyKey'];
 
-// A retry may get past these statuses. 0 means that no proxy answered.
+const PATCH_TYPE = { 'Content-Type': 'application/merge-patch+json' };
 const DOTS = /^\.\.?$/; // fetch() drops these from a path, however they are encoded
+// A retry may get past these statuses. 0 means that no proxy answered.
 const PASSING = new Set([0, 429, 500, 502, 503, 504]);
 // These answers are final for a write with an Idempotency-Key, so earlier attempts did nothing.
 const DECISIONS = new Set(['precondition-failed', 'counter-bound', 'not-a-counter', 'not-json',
@@ -70,7 +73,8 @@ const REQUEST_ID = 'quorate-'; // every Request-Id that this library sends begin
 const IS_BROWSER = 'document' in globalThis || 'WorkerNavigator' in globalThis;
 
 export class QuorateError extends Error {
-    slug; status; outcome; title; detail; remedy; receipt; etag; line; operation; idempotencyKey;
+    slug; status; outcome; title; detail; remedy; receipt; etag; value; line; failedLine;
+    earlierOutcome; operation; idempotencyKey;
 
     constructor(facts) {
         super(`${facts.title} (${facts.status || 'no answer'}, ${facts.slug}). ${facts.detail}\n` +
@@ -143,6 +147,54 @@ export class Entry extends Value {
         super(value.bytes, value.etag, value.contentType, value.ttl, value.receipt);
         this.id = id;
         this.time = new Date(timeOfId(id));
+    }
+}
+
+// This maps each Line to all its members, in the spelling of the HTTP reference.
+const MEMBERS = new WeakMap();
+
+export class Line {
+    op; namespace; key;
+
+    constructor(op, namespace, key, members) {
+        pathOf('kv', namespace);
+        need('the key', key, bytesOf('the key', key).length > 0, 'at least one byte long');
+        Object.freeze(Object.assign(this, { op, namespace, key }));
+        MEMBERS.set(this, { op, ns: namespace, key, ...Object.fromEntries(
+            Object.entries(members).map(([name, member]) => [name.toLowerCase(), member])) });
+    }
+
+    static get(namespace, key, options) {
+        return new Line('get', namespace, key, optionsOf(options, []));
+    }
+
+    static put(namespace, key, value, options) {
+        const given = optionsOf(options, ['contentType', 'ttl', 'ifMatch', 'onlyNew']);
+        const { body, headers } = contentOf(value, given.contentType);
+        return new Line('put', namespace, key,
+            { value: body, ...headers, ...ttlOf(given.ttl), ...conditionOf(given) });
+    }
+
+    static delete(namespace, key, options) {
+        return new Line('delete', namespace, key, conditionOf(optionsOf(options, ['ifMatch'])));
+    }
+
+    static patch(namespace, key, document, options) {
+        const given = optionsOf(options, ['ttl', 'ifMatch', 'onlyNew']);
+        return new Line('patch', namespace, key,
+            { value: patchOf(document), ...PATCH_TYPE, ...ttlOf(given.ttl), ...conditionOf(given) });
+    }
+
+    static add(namespace, name, by = 1, options = {}) {
+        const given = optionsOf(options, ['min', 'max', 'ifMatch']);
+        return new Line('add', namespace, name, { ...additionOf(by, given), ...conditionOf(given) });
+    }
+
+    static check(namespace, key, options) {
+        const condition = conditionOf(optionsOf(options, ['ifMatch', 'onlyNew']));
+        if (Object.keys(condition).length === 0)
+            throw new TypeError('a check should have ifMatch or onlyNew');
+        return new Line('check', namespace, key, condition);
     }
 }
 
@@ -233,7 +285,7 @@ class Call {
 }
 
 /* One line of a batch, across all attempts to send it. */
-class Line {
+class SentLine {
     isOnce = false;
     doubt = null; // the outcome of an attempt that may have taken effect
     answer = { status: 0 };
@@ -330,9 +382,7 @@ export class Quorate {
 
     async patch(namespace, key, document, options) {
         const call = this.#begin(options, [...WRITE, 'ttl']);
-        need('the patch', document, document !== undefined && document !== null, 'an object');
-        return this.#change('PATCH', namespace, key, stringify(document),
-            { 'Content-Type': 'application/merge-patch+json' }, call);
+        return this.#change('PATCH', namespace, key, patchOf(document), PATCH_TYPE, call);
     }
 
     async #change(method, namespace, key, body, headers, call) {
@@ -341,22 +391,99 @@ export class Quorate {
         return (await this.#write(method.toLowerCase(), request, call, key)).headers.get('ETag');
     }
 
+    async update(namespace, key, change, options) {
+        const call = this.#begin(options, ['contentType', 'ttl', 'idempotencyKey', 'timeout']);
+        const { contentType, ttl } = call.options;
+        need('the function', change, typeof change === 'function', 'a function');
+        // A wrong option must fail before the first request.
+        contentOf('', contentType);
+        ttlOf(ttl);
+        const [read, write] = ['GET', 'PUT'].map((method) =>
+            about(method, 'kv', namespace, key, { level: 'strong' }));
+        const name = matching('the idempotencyKey of an update', call.key ?? newKey(), /^.{1,240}$/,
+            'at most 240 characters long');
+        // An error gets the key that continues the whole update, instead of that of one write.
+        const fail = (last) => {
+            const error = call.isKeyGiven && last instanceof NotApplied ? call.verdict(last) : last;
+            if (error instanceof QuorateError)
+                error.idempotencyKey = call.key && name;
+            throw error;
+        };
+        let [turn, isDone] = call.key ? await this.#closeTurns(write, name, call, fail) : [0, false];
+        for (let pause = CONFLICT_MIN; ; pause = Math.min(2 * pause, CONFLICT_MAX)) {
+            const began = performance.now();
+            const old = await this.#read(read, call, key).then(valueOf, unlessNotFound(null))
+                .catch(fail);
+            if (isDone)
+                return old;
+            const { body, headers } =
+                contentOf(await change(old), contentType ?? old?.contentType ?? undefined);
+            const left = old?.ttl ? Math.max(old.ttl - (performance.now() - began), 1) : 'none';
+            const request = { ...write, body, query: ttlOf(ttl ?? (old ? left : undefined)),
+                headers: { ...headers, ...conditionOf({ ifMatch: old?.etag, onlyNew: !old }) } };
+            call.key = `${name}/${turn}`;
+            try {
+                const made = valueOf(await this.#write('put', request, call, key));
+                return Object.assign(made,
+                    { bytes: body, contentType: headers['Content-Type'] ?? null });
+            } catch (error) {
+                // Without a key, the conflict may be with the browser's own first attempt.
+                if (IS_BROWSER && !call.key && error instanceof ConditionFailed)
+                    throw recast(error, 'unknown');
+                isDone = tookEffectEarlier(error, fail);
+                if (!isDone && !call.hasTimeAfter(pause))
+                    fail(error);
+            }
+            turn += call.key ? 1 : 0;
+            call.doubt = null;
+            await call.sleep(pause * Math.random());
+        }
+    }
+
+    /* An update's writes have the Idempotency-Keys NAME/0, NAME/1 and so on, each only after the
+     * one before was refused. This sends writes that cannot succeed with those keys, up to the
+     * first unused one, which a late write of an earlier call then cannot use either. Returns the
+     * next turn, and whether an earlier one took effect. */
+    async #closeTurns(write, name, call, fail) {
+        const probe = { ...write, headers: { 'If-Match': '"never"' }, body: newKey() };
+        for (let turn = 0; ; turn++) {
+            call.key = `${name}/${turn}`;
+            const refusal = await this.#write('put', probe, call).catch((error) => error);
+            const isDone = tookEffectEarlier(refusal, fail);
+            if (isDone || refusal instanceof ConditionFailed)
+                return [turn + 1, isDone];
+        }
+    }
+
     async *keys(namespace, prefix = '', options = {}) {
-        const call = this.#begin(options, READ_AS_OF);
-        for await (const { page } of this.#pages(listing(namespace, prefix, call.ask), call))
-            for (const row of page.keys)
-                yield keyOf(row.key);
+        const call = this.#begin(options, [...READ_AS_OF, 'after', 'limit']);
+        const request = listing(namespace, prefix, call.ask, pagingOf(call.options));
+        yield* this.#rows(request, call, 'keys', (row) => keyOf(row.key));
     }
 
     /** @returns {AsyncGenerator<[any, Value], void>} */
     async *items(namespace, prefix = '', options = {}) {
-        const call = this.#begin(options, READ_AS_OF);
-        const request = listing(namespace, prefix, call.ask, { values: 'bytes' });
-        for await (const { page, answer } of this.#pages(request, call)) {
-            for (const row of page.keys) {
-                const value = await this.#valueOfKey(namespace, row, answer.receipt, call);
-                if (value)
-                    yield [keyOf(row.key), value];
+        const call = this.#begin(options, [...READ_AS_OF, 'after', 'limit']);
+        const query = { values: 'bytes', ...pagingOf(call.options) };
+        yield* this.#rows(listing(namespace, prefix, call.ask, query), call, 'keys',
+            async (row, receipt) => {
+                const value = await this.#valueOfKey(namespace, row, receipt, call);
+                return value && [keyOf(row.key), value];
+            });
+    }
+
+    /* Yields what `make` returns for each row in the pages' `list`, up to the call's limit. Rows
+     * for which it returns null are gone, and do not count. */
+    async *#rows(request, call, list, make, cursor) {
+        let left = limitOf(call.options);
+        for await (const { page, answer } of this.#pages(request, call, cursor)) {
+            for (const row of page[list]) {
+                const made = await make(row, answer.receipt);
+                if (made === null)
+                    continue;
+                yield made;
+                if (--left === 0)
+                    return;
             }
         }
     }
@@ -401,6 +528,8 @@ export class Quorate {
             if (page[cursor] === null)
                 return;
             request = { ...request, query: { ...request.query, [cursor]: page[cursor] } };
+            if (cursor === 'cursor') // it takes the place of the key at which the listing began
+                delete request.query.after;
         }
     }
 
@@ -568,13 +697,10 @@ export class Quorate {
 
     async add(namespace, name, by = 1, options = {}) {
         const call = this.#begin(options, [...READ, 'min', 'max', 'isExact', 'idempotencyKey']);
-        const body = { by: amountOf('by', by) };
-        for (const bound of ['min', 'max'].filter((one) => one in call.options))
-            body[bound] = amountOf(bound, call.options[bound]);
         const answer = await this.#write('add', {
             ...about('POST', 'counters', namespace, name, call.ask, ':add'),
             query: { numbers: 'text' }, headers: { 'Content-Type': 'application/json' },
-            body: JSON.stringify(body),
+            body: JSON.stringify(additionOf(by, call.options)),
         }, call, name, flagOf('isExact', call.options.isExact));
         return answer.status === 204 ? null : numberOf(jsonOf(answer).value);
     }
@@ -604,21 +730,11 @@ export class Quorate {
 
     async *entries(namespace, name, options) {
         const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit']);
-        const { limit } = call.options;
-        let left = limit === undefined ? Infinity : Number(amountOf('limit', limit));
-        need('limit', limit, left > 0, 'at least 1, or left out for all');
+        const limit = Math.min(limitOf(call.options), PAGE);
         const request = { ...about('GET', 'timelines', namespace, name, call.ask),
-            query: { limit: Math.min(left, PAGE), values: 'bytes', ...entryIdsOf(call.options) } };
-        for await (const { page, answer } of this.#pages(request, call, 'before')) {
-            for (const row of page.entries) {
-                const entry = await this.#entry(request, row, answer.receipt, call);
-                if (!entry)
-                    continue;
-                yield entry;
-                if (--left === 0)
-                    return;
-            }
-        }
+            query: { limit, values: 'bytes', ...entryIdsOf(call.options) } };
+        yield* this.#rows(request, call, 'entries',
+            (row, receipt) => this.#entry(request, row, receipt, call), 'before');
     }
 
     async #entry(timeline, row, receipt, call) {
@@ -736,7 +852,7 @@ export class Quorate {
 
     async batch(lines, options) {
         const call = this.#begin(options, ['timeout']);
-        const all = Array.from(several('lines', lines), (line) => new Line(line));
+        const all = Array.from(several('lines', lines), (one) => new SentLine(MEMBERS.get(one) ?? one));
         call.check();
         call.isKeyGiven = all.some((line) => line.isKeyGiven);
         await this.#chooseKeys(all, call).catch((error) => Promise.reject(call.verdict(error)));
@@ -825,10 +941,11 @@ export class Quorate {
 
     async transaction(lines, options) {
         const call = this.#begin(options, ['timeout', 'idempotencyKey']);
-        const ready = [];
+        const given = [];
         for (const line of several('lines', lines))
-            if (ready.push(packed(line)) > TRANSACTION_LINES)
+            if (given.push(line) > TRANSACTION_LINES)
                 break; // one line beyond the limit is enough to make the proxy refuse it
+        const ready = given.map((line) => packed(MEMBERS.get(line) ?? line));
         const request = { method: 'POST', path: '/v1/batch', query: { atomic: 1 }, isTimed: true,
             isWrite: ready.some((line) => line.op !== 'get'),
             headers: { 'Content-Type': 'application/x-ndjson' },
@@ -837,8 +954,11 @@ export class Quorate {
             try {
                 const answer = await (request.isWrite ? this.#write('transaction', request, call) :
                     this.#read(request, call));
-                return told(linesOf(answer, ready.length), call);
+                return told(linesOf(answer, ready.length), call)
+                    .map((one, place) => resultOfLine(given[place], one));
             } catch (error) {
+                if (error instanceof QuorateError && error.line)
+                    error.failedLine = given[error.line - 1];
                 // A proxy of an earlier release has aborted it, so a retry needs a new key.
                 if (error?.slug !== 'operation-fenced' || call.isKeyGiven ||
                     !call.hasTimeAfter(PAUSE_MIN))
@@ -1097,7 +1217,7 @@ export class Quorate {
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
                 throw new Error('the answer belongs to another request');
             if (request.line && isDone(answer))
-                answer = answerOfLine(answer);
+                answer = answerOfLine(linesOf(answer, 1)[0]);
             this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
             if (isDone(answer) || (request.isForToken && answer.headers.has('Session-Token')))
                 return answer;
@@ -1272,6 +1392,23 @@ function amountOf(name, value) {
     return String(BigInt(value));
 }
 
+function additionOf(by, { min, max }) {
+    return { by: amountOf('by', by), ...(min !== undefined && { min: amountOf('min', min) }),
+        ...(max !== undefined && { max: amountOf('max', max) }) };
+}
+
+function limitOf({ limit }) {
+    const count = limit === undefined ? Infinity : Number(amountOf('limit', limit));
+    need('limit', limit, count > 0, 'at least 1, or left out for all');
+    return count;
+}
+
+function pagingOf({ after, limit }) {
+    const start = bytesOf('after', after ?? '');
+    return after === undefined && limit === undefined ? {} : { order: 'key',
+        limit: Math.min(limitOf({ limit }), PAGE), ...(start.length > 0 && { after: start }) };
+}
+
 /* Converts a duration such as "30s" to milliseconds, and checks its range. */
 function durationOf(name, text) {
     const [, count, unit] = /^(\d{1,18})(ms|s|m|h|d)?$/.exec(text) ?? [];
@@ -1413,6 +1550,11 @@ function contentOf(value, type = typeof value === 'string' ? 'text/plain; charse
     return { body: bytesOf('the value', value), headers: type ? { 'Content-Type': type } : {} };
 }
 
+function patchOf(document) {
+    need('the patch', document, document !== undefined && document !== null, 'an object');
+    return stringify(document);
+}
+
 function conditionOf({ ifMatch, onlyNew }) {
     const isNew = flagOf('onlyNew', onlyNew);
     if (ifMatch === undefined)
@@ -1437,7 +1579,8 @@ function stringify(document) {
 
 /* Returns a copy of a batch line, with bytes encoded as base64 and amounts as text. */
 function packed(line) {
-    need('a line', line, typeof line === 'object' && line && !line[Symbol.iterator], 'an object');
+    need('a line', line, typeof line === 'object' && line && !line[Symbol.iterator],
+        'a Line or an object');
     const ready = {};
     for (const [name, value] of Object.entries(line)) {
         const twin = { value: 'base64', key: 'key-base64' }[name];
@@ -1570,27 +1713,45 @@ function timeOfId(id) {
     return parseInt(id.slice(0, 12), 16);
 }
 
-function linesOf(answer, count) {
-    return new TextDecoder().decode(answer.body).split('\n').slice(0, count).map((line) => {
-        const members = JSON.parse(line);
-        // JSON.parse() may have rounded a counter's sum, so it is read again from the line. The
-        // pattern cannot match inside a string, where the quotes would be escaped.
-        const sum = /"value":(-?\d+)[,}]/.exec(line);
-        if (sum && !members.document?.entries)
-            (members.document ?? members.problem).value = numberOf(sum[1]);
-        return members;
-    });
+/* JSON.parse() may round a counter's sum, so it is read again from the text. The pattern cannot
+ * match inside a string, where the quotes would be escaped. */
+function parseWithSum(text) {
+    const members = JSON.parse(text), sum = /"value":(-?\d+)[,}]/.exec(text);
+    if (sum && !members.document?.entries)
+        (members.document ?? members.problem ?? members).value = numberOf(sum[1]);
+    return members;
 }
 
-/* Returns the answer that a batch's only line would have had as a request of its own. */
-function answerOfLine(batch) {
-    const [{ status, value, base64, document, problem, ...members }] = linesOf(batch, 1);
+function linesOf(answer, count) {
+    return new TextDecoder().decode(answer.body).split('\n').slice(0, count).map(parseWithSum);
+}
+
+/* Returns the answer that a line would have had as a request of its own. */
+function answerOfLine({ status, value, base64, document, problem, ...members }) {
     const body = base64 ? Uint8Array.from(atob(base64), (one) => one.charCodeAt(0)) :
         new TextEncoder().encode(value ?? JSON.stringify(document ?? problem));
     const headers = new Map(Object.entries({ ...members, 'request-id': '' }));
     return { status, body, receipt: receiptOf(members['consistency-receipt']), headers: {
         get: (name) => headers.get(name.toLowerCase()) ?? null,
         has: (name) => headers.has(name.toLowerCase()) } };
+}
+
+function resultOfLine(line, answer) {
+    if (!(line instanceof Line))
+        return answer;
+    if (line.op === 'get')
+        return answer.status === 200 ? valueOf(answerOfLine(answer)) : null;
+    return { add: answer.document?.value, put: answer.etag, patch: answer.etag }[line.op] ?? null;
+}
+
+/* Judges a refused write of an update: true if another call has made the update, false if the next
+ * turn may be taken. If the update cannot go on, it calls `fail` with the error. */
+function tookEffectEarlier(refusal, fail) {
+    if (refusal?.earlierOutcome === 'unknown')
+        fail(recast(refusal, 'unknown'));
+    if (!refusal?.earlierOutcome && !(refusal instanceof ConditionFailed))
+        fail(refusal);
+    return refusal.earlierOutcome === 'applied';
 }
 
 function told(answers, call) {
@@ -1648,8 +1809,11 @@ function classOf(outcome, slug) {
 function errorOf(problem, status, outcome, facts = {}) {
     const slug = slugOf(problem);
     const { title, detail = '', do: remedy = '', line, operation } = problem;
-    return new (classOf(outcome, slug))(
-        { slug, status, outcome, title, detail, remedy, line, operation, ...facts });
+    // Proxies before 0.4.0 do not say what became of the earlier request.
+    const earlierOutcome =
+        slug === 'idempotency-key-reused' ? problem.earlier_outcome ?? 'unknown' : undefined;
+    return new (classOf(outcome, slug))({ slug, status, outcome, title, detail, remedy, line,
+        operation, earlierOutcome, value: problem.value && numberOf(problem.value), ...facts });
 }
 
 /* Returns a copy of the error with another outcome, and with more detail. */
@@ -1688,7 +1852,7 @@ function failureOf(request, answer) {
         detail: `The answer to ${request.method} ${request.path} is not from a proxy of Quorate.`,
         do: 'Correct the URL of the proxy, or look at the server in front of it.' };
     try {
-        const sent = jsonOf(answer);
+        const sent = parseWithSum(new TextDecoder().decode(answer.body));
         if (sent.type.startsWith('/problems/') && sent.title)
             problem = sent;
     } catch {

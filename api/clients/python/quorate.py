@@ -39,7 +39,7 @@ from email.message import Message
 from typing import (Any, AsyncIterator, Callable, Deque, Dict, Generator, Iterable, Iterator, List,
                     Mapping, Optional, Tuple, Type, TypeVar, Union)
 
-__all__ = ["Change", "Changes", "ConditionFailed", "Entry", "Follower", "LevelNotReached",
+__all__ = ["Change", "Changes", "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line",
            "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld", "Quorate", "QuorateError",
            "Receipt", "Value"]
 
@@ -52,6 +52,8 @@ ATTEMPT_MIN_SECONDS = 0.1
 WAIT_SECONDS = 50  # this is below the usual idle timeout of load balancers
 STOP_SECONDS = 0.2  # how often a follower that waits checks whether it was closed
 PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, in addition to any Retry-After
+# After a conflict, update() waits up to this many seconds; the limit doubles with each one.
+CONFLICT_MIN, CONFLICT_MAX = 0.005, 0.2
 IDLE_SECONDS = 50.0  # proxies close connections that were idle for a minute
 IDLE_MAX = 16  # connections that are kept for each proxy
 TOKENS_MAX = 64  # session tokens in one request; more are merged first
@@ -88,6 +90,7 @@ DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json"
 MISTAKES = {"bad-query", "bad-key", "bad-consistency", "bad-header", "bad-body", "kind-mismatch",
             "key-too-long"}
 READS = {"get", "entries", "entry", "elements", "counter"}  # lines of a batch that change nothing
+PATCH_TYPE = {"Content-Type": "application/merge-patch+json"}
 REQUEST_ID = "quorate-"  # every Request-Id that this library sends begins with this
 
 Key = Union[str, bytes]
@@ -108,7 +111,10 @@ class QuorateError(Exception):
     remedy       what to do
     receipt      what the replicas have confirmed, if any were asked
     etag         the ETag of the current value, if a condition was not met
+    value        the counter's value, if the sum would have left its bounds
     line         the line, counted from 1, for which a transaction was refused
+    failed_line  that line itself, as it was given
+    earlier_outcome  with "idempotency-key-reused", the outcome of the write that first had the key
     operation    the path at which a proxy reports the outcome of the write, if it is unknown
     idempotency_key  pass it to the same call to continue the write, also in another process
     """
@@ -121,7 +127,10 @@ class QuorateError(Exception):
         self.title, self.detail, self.remedy = title, detail, remedy
         self.receipt: Optional[Receipt] = None
         self.etag: Optional[str] = None
+        self.value: Optional[int] = None
         self.line: Optional[int] = None
+        self.failed_line: Any = None
+        self.earlier_outcome: Optional[str] = None
         self.operation: Optional[str] = None
         self.idempotency_key: Optional[str] = None
         self._retry_after = 0.0
@@ -261,6 +270,61 @@ class Changes:
     changes: List[Change]
     position: Optional[str]
     complete: bool
+
+
+@dataclasses.dataclass(frozen=True)
+class Line:
+    """A line of a transaction or a batch. Its functions have the arguments of the client's methods
+    of the same names, and a transaction returns for each line what that method returns."""
+
+    op: str
+    namespace: str
+    key: Key
+    _members: Mapping[str, Any] = dataclasses.field(repr=False, hash=False)
+
+    def __post_init__(self) -> None:
+        _about("GET", "kv", self.namespace, self.key, None)  # this checks both
+
+    @classmethod
+    def get(cls, namespace: str, key: Key) -> Line:
+        """Gives None if the key has no value. A transaction has only such lines, or none."""
+        return cls("get", namespace, key, {})
+
+    @classmethod
+    def put(cls, namespace: str, key: Key, value: Union[bytes, str], *,
+            content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+            if_match: Optional[str] = None, only_new: bool = False) -> Line:
+        body, headers = _content(value, content_type)
+        return cls("put", namespace, key,
+                   {"value": body, **headers, **_ttl(ttl), **_condition(if_match, only_new)})
+
+    @classmethod
+    def delete(cls, namespace: str, key: Key, *, if_match: Optional[str] = None) -> Line:
+        return cls("delete", namespace, key, _condition(if_match, False))
+
+    @classmethod
+    def patch(cls, namespace: str, key: Key, document: Any, *, ttl: Union[float, str, None] = None,
+              if_match: Optional[str] = None, only_new: bool = False) -> Line:
+        return cls("patch", namespace, key, {"value": _patch(document), **PATCH_TYPE, **_ttl(ttl),
+                                             **_condition(if_match, only_new)})
+
+    @classmethod
+    def add(cls, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
+            max: Optional[int] = None, if_match: Optional[str] = None) -> Line:
+        """With if_match="*", a counter that does not exist is refused instead of created."""
+        return cls("add", namespace, name,
+                   {**_addition(by, min, max), **_condition(if_match, False)})
+
+    @classmethod
+    def check(cls, namespace: str, key: Key, *, if_match: Optional[str] = None,
+              only_new: bool = False) -> Line:
+        """Makes the transaction depend on a key that it does not write."""
+        if not (condition := _condition(if_match, only_new)):
+            raise ValueError("a check should have if_match or only_new")
+        return cls("check", namespace, key, condition)
+
+
+AnyLine = Union[Line, Mapping[str, Any]]
 
 
 class Follower(Generator[_T, None, None]):
@@ -614,7 +678,8 @@ class _Line:
     """One line of a batch, across all attempts to send it. `doubt` is the outcome of an earlier
     attempt that may have taken effect."""
 
-    def __init__(self, line: Mapping[str, Any]) -> None:
+    def __init__(self, given: AnyLine) -> None:
+        line = _members_of(given)
         self.members = _packed(line)
         self.namespace, self.key = str(line.get("ns")), line.get("key")
         self.ask = {name: str(line[name]) for name in ("level", *PARAMETERS)
@@ -750,35 +815,101 @@ class Quorate:
               idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
               on_receipt: OnReceipt = None) -> str:
         """Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag."""
-        if document is None:
-            raise TypeError("the patch is None, which would replace the whole value by null")
         request = _about("PATCH", "kv", namespace, key, level, query=_ttl(ttl),
-                         body=_json(document), headers={
-                             "Content-Type": "application/merge-patch+json",
-                             **_condition(if_match, only_new)})
+                         body=_patch(document),
+                         headers={**PATCH_TYPE, **_condition(if_match, only_new)})
         call = self._begin(timeout, on_receipt, idempotency_key)
         return str(self._write("patch", request, call, key).headers["ETag"])
 
-    def keys(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
+    def update(self, namespace: str, key: Key,
+               function: Callable[[Optional[Value]], Union[bytes, str]], *,
+               content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+               idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+               on_receipt: OnReceipt = None) -> Optional[Value]:
+        """Replaces a value by what `function` makes of it, once, and returns the new Value. The
+        function gets the Value or None, and is called again if somebody else writes in between;
+        after the timeout that raises ConditionFailed. To write nothing, let it raise an exception.
+        The value keeps its content type and expiry, unless they are given.
+
+        If an earlier call with this `idempotency_key` took effect, the result is the current Value
+        instead, or None if the key has since been deleted."""
+        if not callable(function):
+            raise TypeError(f"function is {_shown(function)}, it should be a function")
+        _content(b"", content_type), _ttl(ttl)  # a wrong option must fail before the first request
+        read, write = (_about(one, "kv", namespace, key, "strong") for one in ("GET", "PUT"))
+        call = self._begin(timeout, on_receipt, idempotency_key)
+        name = _matching("the idempotency_key of an update", call.key or _new_key(), ".{1,240}",
+                         "at most 240 characters long")
+        with _failing_as_update(call, name):
+            turn, is_done = self._close_turns(write, name, call) if call.key else (0, False)
+        pause = CONFLICT_MIN
+        while True:
+            began, old = time.monotonic(), None
+            with _failing_as_update(call, name), contextlib.suppress(NotFound):
+                old = _value(self._read(read, call, key))
+            if is_done:
+                return old
+            body, headers = _content(function(old), old.content_type
+                                     if old and content_type is None else content_type)
+            query = _ttl(ttl if ttl is not None or not old else
+                         max(old.ttl - (time.monotonic() - began), 0.001) if old.ttl else "none")
+            headers.update(_condition(old.etag if old else None, not old))
+            call.key = f"{name}/{turn}"
+            with _failing_as_update(call, name):
+                try:
+                    new = _value(self._write("put", dataclasses.replace(
+                        write, query=query, headers=headers, body=body), call))
+                    return Value(body, new.etag, headers.get("Content-Type"), new.ttl, new.receipt)
+                except NotApplied as error:
+                    is_done = _took_effect_earlier(error)
+                    if not is_done and not call.has_time_after(pause):
+                        raise
+            turn, call.doubt = turn + bool(call.key), None
+            call.sleep(random.uniform(0, pause))
+            pause = min(2 * pause, CONFLICT_MAX)
+
+    def _close_turns(self, write: _Request, name: str, call: _Call) -> Tuple[int, bool]:
+        """An update's writes have the Idempotency-Keys NAME/0, NAME/1 and so on, each only after
+        the one before was refused. This sends writes that cannot succeed with those keys, up to the
+        first unused one, which a late write of an earlier call then cannot use either. Returns the
+        next turn, and whether an earlier one took effect."""
+        turn, probe = 0, dataclasses.replace(write, headers={"If-Match": '"never"'},
+                                             body=_new_key().encode())
+        while True:
+            call.key, turn = f"{name}/{turn}", turn + 1
+            try:
+                self._write("put", probe, call)
+            except NotApplied as error:
+                if (is_done := _took_effect_earlier(error)) or isinstance(error, ConditionFailed):
+                    return turn, is_done
+
+    def keys(self, namespace: str, prefix: Key = "", *, after: Optional[Key] = None,
+             limit: Optional[int] = None, level: Optional[str] = None,
              snapshot: Optional[str] = None, timeout: Optional[float] = None,
              on_receipt: OnReceipt = None) -> Iterator[str]:
-        """Yields the keys that begin with the prefix. The timeout is for each page. Bytes that are
-        not UTF-8 become surrogates, as in file names, and such a key can be used as it is."""
-        for _, _, page in self._pages(_as_of(snapshot, _listing(namespace, prefix, level)),
-                                      self._begin(timeout, on_receipt)):
-            yield from map(_key_of_row, page["keys"])
+        """Yields the keys that begin with the prefix. With `after` or `limit` they are sorted, and
+        follow the key `after`. The timeout is for each page. Bytes that are not UTF-8 become
+        surrogates, as in file names, and such a key can be used as it is."""
+        listing = _as_of(snapshot, _listing(namespace, prefix, level, **_paging(after, limit)))
+        pages = self._pages(listing, self._begin(timeout, on_receipt))
+        yield from itertools.islice(
+            (_key_of_row(row) for _, _, page in pages for row in page["keys"]), _limit(limit))
 
-    def items(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
+    def items(self, namespace: str, prefix: Key = "", *, after: Optional[Key] = None,
+              limit: Optional[int] = None, level: Optional[str] = None,
               snapshot: Optional[str] = None, timeout: Optional[float] = None,
               on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Value]]:
         """Yields the keys that begin with the prefix, sorted, with their values. See keys()."""
-        call = self._begin(timeout, on_receipt)
-        listing = _as_of(snapshot, _listing(namespace, prefix, level, values="bytes"))
+        listing = _listing(namespace, prefix, level, values="bytes", **_paging(after, limit))
+        found = self._items(_as_of(snapshot, listing), self._begin(timeout, on_receipt))
+        yield from itertools.islice(found, _limit(limit))
+
+    def _items(self, listing: _Request, call: _Call) -> Iterator[Tuple[str, Value]]:
         for _, answer, page in self._pages(listing, call):
             for row in page["keys"]:
                 key = _key_of_row(row)
                 value = _value_of_row(row, row["etag"], answer.receipt) or self._find(
-                    dataclasses.replace(_about("GET", "kv", namespace, key, None),
+                    dataclasses.replace(_about("GET", "kv", listing.namespace, key, None),
                                         ask=listing.ask or {"level": "strong"}), call)
                 if value:
                     yield key, value
@@ -826,7 +957,10 @@ class Quorate:
             yield request, answer, page
             if page[cursor] is None:
                 return
-            request = dataclasses.replace(request, query={**request.query, cursor: page[cursor]})
+            query = {**request.query, cursor: page[cursor]}
+            if cursor == "cursor":  # it takes the place of the key at which the listing began
+                query.pop("after", None)
+            request = dataclasses.replace(request, query=query)
 
     # Following
 
@@ -989,11 +1123,8 @@ class Quorate:
 
         `is_exact=False` is cheaper, because nothing is remembered: then a lost answer raises
         OutcomeUnknown, as it does with `else`."""
-        body = {"by": _amount("by", by)}
-        for member, bound in (("min", min), ("max", max)):
-            if bound is not None:
-                body[member] = _amount(member, bound)
-        request = _about("POST", "counters", namespace, name, level, ":add", body=_json(body),
+        request = _about("POST", "counters", namespace, name, level, ":add",
+                         body=_json(_addition(by, min, max)),
                          headers={"Content-Type": "application/json"})
         answer = self._write("add", request, self._begin(timeout, on_receipt, idempotency_key),
                              name, _flag("is_exact", is_exact))
@@ -1173,13 +1304,13 @@ class Quorate:
 
     # Batches
 
-    def batch(self, lines: Iterable[Mapping[str, Any]], *, timeout: Optional[float] = None,
+    def batch(self, lines: Iterable[AnyLine], *, timeout: Optional[float] = None,
               on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
-        """Sends many operations in a few requests. Lines and answers are objects as in the HTTP
-        reference; a `value` may also be bytes. Lines that fail for a moment are sent again, and
-        take effect once. A failed line raises nothing: its answer has `status`, `outcome` and
-        `problem`. If the outcome is unknown, the same line with the answer's `idempotency-key`
-        continues it."""
+        """Sends many operations in a few requests. A line is a Line, or a dict as in the HTTP
+        reference, whose `value` may also be bytes. Answers are such dicts. Lines that fail for a
+        moment are sent again, and take effect once. A failed line raises nothing: its answer has
+        `status`, `outcome` and `problem`. If the outcome is unknown, the same line as a dict with
+        the answer's `idempotency-key` continues it."""
         all_lines = [_Line(line) for line in _several("lines", lines)]
         call = self._begin(timeout, on_receipt)
         call.is_key_given = any(line.is_key_given for line in all_lines)
@@ -1248,29 +1379,30 @@ class Quorate:
         return again + [line for line in lost if not self._relies_on_session(line) and
                         not (line.is_once and line.doubt)]
 
-    def transaction(self, lines: Iterable[Mapping[str, Any]], *,
-                    idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
-                    on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
-        """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Lines and answers are
-        those of a batch. If a condition or bound does not hold, raises ConditionFailed, whose
-        `line` says which. A `check` line has a condition and writes nothing. If all lines are
-        `get`, they show the values as of one moment.
+    def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
+                    timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
+        """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of
+        each Line, such as its ETag or sum; that is None if the call is repeated after a day and the
+        key has forgotten it. A dict gets a dict, as in a batch. If a condition or bound does not
+        hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
+        values as of one moment.
 
         Sessions do not track transactions: to see one at once, read at level "strong"."""
         # One line beyond the limit is enough to make the proxy refuse the transaction.
-        ready = [_packed(line)
-                 for line in itertools.islice(_several("lines", lines), TRANSACTION_LINES + 1)]
+        given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES + 1))
+        ready = [_packed(_members_of(line)) for line in given]
         request = _Request("POST", "/v1/batch", {"atomic": "1"},
                            {"Content-Type": "application/x-ndjson"},
                            b"".join(_json(line) + b"\n" for line in ready), is_timed=True,
                            is_write=any(line.get("op") != "get" for line in ready))
         call = self._begin(timeout, on_receipt, idempotency_key)
-        if not request.is_write:
-            return _told(_lines_of(self._read(request, call), len(ready)), call)
         while True:
             try:
-                return _told(_lines_of(self._write("transaction", request, call), len(ready)), call)
-            except NotApplied as error:
+                answer = self._write("transaction", request, call) if request.is_write else \
+                    self._read(request, call)
+                return list(map(_result_of_line, given, _told(_lines_of(answer, len(ready)), call)))
+            except QuorateError as error:
+                error.failed_line = given[error.line - 1] if error.line else None
                 # A proxy of an earlier release has aborted it, so a retry needs a new key.
                 if error.slug != "operation-fenced" or call.is_key_given or \
                         not call.has_time_after(PAUSE_MIN):
@@ -1591,6 +1723,19 @@ def _limit(limit: object) -> Optional[int]:
     return None if limit is None else _amount("limit", limit)
 
 
+def _addition(by: int, least: Optional[int], most: Optional[int]) -> Dict[str, int]:
+    bounds = {name: bound for name, bound in (("min", least), ("max", most)) if bound is not None}
+    return {name: _amount(name, amount) for name, amount in {"by": by, **bounds}.items()}
+
+
+def _paging(after: Optional[Key], limit: Optional[int]) -> Dict[str, Key]:
+    if after is None and limit is None:
+        return {}
+    query: Dict[str, Key] = {"order": "key", "limit": str(min(_limit(limit) or PAGE, PAGE))}
+    start = b"" if after is None else _bytes("after", after)
+    return {**query, "after": start} if start else query
+
+
 def _duration(name: str, text: str) -> str:
     """Converts a duration such as "30s" to milliseconds, and checks its range."""
     match = re.fullmatch("([0-9]{1,18})(ms|s|m|h|d)" + ("" if name == "ttl" else "?"), text)
@@ -1705,7 +1850,7 @@ def _about(method: str, kind: str, namespace: str, key: Key, level: Optional[str
                     ask=_ask(level), is_write=method != "GET", **members)
 
 
-def _listing(namespace: str, prefix: Key, level: Optional[str], **query: str) -> _Request:
+def _listing(namespace: str, prefix: Key, level: Optional[str], **query: Key) -> _Request:
     return _Request("GET", _path("kv", namespace),
                     {"prefix": _bytes("the prefix", prefix), "limit": str(PAGE), **query},
                     namespace=namespace, ask=_ask(level))
@@ -1720,6 +1865,12 @@ def _content(value: object, content_type: Optional[str]) -> Tuple[bytes, Dict[st
             {"Content-Type": content_type} if content_type else {})
 
 
+def _patch(document: object) -> bytes:
+    if document is None:
+        raise TypeError("the patch is None, which would replace the whole value by null")
+    return _json(document)
+
+
 def _condition(if_match: Optional[str], only_new: object) -> Dict[str, str]:
     headers = {"If-None-Match": "*"} if _flag("only_new", only_new) else {}
     if if_match is None:
@@ -1730,10 +1881,18 @@ def _condition(if_match: Optional[str], only_new: object) -> Dict[str, str]:
                                   "an ETag with its quotes, or None for no condition")}
 
 
+def _members_of(line: AnyLine) -> Mapping[str, Any]:
+    """Returns a line in the spelling of the HTTP reference."""
+    if isinstance(line, Line):
+        return {"op": line.op, "ns": line.namespace, "key": line.key,
+                **{name.lower(): member for name, member in line._members.items()}}
+    if not isinstance(line, Mapping):
+        raise TypeError(f"a line is {_shown(line)}, it should be a Line or a dict")
+    return line
+
+
 def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
     """Returns a copy of a batch line in which bytes are encoded as base64."""
-    if not isinstance(line, Mapping):
-        raise TypeError(f"a line is {_shown(line)}, it should be a dict")
     ready = dict(line)
     if isinstance(ready.get("key"), str) and re.search("[\ud800-\udfff]", ready["key"]):
         ready["key"] = _bytes("the key", ready["key"])
@@ -1782,9 +1941,12 @@ def _receipt(text: Optional[str]) -> Optional[Receipt]:
 
 
 def _value(answer: _Answer) -> Value:
-    ttl = answer.headers["Quorate-Ttl"]
     return Value(answer.body, str(answer.headers["ETag"]), answer.headers["Content-Type"],
-                 max(float(ttl), 0.001) if ttl else None, answer.receipt)
+                 _seconds_left(answer.headers["Quorate-Ttl"]), answer.receipt)
+
+
+def _seconds_left(ttl: Optional[str]) -> Optional[float]:
+    return max(float(ttl), 0.001) if ttl else None
 
 
 def _key_of_row(row: Dict[str, Any]) -> str:
@@ -1810,6 +1972,39 @@ def _seconds_of_id(entry_id: str) -> float:
 
 def _lines_of(answer: _Answer, count: int) -> List[Dict[str, Any]]:
     return [json.loads(line) for line in answer.body.splitlines()[:count]]
+
+
+def _result_of_line(line: AnyLine, answer: Dict[str, Any]) -> Any:
+    if not isinstance(line, Line):
+        return answer
+    if line.op == "add":
+        return answer.get("document", {}).get("value")
+    if line.op != "get" or answer["status"] != 200:
+        return answer.get("etag") if line.op in ("put", "patch") else None
+    body = base64.b64decode(answer["base64"]) if "base64" in answer else answer["value"].encode()
+    return Value(body, answer["etag"], answer.get("content-type"),
+                 _seconds_left(answer.get("quorate-ttl")), _receipt(answer["consistency-receipt"]))
+
+
+def _took_effect_earlier(refusal: QuorateError) -> bool:
+    """Judges a refused write of an update: True if another call has made the update, False if the
+    next turn may be taken. Raises the refusal if the update cannot go on."""
+    if refusal.earlier_outcome == "unknown":
+        raise _recast(refusal, "unknown")
+    if not refusal.earlier_outcome and not isinstance(refusal, ConditionFailed):
+        raise refusal
+    return refusal.earlier_outcome == "applied"
+
+
+@contextlib.contextmanager
+def _failing_as_update(call: _Call, name: str) -> Iterator[None]:
+    """Gives an error the key that continues the whole update, instead of that of one write."""
+    try:
+        yield
+    except QuorateError as last:
+        error = call.verdict(last)
+        error.idempotency_key = call.key and name
+        raise error from None
 
 
 def _told(answers: List[Dict[str, Any]], call: _Call) -> List[Dict[str, Any]]:
@@ -1844,6 +2039,9 @@ def _error(problem: Mapping[str, Any], status: int, outcome: str) -> QuorateErro
     error = _kind(outcome, slug)(slug, status, outcome, problem["title"], problem.get("detail", ""),
                                  problem.get("do", ""))
     error.operation, error.line = problem.get("operation"), problem.get("line")
+    error.value = problem.get("value")
+    if slug == "idempotency-key-reused":  # proxies before 0.4.0 do not say
+        error.earlier_outcome = problem.get("earlier_outcome", "unknown")
     return error
 
 

@@ -18,15 +18,15 @@ import collections
 import hashlib
 import json
 import os
+import re
 import sys
 import time
 import uuid
-from typing import Any, Callable, Dict, Iterator, List, Optional, Tuple, TypeVar
+from typing import Any, Callable, Dict, List, Optional, Tuple, TypeVar
 
-from quorate import ConditionFailed, NotFound, Quorate, QuorateError
+from quorate import ConditionFailed, Line, NotFound, Quorate, QuorateError, Value
 
 NAMESPACE, VAULT = "bank", "vault"
-Document = Dict[str, Any]
 T = TypeVar("T")
 
 
@@ -49,23 +49,22 @@ def insist(step: Callable[[], T]) -> T:
             time.sleep(0.2)
 
 
-def line(op: str, key: str, members: Document) -> Document:
-    return {"op": op, "ns": NAMESPACE, "key": key, **members}
-
-
 def check_name(name: str) -> str:
-    if not name or "/" in name:
-        raise Refused(f"{name!r} is no name: it is empty, or has a slash")
-    if any("\ud800" <= letter <= "\udfff" for letter in name):
-        raise Refused(f"{name!r} is no name: it is not UTF-8")
+    if not re.fullmatch("[^/\ud800-\udfff]+", name):
+        raise Refused(f"{name!r} is no name: it is empty, has a slash, or is not UTF-8")
     return name
 
 
-def idempotency_key(payment: str) -> str:
-    """Keys should be short and ASCII, so other names are hashed. Only a hash has a slash."""
+def key_of(payment: str) -> str:
+    """Idempotency keys are short and ASCII, so other names are hashed. Only a hash has a slash."""
     if payment.isascii() and payment.isprintable() and len(payment) <= 255:
         return payment
     return "sha256/" + hashlib.sha256(payment.encode()).hexdigest()
+
+
+def share(name: str, entry: Value) -> int:
+    """Returns what a payment adds to this account."""
+    return int(entry.json()["amount"]) * (1 if entry.json()["payee"] == name else -1)
 
 
 class Lock:
@@ -102,31 +101,28 @@ class Bank:
     def pay(self, payment: str, payer: str, payee: str, amount: int) -> int:
         """Returns the payer's new balance. `payment` names it: if the program dies, call this again
         with the same arguments, and the money moves once."""
-        if amount <= 0 or payer == payee:
+        if amount <= 0 or check_name(payer) == check_name(payee):
             raise Refused("a payment needs a positive amount and two different accounts")
-        payer, payee = check_name(payer), check_name(payee)
-        limit = {} if payer == VAULT else {"min": 0}
-        record = {"payment": check_name(payment), "payer": payer, "payee": payee, "amount": amount}
+        record = json.dumps({"payment": check_name(payment), "payer": payer, "payee": payee,
+                             "amount": amount})
+        # Without if_match, a mistyped account would be created.
+        lines = [Line.add(NAMESPACE, f"account/{payer}", -amount, if_match="*",
+                          min=None if payer == VAULT else 0),
+                 Line.add(NAMESPACE, f"account/{payee}", amount, if_match="*")]
         # The cluster remembers the idempotency key for a day, and the entries remember it for good.
-        new = {"value": json.dumps(record), "if-none-match": "*"}
-        # Without if-match, a mistyped account would be created.
-        lines = [line("add", f"account/{payer}", {"by": -amount, "if-match": "*", **limit}),
-                 line("add", f"account/{payee}", {"by": amount, "if-match": "*"}),
-                 line("put", f"entry/{payer}/{payment}", new),
-                 line("put", f"entry/{payee}/{payment}", new),
-                 line("put", f"outbox/{payment}", new)]
-        key = idempotency_key(payment)
+        lines += [Line.put(NAMESPACE, f"{folder}/{payment}", record, only_new=True)
+                  for folder in (f"entry/{payer}", f"entry/{payee}", "outbox")]
         try:
-            answers = insist(lambda: self.q.transfer(lines, idempotency_key=key))
+            return insist(lambda: self.q.transaction(lines, idempotency_key=key_of(payment)))[0]
         except QuorateError as error:
             if error.slug == "counter-bound":
-                raise Refused(f"{payer} has less than {amount}") from None
-            if error.slug == "precondition-failed" and error.line in (1, 2):
-                raise Refused(f"{payer if error.line == 1 else payee} has no account") from None
-            if error.slug in ("precondition-failed", "idempotency-key-reused"):
-                raise Refused(f"there already is a payment {payment}") from None
+                raise Refused(f"{payer} has {error.value}, less than {amount}") from None
+            if isinstance(error, ConditionFailed) and error.failed_line.op == "add":
+                raise Refused(f"{error.failed_line.key.split('/')[1]} has no account") from None
+            if isinstance(error, ConditionFailed) or error.earlier_outcome:
+                kind = "refused payment" if error.earlier_outcome == "not-applied" else "payment"
+                raise Refused(f"there already is a {kind} {payment}") from None
             raise
-        return int(answers[0]["document"]["value"])
 
     def _at_one_moment(self, read: Callable[[str], T]) -> T:
         """If a node of the snapshot fails, everything is read again from another one."""
@@ -138,22 +134,24 @@ class Bank:
                 self.q.end_snapshot(snapshot)
         return insist(attempt)
 
-    def _entries(self, prefix: str, snapshot: str) -> Iterator[Tuple[str, int, Document]]:
-        """Yields each statement line as its account, the amount added, and the payment."""
-        for key, value in self.q.items(NAMESPACE, prefix, snapshot=snapshot):
-            name, record = key.split("/")[1], value.json()
-            yield name, record["amount"] * (1 if record["payee"] == name else -1), record
-
     def statement(self, name: str) -> Tuple[List[Tuple[str, int]], int]:
-        """Returns an account's payments with their amounts, and the balance that they add up to."""
-        def read(snapshot: str) -> Tuple[List[Tuple[str, int]], int]:
+        """Returns an account's payments with their amounts, and the balance that they add up to.
+        A snapshot, like any read below level strong, can show a payment that is still being decided
+        and is refused in the end. So strong reads must confirm each entry."""
+        def read(snapshot: str) -> Optional[Tuple[List[Tuple[str, int]], int]]:
             balance = self.q.get(NAMESPACE, f"account/{name}", snapshot=snapshot).json()
-            entries = self._entries(f"entry/{name}/", snapshot)
-            return [(record["payment"], by) for _, by, record in entries], balance
+            entries = dict(self.q.items(NAMESPACE, f"entry/{name}/", snapshot=snapshot))
+            final = self.q.batch({"op": "get", "ns": NAMESPACE, "key": key, "level": "strong"}
+                                 for key in entries)
+            if [one.get("etag") for one in final] != [entry.etag for entry in entries.values()]:
+                return None
+            return [(one.json()["payment"], share(name, one)) for one in entries.values()], balance
         try:
-            return self._at_one_moment(read)
+            while not (confirmed := self._at_one_moment(read)):
+                time.sleep(0.2)
         except NotFound:
             raise Refused(f"{name} has no account") from None
+        return confirmed
 
     def audit(self) -> List[str]:
         """Returns the errors in the books. Payments continue meanwhile."""
@@ -161,15 +159,15 @@ class Bank:
             balances = {key.split("/")[1]: value.json()
                         for key, value in self.q.items(NAMESPACE, "account/", snapshot=snapshot)}
             sums: Dict[str, int] = collections.defaultdict(int)
-            for name, by, _ in self._entries("entry/", snapshot):
-                sums[name] += by
+            for key, entry in self.q.items(NAMESPACE, "entry/", snapshot=snapshot):
+                sums[key.split("/")[1]] += share(key.split("/")[1], entry)
             total = sum(balances.values())
             return [f"{name} has {balance}, and its entries make {sums[name]}"
                     for name, balance in balances.items() if balance != sums[name]] + \
                 ([f"the balances add up to {total}"] if total else [])
         return self._at_one_moment(read)
 
-    def work(self, deliver: Callable[[Document, str], object], lock_seconds: float = 10) -> None:
+    def work(self, deliver: Callable[[Any, str], object], lock_seconds: float = 10) -> None:
         """Empties the outbox for ever. `deliver` gets each payment at least once, with the fencing
         token, so that its receiver can turn away a worker whose token is lower than one it knows.
 
@@ -180,9 +178,9 @@ class Bank:
             token = lock.hold()
             try:
                 deliver(self.q.get(NAMESPACE, key).json(), token)
-                self.q.transfer([line("check", lock.key, {"if-match": token}),
-                                 line("delete", key, {"if-match": "*"}),
-                                 line("add", "delivered", {"by": 1})])
+                self.q.transaction([Line.check(NAMESPACE, lock.key, if_match=token),
+                                    Line.delete(NAMESPACE, key, if_match="*"),
+                                    Line.add(NAMESPACE, "delivered")])
             except NotFound:
                 pass  # another worker has delivered it
             except ConditionFailed:

@@ -1,7 +1,7 @@
 // What programs write with the client for JavaScript, and what the types must refuse.
 import * as made from './made.js'; // quorate.js itself, under a name without a declaration
 import * as declared from './quorate.js';
-import { ConditionFailed, NotFound, Quorate, QuorateError, Value } from './quorate.js';
+import { ConditionFailed, Line, NotFound, Quorate, QuorateError, Value } from './quorate.js';
 
 // The program has all that is declared.
 export const library: typeof declared = made;
@@ -44,6 +44,21 @@ export async function feed(q: Quorate, signal: AbortSignal): Promise<void> {
         await q.removeElements('social', 'admins', [element]);
     // @ts-expect-error: a text is no list of elements
     await q.addElements('social', 'admins', 'ada');
+}
+
+export async function shop(q: Quorate, older: Line[]): Promise<void> {
+    await q.update('bank', 'k', async (old) => `${old?.text()}!`, { ttl: '1h' });
+    for await (const [key] of q.items('bank', 'order/', { after: 'order/7', limit: 20 }))
+        await q.batch([Line.delete('bank', key), ...older]);
+    const [left, etag, answer] = await q.transaction([Line.add('bank', 'stock', -1, { min: 0 }),
+        Line.put('bank', 'order', 'x', { onlyNew: true }), { op: 'add', ns: 'bank', key: 'sold' }]);
+    console.log(left.toFixed(), etag.length, answer.status);
+    const values = await q.transaction(['a', 'b'].map((key) => Line.get('bank', key)));
+    console.log(values[0]?.text(), (await q.transaction(older))[0].status);
+    // @ts-expect-error: the name of the option is ifMatch
+    Line.put('bank', 'k', 'one', { 'if-match': etag });
+    // @ts-expect-error: the function must return the new value
+    await q.update('bank', 'k', () => {});
 }
 
 export function judge(error: unknown): string {
