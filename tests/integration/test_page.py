@@ -4,9 +4,11 @@
 import base64
 import hashlib
 import re
+import subprocess
 import unittest
 
 import browser
+import javascript
 from cluster import ROOT, ClusterTest, wait_until
 
 ACCEPT = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
@@ -124,6 +126,13 @@ class Page(ClusterTest):
         wait_until(lambda: "silent" in text("replicas"), 30, "it asks the replicas")
         self.assertEqual((text("replicas").count("no answer"), text("replicas").count(" ms")),
                          (1, 2))
+
+    @unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")
+    def test_its_decisions_without_a_browser(self):
+        run = subprocess.run([javascript.NODE, javascript.FOLDER / "page_decisions.mjs",
+                              f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"],
+                             capture_output=True, text=True, check=False)
+        self.assertEqual(run.returncode, 0, run.stderr)
 
     def test_the_page_explains_each_member_of_a_receipt(self):
         reference = (ROOT / "api" / "docs" / "levels.md").read_text()

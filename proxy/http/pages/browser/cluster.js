@@ -3,8 +3,8 @@
 
 // After so many requests somebody relies on the cluster, and wants to see first how it is.
 const USED_MIN = 1000;
-const EVERY_MS = 5000, FOLDED_MIN = 9, SHOWN_MIN = 5;
-let namespaces = [], nodeNames = [], isArranged = false;
+const EVERY_MS = 5000, PATIENCE_MS = 8000, FOLDED_MIN = 9, SHOWN_MIN = 5;
+let namespaces = [], nodeNames = [], isArranged = false, heardAt;
 
 function showSummary(text, well, serves = false, troubles = []) {
   $('troubles').hidden = troubles.length === 0;
@@ -59,7 +59,7 @@ function nodeRow(node) {
   const zone = node.zone ? [make('div', {class: 'faint'}, `zone ${node.zone}`)] : [];
   return row(make('div', {}, node.name, ...zone), stateCell(node),
     node.stored_bytes === null ? '?' : size(node.stored_bytes), diskCell(node),
-    wide(meanTime(node.state !== 'silent' && node.latency_us)),
+    wide(shortTime(node.state !== 'silent' && node.latency_us)),
     wide(node.partitions.toLocaleString('en')), wide(node.build ?? '–'), wide(node.epoch ?? '–'),
     wide(uptime(node)));
 }
@@ -76,7 +76,7 @@ function usageRow(ns) {
       measure('', Math.min(1, ns.bytes / ns.bytes_max)))];
   return row(ns.name, rate(ns.requests),
     make('td', {class: errorsOf(ns) > 0 ? 'bad' : ''}, rate(errorsOf(ns))),
-    wide(rate(ns.refused)), wide(meanTime(ns.mean_us)),
+    wide(rate(ns.refused)), wide(shortTime(ns.mean_us)), wide(shortTime(ns.p99_us)),
     make('td', {class: isFull(ns) ? 'bad' : ''}, size(ns.bytes), ...quota));
 }
 
@@ -127,38 +127,50 @@ function arrange(cluster, {history = [], history_step_seconds: step = 0}) {
 
 // Looking again and again, while somebody sees it
 
+// Any other answer than JSON comes from a server in front of the proxy, and is an error too.
+async function askJson(path) {
+  const answer = await ask(path, {signal: AbortSignal.timeout(PATIENCE_MS)});
+  return {ok: answer.ok, status: answer.status, body: await answer.json()};
+}
+
+function showProxyGone() {
+  const since = heardAt ? [`What you see below is from ${heardAt.toLocaleTimeString()}.`] : [];
+  showSummary('The proxy of this page does not answer.', false, false,
+    ['The cluster may be well: open this page at another proxy, or run quorate status.', ...since]);
+  $('main').className = 'stale';
+}
+
 async function look() {
-  let answers;
-  try {
-    answers = await Promise.all([ask('/v1/cluster'), ask('/v1/cluster/top?timeout=2s')]);
-  } catch (error) {
-    showSummary('This proxy does not answer.', false);
-    return;
-  }
+  const answers = await Promise.all(['/v1/cluster', '/v1/cluster/top?timeout=2s'].map(askJson))
+    .catch(showProxyGone);
+  if (!answers) return;
+  if ($('main').className) complain('');
+  $('main').className = '';
+  heardAt = new Date();
   const refused = answers.find(answer => !answer.ok);
   $('login').hidden = !refused || ![401, 403].includes(refused.status);
   $('watching').hidden = Boolean(refused);
   if (refused) {
-    const problem = await refused.json();
     showSummary(refused.status === 403 ? 'This token is not allowed to watch the cluster.' :
-      refused.status === 401 ? 'This page needs a token.' : problem.title, false);
+      refused.status === 401 ? 'This page needs a token.' : refused.body.title, false);
     return;
   }
-  const cluster = await answers[0].json(), top = await answers[1].json();
+  const [cluster, top] = answers.map(answer => answer.body);
   arrange(cluster, top);
   showCluster(cluster);
   showTraffic(cluster, top);
-  const plan = cluster.plan && await ask(cluster.plan);
-  showPlan(plan && plan.ok && await plan.json(), 'plan_stalled_seconds' in cluster);
+  const plan = cluster.plan && await askJson(cluster.plan).catch(() => null);
+  showPlan(plan && plan.ok && plan.body, 'plan_stalled_seconds' in cluster);
 }
 
 let timer;
 async function lookOn() {
   clearTimeout(timer);
   if (document.hidden) return;
-  await look();
-  clearTimeout(timer);
-  timer = setTimeout(lookOn, EVERY_MS);
+  await look().finally(() => {
+    clearTimeout(timer);
+    timer = setTimeout(lookOn, EVERY_MS);
+  });
 }
 document.addEventListener('visibilitychange', lookOn);
 

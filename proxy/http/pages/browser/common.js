@@ -33,8 +33,13 @@ function measure(name, part) {
 function ask(path, options = {}) {
   const token = sessionStorage.getItem('token');
   const headers = {...options.headers, ...(token && {Authorization: `Bearer ${token}`})};
-  return fetch(path, {cache: 'no-store', ...options, headers});
+  return fetch(path, {cache: 'no-store', ...options, headers})
+    .catch(() => Promise.reject('its proxy does not answer.'));
 }
+
+// Control and direction characters would hide or reorder text, so they are shown as escapes.
+const escaped = (text, hidden = /[\p{C}\p{Zl}\p{Zp}\\]/gu) => text.replace(hidden, sign =>
+  sign === '\\' ? '\\\\' : `\\u{${sign.codePointAt(0).toString(16)}}`);
 
 const plural = (count, word) =>
   `${Number(count).toLocaleString('en')} ${word}${Number(count) === 1 ? '' : 's'}`;

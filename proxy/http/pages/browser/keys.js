@@ -4,7 +4,7 @@
 // As it was typed; percent-encoded if it is no text.
 function readable(key) {
   try {
-    return decodeURIComponent(key);
+    return escaped(decodeURIComponent(key));
   } catch {
     return key;
   }

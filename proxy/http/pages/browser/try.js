@@ -146,7 +146,7 @@ function showAnswer(method, name, answer) {
   $('answer').replaceChildren(
     make('p', {}, make('strong', answer.ok ? {} : {class: 'bad'}, first), ` ${rest}`),
     ...(method === 'GET' && answer.status === 200 ?
-      [make('pre', {}, answer.text.slice(0, 2000))] : []),
+      [make('pre', {}, escaped(answer.text.slice(0, 2000), /(?![\t\r\n])\p{C}/gu))] : []),
     ...(answer.ok && receipt.n ? [copies(method, name, receipt)] : []),
     ...(explained.length ? [make('details', answer.ok ? {open: ''} : {},
       make('summary', {}, 'The receipt: what the nodes have confirmed'),
