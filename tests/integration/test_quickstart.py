@@ -13,7 +13,8 @@ import socket
 import subprocess
 import unittest
 
-from cluster import BIN, PATIENCE, ROOT, Threads
+from cluster import BIN, PATIENCE, ROOT, Threads, in_threads
+from javascript import quorate
 from quickstart import Quickstart
 
 
@@ -204,6 +205,20 @@ class EveryTime(unittest.TestCase):
         self.assertEqual(re.findall(r"proxy-\d  http://127.0.0.1:(\d+)", changed),
                          [str(start.port + 1), str(start.port + 2)])
         self.assertEqual(self.assert_succeeds(start.run("start")), changed)
+
+    def test_clusters_that_start_at_once_pick_ports_of_their_own(self):
+        def run(number, action):
+            return self.assert_succeeds(self.quickstart.run(
+                action, QUORATE_PORT="0", QUORATE_NODES="1",
+                QUORATE_DATA=str(self.quickstart.folder / f"cluster-{number}")))
+        for number in range(2):
+            self.addCleanup(run, number, "stop")
+        in_threads(lambda number: run(number, "start"), 2)
+        urls = [run(number, "url").strip().split(",") for number in range(2)]
+        self.assertEqual(len({*urls[0], *urls[1]}), 4)
+        with quorate.Quorate(urls[0]) as first, quorate.Quorate(urls[1]) as second:
+            self.assertEqual([client.add("bank", "k") for client in (first, second)], [1, 1])
+        self.assertIn(urls[0][0], run(0, "start"))  # a cluster keeps the ports that it has picked
 
     def test_programs_that_start_slowly_are_waited_for(self):
         slow = self.quickstart.folder / "slow"

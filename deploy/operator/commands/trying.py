@@ -9,7 +9,8 @@ later start without them changes nothing.
   QUORATE_GUARD      1 for a cluster with access control: only TLS, also between proxies and nodes,
                      and a token for each of two identities, in app.header and admin.header for
                      curl; 0 for an open cluster (0)
-  QUORATE_PORT       port of the first proxy; the others use the following ports (8080)
+  QUORATE_PORT       port of the first proxy; the others use the following ports. 0 picks free
+                     ports for all processes, as tests need, and the action url prints them (8080)
   QUORATE_PROXIES    number of proxies (2)
   QUORATE_TLS_PORT   port of the first proxy for HTTPS; 0 for no HTTPS (0)
   QUORATE_NODES      number of storage nodes (3); fixed once there is data
@@ -26,6 +27,7 @@ ACTIONS = {
     "start": ("start a cluster, or its stopped processes, and leave it running", ""),
     "show": ("the same, with a demonstration of the levels and of a failure", ""),
     "status": ("list the processes", ""),
+    "url": ("print the proxies' addresses, in the form of QUORATE_URL", ""),
     "restart": ("restart one process, running or not", "such as node-2 or proxy-1"),
     "replace": ("replace a node, which may be dead, with a new one", "such as node-2"),
     "add": ("add a node", ""),

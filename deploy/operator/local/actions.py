@@ -29,6 +29,9 @@ def perform(action: str, name: str, command: str) -> int:
             raise Failure(f"there is no cluster in {folder.path}: {folder.command} start")
         print(f"there is no cluster in {folder.path}")
         return 0
+    elif action == "url":
+        print(",".join(map(folder.url, folder.names("proxy"))))
+        return 0
     with open(folder.path / "lock", "wb") as lock:
         if _take_turn(lock, waits=action != "status") and action != "stop":
             processes.follow_map()
@@ -65,7 +68,8 @@ def _perform(processes: Processes, action: str, name: str) -> int:
     elif action == "stop":
         _stop(processes)
     else:
-        _start(processes)
+        with ports.picked(spec.read(processes.folder)) as wanted:
+            _start(processes, wanted)
         if action == "show":
             Show(processes).run()
         _say_how_to_go_on(processes.folder)
@@ -82,9 +86,8 @@ def _provide_programs(folder: Folder) -> None:
                           "or set QUORATE_BIN to the directory that has it")
 
 
-def _start(processes: Processes) -> None:
+def _start(processes: Processes, wanted: spec.Spec) -> None:
     folder = processes.folder
-    wanted = spec.read(folder)
     ports.check_proxies(processes, wanted)
     _provide_programs(folder)
     prepare.write_all(processes, wanted)

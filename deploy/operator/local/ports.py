@@ -1,4 +1,6 @@
 """Finds free ports for a local cluster, and checks that its own are not taken."""
+import contextlib
+import random
 import re
 import socket
 from typing import Dict, Iterator, List, Optional
@@ -6,6 +8,8 @@ from typing import Dict, Iterator, List, Optional
 from cluster.client import Failure
 from local.processes import Processes
 from local.spec import Spec, variable
+
+BLOCKS = range(61000, 65000, 100)  # the largest cluster needs 97 ports
 
 
 def _is_taken(port: int) -> bool:
@@ -26,6 +30,25 @@ def _of_proxies(spec: Spec) -> Dict[int, str]:
     firsts = {"QUORATE_PORT": spec.port, "QUORATE_TLS_PORT": spec.tls_port}
     return {first + number: name for name, first in firsts.items() if first
             for number in range(spec.proxies)}
+
+
+@contextlib.contextmanager
+def picked(spec: Spec) -> Iterator[Spec]:
+    """Gives a cluster without a port a block of free ones, above those of outgoing connections.
+    Holding the block's first port keeps away the clusters that start at the same time."""
+    if spec.port:
+        yield spec
+        return
+    for first in random.sample(BLOCKS, len(BLOCKS)):
+        with socket.socket() as guard:
+            try:
+                guard.bind(("127.0.0.1", first))
+            except OSError:
+                continue
+            if not any(map(_is_taken, range(first + 1, first + BLOCKS.step))):
+                yield spec._replace(port=first + 1, node_port=first + 1 + spec.proxies)
+                return
+    raise Failure(f"no {BLOCKS.step} ports in a row are free; set QUORATE_PORT to a free one")
 
 
 def check_proxies(processes: Processes, spec: Spec) -> None:
@@ -54,7 +77,7 @@ def check_stopped(processes: Processes, names: List[str]) -> None:
 
 def free(processes: Processes, spec: Optional[Spec] = None) -> Iterator[int]:
     """Yields free ports for nodes. The ports of stopped processes stay reserved."""
-    folder, first = processes.folder, variable("NODE_PORT", 7101)
+    folder, first = processes.folder, variable("NODE_PORT", spec.node_port if spec else 7101)
     text = "".join(map(folder.read, ["map.json", *(f"{name}.conf" for name in folder.names())]))
     promised = {int(port) for port in re.findall(r'port"?(?: =|:) *([0-9]+)', text)}
     promised.update(_of_proxies(spec) if spec else ())

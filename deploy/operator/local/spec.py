@@ -7,7 +7,7 @@ from cluster.client import Failure
 from local.folder import HOME, Folder
 
 RANGES = {"GUARD": (0, 1), "NODES": (1, 32), "ZONES": (0, 26), "PROXIES": (1, 16),
-          "PORT": (1, 65000), "TLS_PORT": (0, 65000), "NODE_PORT": (1, 65000)}
+          "PORT": (0, 65000), "TLS_PORT": (0, 65000), "NODE_PORT": (1, 65000)}
 
 
 class Spec(NamedTuple):
@@ -15,8 +15,9 @@ class Spec(NamedTuple):
     nodes: int
     zones: int
     proxies: int
-    port: int
+    port: int  # 0 means that free ports have yet to be picked
     tls_port: int  # 0 means no HTTPS
+    node_port: int = 7101  # unless the environment says otherwise, nodes get ports from here on
 
 
 def variable(name: str, otherwise: int) -> int:
@@ -41,12 +42,13 @@ def read(folder: Folder) -> Spec:
     if guard and variable("TLS_PORT", 0):
         raise Failure("a guarded cluster serves HTTPS on QUORATE_PORT; leave out QUORATE_TLS_PORT")
     had_tls_port = None if guard or folder.is_guarded() else folder.port("proxy-1", "tls")
+    had_port = folder.served_port("proxy-1") or 0
     has_data = folder.has("map.json")
     nodes = len(folder.map()["nodes"]) if has_data else 3
     zones = len(set(folder.zones())) if has_data else 0
     spec = Spec(guard, variable("NODES", nodes), variable("ZONES", zones),
                 variable("PROXIES", len(folder.names("proxy")) or 2),
-                variable("PORT", folder.served_port("proxy-1") or 8080),
+                variable("PORT", had_port or 8080) or had_port,
                 variable("TLS_PORT", had_tls_port or 0))
     if has_data and spec.zones != zones:
         raise Failure(f"the data in {folder.path} is of {zones} zones, QUORATE_ZONES is "
@@ -58,7 +60,7 @@ def read(folder: Folder) -> Spec:
                       "directory to start over")
     if spec.zones > spec.nodes:
         raise Failure(f"{spec.nodes} nodes cannot be in {spec.zones} zones: set QUORATE_NODES")
-    if spec.tls_port and abs(spec.tls_port - spec.port) < spec.proxies:
+    if spec.port and spec.tls_port and abs(spec.tls_port - spec.port) < spec.proxies:
         raise Failure(f"{spec.proxies} proxies need as many ports from QUORATE_PORT "
                       f"({spec.port}) on, and from QUORATE_TLS_PORT ({spec.tls_port}) on: set "
                       "these further apart")
