@@ -376,6 +376,19 @@ static bool is_key_in_read_range(const struct quo_passing *passing, struct quo_s
            sorts_before(quo_user_key(stored), passing->hi);
 }
 
+/* A deleted or expired key with an intent stays listed, because an atomic batch that was already
+ * answered may have given it a value. */
+static uint64_t record_gone_ms(struct quo_slice record)
+{
+    struct quo_version version;
+    uint8_t flags;
+
+    if (quo_record_peek(record, &version, &flags) == QUO_OK && (flags & QUO_RECORD_INTENT) != 0 &&
+        !QUO_MUTANT(INDEX_HIDES_HELD))
+        return UINT64_MAX;
+    return quo_floors_gone_ms(record);
+}
+
 /* Replaces the span's keys below `hi` with those that were read. The read may or may not have seen
  * the writes since it began, so they are applied again. */
 static void refill_span_from_read(struct quo_live_index *index, struct span *span,
@@ -389,9 +402,8 @@ static void refill_span_from_read(struct quo_live_index *index, struct span *spa
     for (uint32_t i = find_key(span, passing->lo, 0); i < to; i++)
         span->keys[i]->gone_ms = QUO_MIN(span->keys[i]->gone_ms, passing->filter.now_ms);
     while (quo_range_next(passing->range, &at, &entry))
-        apply_write_to_span(
-            index, span,
-            &(struct quo_live_write){entry.key, quo_floors_gone_ms(entry.value), true});
+        apply_write_to_span(index, span,
+                            &(struct quo_live_write){entry.key, record_gone_ms(entry.value), true});
     for (uint64_t i = passing->log_start; i < index->logged; i++) {
         const struct key *key = index->log[i % LOG_MAX];
         if (is_key_in_read_range(passing, SLICE(key)) && !QUO_MUTANT(INDEX_MISSES_RACING_WRITE))

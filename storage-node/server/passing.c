@@ -109,11 +109,14 @@ void quo_live_scan_end(struct quo_server *server, struct quo_passing *passing)
     free(passing->keys);
 }
 
-/* Returns whether the write makes the key visible, unlike a delete or a drop. */
-static bool write_leaves_key_visible(const struct quo_unsynced *unsynced)
+/* Returns until when scans show the key after this write; 0 after a delete or a drop. */
+static uint64_t visible_until_ms(const struct quo_unsynced *unsynced)
 {
-    return !quo_version_is_none(unsynced->view.version) &&
-           unsynced->after.gone_ms > quo_version_ms(unsynced->view.version);
+    if (unsynced->has_intent && !QUO_MUTANT(INDEX_HIDES_HELD))
+        return UINT64_MAX;
+    const bool is_live = !quo_version_is_none(unsynced->view.version) &&
+                         unsynced->after.gone_ms > quo_version_ms(unsynced->view.version);
+    return is_live ? unsynced->after.gone_ms : 0;
 }
 
 void quo_live_scan_on_group_stored(struct quo_group *group)
@@ -126,8 +129,7 @@ void quo_live_scan_on_group_stored(struct quo_group *group)
     const uint64_t wall_ms = quo_wall_ms(server->env);
     /* The group's writes come newest first, so only a key's newest one may remove it. */
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        const struct quo_live_write write = {at->entry.key,
-                                             write_leaves_key_visible(at) ? at->after.gone_ms : 0,
+        const struct quo_live_write write = {at->entry.key, visible_until_ms(at),
                                              at->newest || QUO_MUTANT(INDEX_TAKES_OLDER_DELETE)};
         if (at->brings_record)
             quo_live_index_apply_write(server->live_index, server->passings, &write, wall_ms);
