@@ -170,6 +170,28 @@ static bool has_batch_with_same_id(struct quo_convoy_member *const *members, uin
     return false;
 }
 
+static bool has_all_namespaces_of(const struct quo_convoy_member *m,
+                                  const struct quo_convoy_member *other)
+{
+    for (uint8_t i = 0; i < other->lines.count; i++) {
+        uint8_t k = 0;
+        while (k < m->lines.count &&
+               m->lines.list[k].request.ns->id != other->lines.list[i].request.ns->id)
+            k++;
+        if (k == m->lines.count)
+            return false;
+    }
+    return true;
+}
+
+/* Every member depends on the deciding key, so that must lie in a namespace that it uses anyway. */
+static bool use_same_namespaces(const struct quo_convoy_member *a,
+                                const struct quo_convoy_member *b)
+{
+    return (has_all_namespaces_of(a, b) && has_all_namespaces_of(b, a)) ||
+           QUO_MUTANT(CONVOY_OF_ANY_NAMESPACES);
+}
+
 /* Adds its lines to the load of its keys, unless an intent would get too large. */
 static bool add_lines_if_they_fit(const struct quo_convoy_member *m, uint64_t pass)
 {
@@ -206,7 +228,8 @@ static void gather_convoy(struct quo_service *service)
             reserve_keys(m, pass);
         if (!m->is_free)
             continue;
-        if (has_batch_with_same_id(members, count, m)) {
+        if (has_batch_with_same_id(members, count, m) ||
+            (count > 0 && !use_same_namespaces(members[0], m))) {
             convoys->may_gather = true;
             continue;
         }
