@@ -19,12 +19,15 @@ static quo_quorums majority_quorum_bit(uint8_t n)
     return n == 0 ? 0 : UINT64_C(1) << (n * 8 + n / 2 + 1);
 }
 
+quo_quorums quo_quorums_of_growth(const struct quo_growth *growth)
+{
+    return majority_quorum_bit(growth->from) | majority_quorum_bit(growth->to);
+}
+
 bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums)
 {
     const struct quo_entry *entry = &row->entry;
 
-    /* A proxy's own map may have only one of the two quorums of a growth. */
-    quorums |= majority_quorum_bit(entry->growth.from) | majority_quorum_bit(entry->growth.to);
     for (; quorums != 0; quorums &= quorums - 1) {
         const int pair = __builtin_ctzll(quorums);
         const uint8_t n = (uint8_t)(pair / 8);
@@ -57,6 +60,7 @@ void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
             *row = *own;
     } else {
         row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
+        quorums |= quo_quorums_of_growth(&row->entry.growth);
         if (!quo_read_set_has_quorums(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
             row->counted |= own->counted;
     }

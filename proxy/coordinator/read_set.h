@@ -12,6 +12,10 @@ static inline quo_quorums quo_quorums_of_namespace(const struct quo_namespace *n
     return UINT64_C(1) << (ns->n * 8 + ns->rs);
 }
 
+/* Returns the quorums that a namespace needs under an entry that names its growth. A proxy's own
+ * map may have only one of the two. */
+quo_quorums quo_quorums_of_growth(const struct quo_growth *growth);
+
 /* Whether the counted replicas are enough for a strong read with each of these quorums. */
 bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums);
 

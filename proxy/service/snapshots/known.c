@@ -189,7 +189,9 @@ enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_
         return QUO_GONE;
     const struct quo_namespace held =
         quo_namespace_resized(ns, quo_entry_count_holders(&row->entry, ns));
-    if (!quo_read_set_has_quorums(row, quo_quorums_of_namespace(&held)))
+    const quo_quorums growing =
+        row->entry.growth.ns == ns->id ? quo_quorums_of_growth(&row->entry.growth) : 0;
+    if (!quo_read_set_has_quorums(row, quo_quorums_of_namespace(&held) | growing))
         return QUO_NOT_FOUND;
     for (uint8_t i = 0; i < count; i++) {
         if (!quo_read_set_has_replica(&read, members[i], held.n))

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/service/state.h"
+#include "quorate/testpoints.h"
 
 /* All writes are paused while a slow node is awaited. So the first attempt has a short timeout, and
  * each further one doubles it, but stays below the time after which nodes resume by themselves. */
@@ -138,6 +139,17 @@ static void choose_read_set(const struct quo_map *map, const struct quo_survey_a
     }
 }
 
+/* An entry names the last growth for good, which must not hold up snapshots of other namespaces. */
+static quo_quorums needed_quorums(const struct snapshot_job *s, const struct quo_growth *growth)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(s->job.map, growth->ns);
+    const bool may_be_wanted = ns != NULL && (s->request.quorums & quo_quorums_of_namespace(ns));
+
+    return s->request.quorums |
+           (may_be_wanted || QUO_MUTANT(SNAPSHOT_OF_ANY_GROWTH) ? quo_quorums_of_growth(growth)
+                                                                : 0);
+}
+
 /*
  * Encodes the read set and keeps only its nodes. Returns its length, or 0 if some partition has too
  * few replicas.
@@ -151,7 +163,7 @@ static size_t encode_read_set(struct snapshot_job *s, const struct quo_read_set_
 
     memset(s->nodes, 0, sizeof s->nodes);
     for (uint32_t i = 0; i < service->map->partition_count; i++) {
-        if (!quo_read_set_has_quorums(&rows[i], s->request.quorums))
+        if (!quo_read_set_has_quorums(&rows[i], needed_quorums(s, &rows[i].entry.growth)))
             return 0;
         len += quo_read_set_row_encode(&rows[i], out + len);
         for (uint8_t k = quo_entry_list_all_replicas(&rows[i].entry, members); k-- > 0;) {
