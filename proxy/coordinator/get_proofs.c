@@ -1,5 +1,6 @@
 /* Works out what the replies received so far prove for a read. */
 #include "proxy/coordinator/get_internal.h"
+#include "quorate/record.h"
 #include "quorate/testpoints.h"
 
 bool quo_get_is_time_within_stale_bound(const struct quo_get *get, uint64_t moment_us)
@@ -111,6 +112,17 @@ static bool was_seen_version_removed_by_gc(const struct quo_get *get)
            (fresh->is_firm ? has_read_quorum(get) : have_all_replied(get));
 }
 
+/* Returns whether a write quorum has a newer record than the one that the session has seen, and no
+ * replica has a later write. Without an intent, a change that this record lacks is gone for good.
+ */
+static bool is_seen_version_superseded(const struct quo_get *get)
+{
+    return quo_version_compare(get->query.newest, get->options.fresh.least) > 0 &&
+           (get->plan.up & (quo_members)~quo_tally_voted(&get->query.replies)) == 0 &&
+           quo_get_has_durable_quorum(get, get->plan.ws) &&
+           (get->fetch.kept_flags & QUO_RECORD_INTENT) == 0 && !QUO_MUTANT(SESSION_STAYS_STUCK);
+}
+
 bool quo_get_is_fresh_for_session(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
@@ -121,7 +133,7 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
         return true;
     if (!quo_version_is_none(fresh->least))
         return quo_version_compare(newest_change_version(get), fresh->least) >= 0 ||
-               was_seen_version_removed_by_gc(get);
+               is_seen_version_superseded(get) || was_seen_version_removed_by_gc(get);
     if (low == 0 || newest.hlc > low || home_replica_covers_session(get))
         return true;
     /* A version that is not on a write quorum may be on any single replica. */

@@ -200,7 +200,10 @@ static void check_session_guarantee(struct quo_service *service, const struct qu
         is_absence_explained_by_gc(seen.version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
-    if (quo_version_compare(response->receipt.version, seen.version) < 0)
+    /* A newer record on a write quorum may lack a change that never took effect. */
+    const struct quo_version shown =
+        response->receipt.stable ? response->stored : response->receipt.version;
+    if (quo_version_compare(shown, seen.version) < 0)
         report_violation(service, op, QUO_AUDIT_LOST_SESSION, &seen, outcome);
 }
 

@@ -12,7 +12,7 @@
  *   rmw level=L [... w= read settle first=N sent warm=N piggyback dated may-forward forward-first]
  *       [unit=US] [patience=US]
  *                 each of these starts a coordinator; replicas are named by letters
- *   reply R [STATUS] [v=N] [changed=N] [value] [tomb] [rmw] [corrupt] [durable] [promised=N]
+ *   reply R [STATUS] [v=N] [changed=N] [value] [tomb] [rmw] [held] [corrupt] [durable] [promised=N]
  *       [floor=N] [next] [now=MS] [set= joint= epoch=] [round=N]
  *   failed R [round=N]       its connection broke
  *   unsent RS                the requests to these did not leave
@@ -417,6 +417,10 @@ static void run_reply(struct script *s, const struct words *w)
             record.flags |= QUO_RECORD_BLIND;
         if (flag(w, "tomb"))
             record.flags |= QUO_RECORD_TOMBSTONE;
+        if (flag(w, "held")) {
+            record.flags |= QUO_RECORD_INTENT;
+            record.intent = quo_slice_of("intent");
+        }
         if (flag(w, "corrupt"))
             record.version.node++;
         quo_record_encode(&record, bytes);

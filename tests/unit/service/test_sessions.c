@@ -155,7 +155,7 @@ TEST(what_is_too_far_ahead_is_refused)
 
 /* The session has seen a change on one replica that came to nothing: a newer record says that the
  * key is what it was before. */
-TEST(what_was_undone_is_not_shown_as_if_it_had_never_been)
+TEST(a_session_reads_on_once_a_quorum_has_undone_what_it_saw)
 {
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request settle = world_request(&w, 0, QUO_REQUEST_SETTLE, "k", NULL);
@@ -177,6 +177,11 @@ TEST(what_was_undone_is_not_shown_as_if_it_had_never_been)
     world_do(&w, 0, &get, &b);
     assert_int_equal(b.response.verdict, QUO_VERDICT_FOUND);
     get.fresh.least.hlc++;
+    world_do(&w, 0, &get, &b);
+    assert_int_equal(b.response.verdict, QUO_VERDICT_FOUND);
+    assert_true(b.response.receipt.stable);
+    assert_int_equal(b.response.receipt.replies, WORLD_REPLICAS);
+    get.fresh.least.hlc = key->held.version.hlc + 1;
     world_do(&w, 0, &get, &b);
     assert_int_equal(b.response.verdict, QUO_VERDICT_UNSATISFIED);
 }
