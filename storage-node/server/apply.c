@@ -31,7 +31,8 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
     if (request->op == QUO_OP_DROP)
         return quo_replica_drop(held->view, request->version);
     /* A note repeats an entry that was chosen long ago, perhaps before the gate. */
-    const bool is_copy = request->copy || quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES;
+    const bool is_note = quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES;
+    const bool is_copy = request->copy || is_note;
     struct quo_replica_incoming incoming = {
         .version = request->version,
         .record_size = (uint32_t)request->record.len,
@@ -49,7 +50,11 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
         return quo_replica_early_acc(held->view, &incoming, request->next, &request->early);
     if (request->op == QUO_OP_ACC)
         return quo_replica_acc(held->view, &incoming, request->next);
-    return quo_replica_store(held->view, &incoming);
+    struct quo_replica_verdict verdict = quo_replica_store(held->view, &incoming);
+    /* A proposer tells the answers to its notes apart by their versions, also below the seal. */
+    if (is_note && !request->copy && verdict.status == QUO_OK)
+        verdict.reply.version = request->version;
+    return verdict;
 }
 
 /* The one that may be in memory is part of this one, or binds no more. */

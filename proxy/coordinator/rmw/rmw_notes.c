@@ -63,8 +63,8 @@ void quo_rmw_store_idempotency_notes(struct quo_rmw *rmw, uint16_t count, uint64
 }
 
 /* Two refusals are harmless. A node that does not support notes refuses their namespace id, and
- * nodes up to release 0.2.0 refuse a note below their gate. Any other refusal would also apply to
- * the ACC. */
+ * nodes up to release 0.2.0 refuse a note below their gate; those of 0.3.0 do not name one below
+ * their seal, which counts as the same. Any other refusal would also apply to the ACC. */
 static bool is_note_refusal_harmless(const struct quo_tally *noted)
 {
     return quo_tally_blame(noted) == QUO_VERDICT_REFUSED &&
@@ -141,7 +141,7 @@ void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
     if (status == QUO_OK && rmw->phase == QUO_RMW_RECALL)
         status = decode_recalled_note(rmw, note, reply);
     else if (status == QUO_OK && note >= QUO_RING_MAX)
-        status = QUO_MALFORMED;
+        status = quo_version_is_none(reply->version) ? QUO_NACK : QUO_MALFORMED;
     if (rmw->notes.recall == QUO_RECALL_FOUND && rmw->phase == QUO_RMW_RECALL) {
         QUO_PROBE(RMW_FOUND_NOTED);
         quo_rmw_apply(rmw, effects);
