@@ -3729,7 +3729,8 @@ components:
       required: false
       description: |
         What to take for true of an atomic batch if nobody can know any more whether it took effect. If
-        somebody can, this changes nothing.
+        somebody can, this changes nothing; but at a key that the batch has held for over a day, the
+        statement is taken at its word, for that key only.
       schema: {type: string, enum: [applied, not-applied]}
     Atomic:
       name: atomic
@@ -4813,6 +4814,8 @@ components:
           properties:
             since: {type: string, format: date-time}
             operation: {type: string, description: 'Where to ask what became of the batch, and to resolve it.'}
+            batches: {type: integer, description: 'How many batches, written together, hold the key. `operation` names the first.'}
+            by: {type: integer, format: int64, description: 'What the first batch adds, if it is an addition.'}
         replicas:
           type: array
           items:
@@ -4930,6 +4933,7 @@ components:
             - /problems/storage-failed
             - /problems/quorum-unavailable
             - /problems/keys-changing
+            - /problems/batch-outcome-lost
             - /problems/session-unsatisfied
             - /problems/overloaded
             - /problems/read-only
@@ -5540,7 +5544,8 @@ components:
       description: |
         Nothing took effect, so it is safe to retry. The reason can be: too few replicas can be reached
         (`quorum-unavailable`), none that can is as new as the session (`session-unsatisfied`), the keys of
-        an atomic batch were written all the time while it read them (`keys-changing`), a limit is
+        an atomic batch were written all the time while it read them (`keys-changing`), the outcome of
+        a batch that holds the key is forgotten (`batch-outcome-lost`), a limit is
         reached or replicas are catching up (`overloaded`), replicas accept no writes (`read-only`), the
         proxy's cluster map is too old (`map-outdated`) or another than that of the nodes (`maps-differ`),
         or clocks disagree (`clock-skew`).

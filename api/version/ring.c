@@ -180,7 +180,8 @@ static uint64_t asked_for_ms(const uint8_t *entry, uint32_t retention_s)
 /* What an append decides by, and how far it has come. */
 struct append {
     uint64_t now_ms; /* the new entry's version's */
-    uint64_t retention_ms;
+    uint64_t lag_ms;
+    uint32_t retention_s;
     uint64_t keyed_age_max_ms;   /* surely past the retention, whichever clocks told it, also for
                                     those that were submitted a while before the new entry */
     size_t lasting;              /* keyed ones and fences not left out yet, the new one included */
@@ -212,10 +213,10 @@ static bool leave_out(const struct append *a, enum class class, const uint8_t *e
     case UNKEYED:
         return age_ms > QUO_RING_UNKEYED_MS || !has_room(a, entry);
     case KEYED:
-        if (is_atomic(entry) && age_ms <= QUO_DECISION_KEPT_MS)
-            return false;
-        return age_ms > a->keyed_age_max_ms &&
-               (a->lasting > QUO_RING_KEYED_MAX || age_ms > 2 * a->retention_ms);
+        if (a->lasting <= QUO_RING_KEYED_MAX)
+            return age_ms > a->lag_ms + asked_for_ms(entry, a->retention_s);
+        return age_ms > (is_atomic(entry) ? QUO_MAX(a->keyed_age_max_ms, QUO_DECISION_KEPT_MS)
+                                          : a->keyed_age_max_ms);
     case FENCE:
         return age_ms > QUO_RING_FENCE_MS;
     }
@@ -265,7 +266,7 @@ struct quo_version quo_ring_to_note(struct quo_slice ring, uint32_t max)
     }
 }
 
-bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, struct quo_version now,
+bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t now_ms,
                         uint32_t retention_s, size_t *at, struct quo_ring_entry *ret)
 {
     while (*at < quo_ring_count(ring)) {
@@ -274,7 +275,7 @@ bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, struct q
         if (quo_version_compare(version, upto) > 0)
             return false;
         if (!can_be_noted(entry) ||
-            quo_version_ms(version) + asked_for_ms(entry, retention_s) < quo_version_ms(now))
+            quo_version_ms(version) + asked_for_ms(entry, retention_s) < now_ms)
             continue;
         *ret = quo_ring_at(ring, *at - 1);
         return true;
@@ -338,7 +339,8 @@ static struct append start_append(const struct quo_ring_past *past, struct quo_v
 {
     struct append a = {
         .now_ms = quo_version_ms(at),
-        .retention_ms = (uint64_t)retention_s * 1000,
+        .lag_ms = past->lag_ms,
+        .retention_s = retention_s,
         .keyed_age_max_ms = quo_ring_keyed_ms(retention_s),
         .lasting = class_of(added) != UNKEYED,
     };

@@ -3,7 +3,7 @@
 #ifndef QUORATE_GAUGE_H
 #define QUORATE_GAUGE_H
 
-#include <stdint.h>
+#include "quorate/base.h"
 
 enum quo_gauge {
     QUO_GAUGE_DISK_FREE,    /* free bytes on the data disk */
@@ -27,9 +27,17 @@ enum quo_gauge {
     QUO_GAUGE_STUCK,   /* the keys whose intents no proxy has settled, though it has often asked */
     QUO_GAUGE_BUILD,   /* its release and commit, eight characters in each gauge, padded with 0 */
     QUO_GAUGE_BUILD_LAST = QUO_GAUGE_BUILD + 3,
+    /* The wall clock, in ms, before which no atomic batch began that still holds a key here. */
+    QUO_GAUGE_SETTLED_MS,
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_BUILD_MAX 32u
 #define QUO_GAUGE_UNKNOWN UINT64_MAX
+
+/* Returns one of the values of a GAUGES message, or QUO_GAUGE_UNKNOWN if its sender lacks it. */
+static inline uint64_t quo_gauge_value(struct quo_slice values, size_t gauge)
+{
+    return values.len >= (gauge + 1) * 8 ? quo_get_u64(values.data + gauge * 8) : QUO_GAUGE_UNKNOWN;
+}
 
 #endif

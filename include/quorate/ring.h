@@ -139,8 +139,8 @@ bool quo_ring_has_notes(struct quo_slice ring, struct quo_version keyed_from,
  * that half as many stay. None: they are not too many. Requires max > 0. */
 struct quo_version quo_ring_to_note(struct quo_slice ring, uint32_t max);
 /* The entries that are to be noted up to `upto`, one by one: *at is 0 at first. Left out is what is
- * too old at `now` for anybody to ask for it. Returns false after the last. */
-bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, struct quo_version now,
+ * too old at `now_ms` for anybody to ask for it. Returns false after the last. */
+bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t now_ms,
                         uint32_t retention_s, size_t *at, struct quo_ring_entry *ret);
 
 struct quo_ring_past {
@@ -148,6 +148,9 @@ struct quo_ring_past {
     struct quo_version hist_from;
     struct quo_version keyed_from;
     struct quo_version noted; /* quo_ring_to_note, of entries that are noted by now; or none */
+    /* Keyed entries count as this much younger while there is room, because an intent that old may
+     * still need one of them [X12]. */
+    uint64_t lag_ms;
 };
 
 /* Appends an entry to a past and leaves out what is too old or too many:

@@ -276,6 +276,7 @@ bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_ent
         .hist_from = made->hist_from,
         .keyed_from = made->keyed_from,
         .noted = a->context->noted,
+        .lag_ms = a->context->lag_ms,
     };
     uint8_t *out = a->changer->rings[made->ring.data == a->changer->rings[0]];
     struct quo_ring_past with;
@@ -397,6 +398,8 @@ static enum quo_decision apply(const struct quo_changing *a, struct quo_record *
 
     if (quo_part_is_of_convoy(a->change->part))
         return quo_convoy_apply_step(a, made);
+    if (quo_convoy_awaits_statement(a))
+        return quo_convoy_apply_statement(a, made);
     if (quo_convoy_blocks_change(a) && !find_entry(a, &entry))
         return quo_part_must_not_wait_for_key(a->change->part)
                    ? quo_changing_decline(a, QUO_CHANGE_HELD)

@@ -101,6 +101,7 @@ struct quo_change_context {
     uint32_t keyed_max;
     struct quo_version noted; /* up to which such entries are noted, and leave the ring; or none */
     uint32_t retention_s;
+    uint64_t lag_ms; /* as in struct quo_ring_past */
     uint32_t value_max;
     uint32_t ttl_s; /* for a value that a patch or an addition creates without a ttl; 0: none */
 };

@@ -137,8 +137,8 @@ bool quo_convoy_blocks_change(const struct quo_changing *a)
 
 /* ---- decisions ---- */
 
-/* The masks are stored inverted. So the entry of an operator who states that the convoy took
- * effect, which has neither, applies every line whose conditions hold. */
+/* The masks are stored inverted. In release 0.3.0, an operator could state that a whole convoy took
+ * effect; that entry has neither mask, and so applies every line whose conditions hold. */
 struct quo_verdicts quo_convoy_verdicts_from_entry(const struct quo_ring_entry *entry)
 {
     if (entry->code != QUO_CHANGE_DONE)
@@ -332,4 +332,48 @@ enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo
         return is_own ? QUO_DECISION_FOUND : set_intent_on_key(a, made);
     return (is_carry ? apply_convoy_decision_to_key : decide_convoy)(a, is_own ? &intent : NULL,
                                                                      made);
+}
+
+/* ---- an operator's statements [X13] ---- */
+
+bool quo_convoy_awaits_statement(const struct quo_changing *a)
+{
+    const struct quo_write *change = a->change;
+    struct quo_intent_line line;
+    struct quo_intent intent;
+
+    if (change->type != QUO_CHANGE_RESOLVE || change->part != NULL || change->by == 0 ||
+        !quo_intent_decode(a->identity, &intent) || intent.count == 0)
+        return false;
+    quo_intent_line_decode(&intent, 0, &line);
+    return quo_opid_equal(&line.write.opid, &change->opid) &&
+           quo_version_ms(a->context->ballot) > intent.begun_ms + QUO_DECISION_KEPT_MS;
+}
+
+/* The other lines stay in the intent. Their versions count from its end, so they do not change. */
+enum quo_decision quo_convoy_apply_statement(const struct quo_changing *a, struct quo_record *made)
+{
+    struct quo_intent_line line;
+    struct quo_ring_entry entry;
+    struct quo_intent intent;
+
+    QUO_INVARIANT(quo_intent_decode(a->identity, &intent));
+    const size_t next = quo_intent_line_decode(&intent, 0, &line);
+    const uint64_t applied = (uint64_t)(a->change->by > 0) << line.member;
+    enum quo_change_code code =
+        apply_intent_lines(a, intent, (struct quo_verdicts){applied, applied}, made);
+    if (code == QUO_CHANGE_DONE && !quo_ring_find(made->ring, &line.write.opid, &entry) &&
+        !quo_changing_remember(a, QUO_CHANGE_FENCED, made))
+        code = QUO_CHANGE_RING_FULL;
+    const struct quo_record carried = *made;
+    struct quo_changing after = *a;
+    after.identity = &carried;
+    intent.lines = quo_slice(intent.lines.data + next, intent.lines.len - next);
+    if (code == QUO_CHANGE_DONE && --intent.count > 0)
+        code = quo_part_set_intent(&after, &intent, made);
+    if (code != QUO_CHANGE_DONE)
+        return quo_changing_decline(a, code);
+    QUO_INVARIANT(quo_ring_find(made->ring, &line.write.opid, &entry));
+    quo_changing_replay(&after, &entry);
+    return QUO_DECISION_WRITE;
 }

@@ -159,6 +159,16 @@ static bool decode_convoy_intent(struct quo_slice bytes, struct quo_intent *ret)
     return true;
 }
 
+/* No release forgets a decision within a day. Later, only the ring's watermark can tell. */
+bool quo_intent_are_decisions_kept(const struct quo_record *deciding, uint64_t from)
+{
+    struct quo_version complete_from = deciding->keyed_from;
+
+    quo_ring_has_notes(deciding->ring, deciding->keyed_from, &complete_from);
+    return quo_version_ms(deciding->version) <= (from >> 16) + QUO_DECISION_KEPT_MS ||
+           complete_from.hlc < from;
+}
+
 size_t quo_intent_size(const struct quo_intent *intent)
 {
     if (intent->is_convoy)

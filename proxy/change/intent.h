@@ -82,6 +82,10 @@ static inline bool quo_intent_is_condition_only(const struct quo_intent *intent)
 bool quo_intent_is_committed(const struct quo_intent *intent,
                              const struct quo_ring_entry *decision);
 
+/* Returns whether every decision since the hlc `from` is in this record's ring, or became a note.
+ */
+bool quo_intent_are_decisions_kept(const struct quo_record *deciding, uint64_t from);
+
 /* Returns the number of bytes that quo_intent_encode writes. */
 size_t quo_intent_size(const struct quo_intent *intent);
 void quo_intent_encode(const struct quo_intent *intent, uint8_t *out);

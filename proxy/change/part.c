@@ -26,17 +26,15 @@ bool quo_part_is_blocked_by_intent(const struct quo_changing *a)
     return !quo_part_has_own_intent(a);
 }
 
-/* The decision's entry can have left the ring only as a note, and notes are looked up. When a
- * client resolves the operation, the operation's id gives the time at which it was submitted. */
+/* When a client resolves the operation, its id gives the time at which it was submitted. */
 bool quo_part_would_see_batch_decision(const struct quo_changing *a)
 {
     const struct quo_change_context *context = a->context;
     const uint64_t from = a->change->part != NULL ? a->change->part->from : a->change->since;
-    const uint64_t kept_until_ms =
-        quo_version_ms((struct quo_version){.hlc = from}) + QUO_DECISION_KEPT_MS;
 
-    return context->floor.hlc < from && quo_version_ms(context->ballot) <= kept_until_ms &&
-           (context->notes.recall == QUO_RECALL_NOTHING || a->identity->keyed_from.hlc < from);
+    return context->floor.hlc < from && (a->identity->keyed_from.hlc < from ||
+                                         (context->notes.recall == QUO_RECALL_NOTHING &&
+                                          quo_intent_are_decisions_kept(a->identity, from)));
 }
 
 static bool find_cutoff_in_ring(const struct quo_changing *a, struct quo_ring_entry *ret)

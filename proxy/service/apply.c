@@ -21,6 +21,8 @@ struct quo_change_context quo_apply_context(const struct quo_service *service,
         .notes = *effect->notes,
         .keyed_max = service->keyed_max,
         .retention_s = ns->retention_s,
+        .lag_ms = quo_version_ms(effect->version) -
+                  quo_settled_ring_time_ms(op->consensus.settled_ms, ns, effect->version),
         .value_max = ns->value_max,
         .ttl_s = ns->ttl_s,
     };
@@ -72,6 +74,7 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
             return fail(op);
         QUO_INVARIANT(quo_record_decode(base, &found) == QUO_OK);
         record = &found;
+        quo_settled_refresh_for(service, quo_map_namespace_by_id(service->map, op->ns), record);
     }
     if (quo_op_is_read(op)) {
         quo_change_identity(record, effect->version, &made);

@@ -84,6 +84,7 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
     bundle->partition = first->partition;
     bundle->started_us = first->started_us;
     bundle->want = first->want;
+    bundle->consensus.settled_ms = service->settled.ms;
     bundle->consensus.clock_node = service->clock.node;
     const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
     bundle->write = (struct quo_write){

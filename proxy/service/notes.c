@@ -80,7 +80,8 @@ static bool send_note(struct quo_service *service, const struct quo_op *op,
 /* An iterator over the ring entries that are to become notes. */
 struct leaving {
     struct quo_slice ring;
-    struct quo_version upto, ballot;
+    struct quo_version upto;
+    uint64_t now_ms;
     uint32_t retention_s;
     size_t at;
 };
@@ -95,14 +96,14 @@ static struct leaving iterate_leaving_entries(const struct quo_service *service,
     return (struct leaving){
         .ring = record.ring,
         .upto = quo_ring_to_note(record.ring, service->keyed_max),
-        .ballot = record.version,
+        .now_ms = quo_settled_ring_time_ms(op->consensus.settled_ms, ns, record.version),
         .retention_s = ns->retention_s,
     };
 }
 
 static bool next_leaving_entry(struct leaving *leaving, struct quo_ring_entry *ret)
 {
-    return quo_ring_next_note(leaving->ring, leaving->upto, leaving->ballot, leaving->retention_s,
+    return quo_ring_next_note(leaving->ring, leaving->upto, leaving->now_ms, leaving->retention_s,
                               &leaving->at, ret);
 }
 

@@ -70,6 +70,8 @@ struct quo_op_consensus {
     struct quo_version held; /* the intent that it waits for */
     uint64_t held_us;        /* since when */
     struct quo_own_clocks own;
+    uint64_t
+        settled_ms;    /* As in struct quo_settled, but the same for all steps of the operation. */
     bool is_shared;    /* as `shared` of struct quo_change_context */
     struct {           /* of a bundle (bundle.h), whose writes are the first that wait behind it */
         uint8_t count; /* 0: this is no bundle */

@@ -10,6 +10,7 @@
 #include "proxy/service/contended.h"
 #include "proxy/service/forward/warm.h"
 #include "proxy/service/intents/settle.h"
+#include "proxy/service/intents/settled.h"
 #include "proxy/service/jobs.h"
 #include "proxy/service/nodes/behind.h"
 #include "proxy/service/nodes/surveys.h"
@@ -41,6 +42,7 @@ struct quo_service {
     struct quo_deadlines deadlines;
     struct quo_liveness liveness;
     struct quo_behind behind;
+    struct quo_settled settled;
     struct quo_routes routes;
     struct quo_hedge hedge;
     struct quo_hlc clock;

@@ -200,6 +200,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->ns = quo_collection_ns(request->ns->id, request->collection);
     op->partition = quo_map_partition(service->map, op->ns, request->key);
     op->started_us = quo_mono_us(service->env);
+    op->consensus.settled_ms = service->settled.ms;
     op->want = op->is_consensus ? consensus_want(request)
                                 : quo_consistency_fitted(request->consistency, request->ns);
     op->fresh = request->fresh;

@@ -21,6 +21,7 @@ enum quo_mesh_part {
     QUO_MESH_NOTES,         /* slot_notes.c */
     QUO_MESH_REMOVED,       /* gc/removed.c, which sends only to this node */
     QUO_MESH_MENDS,         /* antientropy/exchange_mend.c, which sends only to proxies */
+    QUO_MESH_SETTLED,       /* intents/settled.c */
     QUO_MESH_MAPS = 255,    /* map_sharing.h, which takes the answers */
 };
 

@@ -13,6 +13,7 @@
 #include "storage-node/background/gc/floors.h"
 #include "storage-node/background/handoff/hints.h"
 #include "storage-node/background/intents/intents.h"
+#include "storage-node/background/intents/settled.h"
 #include "storage-node/background/moves/moves.h"
 #include "storage-node/background/slow_disk.h"
 #include "storage-node/background/traffic_reports.h"
@@ -37,6 +38,7 @@ struct quo_background {
     struct quo_moves moves;
     struct quo_changes changes;
     struct quo_intents intents;
+    struct quo_settled settled;
     struct quo_slot_noting *notings; /* slots whose older keys are being moved to notes */
     struct quo_deferrals *deferrals;
     struct quo_dropping *dropping; /* NULL: no namespace was removed */

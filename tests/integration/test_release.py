@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration plain clock
-"""quorate release: an atomic batch has held a key for two days, while its node was away, and the
-key that decides has forgotten the batch."""
+"""An atomic batch holds a key when the power fails, for a moment or for two days."""
 import json
 import threading
 import unittest
@@ -10,7 +9,6 @@ import uuid
 from cluster import BIN, Cluster, wait_until
 from test_first_release import FAKETIME
 from test_operators import quorate
-from test_status import await_trouble, look
 
 LATER = {**FAKETIME, "FAKETIME": "+2d"}
 PATIENT = {"Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{uuid.uuid4()}"'}
@@ -54,40 +52,32 @@ class Release(unittest.TestCase):
         wait_until(lambda: "held" in self.look(payer), 10, "the payer is held")
         for process in (proxy, *nodes):
             process.kill()
-            process.programs = BIN
         payment.join()
         return payer, payee, body
 
+    def start(self, environment):
+        for process in self.cluster.processes():
+            process.programs = BIN
+            process.environment.update(environment)
+        self.cluster.start()
+        self.client = self.cluster.client(namespace="bank")
+
     def test_a_recent_batch_is_undone_and_then_goes_through_once(self):
         payer, payee, body = self.hold()
-        self.cluster.start()
-        client = self.cluster.client(namespace="bank")
+        self.start({})
+        client = self.client
         self.assertEqual(client.add(payer, 1).json, {"value": 101})
         for _ in range(2):
             answer = client.request("POST", "/v1/batch?atomic=1", body, PATIENT)
             self.assertEqual(answer.status, 200, answer)
         self.assertEqual([client.get(key).body for key in (payer, payee)], [b"51", b"50"])
 
-    def test_a_key_that_nobody_can_settle(self):
-        payer, payee, _ = self.hold()
-        for process in self.cluster.processes():
-            process.environment.update(LATER)
-        self.cluster.start()
-        self.client = self.cluster.client(namespace="bank")
-        self.assertEqual(self.client.add(payer, 1, "timeout=500ms").status, 504)
-        self.assertIn("quorate release", quorate(self.cluster, "key", f"bank/{payer}")[1])
-        await_trouble(self.cluster, "still holds 1 key on node-1", serves=False, seconds=60)
-        status, said = quorate(self.cluster, "release", f"bank/{payer}")
-        self.assertEqual(status, 1, said)
-        self.assertIn(f"decided at bank/{payee}", said)
-        self.assertEqual(self.client.get(payer).body, b"100")
-        status, said = quorate(self.cluster, "release", "--as", "applied", f"bank/{payer}")
-        self.assertEqual(status, 0, said)
-        self.assertIn("took effect", said)
-        self.assertEqual(self.client.add(payer, 1).json, {"value": 51})
+    def test_an_old_batch_is_settled_without_an_operator(self):
+        payer, _, _ = self.hold()
+        self.start(LATER)
+        self.assertEqual(self.client.add(payer, 1).json, {"value": 101})
         self.assertEqual(quorate(self.cluster, "release", f"bank/{payer}"),
                          (0, f"Nothing holds bank/{payer}.\n"))
-        self.assertNotIn("1 key on node-1", str(look(self.cluster)["troubles"]))
 
 
 if __name__ == "__main__":

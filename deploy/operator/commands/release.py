@@ -4,7 +4,7 @@ import calendar
 import time
 from typing import Any, Dict
 
-from cluster.client import Client, Failure, printable
+from cluster.client import Client, Failure, Refused, printable
 from cluster.wire import path_of
 
 PATIENCE = 30.0
@@ -15,8 +15,8 @@ def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "release", help="release a key that an atomic batch holds",
         description="Releases a key that an atomic batch still holds. If a batch's proxy dies, "
-                    "the cluster completes or undoes the batch within seconds. But if the key was "
-                    "unreachable for more than a day, the outcome may be lost, and you have to "
+                    "the cluster completes or undoes the batch within seconds. But releases up "
+                    "to 0.3.0 forgot the outcome after a day, and then you have to "
                     "state it with --as. Exit status: 0 if nothing holds the key.")
     parser.add_argument("name", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
     parser.add_argument("--as", dest="outcome", choices=["applied", "not-applied"],
@@ -32,25 +32,59 @@ def run(client: Client, args: argparse.Namespace) -> int:
     if not held:
         print(f"Nothing holds {key}.")
         return 0
-    path = held["operation"] + ":resolve" + (f"?as={args.outcome}" if args.outcome else "")
-    state = client.send("POST", path)["state"]
-    if state not in ("applied", "not-applied"):
-        raise Failure(
-            f"the cluster no longer knows whether the atomic batch that has held {key} since "
-            f"{held['since']} took effect\n"
-            f"  It was decided at {decider(held)}. What to do: check that key, or your own "
-            "records, to find out. Then run the command again with --as applied or --as "
-            "not-applied.")
-    # Sending the same request to the held key makes the proxy release it at once.
-    client.send("POST", path_of(args.name) + "/operations/" + path.split("/operations/")[1])
-    if await_end(client, args, PATIENCE):
+    settle = settle_own_batch if "batches" in held else settle_at_deciding_key
+    state = settle(client, args, held)
+    effect = ("took effect, and the key has its new value." if state == "applied"
+              else "had no effect.")
+    left = await_end(client, args, 0 if held.get("batches", 1) > 1 and args.outcome else PATIENCE)
+    if left and left["operation"] != held["operation"]:
+        raise Failure(f"the batch {effect} But {key} is still held by {describe(left)}\n"
+                      "  What to do: run the command again, first without --as.")
+    if left:
         raise Failure(f"{key} is still held\n"
                       "  What to do: check with quorate status that its replicas can be reached, "
                       "and run the command again.")
-    print(f"{key} is released. The batch "
-          + ("took effect, and the key has its new value." if state == "applied"
-             else "had no effect."))
+    print(f"{key} is released. The batch {effect}")
     return 0
+
+
+def settle_own_batch(client: Client, args: argparse.Namespace, held: Dict[str, Any]) -> str:
+    """Batches that were written together may have ended differently, so a stated outcome counts
+    for one batch at one key. It is sent only if the cluster cannot tell. Returns the state."""
+    try:
+        return str(client.get(held["operation"])["state"])
+    except Refused as refusal:
+        if refusal.kind != "batch-outcome-lost":
+            raise
+    if not args.outcome:
+        raise forgotten(args, held, f"It is {describe(held)}. What to do: check your own records")
+    return str(client.send("POST", f"{held['operation']}:resolve?as={args.outcome}")["state"])
+
+
+def settle_at_deciding_key(client: Client, args: argparse.Namespace, held: Dict[str, Any]) -> str:
+    """Settles a batch that took the steps of older releases. Returns its state."""
+    path = held["operation"] + ":resolve" + (f"?as={args.outcome}" if args.outcome else "")
+    state: str = client.send("POST", path)["state"]
+    if state not in ("applied", "not-applied"):
+        raise forgotten(args, held, f"It was decided at {decider(held)}. What to do: check that "
+                                    "key, or your own records,")
+    # Sending the same request to the held key makes the proxy release it at once.
+    client.send("POST", path_of(args.name) + "/operations/" + path.split("/operations/")[1])
+    return state
+
+
+def forgotten(args: argparse.Namespace, held: Dict[str, Any], advice: str) -> Failure:
+    return Failure(
+        f"the cluster no longer knows whether the atomic batch that has held "
+        f"{printable(args.name)} since {held['since']} took effect\n"
+        f"  {advice} to find out. Then run the command again with --as applied or --as "
+        "not-applied.")
+
+
+def describe(held: Dict[str, Any]) -> str:
+    """Names the first batch that holds the key, by what the answer to that batch has shown."""
+    return (f"the batch whose operation ids begin with {held['operation'].rsplit('/')[-1][:32]}"
+            + (f", which adds {held['by']}" if "by" in held else ""))
 
 
 def decider(held: Dict[str, Any]) -> str:

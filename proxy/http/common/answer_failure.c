@@ -293,6 +293,12 @@ void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_probl
         quo_problem_quota(problem, of->operation->ns, of->operation->bytes_held);
         return;
     }
+    if (response->refusal == QUO_HISTORY_LOST && !is_crdt_counter_addition(of->operation)) {
+        quo_problem_set(problem, QUO_PROBLEM_BATCH_OUTCOME_LOST,
+                        "An atomic batch holds a key that this request reads, and the cluster no "
+                        "longer knows whether it took effect.");
+        return;
+    }
     if (response->verdict == QUO_VERDICT_REFUSED && is_counter_slot_refusal(response->refusal)) {
         set_counter_add_refused_problem(problem, of);
         return;

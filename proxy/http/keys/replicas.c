@@ -45,7 +45,8 @@ static void reset_replica_list(struct replicas_work *work, const struct quo_entr
     work->entry = *entry;
     work->entries++;
     quo_plan_init(&plan, entry, work->ns);
-    work->replicas = (struct quo_key_replicas){.count = plan.count};
+    work->replicas = (struct quo_key_replicas){
+        .ns = work->ns->id, .key = quo_slice(work->key, work->key_len), .count = plan.count};
     for (uint8_t i = 0; i < plan.count; i++) {
         work->replicas.of[i].replica = plan.replica[i];
         work->replicas.of[i].node = quo_map_node(map, plan.replica[i]);

@@ -32,12 +32,17 @@ struct quo_key_replica {
 struct quo_key_holder {
     struct quo_version of; /* The version of the record with the intent; none if there is none. */
     struct quo_operation_id id;
-    uint32_t ns; /* The namespace of the deciding key. */
+    uint8_t batches; /* For a convoy, how many of its batches write the key; `id` is the first. */
+    bool is_addition;
+    int64_t by;  /* What that batch adds. */
+    uint32_t ns; /* The namespace of the key at which `id` is resolved. */
     size_t key_len;
     uint8_t key[QUO_KEY_MAX];
 };
 
 struct quo_key_replicas {
+    uint32_t ns;
+    struct quo_slice key; /* Borrowed. */
     uint8_t count;
     struct quo_key_replica of[QUO_MEMBERS_MAX];
     struct quo_key_holder holder;

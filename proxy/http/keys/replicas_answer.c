@@ -35,12 +35,25 @@ static const struct {
 
 /* Collecting the replies */
 
-static void save_batch_holding_key(struct quo_key_holder *holder, const struct quo_record *record)
+/* The batches of a convoy are resolved at the held key, one by one [X13]. */
+static void save_batch_holding_key(struct quo_key_replicas *replicas,
+                                   const struct quo_record *record)
 {
+    struct quo_key_holder *holder = &replicas->holder;
+    struct quo_intent_line line = {.member = 0};
     struct quo_intent intent;
 
     if (!quo_intent_decode(record, &intent))
         return;
+    holder->batches = intent.count;
+    if (intent.count > 0) {
+        quo_intent_line_decode(&intent, 0, &line);
+        intent.opid = line.write.opid;
+        intent.ns = replicas->ns;
+        intent.key = replicas->key;
+    }
+    holder->is_addition = line.write.type == QUO_CHANGE_ADD;
+    holder->by = line.write.by;
     holder->of = record->version;
     holder->id = (struct quo_operation_id){.opid = intent.opid, .since = intent.next.version.hlc};
     holder->ns = intent.ns;
@@ -51,7 +64,7 @@ static void save_batch_holding_key(struct quo_key_holder *holder, const struct q
 static void save_record_details(struct quo_key_replicas *replicas, const struct quo_record *record)
 {
     if (quo_version_compare(record->version, replicas->holder.of) > 0)
-        save_batch_holding_key(&replicas->holder, record);
+        save_batch_holding_key(replicas, record);
     for (uint8_t i = 0; i < replicas->count; i++) {
         struct quo_key_replica *one = &replicas->of[i];
         if (!quo_version_equal(one->version, record->version))
@@ -304,6 +317,10 @@ static void put_batch_holding_key(struct quo_json_writer *w,
     quo_json_open_object(w, "held");
     quo_json_timestamp(w, "since", holder->id.since >> 16);
     quo_json_utf8_string(w, "operation", quo_slice(path, len));
+    if (holder->batches > 0)
+        quo_json_number(w, "batches", holder->batches);
+    if (holder->is_addition)
+        quo_json_int64(w, "by", holder->by);
     quo_json_close(w);
 }
 

@@ -130,6 +130,8 @@ static void on_convoy_decided(void *context, const struct quo_response *response
         served = settle->next_wanted;
         if (quo_convoy_is_decided(response))
             apply_convoy_decision(settle, response->change.verdicts);
+        else if (response->change.code == QUO_CHANGE_HISTORY_LOST && settle->intent.count == 0)
+            apply_convoy_decision(settle, (struct quo_verdicts){0, 0}); /* It only read the key. */
         else
             free_settlement(settle);
     }

@@ -25,8 +25,7 @@ bool quo_gauges_decode_reply(const struct quo_survey_answer *answer, uint64_t re
                           says.status == QUO_OK;
 
     for (size_t i = 0; i < QUO_GAUGE_COUNT; i++)
-        ret[i] = is_known && says.values.len >= (i + 1) * 8 ? quo_get_u64(says.values.data + i * 8)
-                                                            : QUO_GAUGE_UNKNOWN;
+        ret[i] = is_known ? quo_gauge_value(says.values, i) : QUO_GAUGE_UNKNOWN;
     return is_known;
 }
 

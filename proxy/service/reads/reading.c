@@ -26,6 +26,7 @@ struct reading {
     struct quo_intent intent;
     struct quo_version decided;   /* When the batch took effect. */
     struct quo_verdicts verdicts; /* The same for a convoy. */
+    bool is_decision_kept;        /* If there is a decision, the ring or a note has it. */
     struct quo_passage passage;
     uint32_t looks;
     uint8_t round_trips;
@@ -290,6 +291,21 @@ static void act_on_batch_decision(struct reading *r, const struct quo_ring_entry
     }
 }
 
+/* Returns the hlc above which the intent's decision is, if there is one. */
+static uint64_t decided_after(const struct reading *r)
+{
+    return r->intent.is_convoy ? r->intent.from : r->intent.next.version.hlc;
+}
+
+/* The old value is right only if the decision cannot have been forgotten or collected. */
+static void act_on_missing_decision(struct reading *r, const struct quo_response *response)
+{
+    if (r->is_decision_kept && response->gate.hlc < decided_after(r))
+        act_on_batch_decision(r, NULL);
+    else
+        fail_with_verdict(r, QUO_VERDICT_REFUSED, QUO_HISTORY_LOST);
+}
+
 static void on_decision_note_read(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
@@ -300,7 +316,10 @@ static void on_decision_note_read(void *context, const struct quo_response *resp
     const bool is_noted =
         response->verdict == QUO_VERDICT_FOUND &&
         quo_note_decode_record(&response->record, &r->intent.opid, &entry) == QUO_OK;
-    act_on_batch_decision(r, is_noted ? &entry : NULL);
+    if (is_noted)
+        act_on_batch_decision(r, &entry);
+    else
+        act_on_missing_decision(r, response);
 }
 
 /* Reads the deciding key, or its note for the operation [X10]. */
@@ -337,13 +356,13 @@ static void on_deciding_key_read(void *context, const struct quo_response *respo
 
     if (!check_subrequest_result(r, response))
         return;
+    r->is_decision_kept = quo_intent_are_decisions_kept(&response->record, decided_after(r));
     if (quo_ring_find(response->record.ring, &r->intent.opid, &entry))
         act_on_batch_decision(r, &entry);
-    else if (response->record.keyed_from.hlc >
-             (r->intent.is_convoy ? r->intent.from : r->intent.next.version.hlc))
+    else if (response->record.keyed_from.hlc > decided_after(r))
         read_batch_decision(r, QUO_COLLECTION_NOTES, on_decision_note_read);
     else
-        act_on_batch_decision(r, NULL);
+        act_on_missing_decision(r, response);
 }
 
 static void begin_intent_outcome_lookup(struct reading *r, const struct quo_response *response)

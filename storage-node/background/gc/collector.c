@@ -95,6 +95,20 @@ void quo_collector_stop(struct quo_server *server)
     }
 }
 
+/* Returns the latest clock by which a floor may be chosen. Such a floor stays below the oldest
+ * intent of the cluster [X12], by a margin for holds that are still on their way. */
+static uint64_t latest_clock_ms(struct quo_server *server)
+{
+    const struct quo_collector *collector = server->background->collector;
+    const uint64_t settled_ms = quo_settled_in_cluster_ms(
+        server, QUO_MIN(collector->every_us, collector->grace_ms * MS / 4));
+    const uint64_t margin_ms = QUO_MIN(collector->grace_ms / 2, QUO_TIMEOUT_MAX_MS);
+
+    if (settled_ms == UINT64_MAX || QUO_MUTANT(FLOOR_OUTRUNS_INTENT))
+        return UINT64_MAX;
+    return settled_ms + collector->grace_ms - margin_ms;
+}
+
 static void on_answer(struct quo_server *server, struct quo_question *question,
                       const struct quo_peer_answer *answer)
 {
@@ -106,7 +120,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
         .now_us = quo_mono_us(server->env),
         .member = (uint8_t)(asked - asked->of->asked),
         .status = reply != NULL ? (enum quo_status)reply->status : QUO_UNAVAILABLE,
-        .clock_ms = reply != NULL ? reply->now_ms : 0,
+        .clock_ms = reply != NULL ? QUO_MIN(reply->now_ms, latest_clock_ms(server)) : 0,
     };
     step(server, asked->of, &event);
 }
@@ -211,23 +225,25 @@ static bool all_up(const struct quo_server *server, const struct quo_entry *entr
 
 /* There is something to drop; or what was begun is to be ended; or, of records that merge, readers
  * ask up to where they have all of them. */
-static bool is_worth_it(struct quo_server *server, uint32_t partition)
+static bool is_worth_it(struct quo_server *server, uint32_t partition, uint64_t now_ms)
 {
     const struct quo_collector *collector = server->background->collector;
     const struct quo_floors *floors = &server->partitions[partition].floors;
     const struct quo_forest *forest = &server->background->trees->partitions[partition];
-    uint64_t now_ms = quo_wall_ms(server->env);
     uint64_t past_ms = now_ms > collector->grace_ms ? now_ms - collector->grace_ms : 0;
     return quo_version_compare(floors->sealed, floors->cleared) > 0 || forest->gone_ms < past_ms ||
            (forest->merging > 0 && quo_version_ms(floors->sealed) < past_ms);
 }
 
+/* The other nodes are asked for their intents only if something is due, so idle ones stay quiet. */
 static bool is_wanted(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->entry.replicas[0] == server->replica &&
            ours->adopting == NULL && quo_trees_are_ready(server, partition) &&
-           all_up(server, &ours->entry) && is_worth_it(server, partition);
+           all_up(server, &ours->entry) &&
+           is_worth_it(server, partition, quo_wall_ms(server->env)) &&
+           is_worth_it(server, partition, latest_clock_ms(server));
 }
 
 static bool is_under_way(const struct quo_collector *collector, uint32_t partition)

@@ -18,6 +18,8 @@ struct quo_dropping {
     uint32_t next;    /* index in `namespaces_known` * QUO_COLLECTIONS + collection */
     uint64_t wake_us, pause_us;
     uint64_t settled_us; /* until then, a cas key may still decide an atomic batch */
+    uint64_t settled_ms; /* the same moment by the wall clock */
+    bool is_settled;     /* all batches up to then are settled */
     bool is_ranging;
     struct quo_range range;
     struct quo_question drops;
@@ -99,6 +101,14 @@ static uint64_t next_drop_us(const struct quo_server *server)
                : d->wake_us;
 }
 
+/* Keys of other namespaces may be held by batches that were decided in a removed one [X12]. */
+static bool are_batches_settled(struct quo_server *server, const struct quo_dropping *d)
+{
+    return quo_mono_us(server->env) >= d->settled_us &&
+           (quo_settled_in_cluster_ms(server, PAUSE_FIRST_US) >= d->settled_ms ||
+            QUO_MUTANT(REMOVAL_OUTRUNS_INTENT));
+}
+
 static void advance_namespace_drop(struct quo_server *server)
 {
     struct quo_dropping *d = server->background->dropping;
@@ -108,16 +118,19 @@ static void advance_namespace_drop(struct quo_server *server)
     d->wake_us = now_us + QUO_EXCHANGE_REST_US;
     if (quo_tasks_should_delay_writes(server))
         return;
+    d->is_settled = d->is_settled || are_batches_settled(server, d);
     for (; d->next < server->namespace_count * QUO_COLLECTIONS; d->next++, d->lo_len = 0) {
         const struct quo_namespace *ns = &server->namespaces_known[d->next / QUO_COLLECTIONS];
         const uint32_t id = quo_collection_ns(ns->id, d->next % QUO_COLLECTIONS);
         if (quo_namespace_is_removed(ns) && quo_collection_fits(id, ns->kind) &&
-            (ns->kind != QUO_KIND_CAS || now_us >= d->settled_us)) {
+            (ns->kind != QUO_KIND_CAS || d->is_settled)) {
             start_page_read(server, d, id);
             return;
         }
     }
     d->next = 0;
+    if (now_us >= d->settled_us && !d->is_settled)
+        d->pause_us = PAUSE_FIRST_US;
     d->wake_us = QUO_MIN(now_us + d->pause_us, now_us < d->settled_us ? d->settled_us : UINT64_MAX);
     d->pause_us = QUO_MIN(2 * d->pause_us, PAUSE_MAX_US);
 }
@@ -137,6 +150,8 @@ static void schedule_drop_if_removed(struct quo_server *server)
     d->removed = removed;
     d->wake_us = 0;
     d->pause_us = PAUSE_FIRST_US;
+    d->is_settled = false;
+    d->settled_ms = quo_wall_ms(server->env) + QUO_FORGOTTEN_MS;
     d->settled_us = quo_mono_us(server->env) + QUO_FORGOTTEN_MS * UINT64_C(1000);
 }
 

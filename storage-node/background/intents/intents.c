@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "quorate/own_namespace.h"
 #include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 
@@ -19,6 +20,7 @@ struct quo_intent_note {
     struct quo_intent_note *previous, *next;
     uint64_t ask_us;    /* when to ask a proxy to settle it, by the monotonic clock */
     uint64_t stored_us; /* when its newest record reached the disk; 0 if that is unknown */
+    uint64_t held_ms;   /* the time of its first record with an intent; 0 if that is unknown */
     uint32_t asks;      /* how often it has asked */
     uint8_t bytes[];
 };
@@ -40,7 +42,7 @@ static void queue_intent_for_settling(struct quo_intents *intents, struct quo_in
 }
 
 /* If there is no room, the key is left to other replicas, or to a proxy that needs it. */
-static void track_held_key(struct quo_server *server, struct quo_slice key)
+static void track_held_key(struct quo_server *server, struct quo_slice key, uint64_t held_ms)
 {
     struct quo_intents *intents = &server->background->intents;
     const uint64_t ask_us = quo_mono_us(server->env) + ASK_AFTER_US;
@@ -57,6 +59,7 @@ static void track_held_key(struct quo_server *server, struct quo_slice key)
         return;
     memcpy(note->bytes, key.data, key.len);
     note->stored_us = 0;
+    note->held_ms = held_ms;
     note->asks = 0;
     note->entry = (struct quo_overlay_entry){.key = quo_slice(note->bytes, key.len)};
     quo_overlay_insert(&intents->table, &note->entry);
@@ -91,7 +94,7 @@ static void save_intent_markers(struct quo_group *group)
         if (!at->brings_record || !at->newest)
             continue;
         if (at->has_intent) {
-            track_held_key(server, at->entry.key);
+            track_held_key(server, at->entry.key, quo_version_ms(at->view.version));
             quo_group_put(group, QUO_FAMILY_META, intent_meta_key(at->entry.key, name),
                           quo_slice(NULL, 0));
         } else if (find_tracked_key(&server->background->intents, at->entry.key) != NULL) {
@@ -131,6 +134,21 @@ bool quo_intents_has_any_before(const struct quo_server *server, uint64_t mono_u
     return intents->table.count >= QUO_NODE_INTENTS_MAX;
 }
 
+uint64_t quo_intents_settled_ms(const struct quo_server *server)
+{
+    const struct quo_intents *intents = &server->background->intents;
+    uint64_t ms = intents->table.count < QUO_NODE_INTENTS_MAX ? quo_wall_ms(server->env) : 0;
+
+    for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->next) {
+        const struct quo_namespace *ns =
+            quo_request_namespace(server, quo_get_u32(note->bytes + 2));
+        /* A batch may have begun somewhat before the version of its intent. */
+        if (votes_on_key(server, note) && (ns == NULL || !quo_namespace_is_removed(ns)))
+            ms = QUO_MIN(ms, note->held_ms - QUO_MIN(note->held_ms, 2 * QUO_SKEW_MAX_MS));
+    }
+    return ms;
+}
+
 uint64_t quo_intents_count_stuck(const struct quo_server *server)
 {
     const struct quo_intent_note *note = server->background->intents.oldest;
@@ -154,7 +172,7 @@ static bool load_intent_marker(void *context, struct quo_slice name, struct quo_
     if (name.len < PREFIX_LEN + QUO_STORAGE_KEY_PREFIX ||
         name.len > PREFIX_LEN + QUO_STORAGE_KEY_MAX)
         return false;
-    track_held_key(opening->server, quo_slice(name.data + PREFIX_LEN, name.len - PREFIX_LEN));
+    track_held_key(opening->server, quo_slice(name.data + PREFIX_LEN, name.len - PREFIX_LEN), 0);
     opening->status = QUO_OK;
     return true;
 }

@@ -23,6 +23,9 @@ extern const struct quo_node_task quo_intents_task;
  * Records of partitions that this node has left do not count: nobody settles them here. */
 bool quo_intents_has_any_before(const struct quo_server *server, uint64_t mono_us);
 
+/* Returns the value of QUO_GAUGE_SETTLED_MS. */
+uint64_t quo_intents_settled_ms(const struct quo_server *server);
+
 /* Returns how many of its keys no proxy has been able to settle. */
 uint64_t quo_intents_count_stuck(const struct quo_server *server);
 

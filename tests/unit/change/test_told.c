@@ -22,7 +22,10 @@ static int set_up(void **state)
     (void)state;
     changer = quo_changer_new();
     assert_non_null(changer);
-    record = (struct quo_record){.version = {hlc_at(0), 1}, .changed = {hlc_at(0), 1}};
+    /* Entries from the time of the transfer have left the ring. */
+    const struct quo_version left = {hlc_at(1) + 1, 1};
+    record = (struct quo_record){
+        .version = left, .changed = {hlc_at(0), 1}, .hist_from = left, .keyed_from = left};
     opid = quo_opid_of_key(quo_slice_of("t-17"));
     quo_opid_make_atomic(&opid);
     return 0;
@@ -92,6 +95,13 @@ TEST(what_is_said_decides_when_nobody_knows)
     assert_int_equal(result.code, QUO_CHANGE_DONE);
     assert_true(
         quo_part_is_intent_before_commit((struct quo_version){hlc_at(1), 1}, result.changed));
+}
+
+TEST(a_ring_that_has_forgotten_nothing_knows_after_days_too)
+{
+    record.keyed_from.hlc = hlc_at(0);
+    assert_int_equal(resolve_transfer(1, 48), QUO_DECISION_WRITE);
+    assert_int_equal(result.code, QUO_CHANGE_FENCED);
 }
 
 /* The proxy that settles the intent would otherwise wait for itself. */

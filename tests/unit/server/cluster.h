@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "quorate/collection.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/server/internal.h"
 #include "tests/unit/server/harness.h"

@@ -163,7 +163,7 @@ TEST(nor_while_the_second_replica_is_away_from_the_first)
 
 TEST(an_only_replica_needs_no_peer)
 {
-    c.map->replicas = 1;
+    c.map->replicas = c.map->node_count = 1;
     for (uint32_t i = 0; i < PARTITIONS; i++)
         c.map->entries[i].n = 1;
     for (uint32_t i = 0; i < c.map->namespace_count; i++)
@@ -349,13 +349,18 @@ TEST(a_removed_namespace_is_dropped_page_by_page_and_no_other)
 
 TEST(a_removed_cas_namespace_is_kept_while_it_may_decide_a_batch)
 {
-    cluster_open(&c);
+    start_nodes();
     put_keys(NS_CAS, 3);
     remove_namespace(3);
     cluster_run(&c, QUO_FORGOTTEN_MS * UINT64_C(1000) - SECOND_US);
     follow_map(GRACE_MS);
     assert_int_equal(count_records(0), 3);
-    cluster_run(&c, 2 * SECOND_US);
+    /* A node that cannot be reached may have an intent that needs one of these keys. */
+    link_set(&c, 0, 2, false);
+    cluster_run(&c, 10 * SECOND_US);
+    assert_int_equal(count_records(0), 3);
+    link_set(&c, 0, 2, true);
+    cluster_run(&c, 3 * SECOND_US);
     assert_int_equal(count_records(0), 0);
 }
 

@@ -85,7 +85,7 @@ static void note_all(struct world *w, const struct quo_record *made)
     const struct quo_version upto = quo_ring_to_note(made->ring, w->context.keyed_max);
     size_t from = 0;
 
-    while (quo_ring_next_note(made->ring, upto, made->version, RETENTION_S, &from,
+    while (quo_ring_next_note(made->ring, upto, quo_version_ms(made->version), RETENTION_S, &from,
                               &w->notes[w->noted]))
         assert_true(++w->noted < NOTES_MAX);
 }

@@ -1,0 +1,86 @@
+#include "storage-node/background/intents/settled.h"
+
+#include "quorate/gauge.h"
+#include "storage-node/background/internal.h"
+
+#define ANSWER_US 5000000u
+
+static void end_round_if_complete(struct quo_server *server)
+{
+    struct quo_settled *settled = &server->background->settled;
+
+    if (settled->question.waits > 0)
+        return;
+    settled->ms = settled->round_ms;
+    quo_collector_wake(server);
+}
+
+/* A node of an older release cannot tell, and holds nothing back. */
+static void on_gauges(struct quo_server *server, struct quo_question *question,
+                      const struct quo_peer_answer *answer)
+{
+    struct quo_settled *settled = &server->background->settled;
+    struct quo_msg_gauges gauges;
+
+    (void)question;
+    if (answer->type == 0) {
+        settled->asked_us = 0;
+        return;
+    }
+    if (answer->type == QUO_MESSAGE_GAUGES &&
+        quo_msg_gauges_decode(answer->body, &gauges) == QUO_OK)
+        settled->round_ms =
+            QUO_MIN(settled->round_ms, quo_gauge_value(gauges.values, QUO_GAUGE_SETTLED_MS));
+    end_round_if_complete(server);
+}
+
+static bool reaches_all_nodes(const struct quo_server *server)
+{
+    const struct quo_exchanges *exchanges = server->background->exchanges;
+
+    for (uint32_t i = 0; i < exchanges->peer_count; i++)
+        if (!exchanges->peers[i].up && exchanges->peers[i].replica != server->replica)
+            return false;
+    return true;
+}
+
+static void ask_all_nodes(struct quo_server *server)
+{
+    const struct quo_exchanges *exchanges = server->background->exchanges;
+    const struct quo_msg_gauge message = {.count_max = QUO_GAUGE_COUNT};
+    struct quo_settled *settled = &server->background->settled;
+    const uint64_t id =
+        quo_ask_begin_question(server, &settled->question, QUO_MESH_SETTLED, on_gauges, ANSWER_US);
+
+    settled->asked_us = quo_mono_us(server->env);
+    settled->round_ms = quo_intents_settled_ms(server);
+    for (uint32_t i = 0; i < exchanges->peer_count; i++) {
+        if (exchanges->peers[i].replica == server->replica)
+            continue;
+        settled->question.waits++;
+        (void)quo_send_gauge(server->mesh, i, id, &message);
+    }
+    quo_ask_expect_one_answer_fewer(server, &settled->question);
+    end_round_if_complete(server);
+}
+
+static bool may_have_batches(const struct quo_server *server)
+{
+    for (uint32_t i = 0; i < server->namespace_count; i++)
+        if (server->namespaces[i]->kind == QUO_KIND_CAS)
+            return true;
+    return false;
+}
+
+uint64_t quo_settled_in_cluster_ms(struct quo_server *server, uint64_t every_us)
+{
+    const struct quo_settled *settled = &server->background->settled;
+    const bool is_due =
+        settled->asked_us == 0 || quo_mono_us(server->env) >= settled->asked_us + every_us;
+
+    if (server->background->exchanges == NULL || !may_have_batches(server))
+        return UINT64_MAX;
+    if (is_due && settled->question.waits == 0 && reaches_all_nodes(server))
+        ask_all_nodes(server);
+    return settled->ms;
+}
