@@ -31,7 +31,7 @@ set(map_io ${CMAKE_SOURCE_DIR}/api/map/io)
 add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c collections_verdict.c converge.c deletions.c disk.c finish.c heal.c heap.c idle.c keys.c lineage.c statements.c
     maps.c move.c namespaces.c nemesis.c network.c oracle.c order.c process.c run.c seats.c sessions.c share.c state.c swarm.c transfers.c verdict.c
     views.c waits.c zones.c
-    listings.c
+    listings.c features.c shops.c shop_reads.c shop_writes.c
     deferred.c followed.c followers.c growth.c losses.c periods.c progress.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/cache.c ${CMAKE_SOURCE_DIR}/storage-node/engine/range.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/store_cached.c ${CMAKE_SOURCE_DIR}/proxy/http/common/session_course.c
@@ -60,6 +60,8 @@ set_property(TEST sim.further APPEND PROPERTY ENVIRONMENT QUORATE_SEED=500100 KE
 # With all checks, and each rare state has to be reached.
 quo_add_test(sim.rare COMMAND ${simulator} --seed 100000 --seeds 6000 --rare NEEDS quorate-sim
     PROPERTIES TIMEOUT 3600 COST 300)
+quo_add_test(sim.pairs COMMAND ${simulator} --kind everything --seed 100000 --seeds 60 --rare
+    NEEDS quorate-sim PROPERTIES TIMEOUT 3600 COST 100)
 quo_add_test(sim.more COMMAND ${simulator} --seed 106000 --seeds 24000 NEEDS quorate-sim
     LABELS night PROPERTIES TIMEOUT 3600)
 quo_add_test(sim.mutants COMMAND ${Python3_EXECUTABLE} ${here}/mutants.py ${simulator}

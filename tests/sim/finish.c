@@ -94,7 +94,8 @@ static void demand_strong(struct sim *sim)
 }
 
 /* Whether the newest record of a key is of what the session has seen of it, or later: what only was
- * in the memory of one replica, or on a disk that is lost, or came to nothing, nobody can show. */
+ * in the memory of one replica, or on a disk that is lost, nobody can show. What came to nothing
+ * stops the session until a write quorum has a newer record. */
 static bool is_there(struct sim *sim, uint32_t client, uint32_t key)
 {
     const struct quo_entry *entry = sim_map_entry(sim, sim_key_partition(sim, key));
@@ -108,7 +109,12 @@ static bool is_there(struct sim *sim, uint32_t client, uint32_t key)
         newest = sim_disk_version(&sim->disks[node], key);
         changed = sim_disk_changed(&sim->disks[node], key);
     }
-    return quo_version_compare(changed, least) >= 0;
+    uint32_t holders = 0;
+    for (uint8_t i = 0; i < QUO_MIN(entry->n, sim->swarm.n); i++)
+        holders += quo_version_equal(
+            sim_disk_version(&sim->disks[sim_node_of(sim, entry->replicas[i])], key), newest);
+    return quo_version_compare(changed, least) >= 0 ||
+           (quo_version_compare(newest, least) > 0 && holders >= sim->swarm.ws);
 }
 
 /* Who waits for a change is told of it. */

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "older.h"
-#include "sim.h"
+#include "shops.h"
 
 static const char *const mutant_names[QUO_MUTANT_COUNT] = {
     "NONE",
@@ -158,6 +158,18 @@ static uint64_t number(struct argp_state *state, const char *text)
     return n;
 }
 
+static enum quo_kind parse_kind(struct argp_state *state, const char *name)
+{
+    enum quo_kind kind = KIND_OF_SEED;
+    if (strcmp(name, "shops") == 0)
+        return SIM_KIND_SHOPS;
+    if (strcmp(name, "everything") == 0)
+        return SIM_KIND_EVERYTHING;
+    if (strcmp(name, "each") != 0 && !quo_kind_parse(quo_slice_of(name), &kind))
+        argp_error(state, "--kind wants lww, cas, mixed, crdt, each, shops or everything");
+    return kind;
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     switch (key) {
@@ -171,9 +183,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         options.seconds = number(state, arg);
         return 0;
     case KEY_KIND:
-        options.kind = KIND_OF_SEED;
-        if (strcmp(arg, "each") != 0 && !quo_kind_parse(quo_slice_of(arg), &options.kind))
-            argp_error(state, "--kind wants lww, cas, mixed, crdt or each");
+        options.kind = parse_kind(state, arg);
         replay_with("--kind", arg);
         return 0;
     case KEY_MUTANT:
@@ -230,12 +240,15 @@ static const struct argp_option known[] = {
     {"seed", KEY_SEED, "S", 0, "the first seed (1)", 0},
     {"seeds", KEY_SEEDS, "N", 0, "how many (1, or until --seconds)", 0},
     {"seconds", KEY_SECONDS, "T", 0, "stop after this time", 0},
-    {"kind", KEY_KIND, "KIND", 0, "lww, cas, mixed or crdt, or each: the seed says which (each)",
+    {"kind", KEY_KIND, "KIND", 0,
+     "lww, cas, mixed or crdt; each (the default): the seed says which; shops: several features on "
+     "the same keys; everything: all of them",
      0},
     {"mutant", KEY_MUTANT, "NAME", 0, "switch one rule off", 0},
     {"unsafe", KEY_UNSAFE, "WHAT", 0,
      "let the world lie: disk (a sync that is none), amnesia (an empty disk under an old name)", 0},
-    {"rare", KEY_RARE, NULL, 0, "fail when a rare state was never reached", 0},
+    {"rare", KEY_RARE, NULL, 0,
+     "fail when a rare state, or in shops a pair of features, was never reached", 0},
     {"clients-only", KEY_CLIENTS, NULL, 0,
      "judge by what clients saw, not by what nodes and disks did", 0},
     {"audit-only", KEY_AUDIT, NULL, 0,
@@ -313,6 +326,8 @@ static bool is_elsewhere(const char *probe)
 static bool report_unreached(void)
 {
     bool any = false;
+    if (options.kind == SIM_KIND_SHOPS || options.kind == SIM_KIND_EVERYTHING)
+        return sim_features_report_unmet(stderr);
     for (int i = 0; i < QUO_PROBE_COUNT; i++) {
         if (quo_probe_counts[i] == 0 && !is_elsewhere(probe_names[i])) {
             fprintf(stderr, "never reached: %s (%s)\n", probe_names[i], probe_texts[i]);

@@ -1,7 +1,7 @@
 /* The maps, each published in the place of the one before, and read from its text. */
 #include "api/map/io/map_memory.h"
 #include "quorate/map_file.h"
-#include "sim.h"
+#include "shops.h"
 
 static void name_node(struct quo_node_info *node, uint32_t number, uint64_t seed)
 {
@@ -62,6 +62,12 @@ void sim_maps_make(struct sim *sim)
     make_namespace(&all->namespaces[0], 1, "fruit", s->kind, s);
     /* Proxies are wrong about this one, so that they send what its nodes must refuse. */
     make_namespace(&all->namespaces[1], 2, "bank", QUO_KIND_LWW, s);
+    if (s->features != 0) {
+        struct quo_namespace *wide = &all->namespaces[all->namespace_count++];
+        make_namespace(wide, SIM_WIDE_ID, "wide", QUO_KIND_CAS, s);
+        all->replicas = wide->n = SIM_WIDE_N;
+        wide->rs = wide->ws = SIM_WIDE_N / 2 + 1;
+    }
     char why[256];
     enum quo_status status = quo_map_check(all, why, sizeof why);
     QUO_REQUIRE(status == QUO_OK);

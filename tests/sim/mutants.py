@@ -31,7 +31,8 @@ BUDGET = 3000
 BUDGET_CLIENTS = 10000
 
 # Rules that need other seeds than lww's: their arguments, and their budgets (all, clients).
-LWW, CAS, MIXED, CRDT = (["--kind", kind] for kind in ("lww", "cas", "mixed", "crdt"))
+LWW, CAS, MIXED, CRDT, SHOPS = (["--kind", kind]
+                                for kind in ("lww", "cas", "mixed", "crdt", "shops"))
 BANK = CAS + ["--accounts"]
 OLDER_BANK = BANK + ["--older"]
 SPECIAL = {
@@ -162,6 +163,13 @@ SPECIAL = {
     "UNSEEN_DOT_STAYS": (CRDT, 1000, 1000),
     "SLOTS_NOT_RAISED": (CRDT, 1000, 1000),
     "UNKNOWN_LIST_SKIPPED": (LWW, 3000, 3000),
+    "SESSION_STAYS_STUCK": (MIXED, 3000, 3000),
+    "INDEX_HIDES_HELD": (SHOPS, 50, 50),
+    "CONVOY_OF_ANY_NAMESPACES": (SHOPS, 600, 600),
+    "RING_OUTRUNS_INTENT": (SHOPS, 100, 100),
+    "FLOOR_OUTRUNS_INTENT": (SHOPS, 100, 100),
+    "REMOVAL_OUTRUNS_INTENT": (["--kind", "everything"], 500, 500),
+    "SNAPSHOT_OF_ANY_GROWTH": (SHOPS, 300, 300),
 }
 
 # Clients cannot see these, or hardly ever: a version from the future only makes writers wait, the

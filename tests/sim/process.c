@@ -4,7 +4,6 @@
 #include "sim.h"
 #include "storage-node/engine/cache/store_cached.h"
 
-#define WALL_BASE_MS 1700000000000u
 #define HOUR_MS 3600000
 #define BURIAL_TURNS_MAX 10000u
 #define TIMER_SPINS_MAX 1000u
@@ -43,7 +42,8 @@ uint64_t sim_process_wall_ms(struct sim_process *of)
 {
     const struct sim_process *p = of->clock;
     int64_t ms = (int64_t)(sim_world->now / SIM_MS);
-    return (uint64_t)((int64_t)WALL_BASE_MS + ms + ms * p->drift_ppm / 1000000 + p->wall_offset_ms);
+    return (uint64_t)((int64_t)(SIM_WALL_BASE_MS + sim_world->skipped_ms) + ms +
+                      ms * p->drift_ppm / 1000000 + p->wall_offset_ms);
 }
 
 static uint64_t env_wall_ms(struct quo_env *env)

@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "sim.h"
+#include "shops.h"
 
 #define SAFETY_US_MAX (30 * SIM_S)
 #define CHECKER_MEMORY ((size_t)64 << 20)
@@ -199,7 +199,7 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     sim->life++;
     sim->swarm = *swarm;
     sim->now = 1;
-    sim->stamp = sim->forward_failed_at = 0;
+    sim->stamp = sim->skipped_ms = sim->forward_failed_at = 0;
     sim->heap.count = 0;
     sim->trace_hash = seed;
     sim->held = NULL;
@@ -243,7 +243,7 @@ void sim_begin(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     reset(sim, seed, swarm);
     sim_maps_make(sim);
     sim->map_in_force = 1;
-    sim->shares_maps = swarm->move || swarm->reuses_name;
+    sim->shares_maps = swarm->move || swarm->reuses_name || swarm->features != 0;
     sim->pace = choose_pace(sim);
     sim->is_oracle_off = false;
     sim->mover_changes = sim->paced_us = sim->paced_at = 0;
@@ -300,7 +300,13 @@ void sim_end(struct sim *sim)
 void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
 {
     struct sim_swarm swarm = sim_swarm_draw(seed, kind);
+    sim->kind = kind;
     sim_begin(sim, seed, &swarm);
+    if (swarm.features != 0) {
+        sim_shops_play(sim);
+        sim_end(sim);
+        return;
+    }
     if (swarm.follow_us > 0)
         sim_followers_start(sim);
     /* Proxies have met most nodes by then. */

@@ -83,6 +83,19 @@ static void clear_loss(struct sim *sim, uint32_t key, struct quo_version version
         sim_oracle_know(sim, key, version)->superseder = QUO_VERSION_NONE;
 }
 
+/* A write quorum has a newer record than a change that the session saw, and lacks that change. So
+ * it never took effect, and binds the session no longer. claims.c has checked the quorum. */
+static void note_undone(struct sim *sim, const struct sim_op *read,
+                        const struct quo_response *response)
+{
+    if (may_forget(sim) || read->type != QUO_REQUEST_GET || !response->receipt.stable)
+        return;
+    for (struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
+        op->was_undone |= op->client == read->client && op->seen.key == read->seen.key &&
+                          quo_version_compare(op->seen.version, response->record.changed) > 0 &&
+                          quo_version_compare(op->seen.version, response->record.version) < 0;
+}
+
 void sim_session_learn(struct sim *sim, const struct sim_op *op,
                        const struct quo_response *response)
 {
@@ -90,6 +103,7 @@ void sim_session_learn(struct sim *sim, const struct sim_op *op,
         return;
     if (may_forget(sim) && quo_history_is_write(&op->seen))
         clear_loss(sim, op->seen.key, response->receipt.version);
+    note_undone(sim, op, response);
     struct quo_token *token = &sim->tokens[op->client];
     quo_session_record_response(token, name_of(op->seen.key), response);
     const uint32_t permille = token->placement != 0 ? VISIT_HOMES_PERMILLE : VISIT_PERMILLE;
@@ -149,7 +163,7 @@ void sim_session_verdict(struct sim *sim)
         ops[n] = op->seen;
         if (!is_held(op))
             ops[n].call = 0;
-        if (may_forget(sim) && has_left(sim, &op->seen))
+        if (op->was_undone || (may_forget(sim) && has_left(sim, &op->seen)))
             ops[n].ret = QUO_HISTORY_NEVER;
         /* Of a key that never was, the answer names what made sure of that. */
         if (op->seen.outcome == QUO_HISTORY_FAILED && op->seen.seen == 0)

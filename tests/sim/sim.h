@@ -37,6 +37,7 @@
  *   losses.c   takes a write quorum back in time under a follower
  *   periods.c  holds up writes that were given up, while later ones are made
  *   deferred.c  silences a replica of a counter, which must go on taking keyed additions
+ *   shops.h    a kind of world of its own, in which all features meet on the same keys
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
  *   progress.c of a busy key while a proxy is cut off or a node is silent
@@ -86,8 +87,13 @@
 #define SIM_ADDED_MAX 3u /* namespaces that are added to the two of the first map */
 #define SIM_NEVER UINT64_MAX
 
+#define SIM_WALL_BASE_MS 1700000000000u
 #define SIM_MS 1000u /* virtual time is in microseconds */
 #define SIM_S (1000u * SIM_MS)
+
+/* Two more values of enum quo_kind name worlds of shops: with some features, and with all. */
+#define SIM_KIND_SHOPS ((enum quo_kind)6)
+#define SIM_KIND_EVERYTHING ((enum quo_kind)7)
 
 /* How a seed ended. The values are exit codes. */
 enum sim_class { SIM_HELD = 0, SIM_CRASH = 127, SIM_LIVENESS = 128, SIM_CONSISTENCY = 129 };
@@ -369,6 +375,7 @@ struct sim_told {
  * send it again under the same key, and somebody may resolve it: requests of one operation, whose
  * history is that of the first. */
 struct sim_op {
+    bool was_undone; /* What its session saw here was later shown never to have taken effect. */
     struct quo_history_op seen; /* of the first request: what the client saw of the operation */
     uint32_t of;                /* id of the first request */
     uint32_t client;
@@ -594,7 +601,8 @@ struct sim_swarm {
     uint32_t grace_ms, collect_every_ms; /* of deletes; 0: as they are made */
     bool boots;                          /* they number their boots: disks may forget */
     uint32_t forgotten_ms;               /* how long what was forgotten may count */
-    bool idle; /* at the end keys are left half-way, and a replica without its vote */
+    uint32_t features; /* In a world of shops, the bits of enum sim_feature; otherwise 0. */
+    bool idle;         /* at the end keys are left half-way, and a replica without its vote */
 };
 
 /* ---- the world ---- */
@@ -643,11 +651,13 @@ struct sim_fault {
 
 struct sim {
     uint64_t seed;
-    uint64_t life; /* worlds so far in this program */
+    enum quo_kind kind; /* as sim_run got it */
+    uint64_t life;      /* worlds so far in this program */
     struct sim_rng rng;
     struct sim_swarm swarm;
     uint64_t now;
-    uint64_t stamp; /* strictly increasing: orders calls and returns */
+    uint64_t skipped_ms; /* All wall clocks have jumped ahead by this much. */
+    uint64_t stamp;      /* strictly increasing: orders calls and returns */
     struct sim_heap heap;
     uint64_t trace_hash;
     FILE *trace; /* NULL: silent */

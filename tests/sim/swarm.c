@@ -1,7 +1,7 @@
 #include <inttypes.h>
 
 #include "older.h"
-#include "sim.h"
+#include "shops.h"
 #include "storage-node/engine/cache/store_cached.h"
 
 /* What a seed is like: not a mean of everything, but a world with some things pushed far and others
@@ -537,6 +537,8 @@ static enum quo_kind kind_of(uint64_t seed)
 
 struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
 {
+    if (kind == SIM_KIND_SHOPS || kind == SIM_KIND_EVERYTHING)
+        return sim_shops_draw(seed, kind == SIM_KIND_EVERYTHING);
     struct sim_rng rng;
     struct sim_swarm s = {
         .kind = kind == 0 ? kind_of(seed) : kind, .retention_s = QUO_RETENTION_MAX_S, .loops = 1};
@@ -645,5 +647,5 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
                 s->trips_us[1], s->trips_us[2]);
     if (s->resizes)
         fprintf(out, ", plans for more or fewer replicas%s", s->grows ? ", and for growths" : "");
-    fprintf(out, "\n");
+    sim_features_end_line(out, s->features);
 }

@@ -77,7 +77,7 @@ void sim_report(FILE *out, struct sim *sim, const char *program, const char *arg
                         : v->class == SIM_LIVENESS  ? "liveness"
                                                     : "crash";
     fprintf(out, "\nseed %" PRIu64 ": %s violation: %s\n", sim->seed, class, v->text);
-    struct sim_swarm swarm = sim_swarm_draw(sim->seed, sim->swarm.kind);
+    struct sim_swarm swarm = sim_swarm_draw(sim->seed, sim->kind);
     sim_swarm_print(out, &swarm);
     if (v->key < SIM_KEYS_MAX)
         print_history(out, sim, v->key);
