@@ -168,18 +168,23 @@ groups:
         annotations:
           summary: "Anybody who reaches a port of {{ $labels.instance }} can read or change data"
           description: "access.open, access.readable or cluster.open in its log says what to do."
-      # node_exporter reads these two from the files that --metrics names.
+      # node_exporter reads these two from the files that --metrics names. Their series end when that machine dies, so
+      # its last values count for three more days. A time in the future comes from a wrong clock.
       - alert: QuorateBackupOld
-        expr: time() - quorate_backup_whole_timestamp_seconds > 3 * 3600
+        expr: >-
+          abs(time() - (quorate_backup_whole_timestamp_seconds or
+          (last_over_time(quorate_backup_whole_timestamp_seconds[3d]) unless on (job, instance) up == 1))) > 3 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has made no backup in {{ $labels.directory }} for three hours"
-          description: "See `journalctl -u quorate-backup` on its machine."
+          description: "Check that its machine runs, and see `journalctl -u quorate-backup` there."
       - alert: QuorateMirrorBehind
-        expr: time() - quorate_mirror_whole_timestamp_seconds > 300
+        expr: >-
+          abs(time() - (quorate_mirror_whole_timestamp_seconds or
+          (last_over_time(quorate_mirror_whole_timestamp_seconds[3d]) unless on (job, instance) up == 1))) > 300
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "The mirror on {{ $labels.instance }} has no whole copy of {{ $labels.namespace }} from the last five minutes"
-          description: "Unless it is making its first copy, see `journalctl -u quorate-mirror` on its machine."
+          description: "Unless it is making its first copy, check that its machine runs, and see `journalctl -u quorate-mirror` there."

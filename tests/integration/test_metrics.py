@@ -97,15 +97,20 @@ class Alerts(unittest.TestCase):
         source = (ROOT / "deploy/operator/copies/gauges.py").read_text(encoding="utf-8")
         names = re.findall(r'"(quorate_\w+)"', source)
         self.assert_cases([{
-            "interval": "10m",
+            "interval": "1m",
             "input_series": [{"series": f'{name}{{job="{job}"}}', "values": values}
-                             for job, values in (("running", "0+600x30"), ("stopped", "600x30"))
-                             for name in names],
+                             for job, values in (("running", "0+60x300"), ("stopped", "600x300"),
+                                                 ("dead", "600x2 stale"),
+                                                 ("finished", "600x2 stale"))
+                             for name in names] + [
+                {"series": 'up{job="dead"}', "values": "1x2 0x298"},
+                {"series": 'up{job="finished"}', "values": "1x300"}],
             "promql_expr_test": [{
                 "expr": 'count by (alertname, job) (ALERTS{alertname=~".*(Old|Behind)"})',
                 "eval_time": "4h",
-                "exp_samples": [{"labels": f'{{alertname="Quorate{name}",job="stopped"}}',
-                                 "value": 1} for name in ("BackupOld", "MirrorBehind")]}]}])
+                "exp_samples": [{"labels": f'{{alertname="Quorate{name}",job="{job}"}}',
+                                 "value": 1} for name in ("BackupOld", "MirrorBehind")
+                                for job in ("stopped", "dead")]}]}])
 
     def assert_cases(self, cases):
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
