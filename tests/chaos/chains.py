@@ -71,7 +71,8 @@ class Chain:
 
     def extend(self, number: int) -> None:
         self.args.directory = str(self.folder / f"backup-{number}")
-        backup.back_up(self.client, self.args)
+        backup.back_up(connect(self.client, self.args), self.args,
+                       self.args.since and Archive(self.args.since))
         self.args.since = self.args.directory
         archive = Archive(self.args.directory)
         with temporary_database() as database:

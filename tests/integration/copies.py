@@ -1,5 +1,6 @@
 """What a cluster or a backup holds, read without the code that makes copies, and random writes."""
 import gzip
+import hashlib
 import json
 import pathlib
 import random
@@ -46,6 +47,13 @@ def read_backup(folder: pathlib.Path, only: str | None = None) -> Data:
                 if item["op"].startswith(("delete", "remove")):
                     del records[kind, item["key"], member]
     return data
+
+
+def write_manifest(folder: pathlib.Path, manifest: dict[str, Any]) -> None:
+    """Gives it the checksum that it needs after a change."""
+    manifest = {name: value for name, value in manifest.items() if name != "checksum"}
+    checksum = hashlib.sha256(json.dumps(manifest, sort_keys=True).encode()).hexdigest()
+    (folder / "manifest.json").write_text(json.dumps({**manifest, "checksum": checksum}))
 
 
 class Writer:

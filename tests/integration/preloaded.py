@@ -16,6 +16,8 @@ import sys
 import threading
 from typing import Any
 
+import oddities
+
 COMMAND = pathlib.Path(__file__).resolve().parents[2] / "deploy" / "quorate"
 _lock = threading.Lock()
 
@@ -32,16 +34,16 @@ def _start_server() -> socket.socket:
 
 class Run:
     """It has what tests use of subprocess.Popen. `stdin` may also be bytes, which come through a
-    pipe."""
+    pipe. `oddity` has the name of a function of oddities.py, and its arguments."""
 
     def __init__(self, words: Any, cwd: Any = ".", env: Any = os.environ,
                  stdin: Any = subprocess.DEVNULL, stderr: int = subprocess.PIPE,
-                 text: bool = True) -> None:
+                 text: bool = True, oddity: tuple = ()) -> None:
         self.text = text
         pipes = [os.pipe() for _ in ("output", "errors", "status")]
         output, errors, status = (writer for _, writer in pipes)
         pool = concurrent.futures.ThreadPoolExecutor(len(pipes) + 1)
-        request = json.dumps([[*map(os.fsdecode, words)], os.path.abspath(cwd), dict(env)])
+        request = json.dumps([[*map(os.fsdecode, words)], os.path.abspath(cwd), dict(env), oddity])
         with contextlib.ExitStack() as stack, _lock:
             if isinstance(stdin, bytes):
                 reader, writer = os.pipe()
@@ -106,7 +108,7 @@ def _serve() -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.signal(signal.SIGCHLD, _reap)
     while (request := socket.recv_fds(server, 1 << 20, 4))[0]:
-        (sys.argv[1:], folder, environment), pipes = json.loads(request[0]), request[1]
+        (sys.argv[1:], folder, environment, oddity), pipes = json.loads(request[0]), request[1]
         if os.fork() == 0:
             try:
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
@@ -116,6 +118,8 @@ def _serve() -> None:
                 os.environ.update(environment)
                 for number in range(3):
                     os.dup2(pipes[number], number)
+                if oddity:
+                    getattr(oddities, oddity[0])(*oddity[1:])
                 os.write(pipes[3], b"%d" % main())
             finally:
                 os._exit(0)

@@ -26,7 +26,8 @@ from test_backup import BackupTest, deliver
 
 KINDS = {"bank": "cas", "shop": "cas", "feed": "lww", "social": "crdt", "misc": "mixed"}
 FIRST = ["bank", "shop", "feed", "social"]
-STEPS = 20
+STEPS, WHIMS = 20, 8
+YEAR = 365 * 86400
 CLAIM = re.compile(r"the copy(?: of ([a-z, ]+))? has all writes before (\S+Z)")
 BACKUP = re.compile(r"(?m)^(\S+): \d+ namespace.*\n.* completed before (\S+Z)")
 
@@ -102,11 +103,30 @@ class Side:
                       for node in self.cluster.nodes}
         self.stop_for(replace)
 
+    def install_again(self) -> None:
+        """The cluster keeps its id, and its nodes get new ones."""
+        def replace(node: Any) -> None:
+            shutil.rmtree(node.data)
+            node.replica = self.cluster.init_node(node.data, self.cluster.cluster_id)
+            self.cluster.write_map(partitions=2)
+        self.stop_for(replace)
+
+    def replace_node(self) -> None:
+        new = self.cluster.start_waiting_node(9)
+        self.change(replace={"node-1": {"name": new.name, "host": "127.0.0.1", "port": new.port}})
+        wait_until(lambda: not json.loads(self.cluster.proxies[0].get("/v1/cluster")[2])["plan"],
+                   60, "the node is replaced")
+
 
 class Operator(BackupTest):
-    def __init__(self, seed: int) -> None:
+    """Steps are what operators do every day. Whims are rarer, and are drawn apart from them, so
+    that a new one leaves the steps of kept seeds as they are. With `has_all_whims`, each comes
+    once, in place of the steps."""
+
+    def __init__(self, seed: int, has_all_whims: bool = False) -> None:
         super().__init__("play")
-        self.seed, self.chance = seed, random.Random(seed)
+        self.seed, self.chance, self.whim = seed, random.Random(seed), random.Random(f"{seed} whim")
+        self.has_all_whims = has_all_whims
 
     def setUp(self) -> None:
         super().setUp()
@@ -120,6 +140,9 @@ class Operator(BackupTest):
         self.late: list[Any] = []
         self.interposing = threading.Lock()
         self.backups: dict[pathlib.Path, Data] = {}
+        self.jobs: dict[pathlib.Path, tuple[int, Any]] = {}  # each one's history and namespace
+        self.brief: set[pathlib.Path] = set()  # these were made with --keep=1ms
+        self.installs = 0
         self.is_meddled = False  # the copy was changed by others since the mirror last succeeded
         self.mirrors, self.log = 0, [f"to keep it: test_any_order {self.seed}"]
 
@@ -129,10 +152,16 @@ class Operator(BackupTest):
             self.back_up: 3, self.run_two: 1, self.lose_base: 1, self.verify: 1,
             self.toggle_original: 2, self.toggle_copy: 1, self.set_quota: 1, self.meddle: 1,
             self.copy_disks: 1, self.put_back: 2, self.switch_over: 0.5}
+        whims = [self.run_other_job, self.run_with_wrong_clock, self.run_as_root, self.fill_disk,
+                 self.run_on_a_share, self.copy_backups, self.flip_a_bit, self.restore_beside_timer,
+                 self.verify_with_itself, self.finish_too_early, self.install_first_again,
+                 self.install_second_again, self.back_up_another_cluster, self.overwrite_for_good]
+        drawn = self.chance.choices(list(steps), list(steps.values()), k=STEPS)
+        for whim in self.whim.choices(whims, k=WHIMS if self.seed % 100 != 1 else 0):
+            drawn.insert(self.whim.randrange(len(drawn)), whim)
         try:
             for step in [self.write, self.copy_disks, self.write, self.mirror, self.back_up,
-                         *self.chance.choices(list(steps), list(steps.values()), k=STEPS),
-                         self.end]:
+                         *(whims if self.has_all_whims else drawn), self.end]:
                 self.log.append(f"== {step.__name__}")
                 step()
                 self.check_precious()
@@ -146,6 +175,10 @@ class Operator(BackupTest):
         before = copy.deepcopy(self.data)
         step()
         self.history.append((time.time(), before))
+
+    def put_in_bank(self, key: str) -> None:
+        self.data["bank"]["key", key, ""] = value = f"value of step {len(self.log)}"
+        self.first.client.put("bank", key, value)
 
     def lose(self, step: Callable[[], object]) -> None:
         """The first cluster loses data, which the copy may have."""
@@ -178,12 +211,12 @@ class Operator(BackupTest):
 
     # Commands
 
-    def start(self, *words: Any) -> Any:
-        self.log.append(f"$ {' '.join(map(str, words))}")
+    def start(self, *words: Any, oddity: tuple = ()) -> Any:
+        self.log.append(f"$ {' '.join(map(str, words))} {oddity or ''}")
         return self.begin_preloaded(self.first.cluster, self.first.relay.option, "--timeout=3",
-                                    *words)
+                                    *words, oddity=oddity)
 
-    def judge(self, process: Any) -> tuple[int, str]:
+    def judge(self, process: Any, only: str | None = None) -> tuple[int, str]:
         output, errors = process.communicate()
         with self.interposing:
             self.first.relay.rewrite = str
@@ -193,10 +226,34 @@ class Operator(BackupTest):
             self.check_claim(self.second.read(), names.split(", ") if names else None, moment)
         for name, moment in BACKUP.findall(output) if process.returncode == 0 else []:
             self.backups[self.folder / name] = data = read_backup(self.folder / name)
-            self.check_claim(data, None, moment)
+            self.jobs[self.folder / name] = self.installs, only
+            self.check_claim(data, [only] if only else None, moment)
         if not self.is_meddled:
             self.assertNotIn("not as the mirror left it", errors)
         return process.returncode, errors
+
+    def run_timer(self, keep: str, base_every: str = "1h", only: str | None = None,
+                  oddity: tuple = (), status: int = 0) -> None:
+        before = [one for one in self.backups if one.exists()]
+        self.assertEqual(self.judge(self.start(
+            "backup", "backups", f"--keep={keep}", f"--base-every={base_every}",
+            *([f"--namespace={only}"] if only else []), oddity=oddity), only)[0], status)
+        self.check_deleted(before, only, may_delete=keep == "1ms")
+
+    def check_deleted(self, before: list[pathlib.Path], only: str | None, may_delete: bool) -> None:
+        """A job keeps what another has asked to keep, and the last copy of each namespace."""
+        left = {one: self.jobs[one][0] for one in self.backups if one.exists()}
+        self.brief |= left.keys() - before if may_delete else set()
+        for gone in (one for one in before if not one.exists()):
+            self.assertTrue(may_delete and (self.jobs[gone][1] == only or gone in self.brief),
+                            f"{gone} is deleted")
+            for name in self.backups[gone]:
+                self.assertTrue(any(
+                    one > gone and history == self.jobs[gone][0] and name in self.backups[one]
+                    for one, history in left.items()), f"{gone} had the last copy of {name}")
+
+    def newest(self) -> pathlib.Path:
+        return max(one for one in self.backups if one.parent.name == "backups")
 
     def start_mirror(self, *words: str) -> Any:
         return self.start("mirror", f"mirror-{self.mirrors}", "--to", self.second.url, *words)
@@ -223,7 +280,7 @@ class Operator(BackupTest):
             if not is_stubborn and self.chance.random() < 0.25:
                 return self.switch_over() if "--finish" in advice else None
             self.follow_commands(advice)
-            options += re.findall(r"add (--repair|--overwrite)", advice)
+            options += re.findall(r"(--repair|--overwrite) --once", advice)
         self.fail("the mirror's advice leads nowhere")
 
     def interpose(self, sign: str, work: Callable[[], object]) -> None:
@@ -281,11 +338,13 @@ class Operator(BackupTest):
         options = [f"--{name}={self.chance.choice(['1ms', '1h', '1h'])}"
                    for name in ("keep", "base-every")]
         self.write_meanwhile()
+        before = [one for one in self.backups if one.exists()]
         process = self.start("backup", "backups", *options)
         if self.chance.random() < 0.15:
             self.first.relay.hold = lambda request: "values=" in request[1] and not process.kill()
         self.assertIn(self.judge(process)[0], (0, -9))
         self.first.relay.hold = lambda _: False
+        self.check_deleted(before, None, "--keep=1ms" in options)
         # Only whole chains go, and the newest backup stays.
         newest = max((one for one in self.backups if one.parent.name == "backups"), default=None)
         for folder, data in self.backups.items():
@@ -377,20 +436,196 @@ class Operator(BackupTest):
     def switch_over(self) -> None:
         """The first cluster is out of reach. Afterwards a new mirror fills the second again."""
         self.first.relay.hold = lambda _: True
-        for _ in range(4):
-            status, advice = self.judge(self.start_mirror("--finish"))
+        options: list[str] = []
+        for _ in range(5):
+            status, advice = self.judge(self.start_mirror("--finish", *options))
             if "The mirror is finished" in self.log[-1] or "no complete copy" in advice:
                 break
             self.follow_commands(advice)
+            options = re.findall(r"add (--force)", advice)
         self.first.relay.hold = lambda _: False
         self.assertRegex(self.log[-1], "The mirror is finished|no complete copy")
         if not self.is_meddled and any(map(CLAIM.search, self.log)):
             self.assertIn("has all writes", self.log[-1])
+        self.assertEqual(self.judge(self.start_mirror("--finish"))[0], status)
         self.late.clear()  # another mirror knows nothing of them, but they are too late by now
         self.mirrors += 1
         self.mirror(is_stubborn=True)
 
+    # Whims
+
+    def run_other_job(self) -> None:
+        """It shares the directory. Each job then tries to get rid of all that it may."""
+        self.run_timer("1h", only="bank")
+        for only in self.whim.choice(sorted(self.data.keys() - {"bank"} or self.data)), None:
+            self.run_timer("1ms", "1ms", only)
+
+    def run_with_wrong_clock(self) -> None:
+        self.run_timer("1h", "1ms")
+        self.run_timer("1h", oddity=("shift_clock", self.whim.choice([YEAR, YEAR, -YEAR])))
+        self.run_timer("1h", "1ms")
+        self.assertIn("needs no earlier one", self.log[-1])
+
+    def run_as_root(self) -> None:
+        """The timer cannot read that run's backup, until it is given back."""
+        self.run_timer("1h")
+        (closed := self.newest()).chmod(0)
+        try:
+            self.run_timer("1h", oddity=("be_no_root",))
+        finally:
+            closed.chmod(0o700)
+        self.assertIn("chown -R", self.log[-1])
+
+    def fill_disk(self) -> None:
+        for _ in range(2):
+            self.run_timer("1h", "1ms")
+        full = "limit_disk", "backups", len(list(self.folder.glob("backups/2*")))
+        self.run_timer("1h", oddity=full, status=1)
+        self.assertIn("lower --keep", self.log[-1])
+        self.run_timer("1ms", oddity=full)
+
+    def run_on_a_share(self) -> None:
+        self.write()
+        self.run_timer("1ms", self.whim.choice(["1ms", "1h"]), oddity=("be_a_share",))
+        self.verify_newest()
+
+    def verify_newest(self) -> None:
+        for path in "backups", "backups/latest":
+            self.assertEqual(self.judge(self.start("verify", path))[0], 0)
+            self.assertIn(f"{self.newest().name}: ", self.log[-1])
+
+    def copy_backups(self) -> None:
+        """The tool that copies them follows links."""
+        self.run_timer("1h")
+        shutil.copytree(self.folder / "backups", self.folder / "copied")
+        shutil.rmtree(self.folder / "backups")
+        (self.folder / "copied").rename(self.folder / "backups")
+        self.run_timer("1h")
+        self.verify_newest()
+
+    def flip_a_bit(self) -> None:
+        self.run_timer("1h")
+        file = self.newest() / "manifest.json"
+        whole = file.read_bytes()
+        for _ in range(4):
+            flipped = bytearray(whole)
+            flipped[self.whim.randrange(len(whole))] ^= 1 << self.whim.randrange(8)
+            file.write_bytes(flipped)
+            self.assertEqual(self.judge(self.start("verify", self.whim.choice(
+                ["backups", self.newest()])))[0], 1)
+        file.write_bytes(whole)
+
+    def restore_beside_timer(self) -> None:
+        """Once the restore has opened its backup, the timer makes it old enough to delete."""
+        def run_timer() -> None:
+            self.write()
+            others.append(self.begin_preloaded(
+                self.first.cluster, "backup", "backups", "--keep=1ms", "--base-every=1ms"))
+            others[0].communicate()
+        self.change(lambda: self.put_in_bank("b"))
+        self.run_timer("1h")
+        wanted, others = self.backups[self.newest()]["bank"], list[Any]()
+        self.first.change(add_namespace={"name": "scratch", "kind": "cas"})
+        self.interpose("/v1/namespaces", run_timer)
+        status = self.judge(self.start("restore", self.whim.choice(["backups", "backups/latest"]),
+                                       "--namespace=bank", "--into=scratch"))[0]
+        self.assertEqual((status, others[0].returncode), (0, 0))
+        self.assertEqual(self.first.read()["scratch"], wanted)
+        self.first.toggle("scratch")
+        made = self.folder / BACKUP.findall(others[0].communicate()[0])[0][0]
+        self.backups[made], self.jobs[made] = read_backup(made), (self.installs, None)
+        self.brief.add(made)
+
+    def verify_with_itself(self) -> None:
+        words = "verify", f"mirror-{self.mirrors}", "--to", self.second.url
+        self.assertNotEqual(self.judge(self.begin_preloaded(self.second.cluster, *words))[0], 0)
+
+    def finish_too_early(self) -> None:
+        """The copy has lost the bank, and the first cluster can still fill it."""
+        self.change(lambda: self.put_in_bank("a"))
+        self.mirror(is_stubborn=True)
+        for _ in range(2):
+            self.second.toggle("bank")
+        self.spoil_copy()
+        for _ in range(2):
+            self.assertEqual(self.judge(self.start_mirror("--finish"))[0], 1)
+        self.mirror(is_stubborn=True)
+
+    def install_first_again(self) -> None:
+        """The timer goes on before anybody has restored a backup."""
+        def step() -> None:
+            self.first.install_again()
+            self.data.clear()
+            self.data.update({name: {} for name in FIRST})
+        self.run_timer("1h")
+        self.lose(step)
+        self.installs += 1
+        self.copy_disks()
+        for base_every in "1h", "1ms":
+            self.run_timer("1ms", base_every)
+        self.mirror()
+
+    def install_second_again(self) -> None:
+        self.second.install_again()
+        self.spoil_copy()
+        self.copy_disks()
+        if self.whim.randrange(2):
+            self.switch_over()
+        self.mirror()
+
+    def back_up_another_cluster(self) -> None:
+        """Its namespaces have the same names, and stand in for nothing."""
+        before = [one for one in self.backups if one.exists()]
+        run = self.begin_preloaded(self.second.cluster, "backup", "backups", "--keep=1h")
+        self.log.append("".join(run.communicate()))
+        self.assertEqual(run.returncode, 0)
+        self.check_deleted(before, None, may_delete=False)
+        self.run_timer("1ms", "1ms")
+
+    def overwrite_for_good(self) -> None:
+        """A service has --overwrite among its options. Later a client writes to the copy, and the
+        service is started again."""
+        def run_rounds(count: int) -> None:
+            for _ in range(count):
+                last = read_moment()
+                wait_until(lambda: read_moment() != last, 30, "a round")
+
+        def read_moment() -> str:
+            return re.findall('"feed"} (.*)|$', metrics.read_text() if metrics.exists() else "")[0]
+        if "feed" not in self.data:
+            self.toggle_original("feed")
+        self.mirror(is_stubborn=True)
+        metrics = self.folder / "mirror.prom"
+        for is_first in True, False:
+            process = self.start_mirror("--overwrite", "--every=0.05", f"--metrics={metrics}")
+            try:
+                run_rounds(2)
+                if is_first:
+                    self.second.client.put("bank", "foreign", "theirs")
+                    self.spoil_copy()
+                    run_rounds(3)
+            finally:
+                process.kill()
+                self.log.append("".join(process.communicate()))
+            self.assertEqual(self.second.client.get("bank", "foreign").text, "theirs")
+        self.precious.add(("bank", ("key", "foreign", ""), "theirs"))
+
+    def verify_after_replacement(self) -> None:
+        """The new node may name every key as changed, also one that the copy has lost."""
+        self.change(lambda: self.put_in_bank("lost"))
+        for _ in range(2):  # the key is no longer in the tail then
+            self.mirror(is_stubborn=True)
+        self.second.client.delete("bank", "lost")
+        self.spoil_copy()
+        self.first.replace_node()
+        self.assertIn(self.judge(self.start(
+            "verify", f"mirror-{self.mirrors}", "--to", self.second.url))[0], (1, 3))
+        self.mirror(is_stubborn=True)
+
     def end(self) -> None:
+        # Copies of the disks fit only the old nodes, so this comes last.
+        if self.has_all_whims or self.whim.random() < 0.25:
+            self.verify_after_replacement()
         self.deliver_late()
         self.assertEqual(self.first.read(), self.data)
         self.assertEqual(self.judge(self.start("backup", "backups", "--keep=1ms"))[0], 0)
@@ -402,8 +637,10 @@ class Operator(BackupTest):
 
 
 def load_tests(*_: object) -> unittest.TestSuite:
-    count = int(os.environ.get("QUORATE_SEEDS", "1" if "QUORATE_SEED" in os.environ else "2"))
-    return unittest.TestSuite(Operator(first_seed() + number) for number in range(count))
+    count = int(os.environ.get("QUORATE_SEEDS", "1"))
+    is_gate = {"QUORATE_SEED", "QUORATE_SEEDS"}.isdisjoint(os.environ)
+    return unittest.TestSuite([*(Operator(first_seed() + number) for number in range(count)),
+                               *([Operator(2, has_all_whims=True)] if is_gate else [])])
 
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ NAMESPACES = [
     {"id": 2, "name": "bank", "kind": "cas", "require_idempotency_key": True},
     {"id": 3, "name": "social", "kind": "crdt"},
     {"id": 4, "name": "cache", "kind": "lww", "value_max": 4 << 20}]
+READ = re.compile(rb'.*"op":"(counter|entries|elements)"')
 MOMENT = re.compile(r"completed before (\S+Z)")
 
 
@@ -41,7 +42,7 @@ def deliver(port, request):
 
 class Relay(http.server.BaseHTTPRequestHandler):
     """Passes requests on to a proxy. The server's `is_old`: as an earlier release, which lists no
-    partitions; `batches`: how many it takes before it refuses all. It counts `lines` of batches.
+    partitions; `batches`: how many it takes before it refuses all. It counts `lines` that write.
     Its `rewrite` may change each path, and `rewrite_body` each body. Its `hold` gets each request,
     and returns True if that is to get no answer. deliver() passes it on later."""
 
@@ -63,7 +64,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
                 if server.batches < 0:
                     path = "/nothing"
                 else:
-                    server.lines += len(body.splitlines())
+                    server.lines += sum(not READ.match(line) for line in body.splitlines())
         answer, body = deliver(server.proxy_port, (self.command, path, *request[2:]))
         if server.is_old and path == "/v1/namespaces":
             body = re.sub(rb',"partitions":[0-9]+', b"", body)
@@ -102,8 +103,8 @@ class BackupTest(unittest.TestCase):
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                 **options)
 
-    def begin_preloaded(self, cluster, *arguments):
-        return Run(list(map(str, arguments)), self.folder, self.environment(cluster))
+    def begin_preloaded(self, cluster, *arguments, oddity=()):
+        return Run(list(map(str, arguments)), self.folder, self.environment(cluster), oddity=oddity)
 
     def run_it(self, cluster, *arguments, status=0):
         """What it prints, or says if it fails as it should."""
@@ -225,10 +226,11 @@ class Backup(BackupTest):
             page = (ROOT / "deploy/docs/backup.md").read_text().split("\n## Copies of a data")[0]
             page += (ROOT / "deploy/docs/import.md").read_text()
             (self.folder / "deploy").symlink_to(ROOT / "deploy")
+            (self.folder / "tuesday").rename(self.folder / "saturday")
             (self.folder / "monday").rename(self.folder / "sunday")
             client.delete("other")
             for block in re.findall(r"^```sh\n(.*?)^```$", page, re.M | re.S):
-                shell = self.begin(target, "sh", "-euc", block)
+                shell = self.begin(target, "sh", "-euc", f"PATH=$PWD/deploy:$PATH\n{block}")
                 self.assertEqual((shell.communicate()[1], shell.returncode), ("", 0), block)
 
         with self.subTest("a backup that is no good"):

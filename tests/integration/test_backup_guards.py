@@ -15,7 +15,7 @@ import unittest
 from typing import Any, Callable
 
 from cluster import Threads, wait_until
-from copies import Writer, read_backup, read_cluster
+from copies import Writer, read_backup, read_cluster, write_manifest
 from faulty_relay import FaultyRelay
 from test_access import TOKENS, identity
 from test_backup import COMMAND, deliver
@@ -51,7 +51,8 @@ class Backups(GuardTest):
             names = sorted(os.listdir(self.folder / "a/all"))
             for number, name in enumerate(names[:3]):  # this makes them ten years old
                 for manifest in self.folder.glob("a/all/2*/manifest.json"):
-                    manifest.write_text(manifest.read_text().replace(name, f"2016{name[4:]}"))
+                    write_manifest(manifest.parent, json.loads(
+                        manifest.read_text().replace(name, f"2016{name[4:]}")))
                 (self.folder / "a/all" / name).rename(self.folder / "a/all" / f"2016{name[4:]}")
             self.assertEqual(run("1d", "9999d"), [True, False, True, False, False])
         self.assertEqual(run("1ms", "1ms"), [True])
@@ -108,7 +109,7 @@ class Backups(GuardTest):
             if snapshot := re.search("/v1/(?:kv|sets|timelines|counters)/.*snapshot=([^&]+)", path):
                 with lock:
                     reads[snapshot[1]] += 1
-                    if reads[snapshot[1]] == 32:
+                    if reads[snapshot[1]] == 24:
                         deliver(relay.proxy_port, ("DELETE", f"/v1/snapshots/{snapshot[1]}"))
                         for _ in range(5):
                             writer.write(data, kinds)
@@ -131,6 +132,46 @@ class Backups(GuardTest):
         self.said("backup", "next", "--since=base")
         self.said("restore", "next", cluster=self.target)
         self.assertEqual(self.contents(self.target), self.contents(self.source))
+
+    def test_collections_are_copied_in_batches(self) -> None:
+        def count_requests(cluster: Any, *words: str) -> int:
+            relay, paths = self.relay(cluster), []
+            relay.hold = lambda request: paths.append(request[1])
+            self.said(*words, "--namespace=social", relay.option)
+            self.assertNotIn("%00", str(paths), "nginx refuses that")
+            return len(paths)
+
+        def write(number: int) -> None:
+            ops: Any = {"add": {"by": number}, "append": {"value": "x"},
+                        "add-elements": {"elements": [str(number)]}}
+            self.q.batch({"op": op, "ns": "social", "key": str(key), **ops[op]}
+                         for key in range(150) for op in ops)
+        # These do not fit on a first page.
+        self.q.batch({"op": "append", "ns": "social", "key": "long", "value": "x" * 60000}
+                     for _ in range(20))
+        for first in range(0, 400, 200):
+            self.q.add_elements("social", "many", [str(first + number) for number in range(200)])
+        write(1)
+        self.assertLess(count_requests(self.source, "backup", "monday", "--chain"), 100)
+        write(2)
+        self.q.remove_elements("social", "many", ["398"])
+        self.q.add_elements("social", "many", ["999"])
+        self.assertLess(count_requests(self.source, "backup", "tuesday", "--since=monday"), 100)
+        self.assertLess(count_requests(self.target, "restore", "tuesday"), 100)
+        self.assertEqual(read_cluster(self.copy, ["social"]), read_cluster(self.q, ["social"]))
+
+        with self.subTest("through a proxy whose batches cannot read them"):
+            old = self.relay(self.target)
+            old.rewrite_body = lambda body: re.sub(rb'"(counter|entries|elements)",', b'"?",', body)
+            self.copy.add("social", "7", 5)
+            self.said("restore", "tuesday", "--merge", old.option)
+            self.assertEqual(self.copy.counter("social", "7"), 3)
+
+    def test_whole_namespaces_keep_their_moment_beside_a_lost_quorum(self) -> None:
+        cluster = self.cluster(namespaces=[self.namespaces[1], {**self.namespaces[3], "n": 1}])
+        cluster.nodes[0].kill()
+        said = self.said("backup", "part", "--skip-unavailable", cluster=cluster, status=3)
+        self.assertRegex(said, "cache is incomplete.*\nIt is a point-in-time copy of only bank.")
 
     def test_a_bad_gateway_and_a_rate_are_waited_out(self) -> None:
         relay = FaultyRelay(self.source.proxies[0].http_port)
@@ -217,7 +258,7 @@ def change_lines(folder: Any, name: str, change: Callable[[bytes], bytes]) -> No
     file.write_bytes(packed := gzip.compress(text))
     next(entry for entry in manifest["namespaces"] if entry["name"] == name).update(
         bytes=len(packed), sha256=hashlib.sha256(packed).hexdigest(), lines=text.count(b"\n"))
-    (folder / "manifest.json").write_text(json.dumps(manifest))
+    write_manifest(folder, manifest)
 
 
 class Verify(GuardTest):

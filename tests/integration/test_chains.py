@@ -10,6 +10,7 @@ from typing import Any
 
 import first_release
 from client import ROOT
+from copies import write_manifest
 from javascript import quorate
 from test_backup import COMMAND, NAMESPACES, BackupTest
 
@@ -178,7 +179,7 @@ class Chains(ChainTest):
         manifest = self.manifest("tuesday")
         manifest["namespaces"][1]["position"] = next(self.q.follow_changes(
             "bank", since="now")).position
-        (self.folder / "tuesday" / "manifest.json").write_text(json.dumps(manifest))
+        write_manifest(self.folder / "tuesday", manifest)
         self.run_it(self.source, "backup", "wednesday", "--since", "tuesday")
         self.assertIn("0 changes", self.run_it(self.source, "backup", "next", "--since=wednesday"))
         for name in "tuesday", "wednesday":

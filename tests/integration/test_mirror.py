@@ -200,10 +200,11 @@ class Guards(MirrorTest):
 
         with self.subTest("--finish does not call it a point-in-time copy"):
             self.copy.put("bank", "theirs", "1")
-            run = self.begin(self.source, COMMAND, "mirror", "state", "--finish", "--to",
-                             url_of(self.target))
-            self.assertIn("no whole copy of bank. It is not a point", run.communicate()[0])
+            run = self.begin(self.source, COMMAND, "mirror", "state", "--finish", "--force",
+                             "--to", url_of(self.target))
+            self.assertRegex(run.communicate()[0], "no whole copy of bank; .* It is not a point")
             self.assertEqual(run.returncode, 1)
+            self.mirror("--finish", status=1)
 
     def test_a_copy_that_forgets_a_round_is_not_called_whole(self) -> None:
         """The relay turns the write into a read, which succeeds too."""
@@ -376,8 +377,11 @@ class Guards(MirrorTest):
         run_old(*old, self.relay(self.target, batches=1).option.removeprefix("--url="), status=1)
         self.assertTrue((self.folder / "state/next/manifest.json").exists())
         shutil.copytree(self.folder / "state", self.folder / "spare")
-        self.assertIn("That is not checked", self.run_it(
-            self.source, "mirror", "spare", "--finish", "--to", url_of(self.target)))
+        for _ in range(2):
+            run = self.begin_preloaded(self.source, "mirror", "spare", "--finish", "--to",
+                                       url_of(self.target))
+            self.assertIn("bank is not checked", run.communicate()[0])
+            self.assertEqual(run.returncode, 3)
         self.assert_equal()
 
         self.change_again()

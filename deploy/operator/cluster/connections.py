@@ -49,7 +49,7 @@ class Pace:
                 self._due = began + PROBE_SECONDS
         if is_due:
             with contextlib.suppress(Failure, OSError, http.client.HTTPException):
-                client.open("GET", f"/v1/kv/{self.namespace}/%00?level=quorum&timeout=1s").read()
+                client.open("GET", f"/v1/kv/{self.namespace}/~pace?level=quorum&timeout=1s").read()
             self.note_read(time.monotonic() - began)
         return min(worked * self._factor, REST_SECONDS_MAX)
 

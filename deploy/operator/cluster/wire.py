@@ -3,6 +3,7 @@ import base64
 import datetime
 import json
 import os
+import time
 import urllib.parse
 from typing import Any, Callable, Dict
 
@@ -19,12 +20,17 @@ def moment(when: datetime.datetime) -> str:
     return when.strftime("%Y-%m-%dT%H:%M:%S.") + f"{when.microsecond // 1000:03d}Z"
 
 
+def format_seconds(seconds: float) -> str:
+    """Like moment(), for seconds since 1970."""
+    return moment(datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc))
+
+
 def parse_moment(text: str) -> datetime.datetime:
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
 def now() -> datetime.datetime:
-    return datetime.datetime.now(datetime.timezone.utc)
+    return datetime.datetime.fromtimestamp(time.time(), datetime.timezone.utc)
 
 
 def text_or_base64(raw: bytes, text: str, base: str) -> Dict[str, str]:

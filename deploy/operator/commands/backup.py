@@ -1,6 +1,5 @@
 """quorate backup and quorate export: copy the cluster's data to files or to standard output."""
 import argparse
-import contextlib
 import math
 import os
 import re
@@ -9,21 +8,23 @@ import stat
 import sys
 from itertools import chain
 from itertools import count as count_from
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Dict, List, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, SnapshotLost, connect
 from cluster.namespaces import add_choice, choose, list_namespaces
+from cluster.wire import Document
 from copies import gauges, rotation
 from copies.archive import Archive, Damaged, NewArchive
 from copies.drafts import Drafts
 from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
 from copies.index import Index, temporary_database
 from copies.records import Reader, in_pieces
-from copies.skipping import find_missing, tell_missing
+from copies.skipping import find_missing
 from copies.taking import (check_rights, copy_all, counted, one_moment, tell, warn_of_clocks,
                            with_attempts)
-from terminal.progress import Progress, amount
+from copies.verdict import conclude, judge_entries
+from terminal.progress import Progress, amount, warn
 
 # This matches the line of a value that never expires. Inside a value, quotation marks are escaped.
 PERMANENT = re.compile(rb'(?m)^(?!.*,"expires":")(\{"op":"(?:put|append)".*)\}$')
@@ -46,8 +47,7 @@ def register(subparsers) -> None:
     gauges.add_option(parser)
     add_no_snapshot(parser)
     parser.add_argument("--skip-unavailable", action="store_true",
-                        help="if some partitions have no quorum, copy the others, without a "
-                             "snapshot")
+                        help="if some partitions have no quorum, copy the others")
     parser.set_defaults(run=run_backup, outlasts_proxies=True)
     parser = subparsers.add_parser(
         "export", help="print a namespace as JSON lines",
@@ -79,112 +79,109 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     label = os.path.abspath(args.directory if args.keep else os.path.join(args.directory, ".."))
     if args.metrics and not args.metrics.exists():
         gauges.write_gauge(args.metrics, gauges.BACKUP, {label: None})
-    with rotation.Rotation(args) if args.keep else contextlib.nullcontext() as kept:
-        args = kept.plan_next() if kept else args
-        manifest, progress = back_up(client, args, is_base=bool(kept and kept.is_base_due()))
-        print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as JSON "
-              f"lines, in {progress.seconds():.1f} s")
-        if status := tell_missing(manifest["namespaces"]):
-            return status
-        print("It has every strong write that was completed before "
-              f"{manifest['contains_writes_before']}, by the clock of this machine.")
-        print("It is a point-in-time copy." if manifest["one_moment"] else
-              "It is not a point-in-time copy: it may contain only part of an atomic batch.")
-        if args.since is not None:
-            print(f"To restore it, keep {args.since} and the backups that it needs."
-                  if "since" in manifest else "It is a full backup, and needs no earlier one.")
-        if kept:
-            kept.finish()
-    if args.metrics:
-        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: manifest["contains_writes_before"]})
-    return 0
-
-
-def back_up(client: Client, args: argparse.Namespace, is_base: bool = False) \
-        -> Tuple[Dict[str, Any], Progress]:
-    """Makes a backup and returns its manifest. With `is_base`, it needs no earlier one even if it
-    continues at one's positions."""
-    earlier = None if args.since is None else Archive(args.since)
+    earlier = None if args.since is None else Archive(args.since).hold()
     if earlier and "cluster" not in earlier.manifest:
         raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
-    tails = find_tails(earlier, args.namespace) if earlier and not is_base else {}
-    attempts = count_from()
+    source = connect(client, args)
+    clock_error, is_base = warn_of_clocks(source), False
+    if kept := rotation.Rotation(args, clock_error) if args.keep else None:
+        kept.delete_old()  # this may make the room that the backup needs
+        earlier, is_base = kept.find_earlier(list_namespaces(source).get("cluster", ""))
+        args.chain, args.directory = True, kept.folder / kept.name
+    manifest, progress = back_up(source, args, earlier, is_base, {"job": kept.job} if kept else {})
+    entries = manifest["namespaces"]
+    print(f"{args.directory}: {tell(entries)}: {amount(progress.size)} as JSON lines, in "
+          f"{progress.seconds():.1f} s")
+    if not (status := conclude([], judge_entries(entries))):
+        print("It has every strong write that was completed before "
+              f"{manifest['contains_writes_before']}, by the clock of this machine.")
+    print("It is a point-in-time copy." if manifest["one_moment"] else
+          f"It is a point-in-time copy of only {', '.join(manifest['of_one_moment'])}."
+          if "of_one_moment" in manifest else
+          "It is not a point-in-time copy: it may contain only part of an atomic batch.")
+    if earlier:
+        print(f"To restore it, keep {args.since or earlier.folder} and the backups that it needs."
+              if "since" in manifest else "It is a full backup, and needs no earlier one.")
+    if kept:
+        kept.finish()
+    if args.metrics and not status:
+        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: manifest["contains_writes_before"]})
+    return status
 
-    def attempt(connections: Connections) -> Tuple[Dict[str, Any], Progress]:
+
+def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Archive],
+            is_base: bool = False, more: Optional[Document] = None) -> Tuple[Document, Progress]:
+    """Makes a backup and returns its manifest, which gets `more` members. With `is_base`, it needs
+    no earlier one even if it continues at one's positions."""
+    whole = find_whole(earlier, args.namespace) if earlier and not is_base else []
+    is_chain, attempts = args.chain or earlier, count_from()
+
+    def attempt(connections: Connections) -> Tuple[Document, Progress]:
         archive.start_again()
         is_again = next(attempts) > 0
+        if not args.namespace:
+            check_rights(connections)
+        listed = list_namespaces(connections)
+        if earlier and earlier.manifest["cluster"] != listed["cluster"]:
+            raise Misuse(f"{earlier.folder} is a backup of the cluster "
+                         f"{earlier.manifest['cluster']}, and this is {listed['cluster']}\n"
+                         "  What to do: correct --url, or start a new chain.")
+        namespaces = choose(listed["namespaces"], args.namespace, "the cluster")
+        for one in namespaces if args.skip_unavailable else []:
+            one["missing"] = find_missing(connections, one)
         with Progress() as progress:
-            namespaces, origin = prepare(connections, args, earlier)
             trackers = {one["name"]: Tracker(connections, one["name"], progress)
-                        for one in namespaces if origin}
-            if origin:
+                        for one in namespaces if is_chain}
+            if is_chain:
                 drafts.resume(trackers)
             if earlier:
                 resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
-                           earlier, tails, database)
+                           earlier, whole, database)
             settle_all(trackers.values())
-            if is_again and origin:
+            if is_again and is_chain:
                 drafts.begin(namespaces, trackers)
             elif is_again:
-                drafts.track(connections, namespaces, progress)
-            for one in namespaces if args.skip_unavailable else []:
-                one["missing"] = find_missing(connections, one)
-            has_snapshot = not args.no_snapshot and not any(
-                one.get("missing") for one in namespaces)
-            manifest = {**copy_all(connections, namespaces, trackers, archive, progress,
-                                   not args.namespace, has_snapshot, drafts), **origin}
+                drafts.track(connections, [one for one in namespaces if not one.get("missing")],
+                             progress)
+            manifest = copy_all(connections, namespaces, trackers, archive, progress,
+                                not args.namespace, not args.no_snapshot, drafts)
+        if is_chain:
+            manifest["cluster"] = listed["cluster"]
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):
-            path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
+            path = os.path.relpath(earlier.folder, archive.folder.resolve())
             manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
         return manifest, progress
-    source = connect(client, args)
     with NewArchive(args.directory) as archive, temporary_database() as database:
         with Drafts(archive, database) as drafts:
             manifest, progress = with_attempts(source, attempt, drafts.count_done)
-        archive.finish(manifest)
+        archive.finish({**manifest, **(more or {})})
     return manifest, progress
 
 
-def find_tails(earlier: Archive, names: Optional[List[str]]) -> Dict[str, Dict[str, Any]]:
-    """Returns the entries of the namespaces whose chains can be restored, and so be continued."""
-    whole = {}
+def find_whole(earlier: Archive, names: Optional[List[str]]) -> List[str]:
+    """Returns the namespaces whose chains show no damage, and so can be continued."""
+    whole = []
     for entry in (one for one in earlier.namespaces if not names or one["name"] in names):
         try:
-            earlier.chains([entry])
+            earlier.chains([entry], is_quick=True)
             earlier.check([entry["tail"]])
-            whole[entry["name"]] = entry
+            whole.append(entry["name"])
         except Damaged as damaged:
-            print(f"quorate: warning: {str(damaged).splitlines()[0]}. So {entry['name']} is copied "
-                  "in full.", file=sys.stderr)
+            warn(f"{str(damaged).splitlines()[0]}. So {entry['name']} is copied in full.")
     return whole
 
 
-def resume_all(trackers: Dict[str, Tracker], earlier: Archive, tails: Dict[str, Dict[str, Any]],
+def resume_all(trackers: Dict[str, Tracker], earlier: Archive, whole: List[str],
                database: sqlite3.Connection) -> None:
     for entry in sorted(earlier.namespaces, key=lambda one: one.get("stage") == OPEN):
         if tracker := trackers.get(entry["name"]):
             try:
                 tracker.resume({**earlier.manifest, **entry},
-                               read_tail(earlier, entry) if entry["name"] in tails else [],
+                               read_tail(earlier, entry) if entry["name"] in whole else [],
                                Index(database), any(not one.is_full for one in trackers.values()))
             except ChainBroken as broken:
-                print(f"quorate: warning: {broken} So it is copied in full.", file=sys.stderr)
-            tracker.is_full |= entry["name"] not in tails
-
-
-def prepare(connections: Connections, args: argparse.Namespace, earlier: Optional[Archive]) \
-        -> Tuple[List[Dict[str, Any]], Dict[str, str]]:
-    """Returns the namespaces to copy and, for a chain, the manifest's member `cluster`."""
-    if not args.namespace:
-        check_rights(connections)
-    warn_of_clocks(connections)
-    listed = list_namespaces(connections)
-    if earlier and earlier.manifest["cluster"] != listed["cluster"]:
-        raise Misuse(f"{args.since} is a backup of the cluster {earlier.manifest['cluster']}, and "
-                     f"this is {listed['cluster']}\n"
-                     "  What to do: correct --url, or start a new chain.")
-    return (choose(listed["namespaces"], args.namespace, "the cluster"),
-            {"cluster": listed["cluster"]} if args.chain or earlier else {})
+                warn(f"{broken} So it is copied in full.")
+            tracker.is_full |= entry["name"] not in whole
 
 
 def run_export(client: Client, args: argparse.Namespace) -> int:

@@ -1,6 +1,8 @@
 """quorate mirror: keeps a second cluster seconds behind the first, by one round after another."""
 import argparse
 import math
+import pathlib
+import signal
 import sys
 import time
 from typing import Dict, List, Optional
@@ -11,14 +13,17 @@ from cluster.namespaces import add_choice, list_namespaces
 from cluster.wire import now, parse_moment
 from copies import gauges
 from copies.archive import Damaged
+from copies.files import explain
 from copies.fitting import tell_quota
 from copies.increments import ChainBroken
-from copies.taking import tell
+from copies.taking import tell, warn_of_clocks
+from copies.verdict import Evidence, Finding, conclude
 from mirror import second_cluster
 from mirror.folder import MirrorFolder, check_target
 from mirror.ledger import State
 from mirror.rounds import Changed, Gone, HeldUp, Rounds
 from mirror.second_cluster import SecondCluster
+from terminal.progress import warn
 
 LASTING = (ChainBroken, Changed, Damaged, Gone)  # these troubles do not end by themselves
 
@@ -38,7 +43,7 @@ def register(subparsers) -> None:
         "mirror", help="keep a second cluster equal to this one",
         description="Copies this cluster into another one, and then its changes, until it is "
                     "stopped. Prints how far the copy is behind. Exit status: 0 if --once or "
-                    "--finish is done for all namespaces, else 1.")
+                    "--finish is done for all namespaces, 3 if some could not be checked, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="for its state; it needs room for a full backup")
     second_cluster.add_options(parser, is_required=True)
@@ -50,7 +55,9 @@ def register(subparsers) -> None:
                              "cluster, after saving it")
     parser.add_argument("--overwrite", action="store_true",
                         help="replace the second cluster's data, after saving it, even if the "
-                             "first one may have lost some")
+                             "first one may have lost some; like --repair, it counts for one round")
+    parser.add_argument("--force", action="store_true",
+                        help="with --finish, end the mirror even if the copy is not whole")
     gauges.add_option(parser)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--once", action="store_true", help="copy what has changed, and exit")
@@ -86,11 +93,12 @@ class Mirror:
         rounds.complete_pending()
         return rounds
 
-    def run_round(self) -> bool:
-        """Returns whether all namespaces are up to date."""
+    def run_round(self) -> Evidence:
         try:
             rounds = self.begin_round()
-            self._source = self._source or connect(self.client, self.args)
+            if not self._source:
+                self._source = connect(self.client, self.args)
+                warn_of_clocks(self._source)
             rounds.fetch(self._source)
             rounds.written = []
             rounds.complete_pending(is_checked=True)
@@ -103,7 +111,8 @@ class Mirror:
         failures = [trouble.failure for trouble in rounds.troubles.values()]
         self.is_stuck = bool(failures) and not names and (not rounds.has_copied() or all(
             isinstance(failure, (*LASTING, HeldUp)) for failure in failures))
-        return not failures
+        return {**dict.fromkeys(names, (Finding.RIGHT, "")),
+                **dict.fromkeys(rounds.troubles, (Finding.WRONG, ""))}
 
     def tell_troubles(self, rounds: Rounds) -> None:
         """Tells each trouble once, for as long as it lasts."""
@@ -135,8 +144,10 @@ class Mirror:
     def finish(self) -> int:
         if self.folder.is_finished:
             check_target(self.folder.path, list_namespaces(self._connect_second())["cluster"])
-            print("The mirror was finished before. Clients may have changed the copy since.")
-            return 0
+            evidence = self.folder.read_evidence()
+            print(f"The mirror was finished before{tell_wrong(evidence)}. Clients may have changed "
+                  "the copy since.")
+            return conclude([], evidence)
         rounds = self.begin_round()
         for name, state in self.states().items():
             rounds.second.outlast_writes(name)
@@ -144,58 +155,83 @@ class Mirror:
                 rounds.check_copy(name)
         self.tell_troubles(rounds)
         states = self.states()
-        if any(state.pending for state in states.values()):
+        if any(state.pending for state in states.values()) and not self.args.force:
             raise Failure("the last round is not complete, so the copy may have part of an atomic "
-                          "batch\n  What to do: mend that, and run the same command again.")
+                          "batch\n  What to do: mend that, and run the same command again. If it "
+                          "cannot be mended, --force ends the mirror anyway.")
         if not any(state.whole for state in states.values()):
             raise Failure(f"the mirror in {self.folder.path} has no complete copy\n  What to do: "
                           "if the first cluster works, run it without --finish. If not, restore a "
                           "backup.")
-        self.folder.write_marker("finished")
-        self.folder.is_finished = True
+        whole = {name: state.whole for name, state in states.items()
+                 if state.whole and not state.pending and name not in rounds.troubles}
+        evidence = {name: (Finding.WRONG, "") if name not in whole else
+                    (Finding.RIGHT, "") if state.is_known else
+                    (Finding.NOT_CHECKED, "release 0.2.0 kept no record of the copy")
+                    for name, state in states.items()}
+        if (status := conclude(states, evidence)) == 1 and not self.args.force:
+            raise Failure(f"the mirror is not finished{tell_wrong(evidence)}\n  What to do: mend "
+                          "that if the first cluster still works. To switch over with what there "
+                          "is, add --force.")
+        self.folder.finish(evidence)
         self.publish()
-        return self.tell_end(rounds, states)
-
-    def tell_end(self, rounds: Rounds, states: Dict[str, State]) -> int:
         by_moment: Dict[str, List[str]] = {}
-        for name, state in states.items():
-            if state.whole and name not in rounds.troubles:
-                by_moment.setdefault(state.whole["contains_writes_before"], []).append(name)
-        wrong = sorted(set(states).difference(*by_moment.values()))
+        for name, entry in whole.items():
+            by_moment.setdefault(entry["contains_writes_before"], []).append(name)
         parts = [self.describe(names) for _, names in sorted(by_moment.items(), reverse=True)]
-        if wrong:
-            parts.append(f"there is no whole copy of {', '.join(wrong)}")
-        verdict = "It is not a point-in-time copy." if wrong else \
-            "Each part is a point-in-time copy, of its own moment." if len(parts) > 1 else \
-            "It is a point-in-time copy."
-        if not wrong and not all(state.is_known for state in states.values()):
-            verdict = "That is not checked, because release 0.2.0 kept no record of the copy."
-        print(f"The mirror is finished: {'; '.join(parts)}. {verdict}")
-        for name, state in states.items():
-            if state.whole and name in rounds.second.namespaces:
-                tell_quota(rounds.second.client, rounds.second.namespaces[name], state.whole)
-        return int(bool(wrong))
+        print("; ".join([f"The mirror is finished{tell_wrong(evidence)}", *parts]) + ". " + (
+            "It is not a point-in-time copy." if status == 1 else "That is not checked." if status
+            else "Each part is a point-in-time copy, of its own moment." if len(parts) > 1 else
+            "It is a point-in-time copy."))
+        for name in sorted(whole.keys() & rounds.second.namespaces.keys()):
+            tell_quota(rounds.second.client, rounds.second.namespaces[name], whole[name])
+        return status
+
+    def follow(self) -> int:
+        if self.folder.is_finished:
+            raise Misuse(f"the mirror in {self.folder.path} is finished, so its copy may be in "
+                         "use\n  What to do: begin a new mirror in another directory.")
+        # A service is started again with the same options, which must not count a second time.
+        forced, is_forced = self.folder.path / "forced", self.args.overwrite or self.args.repair
+        if not self.args.once and not is_forced:
+            forced.unlink(missing_ok=True)
+        elif not self.args.once and forced.exists():
+            warn("--overwrite and --repair have had their round; they count again with --once")
+            self.args.overwrite = self.args.repair = False
+        # Python drops a KeyboardInterrupt that it raises in a finalizer, so the loop asks too.
+        signals: List[int] = []
+        signal.signal(signal.SIGINT, lambda number, frame: signals.append(number)  # type: ignore
+                      or signal.default_int_handler(number, frame))
+        while not signals:
+            began = time.monotonic()
+            try:
+                evidence = self.run_round()
+                if is_forced and not self.args.once:
+                    self.folder.write_marker(forced.name)
+                if self.args.once or self.is_stuck:
+                    return conclude(self.states(), evidence)
+            except Failure as failure:
+                if self.args.once or isinstance(failure, Misuse) or \
+                        not any(state.whole for state in self.states().values()):
+                    raise
+                print(f"quorate: trying again: {failure}", file=sys.stderr)
+            time.sleep(max(0.0, began + self.args.every - time.monotonic()))
+        raise KeyboardInterrupt
+
+
+def tell_wrong(evidence: Evidence) -> str:
+    wrong = [name for name, (finding, _) in evidence.items() if finding == Finding.WRONG]
+    return f", and there is no whole copy of {', '.join(wrong)}" if wrong else ""
 
 
 def run_mirror(client: Client, args: argparse.Namespace) -> int:
     if args.finish and args.repair:
         raise Misuse("--repair needs the first cluster, and --finish does not ask it; run the "
                      "mirror with --repair --once first")
-    mirror = Mirror(client, args)
-    if args.finish:
-        return mirror.finish()
-    if mirror.folder.is_finished:
-        raise Misuse(f"the mirror in {args.directory} is finished, so its copy may be in use\n"
-                     "  What to do: begin a new mirror in another directory.")
-    while True:
-        began = time.monotonic()
-        try:
-            is_current = mirror.run_round()
-            if args.once or mirror.is_stuck:
-                return int(not is_current)
-        except Failure as failure:
-            if args.once or isinstance(failure, Misuse) or \
-                    not any(state.whole for state in mirror.states().values()):
-                raise
-            print(f"quorate: trying again: {failure}", file=sys.stderr)
-        time.sleep(max(0.0, began + args.every - time.monotonic()))
+    if args.force and not args.finish:
+        raise Misuse("--force is only for --finish; to replace the copy's data, use --overwrite")
+    try:
+        mirror = Mirror(client, args)
+        return mirror.finish() if args.finish else mirror.follow()
+    except PermissionError as error:
+        raise Failure(f"{error.filename}: {explain(error, pathlib.Path(args.directory))}") from None

@@ -9,9 +9,9 @@ from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
-from cluster.namespaces import add_choice, choose, list_namespaces
+from cluster.namespaces import add_choice, list_namespaces
 from cluster.wire import moment, now
-from copies.archive import Archive
+from copies.archive import Chain
 from copies.contents import Contents
 from copies.fence import own_fence
 from copies.fitting import check_fit, check_quota, stored_size, tell_quota
@@ -19,21 +19,17 @@ from copies.index import Subject, temporary_database
 from copies.present import Present, find_other_collection, find_other_keys, read_missing
 from copies.records import Reader
 from copies.sending import CONDITIONAL, Sender
-from copies.skipping import tell_missing
+from copies.shelf import open_backup
 from copies.taking import tell
+from copies.verdict import conclude, judge_entries
 from tables.lines import Item, is_over, read_lines
 from terminal.progress import Progress, amount, quantity
 
-AGAIN = "Restore again%s: it continues where it stopped."
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
          "and all others stay. --only-missing overwrites nothing.")
 # With --merge, the comparison stops after this many keys for each line of the backup, because
 # reading more would cost more than it can save.
 READ_MAX = 2
-
-
-class NotEmpty(Failure):
-    """A namespace has data that the backup does not have."""
 
 
 def register(subparsers) -> None:
@@ -43,8 +39,8 @@ def register(subparsers) -> None:
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
                     "is restored, 3 if the backup is incomplete, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
-                        help="made by quorate backup; for an increment, the earlier backups are "
-                             "restored too")
+                        help="a backup, or the directory of --keep for its newest whole one; an "
+                             "increment is restored with the backups that it needs")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "
@@ -59,11 +55,9 @@ def register(subparsers) -> None:
     parser.set_defaults(run=run_restore, outlasts_proxies=True)
 
 
-# Data that the cluster already has
-
 def find_present(connections: Connections, contents: Contents, namespace: Dict[str, Any],
                  remedy: Optional[str]) -> Present:
-    """Returns the lines that the namespace already has. If it has other data, this raises NotEmpty
+    """Returns the lines that the namespace already has. If it has other data, this raises Failure
     with the `remedy`. Without a remedy, other data is allowed."""
     name, entry = namespace["name"], contents.entry
 
@@ -86,8 +80,8 @@ def find_present(connections: Connections, contents: Contents, namespace: Dict[s
     if remedy and not other:
         other = find_other_collection(map(json.loads, reader.collections()), kept())
     if other:
-        raise NotEmpty(f"the namespace {name} is not empty: {Subject(*other)} is not as in the "
-                       f"backup\n  What to do: {remedy}")
+        raise Failure(f"the namespace {name} is not empty: {Subject(*other)} is not as in the "
+                      f"backup\n  What to do: {remedy}")
     return present
 
 
@@ -104,28 +98,13 @@ def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: b
         yield from reader.collections()
 
 
-# Sending
-
-
-def choose_entries(archive: Archive, args: argparse.Namespace) -> List[Dict[str, Any]]:
-    entries = choose(archive.namespaces, args.namespace, args.directory)
-    if "" in (args.prefix or []):
-        raise Misuse("--prefix is empty; to restore everything, leave it out")
-    if args.into == "":
-        raise Misuse("--into is empty; it should be the name of a namespace")
-    if args.into and len(entries) != 1:
-        raise Misuse("--into restores one namespace of the backup; name it with --namespace")
-    return entries
-
-
-def plan_restore(connections: Connections, there: List[Dict[str, Any]], archive: Archive,
+def plan_restore(connections: Connections, there: List[Dict[str, Any]], chains: List[Chain],
                  args: argparse.Namespace, database: sqlite3.Connection) \
         -> List[Tuple[Dict[str, Any], Contents, Present]]:
     """Checks all that can be checked without writing. Returns what goes into which namespace."""
     given = sorted(set(map(os.fsencode, args.prefix or [""])))
     prefixes = [one for place, one in enumerate(given) if not one.startswith(tuple(given[:place]))]
-    parts = [[Contents(chain, prefix, database) for prefix in prefixes]
-             for chain in archive.chains(choose_entries(archive, args))]
+    parts = [[Contents(chain, prefix, database) for prefix in prefixes] for chain in chains]
     namespaces = check_fit(connections.clients[0], there, [
         {**some[0].entry, "name": args.into or some[0].entry["name"]} for some in parts])
     for place, prefix in enumerate(prefixes):
@@ -155,11 +134,19 @@ def plan_restore(connections: Connections, there: List[Dict[str, Any]], archive:
 
 
 def run_restore(client: Client, args: argparse.Namespace) -> int:
-    archive, expired = Archive(args.directory), 0
+    if "" in (args.prefix or []):
+        raise Misuse("--prefix is empty; to restore everything, leave it out")
+    if args.into == "":
+        raise Misuse("--into is empty; it should be the name of a namespace")
+    (archive, entries, chains, _), expired = open_backup(args.directory, args.namespace), 0
+    if args.into and len(entries) != 1:
+        raise Misuse("--into restores one namespace of the backup; name it with --namespace")
+    # By then, the name that was given may stand for a later backup.
+    again = f"Restore again from {archive.folder}: it continues where it stopped."
     with Progress() as progress, connect(client, args) as connections, \
             temporary_database() as database:
         listed = list_namespaces(connections)
-        plan = plan_restore(connections, listed["namespaces"], archive, args, database)
+        plan = plan_restore(connections, listed["namespaces"], chains, args, database)
         try:
             for namespace, contents, present in plan:
                 entry = contents.entry
@@ -171,18 +158,17 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
                 entry["keys"] -= sender.existing
                 expired += sender.expired
         except Failure as failure:
-            raise Failure(f"{failure}\n  {AGAIN % ' when that is mended'}") from None
+            raise Failure(f"{failure}\n  {again}") from None
         except KeyboardInterrupt:
-            print(f"\nquorate: {AGAIN % ''}", file=sys.stderr)
+            print(f"\nquorate: {again}", file=sys.stderr)
             raise
     print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
           f"as JSON lines, in {progress.seconds():.1f} s")
-    print("They are as they were at or after "
-          f"{archive.manifest['contains_writes_before']}.")
+    print(f"They are as they were at or after {archive.manifest['contains_writes_before']}.")
     if count := sum(present.count for _, _, present in plan):
         print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
     if expired:
         print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
     for namespace, contents, _ in plan if not args.prefix else []:
         tell_quota(client, namespace, contents.entry)
-    return tell_missing(choose_entries(archive, args))
+    return conclude([], judge_entries(entries))

@@ -5,28 +5,30 @@ was made, so any other record that differs is a fault.
 """
 import argparse
 import pathlib
-import sys
+from collections import deque
 from functools import partial
 from itertools import chain
-from typing import Any, Callable, Iterable, Iterator, List, NamedTuple, Optional
+from typing import Callable, Iterable, Iterator, List, NamedTuple, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, choose, list_namespaces
 from cluster.wire import Document
-from copies.archive import Archive
+from copies.archive import Chain
 from copies.contents import Contents
 from copies.differing import find_differences
+from copies.history import find_replicas, is_repeat
 from copies.increments import ChainBroken, Tracker, read_tail
 from copies.index import Index, Subject, temporary_database
 from copies.records import Reader, in_pieces
-from copies.skipping import tell_missing
+from copies.shelf import open_backup
 from copies.taking import one_moment, tell, with_attempts
+from copies.verdict import Evidence, Finding, conclude, judge_entries
 from mirror import second_cluster
-from mirror.folder import check_target, is_mirror
+from mirror.folder import check_source, check_target, is_mirror
 from mirror.ledger import FILE, Ledger
 from mirror.second_cluster import find_expiry_limit
-from terminal.progress import Progress, quantity
+from terminal.progress import Progress, quantity, warn
 
 NAMED_MAX = 100  # differences of each namespace
 
@@ -45,9 +47,9 @@ def register(subparsers) -> None:
         "verify", help="check a backup, or compare a backup or a mirror with the cluster",
         description="Checks that a backup and the earlier ones that it needs are undamaged. With "
                     "--cluster or --to, it compares every record with the cluster, while that "
-                    "serves clients. Exit status: 0 if nothing is damaged or differs, 3 if the "
-                    "backup is incomplete, else 1.")
-    parser.add_argument("directory", metavar="DIRECTORY", help="of a backup, or of a mirror")
+                    "serves clients. Exit status: 0 if nothing is damaged or differs, 3 if "
+                    "something is incomplete or not checked, else 1.")
+    parser.add_argument("directory", metavar="DIRECTORY", help="of backups, or of a mirror")
     parser.add_argument("--cluster", action="store_true", help="compare a backup with the cluster")
     second_cluster.add_options(parser, is_required=False)
     add_choice(parser)
@@ -63,43 +65,45 @@ def read_blocks(connections: Connections, namespace: Document, snapshot: Documen
 
 
 def compare(source: Connections, copies: List[Copy], noun: str,
-            others: Iterable[Connections] = ()) -> int:
-    """Prints how the cluster differs from the copies, and returns in how many places. `others` are
-    the clusters whose clocks also decide what has expired."""
+            others: Iterable[Connections] = ()) -> Evidence:
+    """Prints how the cluster differs from the copies. `others` are the clusters whose clocks also
+    decide what has expired."""
     listed = list_namespaces(source)
     there = {one["name"]: one for one in listed["namespaces"]}
-    report = [f"{copy.entry['name']}: the cluster has no such namespace" for copy in copies
-              if copy.entry["name"] not in there]
-    faults, copies = len(report), [copy for copy in copies if copy.entry["name"] in there]
+    evidence = {copy.entry["name"]: (Finding.WRONG, "the cluster has no such namespace")
+                for copy in copies if copy.entry["name"] not in there}
+    report = [f"{name}: {reason}" for name, (_, reason) in evidence.items()]
+    copies = [copy for copy in copies if copy.entry["name"] in there]
     with temporary_database() as database, Progress() as progress:
         trackers = [Tracker(source, copy.entry["name"], progress) for copy in copies]
         for copy, tracker in zip(copies, trackers):
             try:
                 if "position" in copy.entry and copy.entry["cluster"] == listed["cluster"]:
+                    tracker.is_ignored = partial(is_repeat, copy.entry["position"])
                     tracker.resume(copy.entry, copy.tail, Index(database))
             except ChainBroken as broken:
-                print(f"quorate: warning: {broken}", file=sys.stderr)
+                warn(str(broken))
         names = [tracker.name for tracker in trackers]
         if names:
             source.yield_to_clients(names[0])
         with one_moment(source, names, bool(names)) as snapshot:
             for tracker in trackers:
-                for _ in tracker.tail(snapshot["id"]) if tracker.changed and snapshot else []:
-                    pass
+                deque(tracker.tail(snapshot["id"]) if tracker.changed and snapshot else [], 0)
             for copy, tracker in zip(copies, trackers):
                 progress.begin(f"{tracker.name}, comparing")
                 before = progress.lines
                 differences = find_differences(
                     copy.read(), read_blocks(source, there[tracker.name], snapshot, progress),
                     lambda: max(map(find_expiry_limit, [source, *others])))
-                faults += judge(tracker, differences, noun, report, lambda: progress.lines - before)
+                evidence[tracker.name] = judge(tracker, copy, differences, noun, report,
+                                               lambda: progress.lines - before)
     print("\n".join(report))
-    return faults
+    return evidence
 
 
-def judge(tracker: Tracker, differences: Iterable[tuple[Subject, Optional[int]]], noun: str,
-          report: List[str], count_lines: Callable[[], int]) -> int:
-    """Adds one namespace to the report. Returns how many differences no later write explains."""
+def judge(tracker: Tracker, copy: Copy, differences: Iterable[tuple[Subject, Optional[int]]],
+          noun: str, report: List[str], count_lines: Callable[[], int]) -> Tuple[Finding, str]:
+    """Adds one namespace to the report. Differences are faults unless later writes explain them."""
     ways = {None: "differs", 0: f"is only in the {noun}", 1: f"is missing from the {noun}"}
     faults = newer = 0
     for subject, side in differences:
@@ -115,47 +119,54 @@ def judge(tracker: Tracker, differences: Iterable[tuple[Subject, Optional[int]]]
                   + (f"; {quantity(newer, 'records')} written since the {noun}" if newer else "")
                   + ("; later writes count as differences, because they are not known"
                      if faults and not tracker.changed else ""))
-    return faults
+    # A new node may name all its keys in the feed, although no client has written them.
+    if newer and not faults and \
+            not find_replicas(tracker.position) <= find_replicas(copy.entry["position"]):
+        return Finding.NOT_CHECKED, "the cluster has a new node, so later writes cannot be told " \
+            "from faults. Verify again after the next backup or round"
+    return Finding.WRONG if faults else Finding.RIGHT, ""
 
 
-def tell_uncopied(source: Connections, names: Iterable[str], noun: str) -> None:
-    if rest := {one["name"] for one in list_namespaces(source)["namespaces"]}.difference(names):
+def tell_end(source: Connections, args: argparse.Namespace, names: List[str], evidence: Evidence,
+             noun: str, remedy: str) -> int:
+    rest = {one["name"] for one in list_namespaces(source)["namespaces"]}.difference(names)
+    if rest and not args.namespace:
         print(f"Not in the {noun}: {', '.join(sorted(rest))}.")
+    if (status := conclude(names, evidence)) == 1:
+        raise Failure(f"the {noun} and the cluster differ\n  What to do: {remedy}")
+    return status
 
 
 def verify_backup(client: Client, args: argparse.Namespace) -> int:
-    archive = Archive(args.directory)
-    entries = choose(archive.namespaces, args.namespace, args.directory)
-    chains = archive.chains(entries)
+    archive, entries, chains, passed_over = open_backup(args.directory, args.namespace)
     archive.check([entry["tail"] for entry in entries if "tail" in entry])
+    evidence, names = judge_entries(entries), [entry["name"] for entry in entries]
+    damaged = dict.fromkeys(passed_over, (Finding.WRONG, ""))
     if not args.cluster:
         for link, entry in chain(*chains):
             link.count_lines(entry)
         earlier = {link.folder for link, _ in chain(*chains)} - {archive.folder}
-        print(f"{args.directory}: {tell(entries)}, as of "
+        print(f"{archive.folder}: {tell(entries)}, as of "
               f"{archive.manifest['contains_writes_before']}. Its files are undamaged"
               + (f", and so are those that it needs of {quantity(len(earlier), 'earlier backups')}."
                  if earlier else "."))
-        return tell_missing(entries)
+        return conclude(names, {**evidence, **damaged})
 
-    def read(files: Any) -> Iterator[bytes]:
+    def read(files: Chain) -> Iterator[bytes]:
         with temporary_database() as database:
             yield from Contents(files, b"", database).blocks()
 
-    def attempt(source: Connections) -> int:
+    def attempt(source: Connections) -> Evidence:
         return compare(source, [Copy(
             {**archive.manifest, **entry}, read_tail(archive, entry) if "tail" in entry else [],
             partial(read, files)) for entry, files in zip(entries, chains)], "backup")
     source = connect(client, args)
-    faults = with_attempts(source, attempt)
-    if not args.namespace:
-        tell_uncopied(source, (entry["name"] for entry in entries), "backup")
-    status = tell_missing(entries)
-    if faults:
-        raise Failure("the backup and the cluster differ\n  What to do: if the cluster is right, "
-                      "keep this backup and begin a new chain. To look at the backup's values, "
-                      "restore it with --into.")
-    return status
+    evidence.update((name, found) for name, found in with_attempts(source, attempt).items()
+                    if found[0] != Finding.RIGHT)
+    status = tell_end(source, args, names, evidence, "backup",
+                      "if the cluster is right, keep this backup and begin a new chain. To look at "
+                      "the backup's values, restore it with --into.")
+    return conclude([], damaged) or status
 
 
 def verify_mirror(client: Client, args: argparse.Namespace) -> int:
@@ -168,35 +179,31 @@ def verify_mirror(client: Client, args: argparse.Namespace) -> int:
     ledger, second = Ledger(folder), second_cluster.read_options(args)()
     source = connect(client, args)
     check_target(folder, list_namespaces(second)["cluster"])
+    check_source(ledger, *(list_namespaces(one)["cluster"] for one in (source, second)))
+    wanted = [one["name"] for one in choose([{"name": name} for name in ledger.states()],
+                                            args.namespace, "the mirror")]
+    if not wanted:
+        raise Failure(f"the mirror in {folder} has copied nothing yet\n  What to do: run it.")
 
-    def attempt(first: Connections) -> int:
+    def attempt(first: Connections) -> Evidence:
         """The ledger is read first, then the copy, and then the original. So whatever a running
         mirror writes meanwhile is among the changes since the ledger's positions."""
         with second.again() as copy, temporary_database() as database:
-            with ledger.transaction():
-                states = choose([{"name": name, **(state.whole or {})} for name, state in
-                                 ledger.states().items()], args.namespace, "the mirror")
-                tails = {one["name"]: Index(database) for one in states}
-                for name, tail in tails.items():
-                    tail.add(ledger.tail(name))
             there = {one["name"]: one for one in list_namespaces(copy)["namespaces"]}
-            names = [one["name"] for one in states if "position" in one and one["name"] in there]
-            for name in sorted(tails.keys() - names):
+            with ledger.transaction():
+                copies = {name: (whole, Index(database)) for name in wanted
+                          if (whole := ledger.state(name).whole) and name in there}
+                for name, (_, tail) in copies.items():
+                    tail.add(ledger.tail(name))
+            for name in sorted(wanted - copies.keys()):
                 print(f"{name}: the second cluster has no complete copy of it")
-            if not names:
-                return 1
-            with one_moment(copy, names) as snapshot:
-                return len(states) - len(names) + compare(first, [Copy(
-                    one, (subject for subject, _ in tails[one["name"]]),
-                    partial(read_blocks, copy, there[one["name"]], snapshot, Progress(False)))
-                    for one in states if one["name"] in names], "copy", [copy])
-    faults = with_attempts(source, attempt)
-    if not args.namespace:
-        tell_uncopied(source, ledger.states(), "copy")
-    if faults:
-        raise Failure("the copy and the cluster differ\n  What to do: if the first cluster is "
-                      "right, stop the mirror and start it with --repair.")
-    return 0
+            with one_moment(copy, list(copies), bool(copies)) as snapshot:
+                return {**dict.fromkeys(wanted - copies.keys(), (Finding.WRONG, "")), **compare(
+                    first, [Copy(whole, (subject for subject, _ in tail), partial(
+                        read_blocks, copy, there[name], snapshot, Progress(False)))
+                        for name, (whole, tail) in copies.items()], "copy", [copy])}
+    return tell_end(source, args, wanted, with_attempts(source, attempt), "copy",
+                    "if the first cluster is right, stop the mirror and start it with --repair.")
 
 
 def run_verify(client: Client, args: argparse.Namespace) -> int:

@@ -1,6 +1,6 @@
 """Reads and writes a backup: a directory with a file for each namespace, and a manifest.
 
-    manifest.json        what there is, with lengths and SHA-256
+    manifest.json        what there is, with lengths and SHA-256, and a checksum of itself
     NAME.ndjson.gz       the namespace NAME, a JSON object a line
     NAME.tail.gz         in a chain, what the next backup must read again (increments.py)
 
@@ -9,16 +9,22 @@ holds only those; otherwise it holds the whole namespace.
 
 Until a file is whole its name ends in .part. So a directory without a manifest is no backup.
 """
+import contextlib
+import fcntl
 import hashlib
 import json
+import math
 import os
 import pathlib
 import zlib
+from collections import deque
+from functools import lru_cache
 from itertools import chain
-from typing import Any, Dict, Iterable, Iterator, List, Tuple, Union
+from typing import BinaryIO, Callable, Iterable, Iterator, List, Optional, Tuple, Union
 
 from cluster.client import Failure, Misuse
-from copies.files import create_file, lock_folder, make_folder, names_in, replace_file, sync_folder
+from cluster.wire import Document
+from copies.files import claim_folder, create_file, explain, lock_folder, replace_file, sync_folder
 
 MANIFEST = "manifest.json"
 FORMAT = "quorate-backup-1"
@@ -26,6 +32,14 @@ INCREMENT = "quorate-increment-1"  # older releases must not take it for a full 
 PARTIAL = "quorate-partial-1"  # nor this one, which lacks some partitions
 BLOCK, SAMPLE, PACKED_BLOCK = 1 << 20, 1 << 14, 1 << 16
 GZIP = 31  # this selects the format for zlib
+HEADER = b"\x1f\x8b\x08\0\0\0\0\0"  # each member that pack() makes begins with this
+# An increment checks this many bytes of its chain, or one of that many parts if those are longer.
+PART_BYTES, PARTS_MAX = 4 << 20, 128
+# Releases up to 0.3.0 wrote no checksum. In their manifests, any other member shows damage.
+OLD_MEMBERS = set("""format id contains_writes_before one_moment ended namespaces cluster since
+    directory name kind settings largest_value lines changes keys timelines entries sets elements
+    counters file bytes sha256 missing_partitions position stage tail""".split())
+Chain = List[Tuple["Archive", Document]]
 
 
 class Damaged(Failure):
@@ -43,52 +57,61 @@ def pack(block: bytes) -> bytes:
     return packer.compress(block) + packer.flush()
 
 
-def report_no_room(folder: pathlib.Path, error: OSError) -> Failure:
-    return Failure(f"{folder} cannot take the backup: {error.strerror}; nothing is left of it\n"
-                   "  What to do: choose a directory with more free space.")
+def find_checksum(manifest: Document) -> str:
+    rest = {name: value for name, value in manifest.items() if name != "checksum"}
+    return hashlib.sha256(json.dumps(rest, sort_keys=True).encode()).hexdigest()
 
 
-class Part:
-    """A file of the backup that is being written, under a temporary name."""
+def is_intact(manifest: Document) -> bool:
+    if "checksum" in manifest:
+        return bool(manifest["checksum"] == find_checksum(manifest))
+    entries = manifest["namespaces"]
+    return OLD_MEMBERS.issuperset(chain(manifest, manifest.get("since", ()), *entries,
+                                        *(entry.get("tail", ()) for entry in entries)))
 
-    def __init__(self, path: pathlib.Path) -> None:
-        self.path = path
-        self.size, self.sha = 0, hashlib.sha256()
 
-    def write(self, members: Iterable[bytes]) -> None:
-        """Writes blocks that pack() has compressed, and returns when they are on disk."""
-        try:
-            with create_file(self.path) as file:
-                for packed in chain(members, [pack(b"")]):  # an empty file is not valid gzip
-                    file.write(packed)
-                    self.sha.update(packed)
-                    self.size += len(packed)
-                file.flush()
-                os.fsync(file.fileno())
-        except OSError as error:
-            raise report_no_room(self.path.parent, error) from None
+@lru_cache(maxsize=4096)
+def hash_file(path: pathlib.Path, _modified: int) -> str:
+    """The cache saves reading a base again for each of its increments."""
+    sha = hashlib.sha256()
+    with open(path, "rb") as file:
+        while block := file.read(BLOCK):
+            sha.update(block)
+    return sha.hexdigest()
+
+
+@contextlib.contextmanager
+def writing_to(folder: pathlib.Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise Failure(f"{folder} cannot take the backup: {error.strerror}; nothing is left of it\n"
+                      "  What to do: free some space, lower --keep, or choose another directory."
+                      ) from None
+
+
+def write_file(path: pathlib.Path, members: Iterable[bytes]) -> Document:
+    """Writes blocks from pack(). Returns the file's members for a manifest once it is on disk."""
+    sha = hashlib.sha256()
+    with writing_to(path.parent), create_file(path) as file:
+        for packed in chain(members, [pack(b"")]):  # an empty file is not valid gzip
+            file.write(packed)
+            sha.update(packed)
+        file.flush()
+        os.fsync(file.fileno())
+        return {"file": path.name, "bytes": file.tell(), "sha256": sha.hexdigest()}
 
 
 class NewArchive:
     """A backup that is being written. Its files are removed unless finish() is called."""
 
     def __init__(self, folder: Union[str, pathlib.Path]) -> None:
-        self.folder = pathlib.Path(folder)
-        self.parts: Dict[str, Part] = {}
-        self.is_finished = False
-        try:
-            self.is_made = make_folder(self.folder)
-            lock = lock_folder(self.folder)
-            names = names_in(self.folder)
-        except OSError as error:
-            raise Misuse(f"the backup cannot be kept in {folder}: {error.strerror}") from None
-        if lock is None:
-            raise Failure(f"another backup is being written to {folder}\n"
-                          "  What to do: choose another directory.")
-        self._lock = lock
+        self.folder, self._is_made = pathlib.Path(folder), not os.path.exists(folder)
+        self._names: List[str] = []
+        self._lock, names = claim_folder(self.folder, "another backup is being written to")
         # The .part files of a backup that was killed are worthless, so they do not count.
         if others := [name for name in names if not name.endswith(".part")]:
-            os.close(lock)
+            os.close(self._lock)
             raise Misuse(f"{folder} is not empty: it contains {others[0]}\n"
                          "  What to do: choose a directory that is empty or does not exist yet.")
 
@@ -97,94 +120,124 @@ class NewArchive:
             left.unlink()
         return self
 
-    def write(self, name: str, members: Iterable[bytes]) -> Dict[str, Any]:
-        """Writes blocks from pack() to a file. Returns the file's members for the manifest."""
-        part = self.parts[name] = Part(self.folder / f"{name}.part")
-        part.write(members)
-        return {"file": name, "bytes": part.size, "sha256": part.sha.hexdigest()}
+    def write(self, name: str, members: Iterable[bytes]) -> Document:
+        self._names.append(name)
+        return {**write_file(self.folder / f"{name}.part", members), "file": name}
 
     def start_again(self) -> None:
-        while self.parts:
-            self.parts.popitem()[1].path.unlink(missing_ok=True)
+        while self._names:
+            for end in ".part", "":
+                (self.folder / (self._names[-1] + end)).unlink(missing_ok=True)
+            self._names.pop()
 
-    def finish(self, manifest: Dict[str, Any]) -> None:
-        for part in self.parts.values():
-            part.path.rename(part.path.with_suffix(""))
-        sync_folder(self.folder)
+    def finish(self, manifest: Document) -> None:
         is_partial = any("missing_partitions" in entry for entry in manifest["namespaces"])
-        name = PARTIAL if is_partial else INCREMENT if "since" in manifest else FORMAT
-        text = json.dumps({"format": name, **manifest}, indent=2) + "\n"
-        replace_file(self.folder / MANIFEST, text)
-        self.is_finished = True
+        manifest = {"format": PARTIAL if is_partial else INCREMENT if "since" in manifest else
+                    FORMAT, **manifest}
+        with writing_to(self.folder):
+            for name in self._names:
+                (self.folder / f"{name}.part").rename(self.folder / name)
+            sync_folder(self.folder)
+            self._names.append(MANIFEST)
+            replace_file(self.folder / MANIFEST, json.dumps(
+                {**manifest, "checksum": find_checksum(manifest)}, indent=2) + "\n")
+        self._names, self._is_made = [], False
 
     def __exit__(self, *_: object) -> None:
         try:
-            if not self.is_finished:
-                self._remove_files()
+            self.start_again()
+            if self._is_made:
+                self.folder.rmdir()
         finally:
             os.close(self._lock)
 
-    def _remove_files(self) -> None:
-        manifest = self.folder / f"{MANIFEST}.part"
-        for path in (manifest, *(part.path for part in self.parts.values())):
-            path.unlink(missing_ok=True)
-            path.with_suffix("").unlink(missing_ok=True)
-        if self.is_made:
-            self.folder.rmdir()
+
+def report_damage(path: pathlib.Path, why: str) -> Damaged:
+    return Damaged(f"{path} {why}\n  What to do: copy the backup again from its source, or restore "
+                   "an older one.")
+
+
+@contextlib.contextmanager
+def reading(path: pathlib.Path) -> Iterator[BinaryIO]:
+    try:
+        with open(path, "rb") as file:
+            yield file
+    except FileNotFoundError:
+        raise report_damage(path, "is missing" + (
+            ": the backup did not finish, or this is not a backup" if path.name == MANIFEST else "")
+        ) from None
+    except zlib.error as error:
+        raise report_damage(path, f"cannot be unpacked: {error}") from None
+    except OSError as error:
+        raise Damaged(f"{path} cannot be read: {explain(error, path.parent)}") from None
+
+
+def unpack(file: BinaryIO, path: pathlib.Path, on_read: Callable[[bytes], object] = len,
+           end: float = math.inf) -> Iterator[bytes]:
+    """Yields the text of the members up to the first that begins at `end` or later. The module gzip
+    is far slower at splitting lines, and a buffer around it can swallow Ctrl-C."""
+    unpacker, is_last = zlib.decompressobj(GZIP), False
+    while not (is_last and unpacker.eof):
+        if not (packed := unpacker.unused_data or unpacker.unconsumed_tail):
+            on_read(packed := file.read(PACKED_BLOCK))
+        if not packed:
+            break
+        if unpacker.eof:
+            unpacker, is_last = zlib.decompressobj(GZIP), file.tell() - len(packed) >= end
+        yield unpacker.decompress(packed, BLOCK)
+    if not unpacker.eof:
+        raise report_damage(path, "ends in the middle")
 
 
 class Archive:
-    """A finished backup. Raises Damaged if it is incomplete or corrupt."""
+    """A finished backup, where its path led when it was opened. Raises Damaged if it is incomplete
+    or corrupt. With a `manifest`, it reads files that none lists yet."""
 
-    def __init__(self, folder: Union[str, pathlib.Path]) -> None:
-        self.folder = pathlib.Path(folder)
-        self.manifest = self._read_manifest()
-        self.namespaces: List[Dict[str, Any]] = self.manifest["namespaces"]
-
-    def _read_manifest(self) -> Dict[str, Any]:
-        path = self.folder / MANIFEST
+    def __init__(self, folder: Union[str, pathlib.Path], manifest: Optional[Document] = None):
+        self.folder = pathlib.Path(os.path.realpath(folder))
         if not self.folder.is_dir():
-            raise Misuse(f"there is no directory {self.folder}")
-        try:
-            manifest = json.loads(path.read_text(encoding="utf-8"))
-            name = manifest["format"]
-        except FileNotFoundError:
-            raise Damaged(f"{path} is missing: the backup did not finish, or this is not a backup\n"
-                          "  What to do: take another backup, or restore an older one."
-                          ) from None
-        except (ValueError, TypeError, KeyError):
-            raise self._damaged(path, "is not a backup manifest") from None
-        if name not in (FORMAT, INCREMENT, PARTIAL):
-            raise Damaged(f"{path} has format {name}, which this program does not know\n"
-                          "  What to do: restore with the release that made the backup.")
-        return manifest
+            raise Misuse(f"there is no directory {folder}")
+        self.manifest = manifest or self._read_manifest(self.folder / MANIFEST)
+        self.namespaces: List[Document] = self.manifest["namespaces"]
 
     @staticmethod
-    def _damaged(path: pathlib.Path, why: str) -> Damaged:
-        return Damaged(f"{path} {why}\n"
-                       "  What to do: copy the backup again from its source, or restore an older "
-                       "one.")
+    def _read_manifest(path: pathlib.Path) -> Document:
+        with reading(path) as file, contextlib.suppress(ValueError, TypeError, KeyError):
+            manifest: Document = json.loads(file.read().decode())
+            if manifest["format"] not in (FORMAT, INCREMENT, PARTIAL):
+                raise Damaged(f"{path} has format {manifest['format']}, which this program does "
+                              "not know\n  What to do: restore with the release that made it.")
+            if is_intact(manifest):
+                return manifest
+        raise report_damage(path, "is damaged, or is not the manifest of a backup")
 
-    def check(self, namespaces: List[Dict[str, Any]]) -> None:
-        """Compares the length and SHA-256 of each namespace's file with the manifest."""
-        for entry in namespaces:
-            path = self.folder / entry["file"]
-            sha = hashlib.sha256()
-            try:
-                size = path.stat().st_size
-                if size != entry["bytes"]:
-                    raise self._damaged(path, f"has {size} bytes instead of {entry['bytes']}")
-                with open(path, "rb") as file:
-                    for block in iter(lambda: file.read(BLOCK), b""):
-                        sha.update(block)
-            except FileNotFoundError:
-                raise self._damaged(path, "is missing") from None
-            if sha.hexdigest() != entry["sha256"]:
-                raise self._damaged(path, "is damaged: its SHA-256 does not match the manifest")
+    def hold(self) -> "Archive":
+        """Keeps a rotation from deleting it, and so its chain, until this process ends."""
+        with contextlib.suppress(OSError):  # where locks do not work, no rotation runs either
+            lock_folder(self.folder, fcntl.LOCK_SH)
+        return self
 
-    def chains(self, entries: List[Dict[str, Any]]) -> List[List[Tuple["Archive", Dict[str, Any]]]]:
-        """Returns the files of each of these namespaces, from its last full copy up to this
-        backup, after checking them all."""
+    def check(self, entries: List[Document], part: int = 0, parts: int = 1) -> None:
+        """Compares each file's length and SHA-256 with the manifest. To check only one of several
+        parts, it unpacks the members that begin there, each of which has a CRC."""
+        for entry in entries:
+            with reading(path := self.folder / entry["file"]) as file:
+                status = os.fstat(file.fileno())
+                if (size := status.st_size) != entry["bytes"]:
+                    raise report_damage(path, f"has {size} bytes instead of {entry['bytes']}")
+                if parts == 1 and hash_file(path, status.st_mtime_ns) != entry["sha256"]:
+                    raise report_damage(path, "is damaged: its SHA-256 does not match the manifest")
+                begin, end = size * part // parts, size * (part + 1) // parts
+                for at in range(begin, end if parts > 1 else 0, PACKED_BLOCK):
+                    text = os.pread(file.fileno(), min(PACKED_BLOCK, end - at) + len(HEADER), at)
+                    if (found := text.find(HEADER) if at else 0) >= 0:
+                        file.seek(at + found)
+                        deque(unpack(file, path, end=end), 0)
+                        break
+
+    def chains(self, entries: List[Document], is_quick: bool = False) -> List[Chain]:
+        """Returns the files of each of these namespaces, from its last full copy up to this backup,
+        after checking them. A quick check reads only a part, which moves on as the chain grows."""
         chains = [[(self, entry)] for entry in entries]
         archive, seen = self, set()
         while partial := [files for files in chains if "changes" in files[-1][1]]:
@@ -193,16 +246,19 @@ class Archive:
             known = {entry["name"]: entry for entry in archive.namespaces}
             for files in partial:
                 if files[0][1]["name"] not in known or archive.manifest["id"] in seen:
-                    raise self._damaged(archive.folder / MANIFEST, "does not fit into its chain")
+                    raise report_damage(archive.folder / MANIFEST, "does not fit into its chain")
                 files.append((archive, known[files[0][1]["name"]]))
-        for archive, entry in chain(*chains):
-            archive.check([entry])
+        for files in chains:
+            count = sum(entry["bytes"] for _, entry in files) // PART_BYTES if is_quick else 0
+            parts = min(1 << count.bit_length(), PARTS_MAX)
+            for age, (archive, entry) in enumerate(files):
+                archive.check([entry], age % parts, parts)
         return [files[::-1] for files in chains]
 
     def earlier(self) -> "Archive":
         since = self.manifest["since"]
         folder = (self.folder / since["directory"]).resolve()
-        if (folder / MANIFEST).exists():
+        if folder.exists():
             archive = Archive(folder)
             if archive.manifest["id"] == since["id"]:
                 return archive
@@ -210,31 +266,25 @@ class Archive:
                       f"is not in {folder}\n  What to do: put that backup there, or restore an "
                       "older one.")
 
-    def blocks(self, entry: Dict[str, Any]) -> Iterator[bytes]:
-        """Yields a file's text in blocks of whole lines. The module gzip is far slower at splitting
-        lines, and a buffer around it can swallow Ctrl-C."""
-        path, unpacker, rest = self.folder / entry["file"], zlib.decompressobj(GZIP), bytearray()
-        with open(path, "rb") as file:
-            while packed := unpacker.unused_data or unpacker.unconsumed_tail or \
-                    file.read(PACKED_BLOCK):
-                unpacker = zlib.decompressobj(GZIP) if unpacker.eof else unpacker
-                try:
-                    text = unpacker.decompress(packed, BLOCK)
-                except zlib.error as error:
-                    raise self._damaged(path, f"cannot be unpacked: {error}") from None
+    def blocks(self, entry: Document) -> Iterator[bytes]:
+        """Yields a file's text in blocks of whole lines. It is hashed again meanwhile, in case it
+        has been replaced or has decayed since it was checked."""
+        sha, rest = hashlib.sha256(), bytearray()
+        with reading(path := self.folder / entry["file"]) as file:
+            for text in unpack(file, path, sha.update):
                 if end := text.rfind(b"\n") + 1:
                     yield bytes(rest) + text[:end]
                     rest.clear()
                 rest += text[end:]
-        if rest or not unpacker.eof:
-            raise self._damaged(path, "ends in the middle")
+        if rest or entry.get("sha256") not in (None, sha.hexdigest()):
+            raise report_damage(path, "has changed while it was read")
 
-    def lines(self, entry: Dict[str, Any]) -> Iterator[bytes]:
+    def lines(self, entry: Document) -> Iterator[bytes]:
         return chain.from_iterable(block.splitlines(keepends=True) for block in self.blocks(entry))
 
-    def count_lines(self, entry: Dict[str, Any]) -> None:
+    def count_lines(self, entry: Document) -> None:
         """Unpacks a namespace's file, and compares its number of lines with the manifest."""
         count = sum(block.count(b"\n") for block in self.blocks(entry))
         if count != entry["lines"]:
-            raise self._damaged(self.folder / entry["file"],
+            raise report_damage(self.folder / entry["file"],
                                 f"has {count} lines instead of {entry['lines']}")

@@ -16,20 +16,13 @@ from typing import BinaryIO, Dict, Iterable, List, Tuple
 from cluster.client import Refused
 from cluster.connections import Connections
 from cluster.wire import Document, moment, now
-from copies.archive import Archive, NewArchive, Part, pack, report_no_room
+from copies.archive import Archive, NewArchive, pack, write_file, writing_to
 from copies.contents import Contents
 from copies.increments import SETTLED, ChainBroken, ChangeReader, Tracker, settle_all
 from copies.index import NOUNS, Index, subjects_of
 from copies.ranges import Piece
 from copies.records import Reader, in_pieces
 from terminal.progress import Progress
-
-
-class Loose(Archive):
-    """Reads files that no manifest lists yet."""
-
-    def __init__(self, folder: pathlib.Path) -> None:
-        self.folder = folder
 
 
 class Draft:
@@ -69,21 +62,20 @@ class Draft:
     def finish(self, connections: Connections, namespace: Document, snapshot: Document,
                progress: Progress) -> Contents:
         """Reads the rest and the changes from this snapshot, and returns the merged lines."""
-        try:
+        with writing_to(self.full.parent):
             self.full.touch(0o600)
             with open(self.full, "r+b") as file:
                 file.seek(self.size)
                 file.truncate()
                 self._extend(Reader(connections, namespace, snapshot["id"]), file, progress)
                 file.write(pack(b""))
-        except OSError as error:
-            raise report_no_room(self.full.parent, error) from None
         reader = ChangeReader(connections, namespace, snapshot)
-        Part(self.changes).write(piece.data for piece in in_pieces(
-            reader.changes(subject for subject, _ in self.changed), pack))
+        write_file(self.changes, (piece.data for piece in in_pieces(
+            reader.changes(subject for subject, _ in self.changed), pack)))
         entry = {"name": namespace["name"], "settings": {},
                  "largest_value": max(self.largest, reader.largest)}
-        contents = Contents([(Loose(path.parent), {**entry, "file": path.name})
+        archive = Archive(self.full.parent, {"namespaces": []})
+        contents = Contents([(archive, {**entry, "file": path.name})
                              for path in (self.full, self.changes)], b"", self.database)
         contents.count()
         return contents

@@ -5,19 +5,21 @@ moment some seconds ahead. After one whose outcome is unknown, all further write
 moment, and carry it as `not-before`. A file passes the moment on to the next run.
 """
 import contextlib
-import datetime
+import fcntl
 import os
 import pathlib
-import sys
+import secrets
+import shutil
 import threading
 import time
 import urllib.parse
-from typing import Any, Dict, Iterator, List, Optional
+from typing import Any, Dict, Iterable, Iterator, List, Optional
 
 from cluster.client import Client, Failure, NotSent, Refused
 from cluster.connections import Connections, read_clock
-from cluster.wire import moment
-from copies.files import make_folder, replace_file
+from cluster.wire import format_seconds
+from copies.files import lock_folder, make_folder, replace_file
+from terminal.progress import warn
 
 # A write may take this share of --timeout at first. That doubles whenever it is too short.
 WINDOW_SHARE, WINDOW_MAX = 1 / 3, 300.0
@@ -27,8 +29,10 @@ SKEW_SECONDS = 5.0  # replicas accept versions that are this far ahead of their 
 FORGET_SECONDS = 60.0
 
 
-def format_seconds(seconds: float) -> str:
-    return moment(datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc))
+def read_floor(path: pathlib.Path) -> float:
+    with contextlib.suppress(FileNotFoundError):
+        return float(path.read_text())
+    return 0.0
 
 
 class Attempt:
@@ -44,12 +48,15 @@ class Fence:
     """Fences the writes to one namespace. All times are the cluster's, in seconds since 1970. When
     its block ends without an error, nothing that was given up can take effect any more."""
 
-    has_warned = False
-
-    def __init__(self, connections: Connections, path: Optional[pathlib.Path]) -> None:
+    def __init__(self, connections: Connections, path: Optional[pathlib.Path],
+                 earlier: Iterable[pathlib.Path] = ()) -> None:
+        """`earlier` are the files of runs that have ended, and that wrote to other paths."""
         self._connections, self._path = connections, path
+        floors = {one: read_floor(one) for one in [*earlier, path] if one}
+        self._saved = floors[path] if path else 0.0
+        self._source = max(floors, key=floors.__getitem__, default=None)
         # No write that was given up, in this run or an earlier one, has a later `not-after`.
-        self._floor = self._saved = float(path.read_text()) if path and path.exists() else 0.0
+        self._floor = max(floors.values(), default=0.0)
         self._window = min(connections.clients[0].timeout * WINDOW_SHARE, WINDOW_MAX)
         self._running: List[float] = []
         self._offset: Optional[float] = None
@@ -81,7 +88,7 @@ class Fence:
                 raise Failure(f"an earlier write may take effect until "
                               f"{format_seconds(self._floor)}, so the cluster's clocks were wrong "
                               "then, or are now\n  What to do: check them with quorate status. "
-                              f"If they are right now, delete {self._path}.")
+                              f"If they are right now, delete {self._source}.")
             self._connections.pause(left)
         if self._floor and self._floor < self.now() - FORGET_SECONDS:
             self._floor = 0.0
@@ -138,27 +145,47 @@ class Fence:
         if not is_proxy_old and refused.kind != "release-too-old":
             return
         with self._lock:
-            if not Fence.has_warned:
-                print("quorate: warning: a proxy or node is of an earlier release, which cannot "
-                      "refuse a request that arrives late", file=sys.stderr)
-            Fence.has_warned, self._is_supported = True, False
+            warn("a proxy or node is of an earlier release, which cannot refuse a request that "
+                 "arrives late")
+            self._is_supported = False
         raise Failure(str(refused)) from None  # unlike the refusal, this is retried
 
 
 @contextlib.contextmanager
 def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str) -> Iterator[Fence]:
     """Makes the fence of a command that has no directory of its own, and whose end lets clients
-    write. `listed` is the cluster's list of namespaces."""
+    write. `listed` is the cluster's list of namespaces. Each run keeps its file in a directory that
+    it has locked, so that runs side by side wait only for those that were killed or gave up."""
     home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     folder = pathlib.Path(home, "quorate", "fences")
+    name = urllib.parse.quote(f"{listed.get('cluster', '')}-{namespace}", safe="")
+    path, earlier = None, [folder / name]  # release 0.3.0 had this one file
+    with contextlib.ExitStack() as stack:
+        try:
+            make_folder(own := folder / f"{name}+{secrets.token_hex(8)}")
+            stack.callback(os.close, lock_folder(own, fcntl.LOCK_EX) or -1)
+            stack.callback(remove_if_empty, own)
+            earlier += filter(has_ended, folder.glob(f"{name}+*/fence"))
+            path = own / "fence"
+        except OSError:
+            warn(f"{folder} cannot be written, so if this command is killed, wait a minute before "
+                 "you run it again. XDG_STATE_HOME names another place.")
+        with Fence(connections, path, earlier if path else []) as fence:
+            yield fence
+            fence.wait(SKEW_SECONDS)
+        for file in earlier[1:]:
+            if read_floor(file) < fence.now() - FORGET_SECONDS:
+                shutil.rmtree(file.parent, ignore_errors=True)
+
+
+def remove_if_empty(folder: pathlib.Path) -> None:
     with contextlib.suppress(OSError):
-        make_folder(folder)
-    path = folder / urllib.parse.quote(f"{listed.get('cluster', '')}-{namespace}", safe="")
-    is_kept = os.access(folder, os.W_OK)
-    if not is_kept:
-        print(f"quorate: warning: {folder} cannot be written, so if this command is killed, wait a "
-              "minute before you run it again. XDG_STATE_HOME names another place.",
-              file=sys.stderr)
-    with Fence(connections, path if is_kept else None) as fence:
-        yield fence
-        fence.wait(SKEW_SECONDS)
+        folder.rmdir()
+
+
+def has_ended(file: pathlib.Path) -> bool:
+    with contextlib.suppress(FileNotFoundError):
+        if (lock := lock_folder(file.parent, fcntl.LOCK_SH | fcntl.LOCK_NB)) is not None:
+            os.close(lock)
+            return True
+    return False

@@ -1,14 +1,36 @@
 """Makes directories and small files that are private, survive a power cut, and have one writer."""
+import errno
 import fcntl
 import os
 import pathlib
-from typing import BinaryIO, List, Optional
+import shlex
+from typing import BinaryIO, Callable, List, Optional, Tuple
+
+from cluster.client import Failure, Misuse
+
+# Network shares and FAT refuse to set modes or to sync directories, in one of these ways.
+UNSUPPORTED = (errno.EINVAL, errno.EPERM, errno.EACCES, errno.EBADF, errno.ENOSYS, errno.ENOTSUP)
+
+
+def try_if_supported(call: Callable[..., None], *arguments: int) -> None:
+    try:
+        call(*arguments)
+    except OSError as error:
+        if error.errno not in UNSUPPORTED:
+            raise
+
+
+def explain(error: OSError, folder: pathlib.Path) -> str:
+    return str(error.strerror) + (
+        f"\n  What to do: run this as the owner. If one run as root has left it, give it back: "
+        f"chown -R {os.geteuid()} {shlex.quote(str(folder.resolve()))}"
+        if isinstance(error, PermissionError) else "")
 
 
 def sync_folder(folder: pathlib.Path) -> None:
     handle = os.open(folder, os.O_RDONLY)
     try:
-        os.fsync(handle)
+        try_if_supported(os.fsync, handle)
     finally:
         os.close(handle)
 
@@ -25,16 +47,29 @@ def make_folder(folder: pathlib.Path, mode: int = 0o700) -> bool:
     return True
 
 
-def lock_folder(folder: pathlib.Path) -> Optional[int]:
+def lock_folder(folder: pathlib.Path, how: int = fcntl.LOCK_EX | fcntl.LOCK_NB) -> Optional[int]:
     """Returns a descriptor that holds the lock until it is closed, or None if another process has
     the lock."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(handle, how)
     except BlockingIOError:
         os.close(handle)
         return None
     return handle
+
+
+def claim_folder(folder: pathlib.Path, busy: str, may_make: bool = True) -> Tuple[int, List[str]]:
+    """Makes and locks a directory. Returns the lock, and the names in the directory."""
+    try:
+        if may_make:
+            make_folder(folder)
+        lock, names = lock_folder(folder), names_in(folder)
+    except OSError as error:
+        raise Misuse(f"the directory {folder} cannot be used: {error.strerror}") from None
+    if lock is None:
+        raise Failure(f"{busy} {folder}\n  What to do: stop it, or wait until it has ended.")
+    return lock, names
 
 
 def names_in(folder: pathlib.Path) -> List[str]:
@@ -49,8 +84,10 @@ def create_file(path: pathlib.Path, mode: int = 0o600) -> BinaryIO:
 def replace_file(path: pathlib.Path, text: str, mode: int = 0o600) -> None:
     """Readers see the old text or the new one, and never a missing or partial file."""
     part = path.with_name(path.name + ".part")
+    part.unlink(missing_ok=True)  # it may be another user's
     with create_file(part, mode) as file:
-        os.fchmod(file.fileno(), mode)  # a service's umask would hide it from a monitor
+        # A service's umask would hide it from a monitor.
+        try_if_supported(os.fchmod, file.fileno(), mode)
         file.write(text.encode(errors="surrogateescape"))
         file.flush()
         os.fsync(file.fileno())

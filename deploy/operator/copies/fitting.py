@@ -1,5 +1,4 @@
 """Checks that a cluster's namespaces can take a copy, before anything is written to them."""
-import sys
 from typing import List
 
 from cluster.client import Client, Failure
@@ -7,6 +6,7 @@ from cluster.namespaces import adding_command
 from cluster.wire import Document
 from tables.lines import body_of, key_of
 from terminal.formats import size
+from terminal.progress import warn
 
 # A record takes about this many bytes besides its key and value. Consensus keeps a history.
 RECORD_BYTES = {"cas": 150, "mixed": 150, "lww": 50, "crdt": 80}
@@ -15,8 +15,7 @@ LOSSES = {("lww", "cas"): "conditions", ("lww", "mixed"): "conditions",
           ("mixed", "cas"): "atomic batches"}
 
 
-def check_fit(client: Client, there: List[Document], entries: List[Document],
-              warns: bool = True) -> List[Document]:
+def check_fit(client: Client, there: List[Document], entries: List[Document]) -> List[Document]:
     """Returns the namespace for each entry of a manifest. Raises Failure unless they all fit."""
     known = {one["name"]: one for one in there}
     if missing := [entry for entry in entries if entry["name"] not in known]:
@@ -34,8 +33,8 @@ def check_fit(client: Client, there: List[Document], entries: List[Document],
         if (entry["kind"] == "crdt") != (namespace["kind"] == "crdt"):
             raise Failure(f"{kinds}\n  What to do: use a cluster where it is of that kind, or name "
                           "the others with --namespace.")
-        if warns and (loss := LOSSES.get((namespace["kind"], entry["kind"]))):
-            print(f"quorate: warning: {kinds}, so it will refuse {loss}", file=sys.stderr)
+        if loss := LOSSES.get((namespace["kind"], entry["kind"])):
+            warn(f"{kinds}, so it will refuse {loss}")
         if entry["largest_value"] > namespace["value_max"]:
             raise Failure(f"the namespace {name} takes values of up to {namespace['value_max']} "
                           f"bytes, and the copy has one of {entry['largest_value']}\n"

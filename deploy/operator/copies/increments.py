@@ -10,12 +10,11 @@ the manifest has a `stage`, and each backup copies it in full.
 """
 import datetime
 import json
-import sys
 import threading
 import time
 import urllib.parse
-from functools import lru_cache, partial
-from itertools import groupby, islice
+from functools import partial
+from itertools import filterfalse, groupby
 from typing import Callable, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from cluster.client import Client, Failure, Refused, printable
@@ -23,17 +22,19 @@ from cluster.connections import Connections, SnapshotLost
 from cluster.library import is_passing
 from cluster.wire import LOST, Document, dump, moment, parse_moment
 from copies.archive import Archive, NewArchive, pack
+from copies.batches import find, submit_reads
+from copies.history import check_descent
 from copies.index import COUNTER, KEY, SET, TIMELINE, Index, Subject, deletion
-from copies.records import AHEAD_BYTES, ANY_TYPE, Coming, Reader, in_pieces, short_hash
+from copies.records import (AHEAD_BYTES, ANY_TYPE, BATCH_BYTES, BATCH_LINES, BATCHES_AHEAD,
+                            PAGE_VALUE, Coming, Reader, in_groups, in_pieces)
 from tables.lines import body_of
-from terminal.progress import Progress, quantity
+from terminal.progress import Progress, quantity, warn
 
-# The limit in bytes assumes that every value is as long as the namespace allows.
-BATCH_LINES, BATCH_BYTES = 256, 32 << 20
-BATCHES_AHEAD = 4
 # These members of an item of the feed name its subject, for each kind of subject.
 MEMBERS = {KEY: ("key", ""), TIMELINE: ("timeline", "entry"), SET: ("set", "element"),
            COUNTER: ("counter", "")}
+QUESTIONS: Dict[int, Tuple[str, Document]] = {
+    KEY: ("get", {}), SET: ("elements", {"limit": 100}), COUNTER: ("counter", {"numbers": "text"})}
 # A position is open if it was taken without some node, and settling until all nodes have agreed.
 OPEN, SETTLING, SETTLED = "open", "settling", "settled"
 # A backup waits this many seconds for that if all namespaces need it, and else only briefly.
@@ -67,36 +68,35 @@ def read_pages(connections: Connections, name: str, position: str, query: str,
         if count := answer.get("partitions_without_quorum"):
             raise Refused(name, 503, {
                 "type": "/problems/quorum-unavailable", "title": "Too few replicas are available",
-                "detail": f"{name} has no quorum in {quantity(count, 'partitions')}."}, "")
+                "detail": f"{name} has no quorum in {quantity(count, 'partitions')}."})
+        check_descent(client, name, page["position"], answer["position"])
         return answer
     while not page["complete"]:
         page = connections.call(read, patience)
         yield page
 
 
-@lru_cache(maxsize=256)
 def warn_of_full_copies(name: str, why: str) -> None:
-    """The cache keeps a mirror from repeating this in every round."""
-    print(f"quorate: warning: {name} is copied in full each time, until all nodes answer and "
-          f"agree. {printable(why)}", file=sys.stderr)
+    warn(f"{name} is copied in full each time, until all nodes answer and agree. {printable(why)}")
 
 
 class Tracker:
     """Follows the feed of one namespace. `changed` has what has changed since the earlier backup,
     if that is known. The namespace is copied in full if `is_full` is set. `warn` is told why the
-    position does not settle."""
+    position does not settle. Items for which `is_ignored` is true do not count as changes."""
 
     def __init__(self, connections: Connections, name: str, progress: Progress,
                  warn: Callable[[str, str], None] = warn_of_full_copies) -> None:
         self.connections, self.name, self.progress, self._warn = connections, name, progress, warn
         self.position, self.stage, self.is_full = "now", OPEN, True
         self.changed: Optional[Index] = None
+        self.is_ignored: Callable[[Document], bool] = lambda item: False
 
     def _pages(self, query: str, patience: Optional[float] = None) -> Iterator[Document]:
         try:
             for page in read_pages(self.connections, self.name, self.position, query, patience):
                 self.progress.add(0, 0)
-                yield page
+                yield {**page, "changes": list(filterfalse(self.is_ignored, page["changes"]))}
         except Refused as refused:
             if refused.kind != "not-found":
                 raise
@@ -218,7 +218,7 @@ class ChangeReader(Reader):
     def __init__(self, connections: Connections, namespace: Document, snapshot: Document) -> None:
         super().__init__(connections, namespace, snapshot.get("id"))
         self._snapshot = snapshot
-        self._batch_lines = min(BATCH_LINES, BATCH_BYTES // max(namespace["value_max"], 1))
+        self._value_max = max(namespace["value_max"], 1)
         self._lock = threading.Lock()
 
     def _note_size(self, size: int) -> None:
@@ -246,77 +246,47 @@ class ChangeReader(Reader):
 
     def _batches(self, subjects: Iterable[Subject]) -> Iterator[Tuple[int, Coming]]:
         for kind, group in groupby(subjects, lambda subject: subject.kind):
-            while some := list(islice(group, self._batch_lines)):
-                read = self._read_elements if kind == SET else self._read_batch
-                yield AHEAD_BYTES // BATCHES_AHEAD, self.connections.submit(
-                    partial(self._read_rest, read, some, {}))
+            size = 1 if kind == COUNTER else self._value_max if kind == KEY else 4 * PAGE_VALUE
+            for some in in_groups(group, min(BATCH_LINES, BATCH_BYTES // size)):
+                yield AHEAD_BYTES // BATCHES_AHEAD, submit_reads(
+                    self.connections, list(map(self._ask_for, some)), partial(self._finish, some))
 
-    @staticmethod
-    def _read_rest(read: Callable[[List[Subject], Client], Iterator[Tuple[Subject, bytes]]],
-                   subjects: List[Subject], done: Dict[Subject, bytes], client: Client) -> bytes:
-        """A retry asks only for what `done` lacks, or an identity with a rate would never get
-        through."""
-        before = len(done)
-        try:
-            for subject, line in read([one for one in subjects if one not in done], client):
-                done[subject] = line
-        except Refused as refused:
-            refused.has_progressed = len(done) > before
-            raise
-        return b"".join(done[subject] for subject in subjects)
-
-    def _read_elements(self, subjects: List[Subject], client: Client) \
-            -> Iterator[Tuple[Subject, bytes]]:
-        for subject in subjects:
-            name, element = (urllib.parse.quote(one, safe="")
-                             for one in (subject.name, subject.member.encode()))
-            try:
-                client.get(f"/v1/sets/{self.name}/{name}/elements/{element}?{self._ask}")
-                yield subject, self._line("add-elements", subject.name,
-                                          {"elements": [subject.member]})
-            except Refused as refused:
-                if refused.kind != "key-not-found":
-                    raise
-                yield subject, deletion(self.name, subject)
-
-    def _question(self, subject: Subject) -> bytes:
-        ask = dict(urllib.parse.parse_qsl(self._ask))
-        if subject.kind == KEY:
-            return self._line("get", subject.name, ask)
-        if subject.kind == COUNTER:
-            return self._line("counter", subject.name, {**ask, "numbers": "text"})
+    def _ask_for(self, subject: Subject) -> Document:
+        if subject.kind != TIMELINE:
+            op, members = QUESTIONS[subject.kind]
+            return self._question(op, subject.name, members)
         # A read by id may answer with the entry of another attempt at the same append.
         version = int(subject.member[:32], 16)
-        return self._line("entries", subject.name, {
-            **ask, "values": "bytes", "after": f"{version - 1:032x}",
-            "before": f"{version + 1:032x}"})
+        return self._question("entries", subject.name, {
+            "values": "bytes", "after": f"{version - 1:032x}", "before": f"{version + 1:032x}"})
 
-    def _read_batch(self, subjects: List[Subject], client: Client) \
-            -> Iterator[Tuple[Subject, bytes]]:
-        stream = client.open("POST", "/v1/batch", b"".join(map(self._question, subjects)),
-                             {"Content-Type": "application/x-ndjson"}, is_safe=True)
-        *answers, _ = stream.read().splitlines()
-        if len(answers) != len(subjects):
-            raise ConnectionError("the response to a batch was truncated")
-        # Refusals come last, so that no answer behind one is wasted.
-        for subject, answer in sorted(zip(subjects, map(json.loads, answers)),
-                                      key=lambda pair: pair[1]["status"] > 404):
-            yield subject, self._write(client, subject, answer) or deletion(self.name, subject)
+    def _finish(self, subjects: List[Subject], client: Client, place: int,
+                answer: Optional[Document]) -> Optional[bytes]:
+        subject = subjects[place]
+        return answer and self._write(client, subject, answer) or deletion(self.name, subject)
+
+    def _has_element(self, client: Client, subject: Subject, page: Document) -> bool:
+        """Batches cannot ask for one element, but most sets fit on their first page."""
+        if subject.member in page["elements"] or not page["cursor"]:
+            return subject.member in page["elements"]
+        name, element = (urllib.parse.quote(one, safe="")
+                         for one in (subject.name, subject.member.encode()))
+        return bool(find(client, f"/v1/sets/{self.name}/{name}/elements/{element}?{self._ask}"))
 
     def _write(self, client: Client, subject: Subject, answer: Document) -> Optional[bytes]:
         """Returns the line that writes what the answer shows, or None if there is nothing."""
-        if answer["status"] >= 400:
-            refused = Refused(self.name, answer["status"], answer["problem"], "",
-                              answer.get("retry-after"))
-            if refused.kind != "key-not-found":
-                raise refused
-            return None
         if subject.kind == COUNTER:
-            return self._line("add", subject.name, {
-                "by": int(answer["document"]["value"]),
-                "idempotency-key": f"{self._run}-{short_hash(subject.name.hex())}"})
+            return self._counter(subject.name, answer["document"])
+        if subject.kind == SET:
+            return self._line("add-elements", subject.name, {"elements": [subject.member]}) \
+                if self._has_element(client, subject, answer["document"]) else None
         if subject.kind == TIMELINE:
-            return self._append(client, subject, answer["document"]["entries"])
+            for entry in answer["document"]["entries"]:
+                if entry["id"] == subject.member:
+                    self._note_size(entry["size"])
+                    return self._append(subject.name, entry, self._value(entry)) \
+                        if "value" in entry else self._long_entry(subject.name, entry, client)
+            return None
         members = {name: answer[name] for name in ("value", "base64") if name in answer}
         if answer.get("content-type", ANY_TYPE) != ANY_TYPE:
             members["content-type"] = answer["content-type"]
@@ -325,14 +295,3 @@ class ChangeReader(Reader):
             members["expires"] = moment(parse_moment(self._snapshot["time"]) + left)
         self._note_size(len(body_of(members)))
         return self._line("put", subject.name, members)
-
-    def _append(self, client: Client, subject: Subject, entries: List[Document]) -> Optional[bytes]:
-        entry = next((one for one in entries if one["id"] == subject.member), None)
-        if not entry:
-            return None
-        self._note_size(entry["size"])
-        path = f"/v1/timelines/{self.name}/{urllib.parse.quote(subject.name, safe='')}"
-        members = self._value(entry) if "value" in entry else \
-            self._long_value(client, f"{path}/entries/{entry['id']}", entry)
-        return None if members is None else \
-            self._line("append", subject.name, {"idempotency-key": entry["id"], **members})

@@ -13,12 +13,14 @@ import urllib.parse
 from collections import deque
 from concurrent.futures import Future
 from functools import partial
+from itertools import chain, islice
 from typing import (Any, Callable, Container, Deque, Dict, Iterable, Iterator, List, Optional,
-                    Tuple, Union)
+                    Tuple, TypeVar, Union)
 
 from cluster.client import Client, Failure, Refused
 from cluster.connections import Connections
-from cluster.wire import dump, moment, now, text_or_base64
+from cluster.wire import Document, dump, moment, now, text_or_base64
+from copies.batches import find, submit_reads
 from copies.ranges import Piece, Source, read_ranges
 
 PAGE_BYTES = 4 << 20
@@ -27,18 +29,35 @@ PAGE_VALUE = 64 << 10  # a page does not include values that are longer than thi
 # make for many short pages, and are cheaper to read one by one.
 ALONE = 8 << 10
 AHEAD_BYTES, AHEAD_ITEMS, AHEAD_NAMES = 64 << 20, 256, 16
+# The limit in bytes assumes that every value is as long as it can be.
+BATCH_LINES, BATCH_BYTES, BATCHES_AHEAD = 256, 32 << 20, 4
+FIRST_ENTRIES = 16  # a batch has this many entries of each timeline
 SPOOL_BYTES, PIECE_BYTES = 8 << 20, 1 << 20
 ELEMENTS_MAX = 256  # a batch line holds at most this many elements of a set
 ANY_TYPE = "application/octet-stream"
 
 Page = Dict[str, Any]
-# This is a line, or the future of a request that fetches one. The future's result is None if the
-# record has been deleted.
-Coming = Union[bytes, "Future[Optional[bytes]]"]
+# This is a line, or the future of a request that fetches some. A deleted record has None.
+Coming = Union[bytes, "Future[Optional[bytes]]", "Future[List[Optional[bytes]]]"]
+T = TypeVar("T")
 
 
 def short_hash(*texts: object) -> str:
     return hashlib.sha256(dump(texts).encode()).hexdigest()[:32]
+
+
+def in_groups(items: Iterable[T], count: int) -> Iterator[List[T]]:
+    rest = iter(items)
+    return iter(lambda: list(islice(rest, count)), [])
+
+
+def read_ahead(items: Iterable[T], count: int) -> Iterator[T]:
+    coming: Deque[T] = deque()
+    for item in items:
+        coming.append(item)
+        if len(coming) > count:
+            yield coming.popleft()
+    yield from coming
 
 
 def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) -> Iterator[Piece]:
@@ -59,7 +78,9 @@ class Reader:
     def __init__(self, connections: Connections, namespace: Dict[str, Any],
                  snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
         self._prefix = f"&prefix={urllib.parse.quote(prefix, safe='')}" if prefix else ""
-        self._ask = (f"snapshot={snapshot}" if snapshot else "level=quorum") + "&timeout=20s"
+        self._level = {**({"snapshot": snapshot} if snapshot else {"level": "quorum"}),
+                       "timeout": "20s"}
+        self._ask = urllib.parse.urlencode(self._level)
         self.connections, self.name = connections, str(namespace["name"])
         self.is_crdt = namespace["kind"] == "crdt"
         # Earlier releases cannot list by partition, and omit this.
@@ -88,13 +109,24 @@ class Reader:
     def collections(self) -> Iterator[bytes]:
         if self.is_crdt:
             self.counts.update(timelines=0, entries=0, sets=0, elements=0, counters=0)
-            for name, pages in self._collections("timelines", "limit={limit}&values=bytes"):
+            last = None
+            for name, pages in self._collections("timelines", "entries", "before", {
+                    "limit": FIRST_ENTRIES, "values": "bytes"}, "limit={limit}&values=bytes"):
                 yield from self._timeline(name, pages)
-            for name, pages in self._collections("sets", f"limit={ELEMENTS_MAX}"):
-                yield from self._set(name, pages)
-            for line in self._in_order(self._counters()):
+            for name, pages in self._collections("sets", "elements", "cursor", {
+                    "limit": ELEMENTS_MAX}, f"limit={ELEMENTS_MAX}"):
+                for elements in (page["elements"] for page in pages if page["elements"]):
+                    yield self._line("add-elements", name, {"elements": elements})
+                    self.counts["elements"] += len(elements)
+                    self.counts["sets"] += name != last
+                    last = name
+            for name, sum_ in self._ask_each("counters", "counter", {"numbers": "text"}, 1):
                 self.counts["counters"] += 1
-                yield line
+                yield self._counter(name, sum_)
+
+    def _question(self, op: str, key: bytes, members: Document) -> Document:
+        return {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"),
+                **self._level, **members}
 
     def _line(self, op: str, key: bytes, members: Dict[str, Any]) -> bytes:
         line = {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"), **members}
@@ -102,8 +134,8 @@ class Reader:
 
     # Paging and reading ahead
 
-    def _pages(self, path: str, query: str, list_name: str, next_name: str = "cursor") \
-            -> Iterator[Page]:
+    def _pages(self, path: str, query: str, list_name: str, next_name: str = "cursor",
+               start: Optional[str] = None) -> Iterator[Page]:
         """Iterates over a listing's pages, and reads one ahead. The first is requested at once."""
         limit, values = 100, "order=key"
 
@@ -126,7 +158,7 @@ class Reader:
                 coming = ask(page[next_name]) if page[next_name] else None
                 yield page
 
-        return follow(ask(None))
+        return follow(ask(start))
 
     def _names(self, kind: str) -> Iterator[str]:
         """Yields the names of all timelines, sets or counters, percent-encoded."""
@@ -141,14 +173,26 @@ class Reader:
                           "could not\n  What to do: upgrade it, or name other namespaces with "
                           "--namespace.") from None
 
-    def _collections(self, kind: str, query: str) -> Iterator[Tuple[str, Iterator[Page]]]:
-        coming: Deque[Tuple[str, Iterator[Page]]] = deque()
-        members = {"timelines": ("entries", "before"), "sets": ("elements", "cursor")}[kind]
-        for name in self._names(kind):
-            coming.append((name, self._pages(f"/v1/{kind}/{self.name}/{name}", query, *members)))
-            if len(coming) > AHEAD_NAMES:
-                yield coming.popleft()
-        yield from coming
+    def _ask_each(self, kind: str, op: str, members: Document, size: int) \
+            -> Iterator[Tuple[bytes, Page]]:
+        """Yields each name of this kind with its answer, which has at most `size` bytes."""
+        def submit(names: List[bytes]) -> "Future[List[Any]]":
+            lines = [self._question(op, name, members) for name in names]
+            return submit_reads(self.connections, lines,
+                                lambda _, at, answer: answer and (names[at], answer["document"]))
+        for batch in read_ahead(map(submit, in_groups(
+                map(urllib.parse.unquote_to_bytes, self._names(kind)),
+                min(BATCH_LINES, BATCH_BYTES // size))), BATCHES_AHEAD):
+            yield from filter(None, batch.result())
+
+    def _collections(self, kind: str, op: str, next_name: str, first: Document, query: str) \
+            -> Iterator[Tuple[bytes, Iterator[Page]]]:
+        """The first pages come in batches, and most collections have no other."""
+        return read_ahead(((name, chain([page], self._pages(
+            f"/v1/{kind}/{self.name}/{urllib.parse.quote(name, safe='')}", query, op, next_name,
+            page[next_name]) if page[next_name] else []))
+            for name, page in self._ask_each(kind, op, first, FIRST_ENTRIES * PAGE_VALUE)),
+            AHEAD_NAMES)
 
     def _in_order(self, items: Iterator[Tuple[int, Coming]]) -> Iterator[bytes]:
         """Yields the items' lines in order. Each item comes with its size, which limits how far
@@ -170,9 +214,8 @@ class Reader:
 
     @staticmethod
     def _taken(item: Coming) -> Iterator[bytes]:
-        line = item if isinstance(item, bytes) else item.result()
-        if line is not None:
-            yield line
+        lines = item if isinstance(item, bytes) else item.result()
+        return filter(None, lines if isinstance(lines, list) else [lines])
 
     # Values
 
@@ -191,20 +234,14 @@ class Reader:
         """Fetches a value that was too long for its page, and returns it as _value() does. Returns
         None if it has been deleted."""
         start = now()
-        try:
-            answer = client.open("GET", f"{path}?{self._ask}")
-        except Refused as refused:
-            if refused.kind == "key-not-found":
-                return None
-            raise
-        raw = answer.read()
-        members = {}
-        if answer.headers.get("Content-Type", ANY_TYPE) != ANY_TYPE:
-            members["content-type"] = answer.headers["Content-Type"]
-        left = answer.headers.get("Quorate-Ttl")
-        if left:
+        if not (found := find(client, f"{path}?{self._ask}")):
+            return None
+        (headers, raw), members = found, {}
+        if headers.get("Content-Type", ANY_TYPE) != ANY_TYPE:
+            members["content-type"] = headers["Content-Type"]
+        if left := headers.get("Quorate-Ttl"):
             # The value may have been replaced since it was listed.
-            is_listed = item.get("etag") in (None, answer.headers["ETag"])
+            is_listed = item.get("etag") in (None, headers["ETag"])
             members["expires"] = (is_listed and item.get("expires")) or moment(
                 start + datetime.timedelta(seconds=float(left)))
         return {**members, **text_or_base64(raw, "value", "base64")}
@@ -225,62 +262,37 @@ class Reader:
         key = base64.b64decode(item["key-base64"])
         return None if members is None else self._line("put", key, members)
 
-    def _long_entry(self, path: str, item: Dict[str, Any], key: bytes, more: Dict[str, str]) \
-            -> "Future[Optional[bytes]]":
-        def step(client: Client) -> Optional[bytes]:
-            members = self._long_value(client, path, item)
-            return None if members is None else self._line("append", key, {**more, **members})
-        return self.connections.submit(step)
+    # Timelines and counters
 
-    # Timelines, sets, counters
-
-    def _timeline(self, name: str, pages: Iterator[Page]) -> Iterator[bytes]:
+    def _timeline(self, name: bytes, pages: Iterator[Page]) -> Iterator[bytes]:
         """Yields the entries oldest first. Pages arrive newest first, so they are spooled."""
         places: List[Tuple[int, int]] = []
         with tempfile.SpooledTemporaryFile(SPOOL_BYTES) as spool:
             for page in pages:
                 begin = spool.tell()
-                lines = 0
                 for line in self._in_order(self._entries(name, page["entries"])):
                     spool.write(line)
-                    lines += 1
+                    self.counts["entries"] += 1
                 places.append((begin, spool.tell() - begin))
-                self.counts["entries"] += lines
             self.counts["timelines"] += any(length for _, length in places)
             for begin, length in reversed(places):
                 spool.seek(begin)
                 yield from spool.read(length).splitlines(keepends=True)
 
-    def _entries(self, name: str, entries: List[Dict[str, Any]]) -> Iterator[Tuple[int, Coming]]:
-        key = urllib.parse.unquote_to_bytes(name)
+    def _entries(self, name: bytes, entries: List[Document]) -> Iterator[Tuple[int, Coming]]:
         for entry in reversed(entries):
-            once = {"idempotency-key": entry["id"]}
             self.largest = max(self.largest, entry["size"])
-            if "value" in entry:
-                line: Coming = self._line("append", key, {**once, **self._value(entry)})
-            else:
-                path = f"/v1/timelines/{self.name}/{name}/entries/{entry['id']}"
-                line = self._long_entry(path, entry, key, once)
-            yield entry["size"], line
+            yield entry["size"], self._append(name, entry, self._value(entry)) if "value" in entry \
+                else self.connections.submit(partial(self._long_entry, name, entry))
 
-    def _set(self, name: str, pages: Iterator[Page]) -> Iterator[bytes]:
-        count = 0
-        for page in pages:
-            if page["elements"]:
-                yield self._line("add-elements", urllib.parse.unquote_to_bytes(name),
-                                 {"elements": page["elements"]})
-            count += len(page["elements"])
-        self.counts["elements"] += count
-        self.counts["sets"] += count > 0
+    def _append(self, name: bytes, entry: Document, members: Dict[str, str]) -> bytes:
+        return self._line("append", name, {"idempotency-key": entry["id"], **members})
 
-    def _counters(self) -> Iterator[Tuple[int, Coming]]:
-        for name in self._names("counters"):
-            yield 100, self._counter(name)
+    def _long_entry(self, name: bytes, entry: Document, client: Client) -> Optional[bytes]:
+        path = f"/v1/timelines/{self.name}/{urllib.parse.quote(name, safe='')}"
+        members = self._long_value(client, f"{path}/entries/{entry['id']}", entry)
+        return None if members is None else self._append(name, entry, members)
 
-    def _counter(self, name: str) -> "Future[Optional[bytes]]":
-        def step(client: Client) -> Optional[bytes]:
-            answer = client.get(f"/v1/counters/{self.name}/{name}?{self._ask}&numbers=text")
-            return self._line("add", urllib.parse.unquote_to_bytes(name),
-                              {"by": int(answer["value"]),
-                               "idempotency-key": f"{self._run}-{short_hash(name)}"})
-        return self.connections.submit(step)
+    def _counter(self, name: bytes, document: Document) -> bytes:
+        return self._line("add", name, {"by": int(document["value"]), "idempotency-key":
+                                        f"{self._run}-{short_hash(name.hex())}"})

@@ -1,129 +1,154 @@
-"""quorate backup --keep: a directory of chains that a timer extends, and that forgets old ones.
+"""quorate backup --keep: extends the chains of a directory (shelf.py), and deletes old ones.
 
-    2026-12-29T08-00-00.000Z/   a backup, named by when it began
-    latest                      a link to the newest one
-
-A chain is deleted once a later full backup is old enough to stand in for it. So the backups always
-reach as far back as asked, however long the timer has not run.
+Several jobs may share the directory. A job is known by the namespaces that it names, and each
+backup records its job's --keep, so that no other job deletes it earlier.
 """
 import argparse
 import contextlib
-import datetime
 import os
 import pathlib
 import re
 import shutil
-import sys
-from typing import Dict, List, Optional
+import time
+from itertools import takewhile
+from typing import Dict, Optional, Tuple
 
 from cluster.client import Failure, Misuse
-from cluster.wire import moment, now
 from copies.archive import MANIFEST, Archive, Damaged
-from copies.files import lock_folder, make_folder, names_in, sync_folder
-from tables.rules import UNITS
-from terminal.progress import quantity
+from copies.files import claim_folder, explain, lock_folder
+from copies.history import name_histories
+from copies.retention import CLOCK_ERROR_MAX, Backup, find_unneeded
+from copies.shelf import LATEST, NAME, is_unfinished, name_of, read_shelf, tell_last_copies, time_of
+from terminal.progress import quantity, warn
 
-NAME = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z")
-LATEST = "latest"
-BASE_EVERY = datetime.timedelta(days=7)
+DAY = 86400
+UNITS = {name: seconds for seconds, names in {
+    0.001: "ms", 1: "s second seconds", 60: "m min minute minutes", 3600: "h hour hours",
+    DAY: "d day days", 7 * DAY: "w week weeks"}.items() for name in names.split()}
 
 
-def read_duration(text: str) -> datetime.timedelta:
-    match = re.fullmatch("([1-9][0-9]{0,4})(ms|s|m|h|d)", text)
-    if not match:
-        raise argparse.ArgumentTypeError("it should be a duration such as 12h or 14d")
-    return datetime.timedelta(milliseconds=int(match[1]) * UNITS[match[2]])
+def read_duration(text: str) -> float:
+    match = re.fullmatch("([1-9][0-9]{0,4}) ?([a-z]+)", text)
+    if not match or match[2] not in UNITS:
+        raise argparse.ArgumentTypeError("it should be a duration such as 12h, 14d or 2w; write "
+                                         "months and years as days")
+    return int(match[1]) * UNITS[match[2]]
+
+
+def read_keep(text: str) -> float:
+    """Other backup tools take m for months, and what is deleted too early cannot be got back."""
+    if not re.fullmatch("[1-5]?[0-9]m", text):
+        return read_duration(text)
+    days = 31 * round(read_duration(text) / 60)
+    warn(f"--keep {text} can mean minutes or months, so backups are kept for {days} days. Write "
+         f"{text}in or {days}d.")
+    return days * DAY
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--keep", type=read_duration, metavar="DURATION",
+    parser.add_argument("--keep", type=read_keep, metavar="DURATION",
                         help="add the next backup of a chain to DIRECTORY, and delete the chains "
                              "that are not needed to go back this far, such as 14d")
     parser.add_argument("--base-every", type=read_duration, metavar="DURATION",
                         help="with --keep, how often a new chain begins (default: 7d)")
 
 
-def name_of(when: datetime.datetime) -> str:
-    """Names sort by time. They have no colons, which many tools take for a host's name."""
-    return moment(when).replace(":", "-")
-
-
 class Rotation:
-    """Holds the directory's lock during its block."""
+    """Holds the directory's lock for as long as the process runs. The cluster's clock is
+    `clock_error` seconds ahead of this machine's, and dates the backup if that is much."""
 
-    def __init__(self, args: argparse.Namespace) -> None:
-        self.args, self.folder, self.name = args, pathlib.Path(args.directory), name_of(now())
-        self.archives: Dict[str, Archive] = {}
-
-    def __enter__(self) -> "Rotation":
-        try:
-            make_folder(self.folder)
-            lock, names = lock_folder(self.folder), names_in(self.folder)
-        except OSError as error:
-            raise Misuse(f"backups cannot be kept in {self.folder}: {error.strerror}") from None
-        if lock is None:
-            raise Failure(f"another backup is being written to {self.folder}\n"
-                          "  What to do: wait until it has ended.")
-        self._lock = lock
+    def __init__(self, args: argparse.Namespace, clock_error: float) -> None:
+        self.args, self.folder, self._clock_error = args, pathlib.Path(args.directory), clock_error
+        self.job = {"namespaces": sorted(set(args.namespace or [])), "keep": args.keep}
+        names = claim_folder(self.folder, "another backup is being written to")[1]
         if MANIFEST in names:
             raise Misuse(f"{self.folder} is one backup, and --keep needs a directory for several\n"
                          "  What to do: choose another directory.")
-        for name in filter(NAME.fullmatch, names):
-            if all(one.endswith(".part") for one in names_in(self.folder / name)):
-                shutil.rmtree(self.folder / name)  # a run that was killed has left this
-                continue
-            try:
-                self.archives[name] = Archive(self.folder / name)
-            except Damaged as damaged:
-                print(f"quorate: warning: {str(damaged).splitlines()[0]}", file=sys.stderr)
-        return self
+        for name in names:  # a run that was killed may have left these
+            if NAME.fullmatch(name.removesuffix(".part")) and \
+                    (name.endswith(".part") or is_unfinished(self.folder / name)):
+                shutil.rmtree(self.folder / name, ignore_errors=True)
+        self.archives = read_shelf(self.folder)[0]
+        self._now = time.time()
+        if abs(clock_error) > CLOCK_ERROR_MAX:
+            warn("no old backup is deleted until the clocks agree")
+            self._now += clock_error
+        self._past = [name for name in self.archives if time_of(name) < self._now + CLOCK_ERROR_MAX]
+        # The name sorts last even if the clock was set back a little.
+        self.name = name_of(max([self._now, *(time_of(name) + 0.002 for name in self._past)]))
 
-    def __exit__(self, *_: object) -> None:
-        os.close(self._lock)
+    def _is_own(self, archive: Archive) -> bool:
+        """Releases up to 0.3.0 recorded no job."""
+        own = self.job["namespaces"]
+        return bool(archive.manifest["job"]["namespaces"] == own) if "job" in archive.manifest \
+            else not own or all(entry["name"] in own for entry in archive.namespaces)
 
-    def _find_chain(self, name: Optional[str]) -> List[str]:
-        """Returns the names of a backup and of those that it follows, the newest first."""
-        names: List[str] = []
-        while name in self.archives and name not in names:
-            names.append(name)
-            since = self.archives[name].manifest.get("since")
-            name = since and os.path.basename(since["directory"])
-        return names
+    def _describe(self) -> Dict[str, Backup]:
+        histories = name_histories({name: one.manifest for name, one in self.archives.items()})
+        return {name: Backup(
+            name, time_of(name),
+            self.args.keep if self._is_own(one) else one.manifest.get("job", {}).get("keep", 1e99),
+            histories[name], {entry["name"] for entry in one.namespaces},
+            {entry["name"] for entry in one.namespaces
+             if entry.keys().isdisjoint(("changes", "missing_partitions"))},
+            os.path.basename(one.manifest.get("since", {}).get("directory", "")))
+            for name, one in self.archives.items()}
 
-    def plan_next(self) -> argparse.Namespace:
-        """Returns the arguments of the next backup."""
-        since = str(self.folder / max(self.archives)) if self.archives else None
-        return argparse.Namespace(**{**vars(self.args), "chain": True, "since": since,
-                                     "directory": str(self.folder / self.name)})
-
-    def is_base_due(self) -> bool:
-        names = self._find_chain(max(self.archives, default=None))
-        return not names or names[-1] <= name_of(now() - (self.args.base_every or BASE_EVERY))
+    def find_earlier(self, cluster: str) -> Tuple[Optional[Archive], bool]:
+        """Returns the backup to continue from, and whether a new chain is due."""
+        own = [name for name in self._past if name in self.archives and self._is_own(
+            self.archives[name]) and self.archives[name].manifest.get("cluster") == cluster]
+        base = max(["", *(name for name in own if "since" not in self.archives[name].manifest)])
+        return (self.archives[own[-1]] if own else None,
+                base <= name_of(self._now - (self.args.base_every or 7 * DAY)))
 
     def finish(self) -> None:
-        """Points `latest` at the new backup, and deletes the chains that are no longer needed."""
         self.archives[self.name] = Archive(self.folder / self.name)
-        link = self.folder / f"{LATEST}.part"
-        link.unlink(missing_ok=True)
-        link.symlink_to(self.name)
-        link.rename(self.folder / LATEST)
-        sync_folder(self.folder)
-        # The newest link of a chain goes first, so that the rest can be restored at any moment.
-        if old := sorted(self._find_old(), reverse=True):
-            for name in old:
-                (self.folder / name / MANIFEST).unlink(missing_ok=True)
-                shutil.rmtree(self.folder / name)
-            print(f"Deleted {quantity(len(old), 'backups')}, up to {old[0]}.")
+        latest = self.folder / LATEST
+        with contextlib.suppress(OSError, Failure):
+            # Tools that follow links have turned it into a second copy of a backup.
+            if not latest.is_symlink() and Archive(latest).manifest in (
+                    one.manifest for one in self.archives.values()):
+                shutil.rmtree(latest)
+        with contextlib.suppress(OSError):  # many file systems have no links
+            latest.unlink(missing_ok=True)
+            latest.symlink_to(self.name)
+        if latest.exists() and latest.resolve().name != self.name:
+            warn(f"{latest} is out of date, and cannot be replaced by a link; move it away")
+        self._now = max(time.time(), time_of(self.name))
+        self.delete_old()
+        tell_last_copies(self.archives, self.name)
 
-    def _find_old(self) -> List[str]:
-        names, end = list(filter(NAME.fullmatch, names_in(self.folder))), now() - self.args.keep
-        for base, archive in sorted(self.archives.items(), reverse=True):
-            if base > name_of(end) or "since" in archive.manifest:
-                continue
-            needed = {one for name in self.archives if name >= min(base, self.name)
-                      for one in self._find_chain(name)}
-            old = [name for name in names if name < base and name not in needed]
-            with contextlib.suppress(Damaged):
-                archive.check(archive.namespaces if old else [])
-                return old
-        return []
+    def delete_old(self) -> None:
+        backups = self._describe()
+        old = find_unneeded(list(backups.values()), self._now, self._clock_error)
+        while damaged := [name for name in set().union(*old.values())
+                          if not self._is_whole(backups[name])]:
+            backups.update({name: backups[name]._replace(full=set()) for name in damaged})
+            old = find_unneeded(list(backups.values()), self._now, self._clock_error)
+        if deleted := list(takewhile(self._delete, old)):
+            print(f"Deleted {quantity(len(deleted), 'backups')}, up to {deleted[0]}.")
+
+    def _is_whole(self, backup: Backup) -> bool:
+        archive = self.archives[backup.name]
+        try:
+            archive.check([entry for entry in archive.namespaces if entry["name"] in backup.full])
+        except Damaged as damaged:
+            warn(f"{str(damaged).splitlines()[0]}. So the backups before it are kept.")
+            return False
+        return True
+
+    def _delete(self, name: str) -> bool:
+        """Returns False if it has to stay, and so the backups that it may need."""
+        try:
+            if (lock := lock_folder(self.folder / name)) is None:
+                return False  # it is being restored or verified
+            try:
+                (self.folder / name).rename(self.folder / f"{name}.part")
+            finally:
+                os.close(lock)
+            del self.archives[name]
+            shutil.rmtree(self.folder / f"{name}.part")
+        except OSError as error:
+            warn(f"{self.folder / name} cannot be deleted: {explain(error, self.folder)}")
+        return name not in self.archives

@@ -9,22 +9,22 @@ import itertools
 import json
 import re
 import secrets
-import sys
 import threading
 import urllib.parse
 from collections import deque
 from concurrent.futures import Future
-from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tuple
+from typing import Any, Callable, Deque, Dict, Generator, Iterable, List, Optional, Set, Tuple
 
 from cluster.client import Client, Failure, Refused, printable
 from cluster.connections import Connections
 from cluster.library import is_passing
-from cluster.wire import dump, moment, now
+from cluster.wire import Document, dump, moment, now, text_or_base64
+from copies.batches import NDJSON, find, post_lines, take_answer
 from copies.fence import SKEW_SECONDS, Fence
 from copies.records import ANY_TYPE, short_hash
 from tables.lines import DELETIONS, Item, body_of, is_over, key_of
 from tables.rules import AMOUNT_MAX, KEY_MAX
-from terminal.progress import Progress
+from terminal.progress import Progress, warn
 
 PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
 # A batch line may be this long, which leaves room for the members that _prepared() adds.
@@ -77,11 +77,6 @@ def change_of(item: Item) -> str:
     return str(item["op"]) if is_free else ""
 
 
-def may_pass(answer: Dict[str, Any]) -> bool:
-    kind = answer.get("problem", {}).get("type", "").rsplit("/", 1)[-1]
-    return is_passing(answer["status"], kind) or kind == "too-late"
-
-
 class Sender:
     """Sends writes to one namespace. `where` names their source in messages. With `restores`, a
     line that adds to a crdt counter gives the sum that it should have, and an entry's
@@ -132,8 +127,7 @@ class Sender:
                 item["id"] = item["idempotency-key"]
             timeline = self._timeline_of(item, key)
             is_alone = timeline is None and not item.group and \
-                (item.size > LINE_MAX // 2 or item["op"] == "delete-entry"
-                 or (self.sets_counters and item["op"] == "add"))
+                (item.size > LINE_MAX // 2 or item["op"] == "delete-entry")
             if parcel.is_full() or parcel.timeline is not timeline or parcel.group != item.group \
                     or (timeline is None and parcel.must_precede(item, key)):
                 self._send_parcel(parcel)
@@ -143,6 +137,9 @@ class Sender:
                 self._send_alone(item, key)
             else:
                 parcel.add(item, key)
+                if self.sets_counters and item["op"] == "add":
+                    item.steps = self._set_counter(item)
+                    parcel.items[-1] = self._follow(item, None) or item
         self._send_parcel(parcel)
         while self._under_way:
             self._take_first()
@@ -158,8 +155,8 @@ class Sender:
                 if refused.kind not in ("bad-query", "release-too-old"):
                     raise
                 self._keeps_ids = False
-                print(f"quorate: warning: the entries of {self.name} get new ids and times, "
-                      "because a proxy or node is of an older release", file=sys.stderr)
+                warn(f"the entries of {self.name} get new ids and times, because a proxy or node "
+                     "is of an older release")
         return self._keeps_ids
 
     def _timeline_of(self, item: Item, key: bytes) -> Optional[Timeline]:
@@ -217,9 +214,7 @@ class Sender:
     def _send_alone(self, item: Item, key: bytes) -> None:
         parcel = Parcel()
         parcel.add(item, key)
-        if item["op"] == "add":
-            self._submit(parcel, lambda client: self._set_counter(client, item))
-        elif item["op"] == "delete-entry":
+        if item["op"] == "delete-entry":
             path = self._path("timelines", key, f"/entries/{item['id']}")
             self._submit(parcel, lambda client: self._write(client, "DELETE", path))
         elif item["op"] == "put":
@@ -253,13 +248,9 @@ class Sender:
 
     def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
         """Returns the response to each line, and whether all have succeeded."""
-        body = b"\n".join(map(self._prepared, items))
+        lines = list(map(self._prepared, items))
         with self._fence.write(client, "/v1/batch") as attempt:
-            answer = client.open("POST", attempt.target, body,
-                                 {"Content-Type": "application/x-ndjson"}, is_safe=True)
-            *answers, last = answer.read().rstrip().split(b"\n")
-            if len(answers) != len(items) or not last.startswith(b'{"summary"'):
-                raise ConnectionError("the response to a batch was truncated")
+            *answers, last = post_lines(client, lines, attempt.target)
             is_done = json.loads(last)["summary"]["succeeded"] == len(items)
             attempt.refusals = [] if is_done else [
                 Refused("", one["status"], one["problem"])
@@ -269,22 +260,38 @@ class Sender:
     def _send_batch(self, client: Client, parcel: Parcel) -> None:
         """Removes finished lines from the parcel, so that a retry sends only the rest."""
         while parcel.items:
+            if has_steps := any(item.steps for item in parcel.items):
+                # Later additions do not stop one that was given up. Only the replica's clock does.
+                self._fence.wait(SKEW_SECONDS)
             answers, is_done = self._post_batch(client, parcel.items)
-            if is_done and not any(item["op"] in DELETIONS for item in parcel.items):
+            if is_done and not (has_steps or any(item["op"] in DELETIONS for item in parcel.items)):
                 return
-            left = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
-                    if (not self._finds_existing(answer["status"]) if answer["status"] >= 400
-                        else item["op"] in DELETIONS and answer["document"]["more"])]
+            refusals, taken = [], []
+            for item, answer in zip(parcel.items, map(json.loads, answers)):
+                try:
+                    if not self._finds_existing(answer["status"]):
+                        taken.append((item, take_answer(client, item, answer)))
+                except Refused as refused:
+                    refusals.append((refused, item))
             # A permanent failure is sorted first, because it ends the whole run.
-            left.sort(key=lambda pair: (pair[1]["status"] < 400, may_pass(pair[1])))
-            has_progressed, parcel.items = len(left) < len(answers), [item for item, _ in left]
-            if left and left[0][1]["status"] >= 400:
-                item, problem = left[0]
-                refused = Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}",
-                                  problem["status"], problem["problem"], "",
-                                  problem.get("retry-after"))
-                refused.has_progressed = has_progressed
-                raise refused
+            refusals.sort(key=lambda pair: is_passing(pair[0].status, pair[0].kind)
+                          or pair[0].kind == "too-late")
+            parcel.items = [item for _, item in refusals] + [
+                line for pair in taken if (line := self._follow(*pair))]
+            if refusals:
+                refusals[0][0].has_progressed = len(refusals) < len(answers)
+                raise refusals[0][0]
+
+    @staticmethod
+    def _follow(item: Item, answer: Optional[Document]) -> Optional[Item]:
+        """Returns the line that has to be sent after this answer, if any."""
+        if item["op"] in DELETIONS and answer and answer["document"]["more"]:
+            return item
+        if not (members := item.steps and item.steps.send(answer)):
+            return None
+        line = Item({**text_or_base64(key_of(item), "key", "key-base64"), **members})
+        vars(line).update(vars(item))
+        return line
 
     def _finds_existing(self, status: int) -> bool:
         """Returns whether a refusal only means that the key exists, and counts such keys."""
@@ -339,8 +346,7 @@ class Sender:
     def _send_atomic(client: Client, name: str, lines: Iterable[Item]) -> None:
         client.open("POST", "/v1/batch?atomic=1&timeout=20s",
                     b"\n".join(dump(item).encode() for item in lines),
-                    {"Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{name}"'},
-                    is_safe=True).read()
+                    {**NDJSON, "Idempotency-Key": f'"{name}"'}, is_safe=True).read()
 
     # Single requests
 
@@ -375,37 +381,28 @@ class Sender:
             if not self._finds_existing(refused.status):
                 raise
 
-    def _set_counter(self, client: Client, item: Item) -> None:
+    def _set_counter(self, item: Item) -> Generator[Optional[Document], Any, None]:
         """Adds the difference between the wanted and the current sum. The Idempotency-Key is
         derived from both, so an addition whose response was lost is not repeated, even by the next
         run. If it is replayed although the sum is wrong, the counter has changed since, and a new
         key is used."""
         name, may_add_zero = item["idempotency-key"], True
-        # Later additions do not stop one that was given up. Only the replica's clock does.
-        self._fence.wait(SKEW_SECONDS)
         while True:
-            there = None  # a missing counter is not the same as one that is 0
-            try:
-                path = self._path("counters", key_of(item)) + "&numbers=text"
-                there = int(client.get(path)["value"])
-            except Refused as refused:
-                if refused.kind != "key-not-found":
-                    raise
+            answer = yield {"op": "counter", "numbers": "text"}
+            there = answer and int(answer["document"]["value"])  # missing is not the same as 0
             if there == item["by"] or (self.only_missing and there is not None):
-                return
+                break
             step = item["by"] - (there or 0)
             if there and abs(step) > AMOUNT_MAX:
-                self._write(client, "DELETE", self._path("counters", key_of(item)))
+                yield {"op": "delete-counter"}
                 continue
             # Adding 0 does not bring back a counter that was deleted.
             step, may_add_zero = step or int(not may_add_zero), False
             name = short_hash(name, there, item["by"])
-            answer = self._write(client, "POST", self._path("counters", key_of(item), ":add"),
-                                 dump({"by": step}).encode(), {"Content-Type": "application/json",
-                                                               "Idempotency-Key": f'"{name}"'})
-            if step and (there or 0) + step == item["by"] and \
-                    not answer.headers["Idempotent-Replayed"]:
-                return
+            answer = yield {"op": "add", "by": step, "idempotency-key": name}
+            if step and (there or 0) + step == item["by"] and "idempotent-replayed" not in answer:
+                break
+        yield None
 
     def _find_entries(self, client: Client, items: List[Item]) -> Set[str]:
         """Returns the ids of existing entries in the range that the items name. This finds
@@ -432,27 +429,15 @@ class Sender:
         if not timeline.token:
             # A session puts each entry behind the one before, whichever proxy takes it.
             line = dump({"op": "get", "ns": self.name, "key": "-", "level": "session"}).encode()
-            answer = client.open("POST", "/v1/batch", line,
-                                 {"Content-Type": "application/x-ndjson"}, is_safe=True)
-            timeline.token = json.loads(answer.read().splitlines()[0])["session-token"]
+            timeline.token = json.loads(post_lines(client, [line])[0])["session-token"]
         while left:
             answer = self._send_body(client, "timelines", left[0],
                                      {"session-token": timeline.token})
             timeline.token = answer.headers["Session-Token"]
             name = left[0]["idempotency-key"]
             if answer.headers["Idempotent-Replayed"] and ENTRY_ID.match(name) and \
-                    not self._exists(client, answer.headers["Location"]):
+                    not find(client, f"{answer.headers['Location']}?{ASK}"):
                 # An earlier run has appended this exported entry, and it was deleted since.
                 left[0]["idempotency-key"] = f"{name[:32]}-{short_hash(name)}"
             else:
                 del left[0]
-
-    @staticmethod
-    def _exists(client: Client, path: str) -> bool:
-        try:
-            client.open("GET", f"{path}?{ASK}").read()
-        except Refused as refused:
-            if refused.status != 404:
-                raise
-            return False
-        return True

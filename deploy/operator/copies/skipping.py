@@ -1,6 +1,6 @@
 """quorate backup --skip-unavailable: copies the partitions that have a quorum, and names the rest.
 
-A snapshot needs every partition, so such a backup is read without one.
+A snapshot needs every partition, so a namespace that lacks some is read without one.
 """
 from functools import partial
 from typing import List
@@ -8,21 +8,19 @@ from typing import List
 from cluster.client import Client, Refused
 from cluster.connections import Connections
 from cluster.wire import Document
+from copies.batches import find
 from copies.records import Reader
-from terminal.progress import quantity
 
-INCOMPLETE = 3  # the exit status of every command that makes or uses such a backup
 ASK = "level=quorum&timeout=5s"
 
 
 def is_readable(target: str, client: Client) -> bool:
     try:
-        client.open("GET", target).read()
+        find(client, target)
     except Refused as refused:
-        if refused.kind == "quorum-unavailable":
-            return False
-        if refused.kind != "key-not-found":
+        if refused.kind != "quorum-unavailable":
             raise
+        return False
     return True
 
 
@@ -45,12 +43,3 @@ def skip_missing(reader: Reader, missing: List[int]) -> None:
             partial(is_readable, f"/v1/{kind}/{reader.name}/{name}?{ASK}{limit}"))
     reader.left_out, reader.is_wanted = set(missing), is_wanted
     reader.names_query += "&else=eventual"
-
-
-def tell_missing(entries: List[Document]) -> int:
-    """Prints what these namespaces of a backup lack. Returns the exit status."""
-    lacking = [f"{quantity(len(one['missing_partitions']), 'partitions')} of {one['name']}"
-               for one in entries if "missing_partitions" in one]
-    if lacking:
-        print(f"The backup is incomplete: it lacks {', '.join(lacking)}, which had no quorum.")
-    return INCOMPLETE if lacking else 0

@@ -18,7 +18,7 @@ from copies.index import Index
 from copies.ranges import Piece
 from copies.records import Reader, in_pieces
 from copies.skipping import skip_missing
-from terminal.progress import Progress, quantity
+from terminal.progress import Progress, quantity, warn
 
 ATTEMPTS = 5  # a copy ends when so many in a row have lost their snapshots and got no further
 # A backup records these settings of a namespace. The values are their defaults.
@@ -45,19 +45,16 @@ def check_rights(connections: Connections) -> None:
         raise
 
 
-def warn_of_clocks(connections: Connections) -> None:
-    """Warns if the clocks differ, because a backup's times come from this machine's clock, and the
-    expiry times of values from the proxies' clocks."""
-    begin = time.time()
-    date = read_clock(connections)
-    end = time.time()
-    if date:
-        theirs = date + 0.5
-        # A slow answer may have been written at any moment in between.
-        ahead = theirs - min(max(theirs, begin), end)
-        if abs(ahead) > 2:
-            print(f"quorate: warning: the proxy's clock is {abs(ahead):.0f} s "
-                  f"{'ahead of' if ahead > 0 else 'behind'} this machine's", file=sys.stderr)
+def warn_of_clocks(connections: Connections) -> float:
+    """Returns how many seconds the cluster's clock is ahead, and warns if that matters: a backup's
+    times come from this machine's clock, and the expiry times of values from the proxies'."""
+    begin, date, end = time.time(), read_clock(connections), time.time()
+    # A slow answer may have been written at any moment in between.
+    ahead = date + 0.5 - min(max(date + 0.5, begin), end) if date else 0
+    if abs(ahead) > 2:
+        warn(f"the proxy's clock is {abs(ahead):.0f} s {'ahead of' if ahead > 0 else 'behind'} "
+             "this machine's")
+    return ahead
 
 
 def counted(pieces: Iterable[Piece], progress: Progress) -> Iterator[bytes]:
@@ -79,9 +76,8 @@ def one_moment(connections: Connections, names: Optional[List[str]], is_wanted: 
         if refused.kind not in ("not-found", "release-too-old"):
             raise
         snapshot = {}
-        print(f"quorate: warning: {'the proxy' if refused.status == 404 else 'some nodes'} of an "
-              "earlier release cannot take a snapshot, so this copy is not a point-in-time copy",
-              file=sys.stderr)
+        warn(f"{'the proxy' if refused.status == 404 else 'some nodes'} of an earlier release "
+             "cannot take a snapshot, so this copy is not a point-in-time copy")
     connections.snapshot_since = time.monotonic() if snapshot else None
     try:
         yield snapshot
@@ -122,7 +118,9 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
     if names:
         connections.yield_to_clients(names[0])
     start = now()
-    with one_moment(connections, None if is_all else names, has_snapshot) as snapshot:
+    whole = [one["name"] for one in namespaces if not one.get("missing")]
+    with one_moment(connections, None if is_all and whole == names else whole,
+                    has_snapshot and bool(whole or not names)) as snapshot:
         if trackers and not snapshot:
             raise Failure("a chain needs snapshots\n  What to do: upgrade all proxies and nodes.")
         check_namespaces(connections, namespaces, is_all)
@@ -136,10 +134,13 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
             draft = drafts.of.get(name) if drafts and snapshot else None
             entries.append({**(
                 copy_draft(connections, namespace, snapshot, draft, archive, progress) if draft else
-                copy_namespace(connections, namespace, snapshot, changed, archive, progress)
+                copy_namespace(connections, namespace, snapshot if name in whole else {}, changed,
+                               archive, progress)
             ), **links.get(name, {})})
     return {"id": secrets.token_hex(8), "contains_writes_before": moment(start),
-            "one_moment": bool(snapshot), "ended": moment(now()), "namespaces": entries}
+            "one_moment": bool(snapshot) and whole == names, "ended": moment(now()),
+            "namespaces": entries,
+            **({"of_one_moment": whole} if snapshot and whole != names else {})}
 
 
 def check_namespaces(connections: Connections, namespaces: List[Dict[str, Any]],

@@ -6,7 +6,8 @@
     fence-NAMESPACE        until when a write that was given up may take effect (fence.py)
     applied/manifest.json  for monitors: the moment before which the copy has all writes
     replaced-TIME/         a backup of what the mirror was told to replace; it is never deleted
-    finished               an empty file, once the copy has taken over
+    forced                 an empty file, once a mirror without --once has used a destructive option
+    finished               once the copy has taken over: what --finish found, for each namespace
 
 Release 0.2.0 had no ledger. It kept its last round in applied/, and the unfinished one in next/.
 """
@@ -16,10 +17,11 @@ import secrets
 import shutil
 from typing import Any, Dict, Optional
 
-from cluster.client import Failure, Misuse
+from cluster.client import Misuse
 from copies.archive import MANIFEST, Archive
-from copies.files import lock_folder, make_folder, names_in, replace_file, sync_folder
+from copies.files import claim_folder, make_folder, replace_file, sync_folder
 from copies.increments import read_tail
+from copies.verdict import Evidence, Finding
 from mirror import ledger
 
 TARGET = "to-" + 16 * "[0-9a-f]"
@@ -37,6 +39,16 @@ def check_target(folder: pathlib.Path, cluster: str) -> None:
                          f"--to names {cluster}")
 
 
+def check_source(record: ledger.Ledger, first: str, second: str) -> None:
+    if first == second:
+        raise Misuse(f"--url and --to both name the cluster {second}")
+    for state in record.states().values():
+        if (last := state.pending or state.whole) and last["cluster"] != first:
+            raise Misuse(f"the mirror in {record.path.parent} copies the cluster "
+                         f"{last['cluster']}, but --url names {first}\n  What to do: correct "
+                         "--url. If that cluster is lost, switch over with --finish.")
+
+
 def describe_round(archive: Archive, entry: Dict[str, Any]) -> Dict[str, Any]:
     """Returns what the ledger keeps of one namespace of a round."""
     return {**entry, "directory": archive.folder.name, "cluster": archive.manifest["cluster"],
@@ -48,14 +60,7 @@ class MirrorFolder:
 
     def __init__(self, directory: str, may_make: bool) -> None:
         self.path = pathlib.Path(directory)
-        try:
-            if may_make:
-                make_folder(self.path)
-            lock, names = lock_folder(self.path), names_in(self.path)
-        except OSError as error:
-            raise Misuse(f"the mirror cannot use {self.path}: {error.strerror}") from None
-        if lock is None:
-            raise Failure(f"another mirror is running in {self.path}; stop it first")
+        names = claim_folder(self.path, "another mirror is running in", may_make)[1]
         if names and not is_mirror(self.path):
             raise Misuse(f"{self.path} is neither empty nor the directory of a mirror")
         self.is_finished = "finished" in names
@@ -87,6 +92,18 @@ class MirrorFolder:
             (self.path / name).touch()
             sync_folder(self.path)
 
+    def finish(self, evidence: Evidence) -> None:
+        replace_file(self.path / "finished", json.dumps(
+            {name: (finding.value, reason) for name, (finding, reason) in evidence.items()}))
+        self.is_finished = True
+
+    def read_evidence(self) -> Evidence:
+        """Releases up to 0.3.0 left the file empty, even if a namespace had no whole copy."""
+        saved = json.loads((self.path / "finished").read_text() or "{}")
+        return {name: (Finding(found), reason) for name, (found, reason) in saved.items()} or {
+            name: (Finding.RIGHT if state.whole else Finding.WRONG, "")
+            for name, state in self.ledger.states().items()}
+
     def name_round(self) -> pathlib.Path:
         return self.path / f"round-{secrets.token_hex(8)}"
 
@@ -100,8 +117,8 @@ class MirrorFolder:
                 shutil.rmtree(folder)
         if moment:
             applied = self.path / "applied"
-            make_folder(applied)
+            make_folder(applied, 0o755)
             replace_file(applied / MANIFEST, json.dumps(
-                {"format": FORMAT, "contains_writes_before": moment}, indent=2) + "\n")
+                {"format": FORMAT, "contains_writes_before": moment}, indent=2) + "\n", 0o644)
             for old in applied.glob("*.gz"):
                 old.unlink()

@@ -20,8 +20,8 @@ from copies.archive import Archive, Damaged, NewArchive
 from copies.fitting import check_quota
 from copies.increments import BRIEF_SECONDS, OPEN, ChainBroken, Tracker, settle_all
 from copies.index import Index, temporary_database
-from copies.taking import check_rights, copy_all, describe, warn_of_clocks, with_attempts
-from mirror.folder import MirrorFolder, describe_round
+from copies.taking import check_rights, copy_all, describe, with_attempts
+from mirror.folder import MirrorFolder, check_source, describe_round
 from mirror.second_cluster import SecondCluster, find_expiry_limit
 from terminal.progress import Progress
 
@@ -29,6 +29,7 @@ from terminal.progress import Progress
 PATIENCE = 5.0
 RETRY_FACTOR = 5  # a trouble is looked at again after this many times what its round took
 SAVED = "saves the second cluster's namespace in a backup, and then replaces"
+OVERWRITE = f"add --overwrite --once, which {SAVED} it."
 
 
 class Changed(Failure):
@@ -56,8 +57,9 @@ def find_groups(namespaces: List[Document]) -> List[List[str]]:
 
 def report_change(name: str, what: str) -> Changed:
     return Changed(f"the copy of {name} is not as the mirror left it: {what}\n  What to do: if the "
-                   "second cluster has taken over, end the mirror with --finish. Otherwise stop "
-                   f"whatever writes there, and add --repair, which {SAVED} what differs.")
+                   "second cluster has taken over, end the mirror with --finish --force. Otherwise "
+                   f"stop whatever writes there, and run it with --repair --once, which {SAVED} "
+                   "what differs.")
 
 
 class Rounds:
@@ -71,10 +73,6 @@ class Rounds:
         self.written: List[Document] = []
         self._began, self._is_hurried = 0.0, False
         self._replaced: Set[str] = set()  # this round saves these namespaces first
-        self._staged: Set[str] = set()  # this process has staged a round of these
-
-    def _repairs(self, name: str) -> bool:
-        return self.args.repair and name not in self._staged
 
     def has_copied(self) -> bool:
         return any(state.whole for state in self.ledger.states().values())
@@ -121,7 +119,8 @@ class Rounds:
         except Damaged as damaged:
             if not self.args.overwrite or self.args.finish:
                 raise Damaged(f"{str(damaged).splitlines()[0]}\n  What to do: if the first cluster "
-                              f"still works, add --overwrite, which {SAVED} it.") from None
+                              f"still works, {'leave out --finish and ' * self.args.finish}"
+                              + OVERWRITE) from None
             self.ledger.forget(name)
             return
         self.written.append(entry)
@@ -136,7 +135,7 @@ class Rounds:
                 raise report_change(name, what)
             if not self.ledger.state(name).whole:
                 raise Failure(f"the second cluster has lost all of {name}\n"
-                              "  What to do: run the mirror again, which fills it.")
+                              "  What to do: run the mirror again with --once, which fills it.")
 
     # The first cluster
 
@@ -144,8 +143,6 @@ class Rounds:
         """Saves a round of all namespaces that are not in trouble, and stages it in the ledger."""
         if not self.args.namespace:
             check_rights(source)
-        if not self._staged:
-            warn_of_clocks(source)
         troubles = dict(self.troubles)
 
         def attempt(connections: Connections) -> None:
@@ -153,6 +150,8 @@ class Rounds:
             with temporary_database() as database, Progress() as progress:
                 self._fetch_once(connections, database, progress)
         with_attempts(source, attempt)
+        # Whoever gave these knew of today's troubles, and not of later ones.
+        self.args.overwrite = self.args.repair = False
 
     def _fetch_once(self, source: Connections, database: sqlite3.Connection,
                     progress: Progress) -> None:
@@ -178,21 +177,14 @@ class Rounds:
                 self._stage_group(archive, group, trackers)
             self._refuse_first_round()
             self.folder.write_marker(f"to-{self.second.id}")
-        self._staged |= trackers.keys() - self.troubles.keys()
 
     def _choose(self, listed: Document) -> List[Document]:
         """Returns the namespaces to copy, and notes those that the first cluster no longer has."""
-        if listed["cluster"] == self.second.id:
-            raise Misuse(f"--url and --to both name the cluster {self.second.id}")
+        check_source(self.ledger, listed["cluster"], self.second.id)
         there, chosen = {one["name"] for one in listed["namespaces"]}, self.args.namespace
         states = self.ledger.states()
         for name, state in states.items():
             last = state.pending or state.whole
-            if last and last["cluster"] != listed["cluster"]:
-                raise Misuse(f"the mirror in {self.folder.path} copies the cluster "
-                             f"{last['cluster']}, but --url names {listed['cluster']}\n  What to "
-                             "do: correct --url. If that cluster is lost, switch over with "
-                             "--finish.")
             if name in there or chosen and name not in chosen:
                 continue
             if not last or name not in self.second.namespaces:
@@ -232,10 +224,9 @@ class Rounds:
         """Checks that both clusters are as the last round left them. Returns whether the first
         cluster has shown that it has forgotten nothing."""
         name = namespace["name"]
-        copy = self.second.find_namespace({**describe(namespace), "largest_value": 0},
-                                          warns=not self.ledger.state(name).whole)
-        if what := self.second.check(copy, is_thorough=self._repairs(name)):
-            if not (self.args.overwrite or self._repairs(name)):
+        copy = self.second.find_namespace({**describe(namespace), "largest_value": 0})
+        if what := self.second.check(copy, is_thorough=self.args.repair):
+            if not (self.args.overwrite or self.args.repair):
                 raise report_change(name, what)
             self._replaced.add(name)
         state, is_followed = self.ledger.state(name), False
@@ -246,11 +237,11 @@ class Rounds:
             if not self.args.overwrite:
                 raise ChainBroken(
                     f"{broken}\n  What to do: if the first cluster has lost data, switch over with "
-                    f"--finish. If it has not, add --overwrite, which {SAVED} it.") from None
+                    f"--finish. If it has not, {OVERWRITE}") from None
             self._replaced.add(name)
         if not is_followed:
             tracker.probe(PATIENCE if self._is_hurried else None)
-        tracker.is_full |= self._repairs(name) or name in self._replaced or not state.is_known
+        tracker.is_full |= self.args.repair or name in self._replaced or not state.is_known
         return is_followed and tracker.stage != OPEN
 
     def _hold_up(self, group: List[str]) -> bool:
@@ -290,17 +281,17 @@ class Rounds:
         if size and size > (copy.get("bytes_max") or size):
             check_quota(self.second.client, copy,
                         self.ledger.recount(name, find_expiry_limit(self.second.connections)))
-        if before.is_known and not self._repairs(name):
+        if before.is_known and not self.args.repair:
             return
         # The ledger cannot vouch for the copy, so only the first cluster's changes may explain
         # why the two differ.
         differences = self.ledger.differences(name, find_expiry_limit(self.second.connections))
         other = next((subject for subject, is_there in differences if (
             subject not in changed if changed else is_there)), None)
-        if other and (self.args.overwrite or self._repairs(name)):
+        if other and (self.args.overwrite or self.args.repair):
             self._replaced.add(name)
         elif other and before.whole:
             raise report_change(name, str(other))
         elif other:
             raise Changed(f"the second cluster's namespace {name} is not empty: {other} is not as "
-                          f"in the first\n  What to do: add --overwrite, which {SAVED} it.")
+                          f"in the first\n  What to do: {OVERWRITE}")

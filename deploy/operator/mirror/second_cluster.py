@@ -1,16 +1,16 @@
 """The mirror's work in the second cluster: checking it against the ledger, and writing a round."""
 import argparse
-import datetime
 import os
 import pathlib
 import sys
+import time
 from functools import partial
 from typing import Callable, Dict, List, Optional
 
 from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections, connect, read_clock
 from cluster.namespaces import list_namespaces
-from cluster.wire import LOST, NO_FEED, Document, moment, now
+from cluster.wire import LOST, NO_FEED, Document, format_seconds
 from copies.archive import Archive, NewArchive
 from copies.fence import SKEW_SECONDS, Fence
 from copies.fitting import check_fit, refuse_for_quota
@@ -18,11 +18,11 @@ from copies.increments import ChangeReader, read_pages, read_tail
 from copies.index import deletion, select
 from copies.present import Present, read_missing
 from copies.records import Reader
-from copies.rotation import name_of
 from copies.sending import Sender
+from copies.shelf import name_of
 from copies.taking import copy_all, with_attempts
 from mirror.ledger import Ledger
-from terminal.progress import Progress
+from terminal.progress import Progress, warn
 
 
 def add_options(parser: argparse.ArgumentParser, is_required: bool) -> None:
@@ -54,9 +54,7 @@ def read_options(args: argparse.Namespace) -> Callable[[], Connections]:
 
 def find_expiry_limit(connections: Connections) -> str:
     """Returns a moment by which some proxy of the cluster may think that values have expired."""
-    seconds = read_clock(connections) or now().timestamp()
-    return moment(datetime.datetime.fromtimestamp(seconds + 1 + SKEW_SECONDS,
-                                                  datetime.timezone.utc))
+    return format_seconds((read_clock(connections) or time.time()) + 1 + SKEW_SECONDS)
 
 
 class SecondCluster:
@@ -67,18 +65,17 @@ class SecondCluster:
         self.client = connections.clients[0]
         self.id = ""
         self.namespaces: Dict[str, Document] = {}
-        self._has_warned = False
 
     def look(self) -> None:
         listed = list_namespaces(self.connections)
         self.id = listed["cluster"]
         self.namespaces = {one["name"]: one for one in listed["namespaces"]}
 
-    def find_namespaces(self, entries: List[Document], warns: bool = False) -> List[Document]:
-        return check_fit(self.client, list(self.namespaces.values()), entries, warns)
+    def find_namespaces(self, entries: List[Document]) -> List[Document]:
+        return check_fit(self.client, list(self.namespaces.values()), entries)
 
-    def find_namespace(self, entry: Document, warns: bool = False) -> Document:
-        return self.find_namespaces([entry], warns)[0]
+    def find_namespace(self, entry: Document) -> Document:
+        return self.find_namespaces([entry])[0]
 
     def check(self, namespace: Document, is_thorough: bool = False) -> Optional[str]:
         """Reads what has changed since the last check, or else everything. Returns how that differs
@@ -94,8 +91,7 @@ class SecondCluster:
                 position = self._read_all(connections, namespace)
             limit = find_expiry_limit(connections)
             if state.is_known and is_whole_read and ledger.end_found(name, limit):
-                print(f"quorate: warning: the second cluster has lost all of {name}",
-                      file=sys.stderr)
+                print(f"quorate: the second cluster has lost all of {name}", file=sys.stderr)
                 ledger.forget(name)
                 ledger.forget_found(name)
                 ledger.update(name)
@@ -132,10 +128,7 @@ class SecondCluster:
         except Refused as refused:
             if refused.kind not in NO_FEED:
                 raise
-            if not self._has_warned:
-                print("quorate: warning: the second cluster keeps no list of changes, so each "
-                      "round has to read all of it", file=sys.stderr)
-            self._has_warned = True
+            warn("the second cluster keeps no list of changes, so each round has to read all of it")
         reader = Reader(connections, namespace)
         with Progress() as progress:
             progress.begin(f"{namespace['name']}, checking the copy")
@@ -189,7 +182,7 @@ class SecondCluster:
 
     def save(self, names: List[str]) -> None:
         """Backs namespaces up before the mirror replaces data that may exist nowhere else."""
-        folder = self.folder / f"replaced-{name_of(now())}"
+        folder = self.folder / f"replaced-{name_of(time.time())}"
 
         def attempt(connections: Connections) -> None:
             with NewArchive(folder) as archive, Progress() as progress:

@@ -25,11 +25,13 @@ OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, 
 class Item(Dict[str, Any]):
     """A write. `line` is its line number, and `size` its length in the file. Items with the same
     non-empty `group` are written atomically. If a line is passed on without being parsed, `rest`
-    has its remaining members as JSON text, with the closing brace."""
+    has its remaining members as JSON text, with the closing brace. If `steps` is set, it is sent
+    this line's answer, and yields the line that has to follow, or None."""
 
     line = size = 0
     group = ""
     rest = b""
+    steps: Any = None
 
 
 def key_of(item: Dict[str, Any]) -> bytes:

@@ -1,4 +1,5 @@
 """Shows the progress of a long command: in place on a terminal, and otherwise once a minute."""
+import functools
 import math
 import os
 import sys
@@ -23,6 +24,12 @@ def amount(size: float) -> str:
 def quantity(count: int, plural: str) -> str:
     """Returns "1 key" or "1,000 keys", for a noun whose plural only adds an s."""
     return f"{count:,} {plural[:-1] if count == 1 else plural}"
+
+
+@functools.lru_cache(maxsize=256)
+def warn(text: str) -> None:
+    """The cache keeps later attempts and rounds from repeating it."""
+    print(f"quorate: warning: {text}", file=sys.stderr)
 
 
 class Progress:

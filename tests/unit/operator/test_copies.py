@@ -16,7 +16,7 @@ from copies import differing
 from copies.archive import Archive, Damaged, NewArchive, pack
 from cluster.client import Failure, NotSent, Refused
 from cluster.connections import REST_FACTOR_MAX, Pace
-from copies.fence import Fence
+from copies.fence import Fence, own_fence
 from copies.index import KEY, SET, Subject
 from mirror.ledger import Ledger
 
@@ -113,11 +113,13 @@ class Pacing(unittest.TestCase):
 class Fencing(FolderTest):
     """The cluster's clock begins at 1000, and moves only while the fence waits."""
 
-    def make(self):
+    def connect(self):
         def pause(seconds):
             self.now += seconds
-        connections = types.SimpleNamespace(clients=[self.client], pause=pause, close=lambda: None)
-        return Fence(connections, self.folder / "fence")
+        return types.SimpleNamespace(clients=[self.client], pause=pause, close=lambda: None)
+
+    def make(self):
+        return Fence(self.connect(), self.folder / "fence")
 
     def setUp(self):
         super().setUp()
@@ -160,6 +162,22 @@ class Fencing(FolderTest):
         self.now = 1000.0
         self.assertRaisesRegex(Failure, "clocks were wrong", self.make().wait)
 
+    def test_runs_side_by_side_wait_only_for_one_that_has_given_up(self):
+        def begin():
+            return own_fence(self.connect(), {"cluster": "c"}, "n")
+        self.enterContext(mock.patch.dict("os.environ", XDG_STATE_HOME=str(self.folder)))
+        with self.assertRaises(KeyboardInterrupt), begin() as first:
+            self.send(first, TimeoutError())
+            with begin() as second:
+                self.assertEqual(self.send(second), "/?not-after=1010")
+            raise KeyboardInterrupt
+        with begin() as third:
+            self.assertEqual(self.send(third), "/?not-after=1020&not-before=1010")
+        self.now += 3600
+        with begin() as fourth:
+            self.send(fourth)
+        self.assertEqual(list(self.folder.glob("quorate/fences/*")), [])
+
     def test_a_slow_write_gets_more_time(self):
         fence = self.make()
         self.send(fence, None, Refused("", 409, {"type": "/problems/too-late"}))
@@ -169,8 +187,7 @@ class Fencing(FolderTest):
         proxy, node = (Refused("", 400, {"type": f"/problems/{kind}"})
                        for kind in ("bad-query", "release-too-old"))
         for how in [proxy], [node], [None, node]:
-            with mock.patch("sys.stderr") as errors, \
-                    mock.patch("copies.fence.Fence.has_warned", False):
+            with mock.patch("copies.fence.warn") as errors:
                 self.send(fence := self.make(), *how)
             self.assertEqual(self.send(fence), "/")
             self.assertIn("earlier release", str(errors.mock_calls))

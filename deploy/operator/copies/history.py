@@ -1,0 +1,46 @@
+"""Tells histories apart by their replicas, because a cluster can be installed again under its id.
+
+A position in the feed of changes names the replicas that it has read. So every chain and mirror
+knows them, whichever release wrote it, and no right beyond reading is needed to learn today's.
+"""
+import base64
+from typing import Dict, Optional, Set, Tuple
+
+from cluster.client import Client, Refused
+from cluster.wire import Document
+
+SLOW_WRITE_MS = 60_000
+
+
+def find_replicas(position: str) -> Set[bytes]:
+    """The layout is that of proxy/change_feed/position.h. The position "now" knows none."""
+    raw = base64.urlsafe_b64decode(position + "==")
+    return {raw[at:at + 8] for at in range(15, len(raw) - 8, 18) if raw[at + 8] < 0x80}
+
+
+def is_repeat(position: str, item: Document) -> bool:
+    """Returns whether an item of the feed was written long before the position. A node that was
+    emptied names all its keys again."""
+    passed_ms = int.from_bytes(base64.urlsafe_b64decode(position + "==")[9:15], "big")
+    return "etag" in item and int(item["etag"][1:13], 16) < passed_ms - SLOW_WRITE_MS
+
+
+def check_descent(client: Client, name: str, before: str, after: str) -> None:
+    """Refuses a position whose replicas are all gone, which proxies up to 0.3.0 do not."""
+    known = find_replicas(before)
+    if known and find_replicas(after) != known and known.isdisjoint(find_replicas(
+            client.get(f"/v1/changes/{name}?since=now&timeout=5s")["position"])):
+        raise Refused(name, 410, {"type": "/problems/position-too-old",
+                                  "detail": "The cluster has none of the nodes that it had then."})
+
+
+def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:
+    """Takes backups by name, the oldest first. Returns the first one of each one's history."""
+    known: Dict[Tuple[Optional[str], bytes], str] = {}
+    histories = {}
+    for name, manifest in manifests.items():
+        nodes = [(manifest.get("cluster"), replica) for entry in manifest["namespaces"]
+                 for replica in find_replicas(entry.get("position", ""))]
+        histories[name] = next((known[node] for node in nodes if node in known), name)
+        known.update(dict.fromkeys(nodes, histories[name]))
+    return histories

@@ -1,0 +1,32 @@
+"""Turns what a command has found out about each namespace into its verdict and exit status."""
+import enum
+from typing import Dict, Iterable, List, Tuple
+
+from cluster.wire import Document
+from terminal.progress import quantity
+
+
+class Finding(enum.Enum):
+    RIGHT, INCOMPLETE, NOT_CHECKED, WRONG = "right", "incomplete", "not checked", "wrong"
+
+
+Evidence = Dict[str, Tuple[Finding, str]]  # by namespace, each with its reason
+
+
+def conclude(names: Iterable[str], evidence: Evidence) -> int:
+    """Returns 0 only if there is evidence that each of the names is right, 1 if anything is wrong,
+    and otherwise 3. What is wrong has been told already; this prints the rest."""
+    found = {**dict.fromkeys(names, (Finding.NOT_CHECKED, "it was not reached")), **evidence}
+    for name, (finding, reason) in found.items():
+        if finding in (Finding.INCOMPLETE, Finding.NOT_CHECKED):
+            print(f"{name} is {finding.value}: {reason}.")
+    findings = {finding for finding, _ in found.values()} - {Finding.RIGHT}
+    return 1 if Finding.WRONG in findings else 3 if findings else 0
+
+
+def judge_entries(entries: List[Document]) -> Evidence:
+    """Returns the evidence for these namespaces of a backup, once all their lines were handled."""
+    return {entry["name"]: (
+        Finding.INCOMPLETE, f"the backup lacks {quantity(len(missing), 'partitions')}, which had "
+        "no quorum") if (missing := entry.get("missing_partitions")) else (Finding.RIGHT, "")
+        for entry in entries}

@@ -1,0 +1,177 @@
+#!/usr/bin/env python3
+"""What makes a backup whole, which ones may be deleted, and what a command may claim."""
+import argparse
+import base64
+import contextlib
+import io
+import itertools
+import json
+import pathlib
+import random
+import sys
+import tempfile
+import types
+import unittest
+from unittest import mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+
+from cluster.client import Refused
+from copies.archive import Archive, Damaged, NewArchive, pack
+from copies.history import check_descent, is_repeat, name_histories
+from copies.retention import Backup, find_unneeded
+from copies.rotation import DAY, read_duration, read_keep
+from copies.verdict import Finding, conclude
+
+
+def draw_backups(chance):
+    """Two jobs make chains of some namespaces, in one history after another."""
+    backups, last, history = [], {}, 0
+    for time in range(chance.randrange(1, 40)):
+        job, history = chance.choice([3, 10]), history + (chance.random() < 0.05)
+        names = set(chance.sample("abc", chance.randint(1, 3))) if job == 3 else set("abc")
+        earlier = last.get((job, history)) if chance.random() < 0.7 else None
+        last[job, history] = Backup(f"at {time}", time, job, str(history), names,
+                                    names - earlier.namespaces if earlier else names,
+                                    earlier and earlier.name)
+        backups.append(last[job, history])
+    return backups
+
+
+class Retention(unittest.TestCase):
+    def test_what_was_promised_can_be_restored_at_every_step(self):
+        deleted = 0
+        for seed in range(300):
+            chance = random.Random(seed)
+            backups, now = draw_backups(chance), chance.choice([20, 40, 1e9])
+            left = {one.name: one for one in backups}
+            old = find_unneeded(chance.sample(backups, len(backups)), now, 0)
+            for name in old:
+                gone = left.pop(name)
+                self.assertNotIn(name, [one.follows for one in left.values()], seed)
+                self.assertLess(gone.time, now - gone.keep, seed)
+                for namespace in gone.namespaces:
+                    self.assertTrue([one for one in map(left.get, old[name] - old.keys())
+                                     if namespace in one.full and one.history == gone.history
+                                     and gone.time < one.time <= now - gone.keep], seed)
+            self.assertEqual(find_unneeded(list(left.values()), now, 0), {}, seed)
+            for error in 61, -61:
+                self.assertEqual(find_unneeded(backups, now, error), {})
+            deleted += len(old)
+        self.assertGreater(deleted, 2000)
+
+    def test_a_timer_keeps_no_more_than_one_chain_beyond_its_time(self):
+        backups = []
+        for hour in range(200):
+            backups.append(Backup(str(hour), hour, 48, "", {"a"}, set() if hour % 24 else {"a"},
+                                  str(hour - 1) if hour % 24 else None))
+            old = find_unneeded(backups, hour, 0)
+            backups = [one for one in backups if one.name not in old]
+            self.assertEqual(backups[0].time, max(hour - 48, 0) // 24 * 24)
+
+    def test_durations_are_never_shorter_than_they_may_be_meant(self):
+        with mock.patch("copies.rotation.warn") as warn:
+            self.assertEqual([read_keep(text) for text in ("2w", "14days", "6min", "90m", "6m")],
+                             [14 * DAY, 14 * DAY, 360, 5400, 186 * DAY])
+        warn.assert_called_once()
+        for text in "6M", "6months", "1y", "0m", "7":
+            self.assertRaises(argparse.ArgumentTypeError, read_keep, text)
+        self.assertEqual(read_duration("6m"), 360)
+
+
+def position(*nodes):
+    return base64.urlsafe_b64encode(b"?" * 15 + b"".join(bytes([node]) * 18 for node in nodes)) \
+        .decode().rstrip("=")
+
+
+class Histories(unittest.TestCase):
+    def test_a_history_outlasts_its_nodes_but_not_all_at_once(self):
+        self.assertEqual(name_histories({
+            name: {"cluster": cluster, "namespaces": [{"position": position(*nodes)}]}
+            for name, cluster, nodes in (("a", "x", [1, 2]), ("b", "x", [2, 3]), ("c", "x", [3, 4]),
+                                         ("d", "x", [5, 6]), ("e", "y", [1]))}),
+            {"a": "a", "b": "a", "c": "a", "d": "d", "e": "e"})
+
+    def test_a_position_ends_although_an_earlier_proxy_takes_it(self):
+        def check(today):
+            client = types.SimpleNamespace(get=lambda _: {"position": position(*today)})
+            check_descent(client, "n", position(1, 2), position(1, 2, *today))
+        check([2, 3])
+        self.assertRaisesRegex(Refused, "410", check, [3, 4])
+        check_descent(None, "n", "now", position(1))
+
+    def test_a_key_that_is_named_again_explains_no_difference(self):
+        passed = "OzdLe78lXfABAaLGON3mwSVPBVmk4ogAAAAAAAFB1bc9"  # at 0x01a2c638dde6 ms
+        self.assertEqual([is_repeat(passed, item) for item in (
+            {"etag": '"01a2c6000000"'}, {"etag": '"01a2c638dd00"'}, {"counter": "a"})],
+            [True, False, False])
+
+
+class Verdicts(unittest.TestCase):
+    def test_only_evidence_makes_a_success(self):
+        for findings in itertools.product([*Finding, None], repeat=2):
+            with contextlib.redirect_stdout(io.StringIO()) as said:
+                status = conclude("ab", {name: (finding, "why")
+                                         for name, finding in zip("ab", findings) if finding})
+            self.assertEqual(status, 1 if Finding.WRONG in findings else
+                             0 if set(findings) == {Finding.RIGHT} else 3)
+            self.assertEqual("not checked" in said.getvalue(),
+                             bool({None, Finding.NOT_CHECKED} & set(findings)))
+
+
+class Damage(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def write(self, name, blocks, since=None):
+        with NewArchive(self.folder / name) as new:
+            new.finish({"id": name, "namespaces": [{
+                "name": "n", **new.write("n.gz", map(pack, blocks)),
+                **({"changes": 1} if since else {})}],
+                **({"since": {"id": since, "directory": f"../{since}"}} if since else {})})
+        return Archive(self.folder / name)
+
+    def test_no_flipped_bit_of_a_manifest_passes(self):
+        self.write("a", [b"x\n"], "base")
+        file = self.folder / "a/manifest.json"
+        whole, old = file.read_bytes(), json.loads(file.read_text())
+        del old["checksum"]
+        old = json.dumps(old).encode()
+        # Without a checksum, only the names of the members can be judged.
+        for text, places in ((whole, range(len(whole))),
+                             (old, [old.index(name) for name in (b"changes", b"since", b"bytes")])):
+            for place, bit in itertools.product(places, range(8)):
+                file.write_bytes(text[:place] + bytes([text[place] ^ 1 << bit]) + text[place + 1:])
+                self.assertRaises(Damaged, Archive, file.parent)
+            file.write_bytes(text)
+            Archive(file.parent)
+
+    @mock.patch("copies.archive.PART_BYTES", 40000)
+    def test_increments_read_little_of_their_chain_but_find_any_damage_in_time(self):
+        def finds_damage(archive):
+            try:
+                archive.chains(archive.namespaces, is_quick=True)
+            except Damaged:
+                return True
+            return False
+        chance = random.Random(1)
+        blocks = [chance.randbytes(5000).hex().encode() + b"\n" for _ in range(50)]
+        chain = [self.write("0", blocks),
+                 *(self.write(str(number), [b"x\n"], str(number - 1)) for number in range(1, 8))]
+        self.assertFalse(any(map(finds_damage, chain)))
+        file = self.folder / "0/n.gz"
+        whole = file.read_bytes()
+        headers = list(itertools.accumulate(len(pack(block)) for block in blocks))
+        for place in [0, len(whole) - 5, *headers, *chance.sample(range(len(whole)), 20)]:
+            file.write_bytes(whole[:place] + bytes([whole[place] ^ 4]) + whole[place + 1:])
+            self.assertIn(sum(map(finds_damage, chain)), (1, 2), place)
+
+    def test_a_file_that_is_replaced_after_its_check_is_noticed(self):
+        archive = self.write("a", [b"x\n"])
+        archive.chains(archive.namespaces)
+        (self.write("b", [b"y\n"]).folder / "n.gz").rename(archive.folder / "n.gz")
+        self.assertRaisesRegex(Damaged, "has changed", list, archive.lines(archive.namespaces[0]))
+
+
+if __name__ == "__main__":
+    unittest.main()
