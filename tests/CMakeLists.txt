@@ -1,15 +1,16 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-# quo_add_test(NAME [COMMAND words...] [NEEDS targets...] [LABELS labels...] [PROPERTIES pairs...]):
+# quo_add_test(NAME [COMMAND words...] [NEEDS targets...] [LABELS labels...]
+#     [ENVIRONMENT NAME=value...] [PROPERTIES pairs...]):
 # one ctest entry, which runs the program NAME unless it has a COMMAND. tests/run builds only what
-# the tests that it runs need, and README.md explains the labels. ctest starts tests in the order of
-# their COST, roughly their seconds, so that none runs alone at the end. Only a hang reaches the
-# TIMEOUT, on the slowest machine too.
+# its tests need, and README.md explains the labels. ctest starts tests in the order of their COST,
+# roughly their seconds, so that none runs alone at the end. Only a hang reaches the TIMEOUT, on the
+# slowest machine too.
 file(WRITE ${CMAKE_BINARY_DIR}/needs.txt "")
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/seconds)
 function(quo_add_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "COMMAND;NEEDS;LABELS;PROPERTIES")
+    cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "COMMAND;NEEDS;LABELS;ENVIRONMENT;PROPERTIES")
     if(NOT ARG_COMMAND)
         set(ARG_COMMAND $<TARGET_FILE:${name}>)
         list(APPEND ARG_NEEDS ${name})
@@ -17,8 +18,8 @@ function(quo_add_test name)
     add_test(NAME ${name} COMMAND ${CMAKE_SOURCE_DIR}/tests/support/meter
         ${CMAKE_BINARY_DIR}/seconds/${name} ${ARG_COMMAND})
     set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 1800 ${ARG_PROPERTIES})
-    set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT QUORATE_BIN=${CMAKE_BINARY_DIR}
-        PYTHONDONTWRITEBYTECODE=1)
+    set_property(TEST ${name} PROPERTY ENVIRONMENT QUORATE_BIN=${CMAKE_BINARY_DIR}
+        PYTHONDONTWRITEBYTECODE=1 ${ARG_ENVIRONMENT})
     list(JOIN ARG_NEEDS " " needs)
     file(APPEND ${CMAKE_BINARY_DIR}/needs.txt "${name} ${needs}\n")
 endfunction()

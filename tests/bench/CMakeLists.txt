@@ -31,7 +31,8 @@ quo_add_test(bench.load COMMAND ${Python3_EXECUTABLE} ${here}/test_load.py NEEDS
 # A few rows, so that the command is known to work and answers are right; no test cares how fast.
 quo_add_test(bench.row COMMAND ${Python3_EXECUTABLE} ${here}/run --seconds 1 --rounds 1 --keys 1000
     --peers=etcd "--only=^quorate: (strong GET$|one key, add w.*64)|YCSB F, strong"
-    --folder ${CMAKE_BINARY_DIR} NEEDS ${tools} LABELS integration night)
+    --folder ${CMAKE_BINARY_DIR}
+    NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
 quo_add_test(bench.large COMMAND ${Python3_EXECUTABLE} ${here}/run --large --sizes 500 1000
-    --size small --only reads restore --folder ${CMAKE_BINARY_DIR} NEEDS ${tools} LABELS integration night)
-set_property(TEST bench.row bench.large APPEND PROPERTY ENVIRONMENT QUORATE_NO_INSTALL=1)
+    --size small --only reads restore --folder ${CMAKE_BINARY_DIR}
+    NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)

@@ -28,9 +28,14 @@ foreach(source ${sources})
     if("long" IN_LIST labels)
         set(cost 200)
     endif()
-    quo_add_test(integration.${short} NEEDS ${QUO_CLUSTER} quorate-check LABELS ${labels}
-        COMMAND ${clock} ${CMAKE_CURRENT_SOURCE_DIR}/kept_first ${Python3_EXECUTABLE} ${source}
+    set(command COMMAND ${clock} ${CMAKE_CURRENT_SOURCE_DIR}/kept_first ${Python3_EXECUTABLE}
+        ${source} NEEDS ${QUO_CLUSTER} quorate-check)
+    set(environment QUORATE_PATIENCE=${patience} QUORATE_SANITIZER=${sanitizer})
+    quo_add_test(integration.${short} ${command} ENVIRONMENT ${environment} LABELS ${labels}
         PROPERTIES COST ${cost} PROCESSORS ${processors})
-    set_property(TEST integration.${short} APPEND PROPERTY ENVIRONMENT
-        QUORATE_PATIENCE=${patience} QUORATE_SANITIZER=${sanitizer})
+    file(STRINGS ${source} has_more REGEX "@nightly|IS_NIGHT" LIMIT_COUNT 1)
+    if(has_more)
+        quo_add_test(integration.${short}.night ${command}
+            ENVIRONMENT ${environment} QUORATE_NIGHT=1 LABELS integration night)
+    endif()
 endforeach()

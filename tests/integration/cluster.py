@@ -456,6 +456,9 @@ def random_id():
 
 # For tests that are repeated with another kind of namespace: sanitizers see the same code again.
 repeats = unittest.skipIf(PATIENCE > 1, "repeats what sanitizers have seen with another kind")
+# For what mostly repeats another case. The night runs such a file again, as integration.NAME.night.
+IS_NIGHT = "QUORATE_NIGHT" in os.environ
+nightly = unittest.skipUnless(IS_NIGHT, "only the night runs this")
 
 
 class ClusterTest(unittest.TestCase):

@@ -7,7 +7,7 @@ import unittest
 import urllib.parse
 
 from client import CONTRACT
-from cluster import ClusterTest
+from cluster import IS_NIGHT, ClusterTest
 
 APP = "https://app.example.com"
 METHODS = ("GET", "HEAD", "PUT", "PATCH", "POST", "DELETE", "OPTIONS")
@@ -26,6 +26,12 @@ HEADERS = ({"Expect": "the impossible"}, {"If-Match": '"x"'}, {"If-Match": "*"},
            {"X": "x" * 33000})
 
 
+def choose(cases, turn):
+    """Returns a third of the cases, another one each turn. So every case meets every path and every
+    method, and at night every pair of them."""
+    return cases if IS_NIGHT else cases[turn % 3::3]
+
+
 class Described(ClusterTest):
     options = {"proxy_settings": f'loops = 1; cors_origins = "{APP}";'}
 
@@ -42,7 +48,7 @@ class Described(ClusterTest):
             return None
 
     def assert_described(self, paths):
-        for path, method in itertools.product(paths, METHODS):
+        for turn, (path, method) in enumerate(itertools.product(paths, METHODS)):
             mark = "&" if "?" in path else "?"
             for query in QUERIES if method in ("GET", "PUT", "POST") else QUERIES[:1]:
                 asked = f"{path}{mark}{query}" if query else path
@@ -50,7 +56,7 @@ class Described(ClusterTest):
                 tag = answer and answer.headers["ETag"]
                 for name in ("If-None-Match", "If-Match") if tag and method == "GET" else ():
                     self.send(method, asked, {name: tag})
-            for headers in HEADERS:
+            for headers in choose(HEADERS, turn):
                 self.send(method, path, headers)
         self.assertEqual(sorted(set(self.wrong)), [])
 

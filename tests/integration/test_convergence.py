@@ -4,7 +4,7 @@
 import re
 import unittest
 
-from cluster import ClusterTest, repeats, wait_until
+from cluster import ClusterTest, nightly, repeats, wait_until
 
 KEYS = 200
 
@@ -88,7 +88,7 @@ class ConvergenceOfConsensus(Convergence):
     namespace = "bank"
 
 
-@repeats
+@nightly
 class ConvergenceOfBlindWrites(Convergence):
     namespace = "cache"
 

@@ -5,7 +5,7 @@ import re
 import time
 import unittest
 
-from cluster import ClusterTest, wait_until
+from cluster import ClusterTest, nightly, wait_until
 
 KEYS = 40
 
@@ -137,6 +137,7 @@ class DeletesByConsensus(Deletes):
     namespace = "bank"
 
 
+@nightly
 class DeletesOfBoth(Deletes):
     namespace = "default"
 

@@ -5,7 +5,7 @@ import time
 import unittest
 
 import beat
-from cluster import TIMEOUT_MS, Cluster, ClusterTest, Threads, repeats, wait_until
+from cluster import TIMEOUT_MS, Cluster, ClusterTest, Threads, nightly, repeats, wait_until
 
 # What an answer may take beyond the timeout it was given, on a busy machine: less than without one.
 SLACK = TIMEOUT_MS / 2000
@@ -164,7 +164,7 @@ class TwoOfThree(ClusterTest):
         return put
 
 
-@repeats
+@nightly
 class TwoOfThreeBlindly(TwoOfThree):
     namespace = "cache"
 
@@ -233,7 +233,7 @@ class AllOfThree(unittest.TestCase):
                 self.assertEqual((got.status, got.body), (200, b"value-%d" % i), f"{i} {got}")
 
 
-@repeats
+@nightly
 class AllOfThreeBlindly(AllOfThree):
     namespace = "cache"
 
@@ -268,7 +268,7 @@ class RollingRestart(unittest.TestCase):
                 self.assertEqual(client.get(key, "level=strong").body, value)
 
 
-@repeats
+@nightly
 class RollingRestartBlindly(RollingRestart):
     namespace = "cache"
 

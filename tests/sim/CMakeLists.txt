@@ -54,9 +54,10 @@ quo_add_test(sim.campaign COMMAND ${here}/test_campaign)
 quo_add_test(sim.smoke COMMAND ${here}/campaign ${simulator} 100 NEEDS quorate-sim
     LABELS quick sanitized PROPERTIES COST 300)
 # These follow the seeds of sim.smoke. With sanitizers each would take several times as long.
-quo_add_test(sim.further COMMAND ${here}/campaign ${simulator} 1400 NEEDS quorate-sim
-    PROPERTIES TIMEOUT 3600 COST 300)
-set_property(TEST sim.further APPEND PROPERTY ENVIRONMENT QUORATE_SEED=500100 KEPT_SEEDS=/dev/null)
+quo_add_test(sim.further COMMAND ${here}/campaign ${simulator} 600 NEEDS quorate-sim
+    ENVIRONMENT QUORATE_SEED=500100 KEPT_SEEDS=/dev/null PROPERTIES TIMEOUT 3600 COST 300)
+quo_add_test(sim.further.night COMMAND ${here}/campaign ${simulator} 800 NEEDS quorate-sim
+    ENVIRONMENT QUORATE_SEED=500700 KEPT_SEEDS=/dev/null LABELS night)
 # With all checks, and each rare state has to be reached.
 quo_add_test(sim.rare COMMAND ${simulator} --seed 100000 --seeds 6000 --rare NEEDS quorate-sim
     PROPERTIES TIMEOUT 3600 COST 300)
