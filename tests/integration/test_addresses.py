@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """A cluster map that calls its machines by a name, which has one address here, or two.
 
 What localhost is depends on the machine, so each case runs this program once more in a network of

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """A request that cannot be served as asked is refused with a precise document, changes nothing, and
 leaves its connection in order."""
 import unittest

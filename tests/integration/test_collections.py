@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration quick sanitized
+# labels: integration quick
 """Timelines and sets: what many write at once is there once, in order, page by page."""
 import json
 import time

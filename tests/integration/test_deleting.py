@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """DELETE of timelines, sets, counters and prefixes; reads in batches; entries with given ids."""
 import json
 import unittest

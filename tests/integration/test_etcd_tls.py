@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Proxies and etcd by HTTPS: who shows which certificate, and whom each trusts; and an etcd that
 does not offer its JSON gateway. Whoever is turned away says why."""
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration quick sanitized
+# labels: integration quick
 """The programs that the HTTP reference shows for copying do what it says of them."""
 import re
 import subprocess

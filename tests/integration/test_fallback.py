@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Strong if that is soon enough, else what there is: with one node dead and one that is stopped."""
 import unittest
 

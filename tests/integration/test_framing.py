@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Where one request ends and the next begins: what can be read in two ways is refused, nothing of
 it takes effect, and nothing that follows it is looked at."""
 import http.client

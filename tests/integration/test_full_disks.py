@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """A cluster whose disks are full can be read and emptied."""
 import json
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Namespaces go from three replicas to five while clients use them and nodes die."""
 import json
 import random

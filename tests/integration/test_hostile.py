@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Peers that hang up, dribble, flood or speak nonsense harm nobody but themselves."""
 import os
 import socket

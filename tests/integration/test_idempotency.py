@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration quick sanitized
+# labels: integration quick
 """Idempotency-Key: a write that is sent again, anywhere, takes effect once."""
 import http.client
 import unittest

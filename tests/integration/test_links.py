@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Encrypted links between proxies and nodes: switched on without a failed request, renewed, and
 closed to those without a certificate."""
 import contextlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration quick sanitized
+# labels: integration quick
 """Listing the keys of a namespace: all of them, page by page, whatever their bytes are."""
 import json
 import re

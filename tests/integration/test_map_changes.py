@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """The cluster map changes while clients write and read: none of them notices."""
 import json
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Map files: none gives a partition to other replicas, whoever reads it and whatever its epoch."""
 import json
 import subprocess

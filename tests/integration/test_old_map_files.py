@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Map files that plans have outdated: they do no harm, nor does who raises their epoch, and a file
 that was mended helps."""
 import json

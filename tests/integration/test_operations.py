@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration threads
+# labels: integration threads sanitized
 """Configuration, checks and help: mistakes are found at the start and named with their place."""
 import json
 import os

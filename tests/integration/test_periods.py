@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """A write with not-after never replaces one with the same moment as not-before."""
 import datetime
 import json

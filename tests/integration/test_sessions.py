@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration quick sanitized
+# labels: integration quick
 """Sessions: read your writes and the rest of it, through any proxy, while nodes come and go."""
 import json
 import secrets

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """Settings and signals: what operators write is taken or refused with the place that is wrong."""
 import os
 import signal

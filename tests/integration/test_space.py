@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """The space of what is deleted, has expired or was removed comes back, with no other write."""
 import os
 import pty

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """The end of a proxy, as its clients, its balancer and whoever stops it see it.
 
 QUORATE_STOPS=50 stops a proxy under load that often; a few times show most faults."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """An operator sees who sends what, and whose requests fail, at any proxy."""
 import contextlib
 import json

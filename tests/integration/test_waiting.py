@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration sanitized
 """GET with ?wait=: answered as soon as the answer is another one."""
 import http.client
 import json
