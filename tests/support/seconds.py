@@ -30,7 +30,7 @@ def main() -> None:
     for kind, row in sorted(kinds.items(), key=lambda row: sum(row[1].values())):
         print(f"{kind:18}" + "".join(f"{cell:9.0f}" for cell in [*row.values(), sum(row.values())]))
     lines = [f"{seconds:7.1f} {name} ({preset})" for seconds, preset, name in costs
-             if not name.startswith("build")]
+             if name != "build"]
     listed = builds[0].parent / "seconds.txt"
     listed.write_text("".join(f"{line}\n" for line in lines))
     print(f"the costliest tests (all are in {listed}):", *lines[:COSTLIEST], sep="\n")

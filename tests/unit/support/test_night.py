@@ -30,7 +30,7 @@ class Nights(unittest.TestCase):
             play.rounds = itertools.islice(play.rounds, 1)
         played = night["Night"](plays, seconds=3600)
         played.play(jobs=2)
-        self.assertEqual([play.played for play in plays], [1] * 9)
+        self.assertEqual([play.played for play in plays], [1] * (len(night["KINDS"]) + 5))
         lines = "\n".join(played.findings)
         for wanted in (*(rf"{kind} \d+ a key stays held" for kind in night["KINDS"]),
                        r"unit\.a 7", r"test_\w+ \d+",
