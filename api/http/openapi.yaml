@@ -4571,6 +4571,12 @@ components:
           type: array
           description: What is wrong, worst first; 32 sentences at most.
           items: {type: string}
+        may_stop:
+          type: boolean
+          description: >-
+            Whether every process is in working order, so that one may be stopped for an upgrade or a restart. Troubles
+            that a restart does not make worse, such as a full quota, do not count.
+        why_not_stop: {type: string, description: 'The first reason why `may_stop` is false.'}
         serves: {type: boolean, description: 'Whether requests are served in spite of the troubles, if there are any.'}
         headline: {type: string, description: One short sentence that says so.}
         cluster: {type: string, pattern: '^[0-9a-f]{16}$', description: Its id.}

@@ -65,12 +65,17 @@ struct quo_map_sharing {
         uint32_t offered;  /* the last epoch sent to the node */
         uint32_t has;      /* the last epoch that the node reported */
         uint64_t asked_us; /* when the request for that report was sent */
+        uint32_t compared; /* the last epoch whose text was compared on this connection */
+        uint32_t differs;  /* the epoch for which the node had another map than ours, or 0 */
     } nodes[QUO_NODES_MAX];
 };
 
 /* Returns whether no node is known to have our newest map, which may then come from a file that the
  * nodes did not accept. */
 bool quo_map_sharing_is_ahead_of_nodes(const struct quo_map_sharing *sharing);
+
+/* Returns the replica id of a node whose map has our epoch but says something else, or 0. */
+uint64_t quo_map_sharing_find_differing_node(const struct quo_map_sharing *sharing);
 
 /* Requires that `sharing` is zeroed. */
 void quo_map_sharing_open(struct quo_map_sharing *sharing,

@@ -196,6 +196,27 @@ class Command(unittest.TestCase):
         self.assertIn("node-2 has been silent for 5 minutes: the plan will stop", run.stdout)
         self.assertNotIn("node-1 has been silent", run.stdout)
 
+    def test_previews_and_progress_say_what_really_happens(self):
+        self.server.answers = [(200, "application/json", b'{"replicas": 2}'), *self.propose(), *(
+            (200, "application/json", json.dumps(answer).encode()) for answer in (
+                {"id": 7}, {"id": 7, "state": "running", "partitions": 8, "left": 8, "moving": 2,
+                            "records": 0, "waits": [], "summary": "plan 7, stage 2 of 2: none; x"},
+                {"state": "ended"}))]
+        said = self.run_it("replicas", "3", "--yes").stdout
+        self.assertTrue(said.startswith("Each partition is assigned 3 nodes. No data is"), said)
+        self.assertIn("\nplan 7, stage 2 of 2: none\n", said)
+
+    def test_a_ttl_that_could_mean_months_is_refused(self):
+        run = self.run_it("namespace", "set", "orders", "--ttl", "6M")
+        self.assertEqual(run.returncode, 2)
+        self.assertIn("minutes or months", run.stderr)
+
+    def test_an_older_proxy_allows_a_stop_only_if_all_is_well(self):
+        for well in (False, True):
+            answer = json.dumps({"well": well, "summary": "So it is."}).encode()
+            self.server.answers = [(200, "application/json", answer)]
+            self.assertEqual(self.run_it("status", "--may-stop").returncode, 0 if well else 1)
+
     def test_a_plan_says_what_it_waits_for(self):
         """Also while partitions move, if a node does not answer."""
         plan = {"id": 7, "state": "running", "partitions": 8, "left": 4, "moving": 2, "records": 0}

@@ -120,10 +120,15 @@ class Proxies(StatusTest):
         build = re.escape(look(self.cluster)["build"])
         for process in self.cluster.processes():
             self.assertRegex(said, rf"(?m)^{process.name} +\S+ +up for \d+ \w+ +{build} +map 1\b")
-        self.assertIn(f"{socket.gethostname()}:{second.http_port} ", said)
+        self.assertIn(f"{socket.gethostname()}:{second.http_port} ", said.partition("proxies:")[2])
         self.assertEqual(self.cluster.client().request("GET", "/v1/kv/default").json["keys"], [])
         second.kill()
-        await_trouble(self.cluster, "Proxy proxy-2 has been silent")
+        named = second.config.read_text()
+        second.config.write_text(re.sub(r'name = "proxy-2";', "", named))
+        second.start()
+        advice = await_trouble(self.cluster, "Proxy proxy-2 has been silent.*setting (.*;)")
+        second.terminate()
+        second.config.write_text(second.config.read_text() + advice[1])
         second.start()
         self.await_well()
 
@@ -171,9 +176,33 @@ class Advice(StatusTest):
         wait_until(lambda: client.put("a", bytes(2000)).status == 507, 30, "the quota is reached")
         self.assertFalse(look(self.cluster)["well"])
         advice = await_trouble(self.cluster, r"quota of 1 kB.*: quorate (.*) SIZE\.", serves=False)
+        wait_until(lambda: look(self.cluster)["may_stop"], 60, "the quota does not hold up a stop")
+        self.follow("status --may-stop")
         self.follow(advice[1], "1MB")
         self.await_well()
         self.assertEqual(client.put("a", bytes(2000)).status, 204)
+
+    def test_a_dead_node_is_replaced(self) -> None:
+        self.start(Cluster(), partitions=4)
+        self.cluster.nodes[2].kill()
+        advice = await_trouble(self.cluster, r"gone for good: quorate (.*) NEW=HOST:PORT\.")
+        status, said = run_unattended(self.cluster.proxies[0], "status", "--may-stop", timeout=None)
+        self.assertEqual((status, said.split(" for ")[0]),
+                         (1, "Stop nothing yet: node-3 has been silent"))
+        self.follow(advice[1], f"node-4=127.0.0.1:{self.cluster.start_waiting_node(4).port}",
+                    "--yes")
+        self.await_well()
+
+    def test_two_maps_have_one_epoch(self) -> None:
+        """The proxy with the other map is not the one that is asked."""
+        self.cluster = Cluster(nodes=1, proxies=2, proxy_settings="loops = 1; stop_delay = 0;")
+        self.give_own_map(self.cluster.proxies[1],
+                          lambda document: document["namespaces"][0].update(timeout_ms=7777))
+        self.enterContext(self.cluster)
+        await_trouble(self.cluster, "and node node-1 have different maps with the same epoch, 1")
+        self.cluster.write_map(epoch=2)
+        self.cluster.nodes[0].process.send_signal(signal.SIGHUP)
+        self.await_well()
 
     def test_a_zone_is_replaced_if_it_cannot_be_spared(self) -> None:
         self.lose_zone_c("abc")

@@ -70,20 +70,21 @@ class TwoProxies(ClusterTest):
             return [one for one in top["history"] if one["name"] == "social"]
         self.assertGreater(max(wait_until(look, 30, "it has a point")[0]["requests"]), 0)
 
-    def test_it_refreshes_through_an_outage(self) -> None:
-        proxy = self.cluster.proxies[1]
+    def test_it_refreshes_through_the_next_proxy(self) -> None:
+        other, proxy = self.cluster.proxies
+        urls = f"http://127.0.0.1:{proxy.http_port},http://127.0.0.1:{other.http_port}"
         with subprocess.Popen([ROOT / "deploy" / "quorate", "top", "--every", "0.1", "--json",
-                               "--url", f"http://127.0.0.1:{proxy.http_port}"], text=True,
+                               "--url", urls], text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as top:
             try:
                 assert top.stdout
                 self.assertIn("namespaces", json.loads(next(top.stdout)))
                 proxy.terminate()
                 next(line for line in top.stdout if line.startswith("quorate: "))
-                proxy.start()
-                next(line for line in top.stdout if line.startswith("{"))
+                self.assertIn(True, (line.startswith("{") for _, line in zip(range(9), top.stdout)))
             finally:
                 top.kill()
+                proxy.start()
         self.assertEqual(run_command(proxy, "top", "--every", "0").returncode, 2)
 
     def test_the_other_proxy_tells_of_failing_requests(self) -> None:

@@ -140,13 +140,18 @@ static bool check_peer_map_equal(const struct quo_map_snapshot *own, struct quo_
     return same;
 }
 
-static void compare_with_peer_map(const struct quo_map_sharing *sharing,
+static void compare_with_node_map(struct quo_map_sharing *sharing, uint32_t node,
                                   const struct quo_msg_mapped *message, const char *from)
 {
     const struct quo_map_snapshot *own = *sharing->options.newest;
 
-    if (message->epoch == own->map.epoch && message->text.len > 0 &&
-        check_peer_map_equal(own, message->text, from))
+    if (message->epoch != own->map.epoch || message->text.len == 0)
+        return;
+    const bool is_equal = check_peer_map_equal(own, message->text, from);
+
+    sharing->nodes[node].compared = message->epoch;
+    sharing->nodes[node].differs = is_equal ? 0 : message->epoch;
+    if (is_equal)
         report_nodes_have_our_map(sharing);
 }
 
@@ -266,7 +271,7 @@ static void on_map_reply(struct quo_map_sharing *sharing, uint32_t node, uint64_
         return;
     sharing->nodes[node].has = message.epoch;
     sharing->nodes[node].asked_us = asked_us;
-    compare_with_peer_map(sharing, &message, from);
+    compare_with_node_map(sharing, node, &message, from);
     struct quo_map_snapshot *newer = parse_map_if_newer(sharing, message.epoch, message.text, from);
     if (sharing->options.asked == NULL)
         adopt_once_most_have_map(sharing, newer, from);
@@ -334,7 +339,7 @@ static void on_node_up(void *receiver, uint64_t peer)
     sharing->of_nodes.events->on_up(sharing->of_nodes.receiver, peer);
     sharing->nodes[peer].up = true;
     sharing->nodes[peer].deaf = false;
-    sharing->nodes[peer].offered = sharing->nodes[peer].has = 0;
+    sharing->nodes[peer].offered = sharing->nodes[peer].has = sharing->nodes[peer].compared = 0;
     request_or_send_map(sharing, (uint32_t)peer, false, new_request_id(sharing));
 }
 
@@ -406,6 +411,21 @@ static uint64_t next_poll_time(struct quo_timed *timed)
     return sharing->told != own_epoch(sharing) ? 0 : sharing->next_us;
 }
 
+/* A proxy's status says whether all nodes have its map, so it compares with each of them, one at a
+ * time. A node can get another map of the same epoch only by restarting. */
+static void compare_with_next_node(struct quo_map_sharing *sharing, uint32_t first)
+{
+    const uint32_t count = sharing->options.map->node_count, epoch = own_epoch(sharing);
+
+    for (uint32_t i = 0, node = first; i < count; i++, node = (node + 1) % count) {
+        if (sharing->nodes[node].up && sharing->nodes[node].has == epoch &&
+            sharing->nodes[node].compared != epoch) {
+            request_map_to_compare(sharing, node);
+            return;
+        }
+    }
+}
+
 /* A new map is announced to all nodes by its epoch only; those that lack it then get the text. */
 static void poll_nodes_for_maps(struct quo_timed *timed, uint64_t mono_us)
 {
@@ -427,6 +447,8 @@ static void poll_nodes_for_maps(struct quo_timed *timed, uint64_t mono_us)
         ask_nodes_for_epochs(sharing);
         return;
     }
+    if (sharing->options.asked == NULL && sharing->options.map->plan.id == 0)
+        compare_with_next_node(sharing, node);
     for (uint32_t i = 0; i < count; i++, node = (node + 1) % count) {
         if (!sharing->nodes[node].up || sharing->nodes[node].deaf)
             continue;
@@ -448,6 +470,18 @@ bool quo_map_sharing_is_ahead_of_nodes(const struct quo_map_sharing *sharing)
     for (uint32_t i = 0; i < sharing->options.map->node_count; i++)
         newest = QUO_MAX(newest, sharing->nodes[i].has);
     return newest < own_epoch(sharing);
+}
+
+uint64_t quo_map_sharing_find_differing_node(const struct quo_map_sharing *sharing)
+{
+    const uint32_t epoch = sharing->options.map->epoch;
+
+    for (uint32_t i = 0; i < sharing->options.map->node_count; i++) {
+        if (sharing->nodes[i].up && sharing->nodes[i].has == epoch &&
+            sharing->nodes[i].differs == epoch)
+            return sharing->options.map->nodes[i].replica;
+    }
+    return 0;
 }
 
 static struct quo_map_receiver intercept_transport_events(struct quo_transport *transport,

@@ -24,8 +24,10 @@ def describe_plan(plan: Dict[str, Any], since: bool = False, is_stuck: bool = Tr
         return f"plan {plan['id']} is over"
     if plan["state"] == "cancelled":
         return f"plan {plan['id']} was cancelled"
-    text = (f"plan {plan['id']}: {plan['partitions'] - plan['left']} of {plan['partitions']} "
-            "partitions are where they should be")
+    # The proxy's summary names the stage of a growth. Older proxies send none.
+    text = plan.get("summary", "").partition(";")[0] or (
+        f"plan {plan['id']}: {plan['partitions'] - plan['left']} of {plan['partitions']} "
+        "partitions are where they should be")
     silent = [wait for wait in plan["waits"] if "silent_seconds" in wait]
     wait = (silent or plan["waits"] or [{}])[0]
     if wait and (is_stuck or silent or not plan["moving"] or wait.keys() == {"why"}):
@@ -36,7 +38,10 @@ def describe_plan(plan: Dict[str, Any], since: bool = False, is_stuck: bool = Tr
     return printable(text)
 
 
-def _describe(plan: Dict[str, Any]) -> str:
+def _describe(plan: Dict[str, Any], sets_replicas: bool) -> str:
+    if sets_replicas and not plan.get("bytes") and not plan.get("partitions_without_quorum"):
+        return "\n".join([f"Each partition is assigned {plan['replicas']} nodes. No data is copied "
+                          "until a namespace gets more replicas.", *_describe_zones(plan)])
     action = f"get more replicas of {printable(plan['namespace'])}" if "namespace" in plan \
         else "move"
     lines = [f"{plan['moving']} of {plan['partitions']} partitions {action}:"]
@@ -123,7 +128,7 @@ def _agrees(args: argparse.Namespace) -> bool:
 
 def follow_plan(client: Client, args: argparse.Namespace, plan: Dict[str, Any], what: str) -> int:
     """Shows a proposed plan, begins it if the user agrees, and waits until it has done `what`."""
-    print(_describe(plan))
+    print(_describe(plan, "sets_replicas" in args))
     _warn_of_silence(client, plan)
     sys.stdout.flush()
     if not _agrees(args):

@@ -111,6 +111,8 @@ def _with_unit(units: Dict[str, int], examples: str) -> Callable[[str], int]:
         if found is None or "." in found[1] and not found[2]:
             raise argparse.ArgumentTypeError(
                 f"must be none, or a number with a unit, such as {examples}")
+        if text.endswith("M"):
+            raise argparse.ArgumentTypeError("M could mean minutes or months: write m or d")
         # Rounding down could give 0, which means none.
         return math.ceil(fractions.Fraction(found[1]) * units.get(found[2], 1))
     return parse

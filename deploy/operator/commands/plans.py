@@ -35,6 +35,7 @@ def register(subparsers) -> None:
                        "set how many replicas a namespace may have",
                        "Nothing is copied until quorate namespace set gives one more replicas.")
     replicas.add_argument("number", metavar="NUMBER", help="up to 7, and at most one per node")
+    replicas.set_defaults(sets_replicas=True)
     recover = _parser(subparsers, "recover", run_recover,
                       "recover after a majority of nodes was lost for good",
                       "New nodes take the place of those that do not answer. It reports what is "

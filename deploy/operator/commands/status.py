@@ -15,14 +15,22 @@ def register(subparsers) -> None:
         description="Tries a read, a listing and a page of changes, and says in one line whether "
                     "the cluster is healthy. Then lists problems, nodes and proxies. Exit status: "
                     "0 if it is healthy, 1 if not.")
+    parser.add_argument("--may-stop", action="store_true",
+                        help="only say whether one node or proxy may be stopped now; exit "
+                             "status: 0 if so, 1 if not")
     parser.add_argument("--json", action="store_true", help="print the proxy's answer")
     parser.set_defaults(run=run)
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
     cluster = client.get("/v1/cluster")
+    # An older proxy does not tell its troubles apart, so each of them counts.
+    is_fine = cluster["may_stop" if args.may_stop and "may_stop" in cluster else "well"]
     if args.json:
         print(json.dumps(cluster, indent=2))
+    elif args.may_stop:
+        print("One node or proxy may be stopped." if is_fine else
+              f"Stop nothing yet: {printable(cluster.get('why_not_stop') or cluster['summary'])}")
     else:
         print("\n".join(describe(cluster)))
         if cluster["plan"]:
@@ -33,14 +41,14 @@ def run(client: Client, args: argparse.Namespace) -> int:
             for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
                 print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
                                 f"{one['expires']} unless it is used"))
-    return 0 if cluster["well"] else 1
+    return 0 if is_fine else 1
 
 
 def describe(cluster: Dict[str, Any]) -> List[str]:
     lines = [printable(cluster["summary"])]
     if len(cluster["troubles"]) > 1:
         lines += [f"  {printable(trouble)}" for trouble in cluster["troubles"]]
-    lines += ["", f"cluster {cluster['cluster']}   map {cluster['epoch']}"]
+    lines += ["", f"cluster {cluster['cluster']}   map {cluster['epoch']}", "nodes:"]
     rows = [describe_node(node) for node in cluster["nodes"]]
     zones = any("zone" in node for node in cluster["nodes"])
     if zones:
@@ -51,7 +59,8 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
         name, address = printable(proxy["name"]), printable(proxy.get("address", ""))
         rows.append([name if address != name else "proxy", address, *[""] * zones,
                      *describe_process(proxy), "", "", ""])
-    lines += table(rows)
+    shown, count = table(rows), len(cluster["nodes"])
+    lines += shown[:count] + ["proxies:"] * (len(shown) > count) + shown[count:]
     return lines + [printable(text)
                     for text in (cluster.get("repair"), cluster.get("promises")) if text]
 

@@ -1,12 +1,13 @@
 """quorate top: the busiest namespaces and keys."""
 import argparse
+import itertools
 import json
 import sys
 import time
 import urllib.parse
 from typing import Any, Dict, List
 
-from cluster.client import Client, Failure, printable
+from cluster.client import Client, Failure, printable, urls_of
 from terminal.formats import escaped, size, table
 
 RESULTS = ("delayed", "overloaded", "failed", "refused")
@@ -37,6 +38,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
         print(json.dumps(top, indent=2) if args.json else "\n".join(describe(top, args.keys)))
         return 0
     clear = "\x1b[H\x1b[J" if sys.stdout.isatty() else ""
+    clients = itertools.cycle([client.again(url) for url in urls_of(args)])
     while True:
         if top is not None:
             print(json.dumps(top) if args.json else
@@ -47,7 +49,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
             top = client.get("/v1/cluster/top")
         except Failure as failure:  # an outage is just when one wants to keep looking
             print(f"quorate: {failure}", file=sys.stderr)
-            top = None
+            top, client = None, next(clients)
 
 
 def rate(count: float) -> str:

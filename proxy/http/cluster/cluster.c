@@ -47,8 +47,8 @@ static void fill_node_view(const struct quo_http *http, uint32_t index, struct q
         ret->state = quo_node_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
         ret->latency_us = quo_service_node_latency_us(http->options.service, index);
     } else {
-        ret->silent_s = quo_node_unreachable_seconds(&http->options.shared->sights, index,
-                                                     http->began_us, now_us);
+        ret->silent_s = quo_node_unreachable_seconds(&http->options.shared->sights,
+                                                     http->options.map, index, now_us);
     }
     ret->epoch = http->options.shared->monitor.node_epochs[index];
     ret->knows_clock = quo_node_clocks_get_offset(http->options.sources->clocks, index,

@@ -232,6 +232,9 @@ static void write_troubles_json(struct quo_json_writer *w, const struct quo_over
     for (size_t i = 0; i < QUO_MIN(found.count, TROUBLES_SHOWN_MAX); i++)
         quo_json_string(w, NULL, troubles[i]);
     quo_json_close(w);
+    quo_json_bool(w, "may_stop", found.why_not_stop[0] == '\0');
+    if (found.why_not_stop[0] != '\0')
+        quo_json_string(w, "why_not_stop", found.why_not_stop);
     quo_json_bool(w, "serves", !found.fails);
     if (found.count == 0)
         quo_json_string(w, "headline", "Requests are served, and all is well.");

@@ -141,10 +141,19 @@ static void add_silent_proxy_troubles(struct quo_troubles *troubles,
         const struct quo_listed_proxy *listed = &overview->listed[i];
         const char *name = overview->map->proxies[i].name;
 
-        if (listed->is_silent)
-            quo_troubles_add(
-                troubles, "Proxy %s has been silent for %s. Start it, or take it out of the map.",
-                name, quo_format_duration(listed->silent_s, text));
+        /* The last report of a dead proxy has expired by then. */
+        if (listed->is_silent && listed->silent_s >= STARTED_S &&
+            find_proxy_report(overview, i) != NULL)
+            quo_troubles_add(troubles,
+                             "Proxy %s runs, but has been silent for %s at %s, port %u. Check that "
+                             "address, the firewall and the certificates.",
+                             name, quo_format_duration(listed->silent_s, text),
+                             overview->map->proxies[i].host, overview->map->proxies[i].port);
+        else if (listed->is_silent)
+            quo_troubles_add(troubles,
+                             "Proxy %s has been silent for %s. Start it, with the setting name = "
+                             "\"%s\"; if it is gone for good, take it out of the map.",
+                             name, quo_format_duration(listed->silent_s, text), name);
         else if (listed->has_reported && keeps_reports && overview->has_all_reports &&
                  find_proxy_report(overview, i) == NULL)
             QUO_TROUBLE_FAILS(troubles,
@@ -160,9 +169,10 @@ static void add_old_map_trouble(struct quo_troubles *troubles, const struct quo_
                                 const char *role, const char *name, uint64_t epoch)
 {
     if (epoch != 0 && epoch < overview->due_epoch)
-        quo_troubles_add(
-            troubles, "%s%s still has map %" PRIu64 ", and has not taken map %u. Its log says why.",
-            role, name, epoch, overview->due_epoch);
+        quo_troubles_add(troubles,
+                         "%s%s still has map %" PRIu64
+                         ", and has not taken map %u. map.not_taken in its log says what to do.",
+                         role, name, epoch, overview->due_epoch);
 }
 
 /* A process of an earlier release says nothing about its map, but the nodes know that it is there.
@@ -180,14 +190,36 @@ static void add_old_release_trouble(struct quo_troubles *troubles,
                               overview->nodes[i].state != QUO_NODE_SILENT;
         known[i] = has_said ? oldest : QUO_PROTOCOL_NEWEST;
     }
-    if (quo_releases_is_any_too_old(map, known, why, sizeof why))
-        QUO_TROUBLE_FAILS(troubles, "A process is too old for map %u, and must be upgraded. %s",
-                          map->epoch, why);
+    if (!quo_releases_is_any_too_old(map, known, why, sizeof why))
+        return;
+    troubles->fails = true;
+    quo_troubles_add_safe_to_stop(
+        troubles, "A process is too old for map %u, and must be upgraded. %s", map->epoch, why);
+}
+
+/* One pair is enough, because the remedy gives every process the same map. */
+static void add_differing_maps_trouble(struct quo_troubles *troubles,
+                                       const struct quo_overview *overview)
+{
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        const int node = quo_map_node(overview->map, proxy->values[QUO_FACT_MAP_DIFFERS]);
+
+        if (proxy->values[QUO_FACT_MAP_DIFFERS] == 0 || node < 0)
+            continue;
+        quo_troubles_add(troubles,
+                         "Proxy %s and node %s have different maps with the same epoch, %" PRIu64
+                         ". Raise the epoch of the right one, and have a node reload it.",
+                         proxy_label(proxy), overview->map->nodes[node].name,
+                         proxy->values[QUO_FACT_EPOCH]);
+        return;
+    }
 }
 
 void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
                                             const struct quo_overview *overview)
 {
+    add_differing_maps_trouble(troubles, overview);
     add_silent_proxy_troubles(troubles, overview);
     add_node_link_trouble(troubles, overview);
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
@@ -219,6 +251,24 @@ void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
                 proxy_label(proxy), unreached,
                 values[QUO_FACT_UNREACHED] > 1 ? " and other nodes" : "");
     }
+}
+
+void quo_troubles_await_started_processes(struct quo_troubles *troubles,
+                                          const struct quo_overview *overview)
+{
+    const struct quo_proxy_facts *own = overview->traffic->facts;
+    const char *name =
+        own->is_known && own->values[QUO_FACT_UPTIME_S] < STARTED_S ? "This proxy" : NULL;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (quo_overview_has_node(overview, i) &&
+            overview->nodes[i].gauges[QUO_GAUGE_UPTIME_S] < STARTED_S)
+            name = overview->map->nodes[i].name;
+    }
+    if (name != NULL && troubles->why_not_stop[0] == '\0')
+        snprintf(troubles->why_not_stop, sizeof troubles->why_not_stop,
+                 "%s has just started. After %" PRIu64 " s it is known whether all its links work.",
+                 name, STARTED_S);
 }
 
 /* Trials */

@@ -14,15 +14,35 @@
 #define NAMES_MAX 100u /* The bytes for the names of nodes in one sentence. */
 #define NEXT_MAX (QUO_NAME_MAX + 112u)
 
+static void append_trouble(struct quo_troubles *troubles, const char sentence[QUO_TROUBLE_MAX])
+{
+    if (troubles->count < troubles->max)
+        snprintf(troubles->ret[troubles->count], QUO_TROUBLE_MAX, "%s", sentence);
+    troubles->count++;
+}
+
 void quo_troubles_add(struct quo_troubles *troubles, const char *format, ...)
 {
-    if (troubles->count < troubles->max) {
-        va_list arguments;
-        va_start(arguments, format);
-        vsnprintf(troubles->ret[troubles->count], QUO_TROUBLE_MAX, format, arguments);
-        va_end(arguments);
-    }
-    troubles->count++;
+    char sentence[QUO_TROUBLE_MAX];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(sentence, sizeof sentence, format, arguments);
+    va_end(arguments);
+    append_trouble(troubles, sentence);
+    if (troubles->why_not_stop[0] == '\0')
+        snprintf(troubles->why_not_stop, sizeof troubles->why_not_stop, "%s", sentence);
+}
+
+void quo_troubles_add_safe_to_stop(struct quo_troubles *troubles, const char *format, ...)
+{
+    char sentence[QUO_TROUBLE_MAX];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(sentence, sizeof sentence, format, arguments);
+    va_end(arguments);
+    append_trouble(troubles, sentence);
 }
 
 #define GROUPED_MAX 32u
@@ -55,16 +75,21 @@ static void add_disk_trouble(struct quo_troubles *troubles, const struct quo_nod
                              const char *name)
 {
     if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0)
-        quo_troubles_add(
-            troubles, "%s refuses writes: its disk is full or broken. Its log says which.", name);
-    else if (quo_node_slow_commit_ms(node) > 0)
         quo_troubles_add(troubles,
-                         "The disk of %s is slow: a commit takes %" PRIu64
-                         " ms. Stop no other node until it is fixed.",
-                         name, quo_node_slow_commit_ms(node));
+                         "%s refuses writes: its disk is full or broken. If it is full, delete "
+                         "data or enlarge it; otherwise restart the node.",
+                         name);
+    else if (quo_node_slow_commit_ms(node) > 0)
+        quo_troubles_add(
+            troubles,
+            "The disk of %s is slow: a commit takes %" PRIu64
+            " ms. Check the disk and what else uses it, and stop no other node meanwhile.",
+            name, quo_node_slow_commit_ms(node));
     else if (is_disk_nearly_full(node))
-        quo_troubles_add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
-                         FREE_PERCENT_MIN);
+        quo_troubles_add_safe_to_stop(troubles,
+                                      "The disk of %s is nearly full: less than %u %% is free. "
+                                      "Delete data, enlarge the disk, or add a node.",
+                                      name, FREE_PERCENT_MIN);
 }
 
 static void add_node_troubles(struct quo_troubles *troubles, const struct quo_node_view *node,
@@ -73,11 +98,6 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_no
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     char text[QUO_AMOUNT_TEXT_MAX];
 
-    if (node->state == QUO_NODE_SILENT) {
-        quo_troubles_add(troubles, "%s has been silent for %s.", name,
-                         quo_format_duration(node->silent_s, text));
-        return;
-    }
     add_disk_trouble(troubles, node, name);
     if (node->gauges[QUO_GAUGE_DAMAGED] != 0 &&
         node->gauges[QUO_GAUGE_DAMAGED] != QUO_GAUGE_UNKNOWN)
@@ -92,7 +112,8 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_no
                          node->ahead_ms > 0 ? "ahead of" : "behind");
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
         quo_troubles_add(troubles,
-                         "%s is catching up, and does not vote yet in %" PRIu64 " partitions.",
+                         "%s is catching up, and does not vote yet in %" PRIu64
+                         " partitions. Wait for it; its /readyz says what it still needs.",
                          name, not_voting);
 }
 
@@ -137,11 +158,16 @@ static void describe_next_zone_loss(const struct quo_overview *overview, char ou
                  next.zone, next.without_quorum, overview->map->partition_count);
 }
 
-/* Returns whether the cluster would accept a plan now. */
+/* Returns whether the cluster would accept a plan now, or an amendment to the one that runs. */
+static bool can_change_map(const struct quo_overview *overview)
+{
+    return overview->shortage.partitions == 0 && overview->state_trouble.us == 0 &&
+           !overview->is_elsewhere && overview->refusing == 0;
+}
+
 static bool can_start_plan(const struct quo_overview *overview)
 {
-    return overview->map->plan.id == 0 && overview->shortage.partitions == 0 &&
-           overview->state_trouble.us == 0 && !overview->is_elsewhere && overview->refusing == 0;
+    return overview->map->plan.id == 0 && can_change_map(overview);
 }
 
 /* Some changes need every node's consent. */
@@ -154,25 +180,44 @@ static bool can_start_plan_needing_all_nodes(const struct quo_overview *overview
     return can_start_plan(overview);
 }
 
-/* Names the command that gives up the zone of node `first`, if one would be accepted now. */
-static void advise_on_lost_zone(const struct quo_overview *overview, uint32_t first,
-                                char out[NEXT_MAX])
+/* Says what to do if a silent node, or its whole zone, is gone for good. It names only a command
+ * that would be accepted now. */
+static void advise_on_loss(const struct quo_overview *overview, uint32_t node, bool is_zone,
+                           char out[NEXT_MAX])
 {
-    static const char gone[] = "; if they are gone for good: quorate";
     const struct quo_map *map = overview->map;
+    const struct quo_node_info *lost = &map->nodes[node];
     const uint8_t majority = (uint8_t)(map->replicas / 2 + 1);
+    const bool lacks_majority = overview->shortage.below[map->replicas][majority] > 0;
     uint32_t staying = 0;
 
     for (uint32_t i = 0; i < map->node_count; i++)
         staying += quo_overview_has_node(overview, i) && !map->nodes[i].leaving &&
-                   !quo_same_zone(&map->nodes[first], &map->nodes[i]);
-    out[0] = '\0';
-    if (map->plan.id == 0 && overview->shortage.below[map->replicas][majority] > 0)
-        snprintf(out, NEXT_MAX, "%s recover NEW=HOST:PORT, naming a new node for each", gone);
-    else if (can_start_plan(overview) && staying >= map->replicas)
-        snprintf(out, NEXT_MAX, "%s remove --zone %s", gone, map->nodes[first].zone);
-    else if (can_start_plan(overview))
-        snprintf(out, NEXT_MAX, "%s replace %s NEW=HOST:PORT", gone, map->nodes[first].name);
+                   !quo_same_zone(lost, &map->nodes[i]);
+    if (map->plan.id != 0 && lost->leaving)
+        snprintf(out, NEXT_MAX, "let plan %u remove %s", map->plan.id, lost->name);
+    else if (map->plan.id != 0 && (map->plan.ns != 0 || map->plan.accept_loss) && !lacks_majority)
+        snprintf(out, NEXT_MAX, "quorate cancel %u, and then replace %s", map->plan.id, lost->name);
+    else if (map->plan.id == 0 && lacks_majority)
+        snprintf(out, NEXT_MAX,
+                 "quorate recover NEW=HOST:PORT, naming a new node for each lost one");
+    else if (is_zone && can_start_plan(overview) && staying >= map->replicas)
+        snprintf(out, NEXT_MAX, "quorate remove --zone %s", lost->zone);
+    else if (can_change_map(overview))
+        snprintf(out, NEXT_MAX, "quorate replace %s NEW=HOST:PORT", lost->name);
+    else
+        snprintf(out, NEXT_MAX, "see deploy/docs/trouble.md");
+}
+
+static void add_silent_node_trouble(struct quo_troubles *troubles,
+                                    const struct quo_overview *overview, uint32_t node)
+{
+    char advice[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
+
+    advise_on_loss(overview, node, false, advice);
+    quo_troubles_add(troubles, "%s has been silent for %s. Start it; if it is gone for good: %s.",
+                     overview->map->nodes[node].name,
+                     quo_format_duration(overview->nodes[node].silent_s, text), advice);
 }
 
 /* Reports all nodes of a zone together; `first` is the index of its first node. */
@@ -186,7 +231,7 @@ static void add_lost_zone_trouble(struct quo_troubles *troubles,
     size_t len = 0;
 
     describe_next_zone_loss(overview, next);
-    advise_on_lost_zone(overview, first, advice);
+    advise_on_loss(overview, first, true, advice);
     for (uint32_t i = first; i < map->node_count; i++) {
         if (!quo_overview_has_node(overview, i) ||
             !quo_same_zone(&map->nodes[first], &map->nodes[i]))
@@ -196,9 +241,11 @@ static void add_lost_zone_trouble(struct quo_troubles *troubles,
             len += (size_t)snprintf(names + len, sizeof names - len, "%s%s", len > 0 ? ", " : "",
                                     map->nodes[i].name);
     }
-    quo_troubles_add(troubles, "Zone %s has been silent for %s: %s%s.%s Start its nodes%s.", zone,
-                     quo_format_duration(silent_s, text), names, len < sizeof names ? "" : "...",
-                     next, advice);
+    quo_troubles_add(
+        troubles,
+        "Zone %s has been silent for %s: %s%s.%s Start its nodes; if they are gone for good: %s.",
+        zone, quo_format_duration(silent_s, text), names, len < sizeof names ? "" : "...", next,
+        advice);
 }
 
 static bool is_first_node_of_zone(const struct quo_overview *overview, uint32_t node)
@@ -217,8 +264,10 @@ static void add_node_and_zone_troubles(struct quo_troubles *troubles,
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (!quo_overview_has_node(overview, i))
             continue;
-        if (!is_whole_zone_silent(overview, i))
+        if (!is_node_silent(overview, i))
             add_node_troubles(troubles, &overview->nodes[i], overview->map->nodes[i].name);
+        else if (!is_whole_zone_silent(overview, i))
+            add_silent_node_trouble(troubles, overview, i);
         else if (is_first_node_of_zone(overview, i))
             add_lost_zone_trouble(troubles, overview, i);
     }
@@ -229,7 +278,9 @@ static void add_quorum_trouble(struct quo_troubles *troubles, const struct quo_o
     char whose[QUO_SHORTAGE_TEXT_MAX];
 
     quo_format_namespaces_without_quorum(overview->map, &overview->shortage, true, whose);
-    QUO_TROUBLE_FAILS(troubles, "%u of %u partitions lack a quorum%s: strong requests %s.",
+    QUO_TROUBLE_FAILS(troubles,
+                      "%u of %u partitions lack a quorum%s: strong requests %s. Bring back the "
+                      "nodes that are missing.",
                       overview->shortage.partitions, overview->map->partition_count, whose,
                       whose[0] == '\0' ? "fail there" : "for these keys fail");
 }
@@ -243,24 +294,26 @@ static void add_traffic_troubles(struct quo_troubles *troubles, const struct quo
         char requests[GROUPED_MAX];
 
         format_thousands(one->requests / QUO_TRAFFIC_SECONDS, requests);
-        troubles->fails |= overloaded > 0 && one->counts[QUO_TRAFFIC_OVERLOADED] > 0;
+        troubles->fails |=
+            failed > 0 || (overloaded > 0 && one->counts[QUO_TRAFFIC_OVERLOADED] > 0);
         if (overloaded > 0 && !quo_traffic_is_heavy(one))
-            quo_troubles_add(
+            quo_troubles_add_safe_to_stop(
                 troubles,
                 "Requests for namespace %s are turned away or wait long, though it sends only %s a "
                 "second: %u %%, most of them at proxy %s. " QUO_STARVED_ADVICE,
                 one->ns->name, requests, overloaded, one->worst_proxy);
         else if (overloaded > 0)
-            quo_troubles_add(
+            quo_troubles_add_safe_to_stop(
                 troubles,
                 "Namespace %s is overloaded: %u %% of its %s requests a second are turned away or "
-                "wait long, most of them at proxy %s. quorate top shows what is busiest.",
+                "wait long, most of them at proxy %s. Send less, or add proxies and nodes; quorate "
+                "top shows what is busiest.",
                 one->ns->name, overloaded, requests, one->worst_proxy);
         if (failed > 0)
-            QUO_TROUBLE_FAILS(
-                troubles,
-                "Requests for namespace %s fail: %u %% of %s a second, most of them at proxy %s.",
-                one->ns->name, failed, requests, one->worst_proxy);
+            quo_troubles_add_safe_to_stop(troubles,
+                                          "Requests for namespace %s fail: %u %% of %s a second, "
+                                          "most of them at proxy %s. Their answers say what to do.",
+                                          one->ns->name, failed, requests, one->worst_proxy);
     }
 }
 
@@ -271,7 +324,7 @@ static void add_replicas_share_zone_trouble(struct quo_troubles *troubles,
 {
     const struct quo_map *map = overview->map;
     const struct quo_node_info *node = map->nodes;
-    char advice[NEXT_MAX + QUO_NAME_MAX] = "";
+    char advice[NEXT_MAX + QUO_NAME_MAX] = " Once all nodes are up, quorate zones can spread them.";
     const bool is_settled = map->plan.id == 0 && quo_map_has_zones(map);
     const uint32_t crowded = is_settled ? quo_map_count_ill_spread_partitions(map) : 0;
 
@@ -281,7 +334,7 @@ static void add_replicas_share_zone_trouble(struct quo_troubles *troubles,
         snprintf(advice, sizeof advice, " To spread them, name a zone again: quorate zones %s=%s.",
                  node->zone, node->name);
     if (crowded > 0)
-        quo_troubles_add(
+        quo_troubles_add_safe_to_stop(
             troubles,
             "%u of %u partitions have several replicas in one zone, though another zone could have "
             "one of them.%s",
@@ -300,7 +353,8 @@ static void add_quota_troubles(struct quo_troubles *troubles, const struct quo_o
         if (can_start_plan_needing_all_nodes(overview))
             snprintf(advice, sizeof advice,
                      ", or raise it: quorate namespace set %s --bytes-max SIZE", ns->name);
-        QUO_TROUBLE_FAILS(
+        troubles->fails = true;
+        quo_troubles_add_safe_to_stop(
             troubles,
             "Namespace %s has reached its quota of %s, and refuses new data. Delete some%s.",
             ns->name, quo_format_byte_size(ns->bytes_max, text), advice);
@@ -323,12 +377,14 @@ static void add_stuck_keys_trouble(struct quo_troubles *troubles,
             name = overview->map->nodes[i].name;
         }
     }
+    troubles->fails |= most > 0;
     if (most > 0)
-        QUO_TROUBLE_FAILS(troubles,
-                          "An atomic batch that cannot be settled still holds %" PRIu64
-                          " key%s on %s. For each key whose writes get 504: quorate release "
-                          "NAMESPACE/KEY.",
-                          most, quo_plural_ending(most), name);
+        quo_troubles_add_safe_to_stop(
+            troubles,
+            "An atomic batch that cannot be settled still holds %" PRIu64
+            " key%s on %s. For each key whose writes get 504: quorate release "
+            "NAMESPACE/KEY.",
+            most, quo_plural_ending(most), name);
 }
 
 /* Returns whether enough nodes are silent, or refuse to write or vote, to break a majority. */
@@ -372,13 +428,13 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     add_replicas_share_zone_trouble(troubles, overview);
     add_node_and_zone_troubles(troubles, overview);
     if (trouble->us > 0)
-        quo_troubles_add(troubles, "%s %s for %s: %s. %s", overview->state_service,
-                         trouble->answers ? "has refused changes to the cluster"
-                                          : "has been unavailable",
-                         quo_format_duration(quo_state_store_trouble_seconds(trouble), text),
-                         trouble->why, "Reads and writes do not need it.");
+        quo_troubles_add_safe_to_stop(
+            troubles, "%s %s for %s: %s. %s", overview->state_service,
+            trouble->answers ? "has refused changes to the cluster" : "has been unavailable",
+            quo_format_duration(quo_state_store_trouble_seconds(trouble), text), trouble->why,
+            "Reads and writes do not need it. Start it, or see deploy/docs/etcd.md.");
     if (overview->is_elsewhere)
-        quo_troubles_add(
+        quo_troubles_add_safe_to_stop(
             troubles,
             "Other proxies keep the cluster's state in %s. Give it their settings etcd.* and "
             "restart it.",
@@ -389,7 +445,7 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     if (overview->shortage.partitions == 0) /* Otherwise the lost quorum is the cause. */
         add_stuck_keys_trouble(troubles, overview);
     if (quo_overview_is_plan_stalled(overview))
-        quo_troubles_add(
+        quo_troubles_add_safe_to_stop(
             troubles,
             "Plan %u has made no progress for %s. GET /v1/cluster/plans/%u says what it waits for.",
             map->plan.id, quo_format_duration(overview->stalled_s, text), map->plan.id);
@@ -397,6 +453,7 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     quo_troubles_add_failed_trial_requests(troubles, overview);
     add_traffic_troubles(troubles, overview->traffic);
     troubles->fails |= may_lack_write_quorum(overview);
+    quo_troubles_await_started_processes(troubles, overview);
 }
 
 void quo_overview_describe_repair_debt(const struct quo_overview *overview, uint64_t differing,

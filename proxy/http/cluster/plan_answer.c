@@ -217,6 +217,17 @@ static const struct quo_move_wait *choose_wait_to_report(const struct quo_map *m
     return count > 0 ? &waits[0] : NULL;
 }
 
+/* A growth goes through all partitions for the namespace, and then again for the cluster's own
+ * state, unless that has enough replicas. `ns` may be NULL. */
+static const char *describe_growth_stage(const struct quo_map *map, const struct quo_namespace *ns)
+{
+    const struct quo_namespace *own = quo_map_cluster_namespace(map);
+
+    if (ns == NULL || own == NULL || own->n >= map->plan.n)
+        return "";
+    return ns == own ? ", stage 2 of 2" : ", stage 1 of 2";
+}
+
 /* Summarises the plan's progress. While partitions move, short waits are normal, so one is
  * mentioned only if a node does not answer or nothing moves. */
 static void write_progress_summary_json(struct quo_json_writer *w, const struct progress_text *of,
@@ -230,11 +241,14 @@ static void write_progress_summary_json(struct quo_json_writer *w, const struct 
     char why[WHY_MAX], amount[QUO_AMOUNT_TEXT_MAX];
     struct quo_text text = {0};
 
-    quo_text_add(&text, "plan %u: %u of %u partitions are where they should be", (unsigned)of->id,
+    quo_text_add(&text, "plan %u%s: %u of %u partitions ", (unsigned)of->id,
+                 describe_growth_stage(of->map, ns),
                  (unsigned)(of->map->partition_count - of->left), of->map->partition_count);
     if (ns != NULL)
-        quo_text_add(&text, ", with %u replicas of %s", (unsigned)of->map->plan.n,
+        quo_text_add(&text, "have %u replicas of %s", (unsigned)of->map->plan.n,
                      quo_namespace_is_hidden(ns) ? "the cluster's own state" : ns->name);
+    else
+        quo_text_add(&text, "are where they should be");
     if (of->trouble->us > 0) { /* The whole plan waits for that service. */
         describe_state_store_wait(of->service, of->trouble, why);
         quo_text_add(&text, "; it %s", why);

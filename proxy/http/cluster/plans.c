@@ -301,8 +301,8 @@ static void answer_plan_progress(struct quo_plan_work *work)
             silences[i].is_starting = work->inquiry.nodes[own].is_starting;
             silences[i].catches_up = work->inquiry.nodes[own].catches_up;
             silences[i].seconds =
-                quo_node_unreachable_seconds(&http->options.shared->sights, (uint32_t)own,
-                                             http->began_us, quo_mono_us(http->env));
+                quo_node_unreachable_seconds(&http->options.shared->sights, http->options.map,
+                                             (uint32_t)own, quo_mono_us(http->env));
         }
         quo_plan_render_progress(work->number, map, state->service, &trouble, reports, silences,
                                  &work->http->text);

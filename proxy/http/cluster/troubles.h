@@ -11,12 +11,18 @@
 struct quo_troubles {
     char (*ret)[QUO_TROUBLE_MAX];
     size_t max, count;
-    bool fails; /* Because of one of them, some requests fail. */
+    bool fails;                         /* Because of one of them, some requests fail. */
+    char why_not_stop[QUO_TROUBLE_MAX]; /* The first reason to stop no process now, or empty. */
 };
 
-/* Adds a sentence, or only counts it if the list is full. The second also sets `fails`. */
+/* Adds a sentence with its remedy, or only counts it if the list is full. While this trouble lasts,
+ * no further process should be stopped. */
 void quo_troubles_add(struct quo_troubles *troubles, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Does the same for a trouble that a restart does not make worse, such as a full quota. */
+void quo_troubles_add_safe_to_stop(struct quo_troubles *troubles, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Calls quo_troubles_add, and sets `fails`. */
 #define QUO_TROUBLE_FAILS(troubles, ...)                                                           \
     ((troubles)->fails = true, quo_troubles_add(troubles, __VA_ARGS__))
 
@@ -31,6 +37,10 @@ void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
                                             const struct quo_overview *overview);
 void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
                                             const struct quo_overview *overview);
+
+/* Sets `why_not_stop`, if it is empty, while a process has run too briefly to be judged. */
+void quo_troubles_await_started_processes(struct quo_troubles *troubles,
+                                          const struct quo_overview *overview);
 
 /* Returns the name of a node that is up and that this one has long been unable to reach, or NULL.
  */

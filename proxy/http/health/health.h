@@ -174,19 +174,21 @@ static inline bool quo_node_is_slow(const struct quo_node_timings *pace, uint32_
 
 /* The proxy's own view of the cluster, for which it sends no messages */
 
-/* The monotonic time at which any loop last saw each node reachable, by index in the map; 0 means
- * never. Any thread may use it. Zero-initialise it. */
+/* When any loop last reached each node, by index in the map. Times are monotonic. Any thread may
+ * use it. Zero-initialise it. */
 struct quo_sights {
-    _Atomic uint64_t seen_us[QUO_NODES_MAX];
+    _Atomic uint64_t seen_us[QUO_NODES_MAX]; /* 0 means never. */
+    /* The node that has each index, and since when this proxy has known it. */
+    _Atomic uint64_t replicas[QUO_NODES_MAX], known_us[QUO_NODES_MAX];
 };
 
 /* Every loop must call this at least once a second. */
 void quo_record_reachable_nodes(struct quo_sights *sights, const struct quo_service *service,
                                 const struct quo_map *map, uint64_t now_us);
 
-/* Returns for how many seconds no loop has reached the node. `began_us` is the proxy's start. */
-uint64_t quo_node_unreachable_seconds(const struct quo_sights *sights, uint32_t node,
-                                      uint64_t began_us, uint64_t now_us);
+/* Returns for how many seconds this proxy has known the node without reaching it. */
+uint64_t quo_node_unreachable_seconds(const struct quo_sights *sights, const struct quo_map *map,
+                                      uint32_t node, uint64_t now_us);
 
 /* Updates `pace` with the latencies that the service's loop sees. Call it at least once a second.
  */

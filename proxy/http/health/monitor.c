@@ -21,6 +21,7 @@ void quo_monitor_track_epochs_and_plan(struct quo_monitor *monitor,
         newest = QUO_MAX(newest, has);
         progress += quo_node_gauges_get(gauges, i, QUO_GAUGE_COPIED);
     }
+    monitor->differing = quo_map_sharing_find_differing_node(sharing);
     if (now_us >= monitor->next_us) {
         monitor->due_epoch = monitor->next_epoch;
         monitor->next_epoch = newest;
@@ -108,13 +109,14 @@ void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,
         .values = {[QUO_FACT_EPOCH] = map->epoch,
                    [QUO_FACT_UPTIME_S] = (now_us - began_us) / SECOND_US,
                    [QUO_FACT_REFUSED] = quo_http_count_map_refused_partitions(sources),
+                   [QUO_FACT_MAP_DIFFERS] = monitor->differing,
                    [QUO_FACT_VIOLATIONS] = violations,
                    [QUO_FACT_VIOLATED_S] = (now_us - violated_us) / SECOND_US}};
     for (int kind = 0; kind < QUO_TRIAL_KINDS; kind++)
         ret->values[QUO_FACT_FAILED + kind] = monitor->failed[kind];
     for (uint32_t i = map->node_count; i-- > 0;) {
         if (map->nodes[i].port == 0 ||
-            quo_node_unreachable_seconds(sights, i, began_us, now_us) < QUO_MONITOR_SETTLE_S)
+            quo_node_unreachable_seconds(sights, map, i, now_us) < QUO_MONITOR_SETTLE_S)
             continue;
         ret->values[QUO_FACT_UNREACHED]++;
         ret->values[QUO_FACT_UNREACHED_FIRST] = map->nodes[i].replica;

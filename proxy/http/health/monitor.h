@@ -17,6 +17,7 @@
 struct quo_monitor {
     _Atomic uint32_t node_epochs[QUO_NODES_MAX]; /* Each node's map; 0 if it is unknown. */
     _Atomic uint32_t due_epoch;                  /* This map has had time to reach every process. */
+    _Atomic uint64_t differing;                  /* A node with another map of our epoch, or 0. */
     uint32_t next_epoch;                         /* It becomes the due one at `next_us`. */
     uint64_t next_us;
     _Atomic uint64_t progress_us; /* When the map last changed, or nodes last copied something. */

@@ -117,16 +117,23 @@ void quo_record_reachable_nodes(struct quo_sights *sights, const struct quo_serv
     const struct quo_service_stats *stats = quo_service_stats(service);
 
     for (uint32_t i = 0; i < map->node_count; i++) {
+        if (sights->replicas[i] != map->nodes[i].replica) {
+            sights->known_us[i] = now_us;
+            sights->replicas[i] = map->nodes[i].replica;
+        }
         if (quo_counted(&stats->node_up[i]) > 0)
             atomic_store_explicit(&sights->seen_us[i], now_us, memory_order_relaxed);
     }
 }
 
-uint64_t quo_node_unreachable_seconds(const struct quo_sights *sights, uint32_t node,
-                                      uint64_t began_us, uint64_t now_us)
+uint64_t quo_node_unreachable_seconds(const struct quo_sights *sights, const struct quo_map *map,
+                                      uint32_t node, uint64_t now_us)
 {
-    const uint64_t since_us = QUO_MAX(quo_counted(&sights->seen_us[node]), began_us);
+    const uint64_t since_us =
+        QUO_MAX(quo_counted(&sights->seen_us[node]), quo_counted(&sights->known_us[node]));
 
+    if (sights->replicas[node] != map->nodes[node].replica)
+        return 0;
     return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
 }
 

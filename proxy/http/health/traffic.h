@@ -55,7 +55,9 @@ enum quo_fact {
     QUO_FACT_UNREACHED, /* The nodes that it has long not reached, and the id of the first. */
     QUO_FACT_UNREACHED_FIRST,
     QUO_FACT_FAILED, /* One value for each kind, as in struct quo_trial_result. */
-    QUO_FACTS = QUO_FACT_FAILED + QUO_TRIAL_KINDS,
+    /* The id of a node that has another map of the same epoch, or 0. */
+    QUO_FACT_MAP_DIFFERS = QUO_FACT_FAILED + QUO_TRIAL_KINDS,
+    QUO_FACTS,
 };
 
 struct quo_proxy_facts {

@@ -56,19 +56,17 @@ static void expect(const char *const parts[], size_t count)
 TEST(a_cluster_is_well)
 {
     static const char *const parts[] = {
-        "{\"well\":true,\"summary\":\"All is well: 3 nodes are up, and every key has its quorum.\","
-        "\"troubles\":[],\"serves\":true,\"headline\":\"Requests are served, and all is "
-        "well.\",\"cluster\":\"0000000000000007\",\"epoch\":7,",
-        "\"partitions\":8,\"partitions_without_quorum\":0,"
-        "\"namespaces_without_quorum\":[],\"pairs_differing\":0,"
-        "\"converged_in_seconds\":0,\"repair\":null,\"answers_checked\":0,"
-        "\"answers_wrong\":0,\"promises\":null,\"nodes\":[{\"name\":\"node-1\",\"address\":"
-        "\"10.0.0.1:7101\","
+        "{\"well\":true,\"summary\":\"All is well: 3 nodes are up, and every key has its "
+        "quorum.\",\"troubles\":[],\"may_stop\":true,\"serves\":true,\"headline\":\"Requests are "
+        "served, and all is well.\",\"cluster\":\"0000000000000007\",\"epoch\":7,",
+        "\"partitions\":8,\"partitions_without_quorum\":0,\"namespaces_without_quorum\":[],\"pairs_"
+        "differing\":0,\"converged_in_seconds\":0,\"repair\":null,\"answers_checked\":0,\"answers_"
+        "wrong\":0,\"promises\":null,\"nodes\":[{\"name\":\"node-1\",\"address\":\"10.0.0.1:7101\","
         "\"replica\":\"0000000000000065\",\"weight\":100,\"partitions\":8,\"state\":\"up\","
         "\"latency_us\":350,\"clock_ahead_ms\":-20,\"disk_free_bytes\":600,\"disk_bytes\":1000,"
-        "\"stored_bytes\":300,"
-        "\"takes_writes\":true,\"partitions_not_voting\":0,\"hints_waiting\":0,"
-        "\"hint_bytes_waiting\":0,\"oldest_hint_seconds\":0,\"uptime_seconds\":60,\"remarks\":[]},",
+        "\"stored_bytes\":300,\"takes_writes\":true,\"partitions_not_voting\":0,\"hints_waiting\":"
+        "0,\"hint_bytes_waiting\":0,\"oldest_hint_seconds\":0,\"uptime_seconds\":60,\"remarks\":[]}"
+        ",",
         ",\"build\":\"7.0+gabc\",",
         "\"address\":\"[::1]:7102\"",
         "}],\"proxies\":[],\"all_proxies\":[],\"namespaces\":[]}\n",
@@ -82,8 +80,7 @@ TEST(a_slow_node_is_named)
 {
     static const char *const parts[] = {
         "{\"well\":true,\"summary\":\"3 nodes are up, and every key has its quorum, but node-2 "
-        "answers "
-        "slowly. Look at its load, its disk and its network.\",\"troubles\":[],",
+        "answers slowly. Look at its load, its disk and its network.\",\"troubles\":[],",
         "\"state\":\"slow\"",
     };
 
@@ -94,10 +91,10 @@ TEST(a_slow_node_is_named)
 /* Nothing may suggest that the cluster can do without another node. */
 TEST(a_slow_disk_is_a_trouble)
 {
-    static const char *const alone[] = {("{\"well\":false,\"summary\":\"The disk of node-3 is "
-                                         "slow: a commit takes 2000 ms. Stop no "
-                                         "other node until it is fixed.\""),
-                                        "\"remarks\":[\"slow disk\"]"};
+    static const char *const alone[] = {
+        ("{\"well\":false,\"summary\":\"The disk of node-3 is slow: a commit takes 2000 ms. Check "
+         "the disk and what else uses it, and stop no other node meanwhile.\""),
+        "\"remarks\":[\"slow disk\"]"};
     static const char *const with_silent[] = {"There is 1 more problem.\""};
 
     overview.nodes[2].gauges[QUO_GAUGE_SLOW_COMMIT_MS] = 2000;
@@ -112,9 +109,9 @@ TEST(overload_and_failures_are_troubles)
     static const char *const parts[] = {
         "{\"well\":false,",
         ("[\"Namespace social is overloaded: 75 % of its 12,000 requests a second are turned away "
-         "or "
-         "wait long, most of them at proxy a:7000. quorate top shows what is busiest.\",\"Requests "
-         "for namespace bank fail: 5 % of 200 a second, most of them at proxy b:7000.\"]")};
+         "or wait long, most of them at proxy a:7000. Send less, or add proxies and nodes; quorate "
+         "top shows what is busiest.\",\"Requests for namespace bank fail: 5 % of 200 a second, "
+         "most of them at proxy b:7000. Their answers say what to do.\"]")};
 
     traffic.namespace_count = 2;
     traffic.namespaces[0] = (struct quo_namespace_traffic){
@@ -168,6 +165,79 @@ TEST(no_plan_is_advised_while_one_runs)
     EXPECT("refuses new data. Delete some.\"");
 }
 
+TEST(troubles_that_a_restart_does_not_worsen_allow_a_stop)
+{
+    small_map_add_namespace(&map, 1, "feed", 3)->bytes_max = overview.bytes[0] = 5000;
+    traffic.namespace_count = 1;
+    traffic.namespaces[0] = (struct quo_namespace_traffic){
+        .ns = &map.namespaces[0],
+        .requests = 120000,
+        .counts = {[QUO_TRAFFIC_OVERLOADED] = 30000, [QUO_TRAFFIC_FAILED] = 30000}};
+    overview.nodes[0].gauges[QUO_GAUGE_DISK_FREE] = 49;
+    overview.nodes[0].gauges[QUO_GAUGE_STUCK] = 1;
+    overview.state_service = "etcd";
+    overview.state_trouble.us = 1;
+    overview.is_elsewhere = true;
+    EXPECT("\"may_stop\":true,\"serves\":false,\"headline\":\"Some requests fail, and there are 7");
+    overview.nodes[2].state = QUO_NODE_SILENT;
+    EXPECT("\"may_stop\":false,\"why_not_stop\":\"node-3 has been silent");
+}
+
+TEST(nothing_is_stopped_while_a_node_is_impaired)
+{
+    static const uint64_t faults[][2] = {{QUO_GAUGE_TAKES_WRITES, 0},
+                                         {QUO_GAUGE_SLOW_COMMIT_MS, 900},
+                                         {QUO_GAUGE_DAMAGED, 1},
+                                         {QUO_GAUGE_NOT_VOTING, 1},
+                                         {QUO_GAUGE_UPTIME_S, 9}};
+
+    for (size_t i = 0; i < QUO_COUNT(faults); i++) {
+        overview.nodes[1] = overview.nodes[0];
+        EXPECT("\"may_stop\":true");
+        overview.nodes[1].gauges[faults[i][0]] = faults[i][1];
+        EXPECT("\"may_stop\":false");
+    }
+    EXPECT("\"troubles\":[],\"may_stop\":false,\"why_not_stop\":\"node-2 has just started.");
+    overview.nodes[1].gauges[QUO_GAUGE_UPTIME_S] = QUO_GAUGE_UNKNOWN; /* An earlier release. */
+    EXPECT("\"may_stop\":true");
+    traffic.facts[0].is_known = true;
+    EXPECT("\"why_not_stop\":\"This proxy has just started.");
+}
+
+TEST(advice_on_a_dead_node_fits_the_plan_and_the_quorum)
+{
+    overview.nodes[1].state = QUO_NODE_SILENT;
+    map.plan.id = 7;
+    EXPECT("gone for good: quorate replace node-2 NEW=HOST:PORT.");
+    map.plan.accept_loss = true;
+    EXPECT("gone for good: quorate cancel 7, and then replace node-2.");
+    map.nodes[1].leaving = true;
+    EXPECT("gone for good: let plan 7 remove node-2.");
+    map.plan.id = 0;
+    overview.shortage.partitions = overview.shortage.below[3][2] = 8;
+    EXPECT("gone for good: quorate recover NEW=HOST:PORT,");
+}
+
+TEST(a_silent_proxy_that_reports_need_not_be_started)
+{
+    map.proxy_count = traffic.proxy_count = 1;
+    map.proxies[0] = (struct quo_proxy_info){.name = "east", .host = "e", .port = 7201};
+    traffic.facts[0] = (struct quo_proxy_facts){.name = "east"};
+    overview.listed[0] = (struct quo_listed_proxy){.is_silent = true, .silent_s = 9};
+    EXPECT("silent for 9 s. Start it, with the setting name = \\\"east\\\";");
+    overview.listed[0].silent_s = 10;
+    EXPECT("Proxy east runs, but has been silent for 10 s at e, port 7201.");
+}
+
+TEST(a_node_is_not_silent_for_longer_than_it_is_known)
+{
+    static struct quo_sights sights = {.replicas = {101}, .known_us = {50000000}};
+
+    assert_int_equal(quo_node_unreachable_seconds(&sights, &map, 0, 53000000), 3);
+    map.nodes[0].replica = 109;
+    assert_int_equal(quo_node_unreachable_seconds(&sights, &map, 0, 53000000), 0);
+}
+
 TEST(a_wrong_answer_is_told_for_an_hour)
 {
     traffic.proxy_count = 1;
@@ -176,7 +246,7 @@ TEST(a_wrong_answer_is_told_for_an_hour)
     overview.nodes[0].state = QUO_NODE_SILENT;
     EXPECT("\"summary\":\"Proxy a:7000 has given 11 answers that violated");
     traffic.facts[0].values[QUO_FACT_VIOLATED_S]++;
-    EXPECT("\"troubles\":[\"node-1 has been silent for 0 s.\"]");
+    EXPECT("\"troubles\":[\"node-1 has been silent for 0 s. Start it;");
 }
 
 TEST(a_process_lacks_the_map)
@@ -224,14 +294,15 @@ TEST(a_zone_is_lost_as_a_whole)
 {
     static const char *const parts[] = {
         ("\"troubles\":[\"Zone b has been silent for 40 s: node-2, node-3. Start its nodes; if "
-         "they "
-         "are gone for good: quorate replace node-2 NEW=HOST:PORT.\"]"),
+         "they are gone for good: quorate replace node-2 NEW=HOST:PORT.\"]"),
         "\"partitions_not_spread\":0,\"zone_loss\":{\"zone\":\"",
         "\"weight\":100,\"zone\":\"b\",",
     };
     static const char *const one_of_two[] = {
-        "\"summary\":\"node-3 has been silent for 50 s. Every key still has its quorum.\"",
-        "\"troubles\":[\"node-3 has been silent for 50 s.\"]"};
+        "\"summary\":\"node-3 has been silent for 50 s. Start it; if it is gone for good: quorate "
+        "replace node-3 NEW=HOST:PORT. Every key still has its quorum.\"",
+        "\"troubles\":[\"node-3 has been silent for 50 s. Start it; if it is gone for good: "
+        "quorate replace node-3 NEW=HOST:PORT.\"]"};
 
     for (uint32_t i = 0; i < NODES; i++)
         map.nodes[i].zone[0] = i == 0 ? 'a' : 'b';
@@ -267,8 +338,7 @@ TEST(a_proxy_that_reaches_nobody_may_have_an_old_map)
 {
     static const char *const parts[] = {
         "\"troubles\":[\"No node of cluster map 7 has answered this proxy since it started. If "
-        "other "
-        "proxies serve, give it their map and restart it.\",\"8 of 8 partitions lack",
+        "other proxies serve, give it their map and restart it.\",\"8 of 8 partitions lack",
     };
 
     overview.is_alone = true;
@@ -299,8 +369,7 @@ TEST(what_nodes_do_not_say_is_null)
     static const char *const parts[] = {
         "\"well\":true",
         "\"latency_us\":null,\"clock_ahead_ms\":null,\"disk_free_bytes\":null,\"disk_bytes\":null,"
-        "\"stored_bytes\":null,"
-        "\"takes_writes\":null,\"partitions_not_voting\":null,"};
+        "\"stored_bytes\":null,\"takes_writes\":null,\"partitions_not_voting\":null,"};
 
     overview.nodes[0] = (struct quo_node_view){.state = QUO_NODE_UP};
     for (int i = 0; i < QUO_GAUGE_COUNT; i++)
@@ -313,12 +382,17 @@ TEST(troubles_are_told_worst_first)
     static const char *const expected[] = {
         ("Nodes refuse this proxy's cluster map in 1 of 8 partitions. Give it the nodes' map and "
          "restart it."),
-        "2 of 8 partitions lack a quorum: strong requests fail there.",
-        "node-1 has been silent for 2 hours.",
-        "The disk of node-2 is nearly full: less than 5 % is free.",
+        ("2 of 8 partitions lack a quorum: strong requests fail there. Bring back the nodes that "
+         "are missing."),
+        ("node-1 has been silent for 2 hours. Start it; if it is gone for good: see "
+         "deploy/docs/trouble.md."),
+        ("The disk of node-2 is nearly full: less than 5 % is free. Delete data, enlarge the disk, "
+         "or add a node."),
         "The clock of node-2 is 6 s behind this proxy's. Correct the wrong one.",
-        "node-3 refuses writes: its disk is full or broken. Its log says which.",
-        "node-3 is catching up, and does not vote yet in 4 partitions.",
+        ("node-3 refuses writes: its disk is full or broken. If it is full, delete data or enlarge "
+         "it; otherwise restart the node."),
+        ("node-3 is catching up, and does not vote yet in 4 partitions. Wait for it; its /readyz "
+         "says what it still needs."),
     };
     static const char *const parts[] = {
         "{\"well\":false,\"summary\":\"Nodes refuse this proxy's cluster map in 1 of 8 partitions.",
@@ -350,11 +424,12 @@ TEST(only_the_namespaces_concerned_are_named)
 {
     static const char *const one[] = {
         "\"summary\":\"8 of 8 partitions lack a quorum for namespace prices: strong requests for "
-        "these keys fail.\"",
+        "these keys fail. Bring back the nodes that are missing.\"",
         "\"partitions_without_quorum\":8,\"namespaces_without_quorum\":[{\"name\":\"prices\","
         "\"partitions\":8}],"};
     static const char *const all[] = {
-        "\"summary\":\"8 of 8 partitions lack a quorum: strong requests fail there.\"",
+        "\"summary\":\"8 of 8 partitions lack a quorum: strong requests fail there. Bring back the "
+        "nodes that are missing.\"",
         "\"namespaces_without_quorum\":[{\"name\":\"orders\",\"partitions\":3},{"};
 
     small_map_add_namespace(&map, 1, "orders", 3);
@@ -373,9 +448,8 @@ TEST(only_the_namespaces_concerned_are_named)
 TEST(what_waits_for_a_node_is_added_up)
 {
     static const char *const parts[] = {
-        "\"hints_waiting\":12,\"hint_bytes_waiting\":700,"
-        "\"oldest_hint_seconds\":70,\"uptime_seconds\":60,\"remarks\":[\"12 writes "
-        "behind\"]}],\"proxies\"",
+        "\"hints_waiting\":12,\"hint_bytes_waiting\":700,\"oldest_hint_seconds\":70,\"uptime_"
+        "seconds\":60,\"remarks\":[\"12 writes behind\"]}],\"proxies\"",
         "\"repair\":\"node-3 has still to get 12 writes (700 B).\","};
     uint8_t hints[2][32], bodies[2][512];
     struct quo_node_debt debts[2];
@@ -396,9 +470,8 @@ TEST(what_waits_for_a_node_is_added_up)
 
 TEST(repair_is_described)
 {
-    static const char *const differing[] = {
-        "\"repair\":\"3 of 24 pairs of replicas are not known to be equal yet. All will be "
-        "equal in about 13 s.\","};
+    static const char *const differing[] = {"\"repair\":\"3 of 24 pairs of replicas are not known "
+                                            "to be equal yet. All will be equal in about 13 s.\","};
     static const char *const silent[] = {"\"repair\":\"Silent nodes may be missing writes; how "
                                          "many will be known when they are back.\","};
     struct quo_node_debt debts[2] = {

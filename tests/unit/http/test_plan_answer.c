@@ -1,5 +1,6 @@
 /* What operators read of a plan: what it costs, and whom it waits for. */
 #include "proxy/http/cluster/plans.h"
+#include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 
@@ -16,6 +17,7 @@ static int setup(void **state)
     char why[256];
 
     (void)state;
+    memset(&map, 0, sizeof map);
     small_map_begin(&map, 3, 8, 101);
     small_map_add_namespace(&map, 1, "one", 1);
     quo_map_place(&map);
@@ -82,6 +84,27 @@ TEST(who_runs_and_does_not_serve_is_not_called_silent)
     quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
     assert_says("waits for node-4, which may have forgotten writes");
     assert_null(strstr(text.data, "silent_seconds"));
+}
+
+TEST(a_growth_names_its_stages)
+{
+    const struct quo_state_trouble trouble = {0};
+    struct quo_namespace *own = small_map_add_namespace(&map, 9, QUO_CLUSTER_NAMESPACE, 1);
+
+    map.plan.id = map.epoch;
+    map.plan.ns = 1;
+    map.plan.n = 3;
+    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &text);
+    assert_says("plan 3, stage 1 of 2: 0 of 8 partitions have 3 replicas of one");
+    teardown(NULL);
+    own->n = 3;
+    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &text);
+    assert_says("plan 3: 0 of 8 partitions have 3 replicas of one");
+    teardown(NULL);
+    own->n = 1;
+    map.namespaces[0].n = 3;
+    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &text);
+    assert_says("plan 3, stage 2 of 2: 0 of 8 partitions have 3 replicas of the cluster's own");
 }
 
 TEST(all_waits_for_a_service_that_takes_no_changes)

@@ -20,7 +20,8 @@ struct bed {
     struct quo_map *map;
     struct quo_map_snapshot *newest;
     struct quo_map_sharing sharing;
-    bool takes; /* what comes */
+    bool takes;      /* what comes */
+    bool other_host; /* The maps that come give n3 another address. */
     uint32_t offered;
     bool in_force;       /* the last one */
     uint32_t shared;     /* how often nodes were seen to have the newest */
@@ -43,9 +44,9 @@ static struct quo_map_snapshot *make(uint32_t epoch)
         "{\"cluster\": \"a1\", \"epoch\": %u, \"replicas\": 1, \"partitions\": 4, \"nodes\": ["
         "{\"name\": \"n1\", \"replica\": \"1\", \"host\": \"h\", \"port\": 1},"
         "{\"name\": \"n2\", \"replica\": \"2\", \"host\": \"h\", \"port\": 2},"
-        "{\"name\": \"n3\", \"replica\": \"3\", \"host\": \"h\", \"port\": 3}],"
+        "{\"name\": \"n3\", \"replica\": \"3\", \"host\": \"%s\", \"port\": 3}],"
         " \"namespaces\": []}",
-        epoch);
+        epoch, bed.other_host ? "i" : "h");
     if (quo_map_snapshot_parse(quo_slice(text, (size_t)len), &snapshot, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
     return snapshot;
@@ -300,6 +301,39 @@ TEST_WITH(answers_to_different_questions_confirm_a_map, set_up_proxy, tear_down)
         receive(&bed.nodes, node, QUO_MESSAGE_MAPPED, 5, false);
         assert_int_equal(bed.current_us, node == 0 ? 0 : bed.mono_us - 1);
     }
+}
+
+/* Returns how many nodes were asked for the text of their map in the next second. */
+static uint32_t count_comparisons(void)
+{
+    uint32_t count = 0;
+
+    bed.sent_count = 0;
+    pass_second();
+    for (uint32_t i = 0; i < bed.sent_count; i++)
+        count += bed.sent[i].epoch == 4;
+    return count;
+}
+
+TEST_WITH(a_proxy_compares_its_map_with_each_node_once, set_up_proxy, tear_down)
+{
+    bed.sharing.compare_us = UINT64_MAX; /* This leaves out the comparison of every minute. */
+    for (uint64_t node = 0; node < 3; node++) {
+        up(node);
+        receive(&bed.nodes, node, QUO_MESSAGE_MAPPED, 5, false);
+    }
+    for (uint64_t node = 0; node < 3; node++) {
+        assert_int_equal(count_comparisons(), 1);
+        bed.other_host = node == 1;
+        receive(&bed.nodes, node, QUO_MESSAGE_MAPPED, 5, true);
+    }
+    assert_int_equal(count_comparisons(), 0);
+    assert_int_equal(quo_map_sharing_find_differing_node(&bed.sharing), 2);
+    up(1); /* It has restarted. */
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, false);
+    assert_int_equal(count_comparisons(), 1);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, true);
+    assert_int_equal(quo_map_sharing_find_differing_node(&bed.sharing), 0);
 }
 
 TEST(the_steps_of_a_plan_are_not_waited_for)
