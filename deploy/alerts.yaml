@@ -1,6 +1,8 @@
 # Alerts for Prometheus, over the metrics of proxies and storage nodes. In its settings:
 #     rule_files: [/usr/share/quorate/alerts.yaml]
 # The jobs that scrape them may have any name, but each cluster needs its own (monitoring.md).
+# In Kubernetes a target has labels such as `namespace`, and Prometheus then renames those of a
+# metric to `exported_namespace`. The rules allow for both.
 groups:
   - name: quorate
     rules:
@@ -28,14 +30,14 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: strong requests for {{ $labels.namespace }} fail in {{ $value }} partitions"
+          summary: "{{ $labels.instance }}: strong requests for {{ or $labels.exported_namespace $labels.namespace }} fail in {{ $value }} partitions"
           description: "This proxy cannot reach enough nodes. `quorate status` names the missing ones."
       - alert: QuorateNodeAway
         expr: quo_node_connections == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} does not answer {{ $labels.instance }}"
+          summary: "{{ or $labels.exported_node $labels.node }} does not answer {{ $labels.instance }}"
           description: "The cluster works without one node. See `systemctl status quorate-node` on its machine."
       - alert: QuorateNodeTakesNoWrites
         expr: quorate_node_writable == 0
@@ -89,7 +91,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The clocks of {{ $labels.node }} and {{ $labels.instance }} differ by {{ $value }} s"
+          summary: "The clocks of {{ or $labels.exported_node $labels.node }} and {{ $labels.instance }} differ by {{ $value }} s"
           description: "Above 5 s writes are refused. See `timedatectl` on both machines."
       - alert: QuorateCertificateEnds
         expr: >-
@@ -124,21 +126,21 @@ groups:
           description: "`quorate status` says what is missing; the answers themselves name the cause."
       - alert: QuorateNamespaceOverloaded
         expr: >-
-          sum by (job, namespace) (rate(quo_namespace_requests_total{result=~"overloaded|delayed"}[2m]))
-          / sum by (job, namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
+          sum by (job, namespace, exported_namespace) (rate(quo_namespace_requests_total{result=~"overloaded|delayed"}[2m]))
+          / sum by (job, namespace, exported_namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} are turned away or wait long"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests for {{ or $labels.exported_namespace $labels.namespace }} are turned away or wait long"
           description: "`quorate top` shows the busiest namespaces and keys. Send less, or add proxies and nodes."
       - alert: QuorateNamespaceFails
         expr: >-
-          sum by (job, namespace) (rate(quo_namespace_requests_total{result="failed"}[2m]))
-          / sum by (job, namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
+          sum by (job, namespace, exported_namespace) (rate(quo_namespace_requests_total{result="failed"}[2m]))
+          / sum by (job, namespace, exported_namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} fail"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests for {{ or $labels.exported_namespace $labels.namespace }} fail"
           description: "Lines of batches count too. `quorate status` says what is missing."
       # If you make incremental backups, put a little more than their interval in place of the 15 minutes.
       - alert: QuorateChangesReachShort
@@ -155,11 +157,11 @@ groups:
           summary: "{{ $labels.job }}: a follower, mirror or incremental backup has had to start again"
           description: "If it was further behind than quorate_node_changes_reach_seconds, raise changes_bytes."
       - alert: QuorateQuotaFills
-        expr: max by (job, namespace) (quo_namespace_bytes / quo_namespace_bytes_max) > 0.9
+        expr: max by (job, namespace, exported_namespace) (quo_namespace_bytes / quo_namespace_bytes_max) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
+          summary: "{{ $labels.job }}: {{ or $labels.exported_namespace $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
           description: "Beyond it, its writes get 507. Delete keys, or raise it with `quorate namespace set --bytes-max`."
       - alert: QuorateOpenToStrangers
         expr: quo_open == 1 or quorate_node_open == 1
@@ -186,5 +188,5 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The mirror on {{ $labels.instance }} has no whole copy of {{ $labels.namespace }} from the last five minutes"
+          summary: "The mirror on {{ $labels.instance }} has no whole copy of {{ or $labels.exported_namespace $labels.namespace }} from the last five minutes"
           description: "Unless it is making its first copy, check that its machine runs, and see `journalctl -u quorate-mirror` there."

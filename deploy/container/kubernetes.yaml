@@ -162,6 +162,8 @@ metadata:
 spec:
   serviceName: quorate-proxy
   replicas: 2
+  # Likewise, a rolling update would stop the last proxy while the other one is down.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: quorate-proxy}

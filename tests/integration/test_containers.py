@@ -25,7 +25,9 @@ kubectl() {
     case "$*" in
     get*app=quorate-proxy*) echo pod/proxy-1 ;;
     get*app=quorate-node*) printf 'pod/node-%s\\n' 1 2 3 ;;
-    "exec pod/proxy-1 -- quorate status") "$QUORATE" status || { echo >>refused && false; } ;;
+    "exec pod/proxy-1 -- quorate "*) "$QUORATE" "${@:5}" || { echo >>refused && false; } ;;
+    wait*app=quorate-proxy) [ -e ready ] || { touch unready && false; } ;;
+    "delete pod/proxy-1") touch proxy.deleted ;;
     delete*) echo "${2#pod/}" >>deleted && until [ -e "${2#pod/}.gone" ]; do sleep; done ;;
     *) exit 1 ;;
     esac
@@ -117,6 +119,7 @@ class Docker(unittest.TestCase):
         (folder / "map.json").write_text(json.dumps({
             "cluster": init[-1], "epoch": 1, "replicas": 1,
             "nodes": [{"name": "a", "replica": replica, "host": "192.0.2.1", "port": ports.take()}],
+            "proxies": [{"name": "node-1", "host": "192.0.2.1", "port": 7201}],
             "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}))
         subprocess.run([*proxy, "--check"], capture_output=True, check=True)
         with open(folder / "log", "wb") as log, subprocess.Popen(
@@ -155,6 +158,7 @@ class Kubernetes(unittest.TestCase):
         spec = self.objects["StatefulSet", "quorate-proxy"]["spec"]
         port = self.objects["Service", spec["serviceName"]]["spec"]["ports"][0]["port"]
         pods = [f"quorate-proxy-{number}" for number in range(spec["replicas"])]
+        self.assertIn(f"EXPOSE 8080 {port}\n", (FOLDER / "Containerfile").read_text())
         self.assertEqual(self.map["proxies"], [
             {"name": pod, "host": f"{pod}.{spec['serviceName']}", "port": port} for pod in pods])
 
@@ -167,9 +171,10 @@ class Kubernetes(unittest.TestCase):
             self.assertEqual(self.objects["PodDisruptionBudget", name]["spec"],
                              {"maxUnavailable": 1, "selector": spec["selector"]})
 
-    def test_nodes_are_replaced_only_while_all_are_well(self) -> None:
-        strategy = self.objects["StatefulSet", "quorate-node"]["spec"]["updateStrategy"]
-        self.assertEqual(strategy["type"], "OnDelete")
+    def test_pods_are_replaced_only_while_all_are_well(self) -> None:
+        for name in ("quorate-node", "quorate-proxy"):
+            strategy = self.objects["StatefulSet", name]["spec"]["updateStrategy"]
+            self.assertEqual(strategy["type"], "OnDelete")
         cluster = Cluster()
         cluster.write_map(partitions=16)
         self.enterContext(cluster)
@@ -177,11 +182,14 @@ class Kubernetes(unittest.TestCase):
         deleted.touch()
         cluster.nodes[2].terminate()
         loop = self.enterContext(subprocess.Popen(
-            ["bash", "-c", KUBECTL + commands_with("all_is_well")[0]], cwd=cluster.folder,
+            ["bash", "-c", KUBECTL + commands_with("may_stop")[0]], cwd=cluster.folder,
             stdout=subprocess.DEVNULL, preexec_fn=die_with_parent,
             env={**os.environ, "QUORATE": str(ROOT / "deploy" / "quorate"),
                  "QUORATE_URL": f"http://127.0.0.1:{cluster.proxies[0].http_port}"}))
         self.addCleanup(loop.kill)
+        wait_until((cluster.folder / "unready").exists, 30, "the loop sees that a proxy is down")
+        self.assertFalse((cluster.folder / "proxy.deleted").exists())
+        (cluster.folder / "ready").touch()
         down = cluster.nodes[2]
         for count, node in enumerate(cluster.nodes):
             wait_until(refused.exists, 30, "the loop sees that a node is down")
@@ -194,6 +202,7 @@ class Kubernetes(unittest.TestCase):
             (cluster.folder / f"{node.name}.gone").touch()
         down.start()
         self.assertEqual(loop.wait(120 * PATIENCE), 0)
+        self.assertTrue((cluster.folder / "proxy.deleted").exists())
 
     def test_the_map_names_the_pods(self) -> None:
         count = self.objects["StatefulSet", "quorate-node"]["spec"]["replicas"]

@@ -93,6 +93,23 @@ class Alerts(unittest.TestCase):
                                 for name, job in firing.items()]}]}])
 
     @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
+    def test_they_tell_namespaces_apart_in_kubernetes(self):
+        def labels(name, result):
+            return f'{{job="q",namespace="prod",exported_namespace="{name}",result="{result}"}}'
+        self.assert_cases([{
+            "interval": "1m",
+            "input_series": [
+                {"series": f"quo_namespace_requests_total{labels(name, result)}", "values": values}
+                for name, result, values in (("feed", "served", "0+600000x15"),
+                                             ("bank", "failed", "0+3000x15"),
+                                             ("shop", "overloaded", "0+3000x15"))],
+            "promql_expr_test": [{
+                "expr": 'count by (exported_namespace) (ALERTS{exported_namespace!=""})',
+                "eval_time": "10m",
+                "exp_samples": [{"labels": f'{{exported_namespace="{name}"}}', "value": 1}
+                                for name in ("bank", "shop")]}]}])
+
+    @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
     def test_they_fire_when_copies_have_stopped(self):
         source = (ROOT / "deploy/operator/copies/gauges.py").read_text(encoding="utf-8")
         names = re.findall(r'"(quorate_\w+)"', source)
@@ -180,7 +197,8 @@ class Metrics(ClusterTest):
                 samples = " ".join(re.findall(rf"(?m)^{name}[{{ ].*", pages))
                 self.assertTrue(samples, name)
                 self.assertEqual(name.endswith(("_total", "_bucket")), f"rate({name}" in query)
-                for label in {*grouped, *legend} - {"instance"}:
+                for label in {name.removeprefix("exported_") for name in grouped + legend} - {
+                        "instance"}:
                     self.assertIn(f'{label}="', samples, query)
                 for label, value in re.findall(r'(\w+)!?=(".*?")', matchers):
                     self.assertIn(f"{label}={value}", samples, query)
