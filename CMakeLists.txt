@@ -3,12 +3,13 @@ project(quorate VERSION 0.3.0 LANGUAGES C)
 
 # Other files that say of which release they are.
 function(quo_require_version file line)
-    file(STRINGS ${file} described REGEX "^(  \"?version\"?:|version =) ")
+    file(STRINGS ${file} described REGEX "^(  \"?version\"?:|version =|\\*\\*Version) ")
     if(NOT described STREQUAL line)
         message(FATAL_ERROR "${file} should have this line:\n${line}")
     endif()
 endfunction()
 quo_require_version(api/http/openapi.yaml "  version: ${PROJECT_VERSION}")
+quo_require_version(README.md "**Version ${PROJECT_VERSION}**")
 quo_require_version(api/clients/javascript/package.json "  \"version\": \"${PROJECT_VERSION}\",")
 quo_require_version(api/clients/python/pyproject.toml "version = \"${PROJECT_VERSION}\"")
 

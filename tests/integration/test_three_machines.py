@@ -80,23 +80,26 @@ class ThreeMachines(unittest.TestCase):
 
 
 @unittest.skipUnless(INSIDE, "only in a network of its own")
-class Page(unittest.TestCase):
+class Site(unittest.TestCase):
+    """Machines on which an operator types what the manual says."""
+    count = 4
+
     def setUp(self) -> None:
         self.ids: dict[str, str] = {}
         folder = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
         release = folder / "release"
         self.first_release, self.next_release = folder / "first", folder / "next"
-        make_packages(ROOT, BIN, release)
         self.make_releases(release)
         place = folder / "machines"
         place.mkdir()
-        self.machines = Machines(place, 4)
+        self.machines = Machines(place, self.count)
         self.addCleanup(lambda: subprocess.run(["umount", "-R", place], check=False))
         self.addCleanup(self.machines.switch_off)
         self.machines.boot()
 
     def make_releases(self, release: pathlib.Path) -> None:
+        make_packages(ROOT, BIN, release)
         repack(release, self.first_release, as_first_release)
         repack(release, self.next_release, as_next_release)
 
@@ -112,12 +115,15 @@ class Page(unittest.TestCase):
 
     def lay_packages(self, release: pathlib.Path) -> None:
         for machine in self.machines:
-            for package in release.glob("*.deb"):
+            for package in release.iterdir():
                 shutil.copy(package, machine.root / "root")
+
+    def read_page(self) -> str:
+        return PAGE.read_text(encoding="utf-8")
 
     def follow_page(self) -> Iterator[tuple[str, str]]:
         """(heading, what was printed last) after each command."""
-        for heading, numbers, command in commands_of(PAGE.read_text(encoding="utf-8")):
+        for heading, numbers, command in commands_of(self.read_page()):
             printed: dict[int, str] = {}
 
             def type_there(number: int, text: str = command,
@@ -137,13 +143,15 @@ class Page(unittest.TestCase):
                                 for number in numbers)
             yield heading, printed[numbers[-1]]
 
+
+class Page(Site):
     def test_every_command(self) -> None:
         self.lay_packages(self.first_release)
         last, everything = {}, ""
         for heading, printed in self.follow_page():
             if heading not in last and heading.startswith("2."):
                 self.look_at_one_that_is_not_set_up()
-            if heading not in last and heading.startswith("9."):
+            if heading not in last and heading.startswith("Prepare"):
                 self.machines[2].switch_off()
             last[heading] = printed
             everything += printed
@@ -155,10 +163,10 @@ class Page(unittest.TestCase):
         self.assertRegex(last["The tutorial on these machines"],
                          r"(?m)^bank +cas .*\n.*^social +crdt ")
         self.assertEqual(last["6. Back up and restore"].splitlines()[-1], "blue")
-        self.assertIn("\nnode-3 ", last["7. Upgrade"])
+        self.assertRegex(last["7. Upgrade"], "(?s)Stop nothing yet: .*may be stopped.$")
         self.assertRegex(self.type(0, "dpkg-query -W quorate-node"), r"\.1$")
         self.assertIn("node-4 takes the place of node-3", everything)
-        self.assertIn("All is well", last["9. Replace a machine"])
+        wait_until(lambda: self.machines[0].run("quorate status")[0] == 0, 60, "all is well")
         self.assertRegex(self.type(0, "quorate status"), r"(?m)^node-5 .*machine-1")
         self.look_at_a_further_node()
         self.use_from_python()

@@ -8,7 +8,7 @@ import unittest
 
 import first_release
 import test_three_machines
-from cluster import BIN, wait_until
+from cluster import BIN, ROOT, wait_until
 from first_release import THIRD, call
 from machines import why_impossible
 from own_network import INSIDE, run_inside
@@ -37,7 +37,7 @@ class Upgrade(test_three_machines.Page):
     def make_releases(self, release: pathlib.Path) -> None:
         old = first_release.build(THIRD)
         make_packages(old / "sources", old, self.first_release)
-        release.rename(self.next_release)
+        make_packages(ROOT, BIN, self.next_release)
 
     def written(self, number):
         """[key, status] of each."""

@@ -48,8 +48,9 @@ class Values(unittest.TestCase):
         examples = list(examples_of(page.partition("\n## Keys\n")[2].partition("\n## ")[0]))
         self.assertGreater(len(examples), 3)
         for example in examples:
-            printed = subprocess.run(example.command, shell=True, cwd=ROOT, check=True, text=True,
-                                     env=self.environment, stdout=subprocess.PIPE).stdout
+            printed = subprocess.run(f'PATH="$PWD/deploy:$PATH"; {example.command}', shell=True,
+                                     cwd=ROOT, check=True, text=True, env=self.environment,
+                                     stdout=subprocess.PIPE).stdout
             self.assertEqual(printed.rstrip("\n"), example.output)
 
     def test_bytes_stay_as_they_are(self):

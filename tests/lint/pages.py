@@ -8,7 +8,7 @@ from links import LINK
 WORDS_MAX = 3000
 # Its tables of results are looked up, not read.
 BENCHMARK = "tests/bench/README.md"
-INDEXES = {"api/docs": "README.md", "deploy/docs": "README.md",
+INDEXES = {"api/docs": "MANUAL.md", "deploy/docs": "MANUAL.md",
            "api/protocol": "api/protocol/README.md"}
 
 

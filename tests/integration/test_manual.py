@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+# labels: integration night
+"""The operators' pages are typed as they stand, on machines that install.md has set up from the
+packages. test_manual_archive.py does the same with the archive."""
+import pathlib
+import re
+import shlex
+import unittest
+
+from cluster import ROOT, wait_until
+from machines import why_impossible
+from own_network import INSIDE, run_inside
+from test_three_machines import REPLICAS, SERVICES, Site, commands_of
+
+DOCS = ROOT / "deploy" / "docs"
+# These pages have tests of their own, or are about building.
+OTHER_PAGES = {"backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
+               "verify"}
+# A machine made of namespaces has no disks, no keys for gpg, and no sources.
+NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
+METRICS = "curl 127.0.0.1:8080/metrics | grep 'quo_open\\|quo_links_plain'"
+# Stands in for the operator's editor: it raises the epoch, and changes a timeout.
+EDITOR = """#!/usr/bin/python3
+import json, sys
+document = json.load(open(sys.argv[1]))
+document["epoch"] += 1
+document["namespaces"][0]["timeout_ms"] = 9000
+json.dump(document, open(sys.argv[1], "w"))
+"""
+
+
+def blocks_of(page, fence="sh"):
+    return re.findall(rf"(?ms)^```{fence}\n(.*?)^```$", (DOCS / f"{page}.md").read_text())
+
+
+def block(page, words, fence="sh"):
+    """The one block of the page that has these words."""
+    found, = (text for text in blocks_of(page, fence) if words in text)
+    return found
+
+
+def inline(page, start):
+    """The first command in the page's text that begins so."""
+    return re.search(rf"`({re.escape(start)}[^`]*)`", (DOCS / f"{page}.md").read_text())[1]
+
+
+@unittest.skipIf(INSIDE, "this is where the machines are")
+class Outside(unittest.TestCase):
+    def test_no_block_is_left_out(self):
+        typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(
+            path.read_text() for path in pathlib.Path(__file__).parent.glob("test_manual*.py")))
+        for page in {path.stem for path in DOCS.glob("*.md")} - OTHER_PAGES:
+            known = [*NOT_TYPED, *(words for name, words in typed if name == page)]
+            for text in blocks_of(page):
+                self.assertTrue(any(words in text for words in known), f"{page}.md: {text}")
+
+    def test_in_a_network_of_their_own(self):
+        if why_impossible():
+            self.skipTest(why_impossible())
+        run_inside(self, __file__, "ip link set lo up\n")
+
+
+class Installed(Site):
+    """Begins after step 5 of install.md, whose first write is checked at the end."""
+
+    def setUp(self):
+        super().setUp()
+        self.lay_packages(self.first_release)
+        next(step for step in self.follow_page() if step[0].startswith("5."))
+
+    def answer(self, command, answers="y"):
+        """Types on a terminal of node-1, and answers the questions."""
+        return self.type(0, f"echo {answers} | script -qec {shlex.quote('set -e; ' + command)} "
+                            "/dev/null")
+
+    def prepare(self, number):
+        """Follows "Prepare a new machine", with this machine in the place of node-4."""
+        for heading, (where, *_), command in commands_of(self.read_page()):
+            if heading == "Prepare a new machine":
+                printed = self.type(number if where == 3 else where,
+                                    command.replace("10.0.0.4", self.machines[number].address))
+                if "--init" in command:
+                    self.ids[REPLICAS[3]] = printed.split()[-1]
+
+    def await_status(self, pattern):
+        return wait_until(lambda: re.search(pattern, self.machines[0].run("quorate status")[1]),
+                          240, f"the status says {pattern}")
+
+    def assert_nothing_is_lost(self):
+        self.await_status("All is well")
+        self.assertEqual(self.type(0, "quorate get --level all default/colour"), "blue")
+
+
+class Changing(Installed):
+    count = 7
+
+    def test_namespaces_map_nodes_and_zones(self):
+        self.assertRegex(self.answer(block("cluster-map", "namespace add"), "shop"), r"shop +cas")
+        self.type(0, "quorate namespace add bank --kind cas; quorate namespace add feed --kind lww")
+        self.type(0, inline("overload", "quorate namespace set"))
+        self.type(0, inline("storage", "quorate namespace set"))
+        self.machines[0].write("usr/local/bin/editor", EDITOR)
+        self.type(0, "chmod +x /usr/local/bin/editor; " + block("cluster-map", "editor"))
+        wait_until(lambda: "9000" in self.type(1, "curl 127.0.0.1:8080/v1/cluster/map"), 30,
+                   "the other machines have the map")
+        for number in range(3, 7):
+            self.prepare(number)
+        for start in ("replace", "add", "weights", "zones", "remove"):
+            self.assertIn("Done: ", self.answer(inline("nodes", f"quorate {start} ")))
+        self.assertIn("Done: ", self.answer(inline("zones", "quorate add ")))
+        said = self.answer(block("nodes", "replicas 5"), "-e 'y\\ny'")
+        self.assertRegex(said, "(?s)No data is copied.*stage 1 of 2.*bank has 5 replicas")
+        self.type(0, block("zones", "prices"))
+        self.assert_nothing_is_lost()
+
+
+class Guarding(Installed):
+    count = 3
+
+    def test_links_access_and_https(self):
+        self.machines.at_once([0, 1, 2], lambda number: self.type(
+            number, f"sed -i 's/^cluster/#&/' /etc/quorate/*.conf; systemctl restart {SERVICES}"))
+        self.assertRegex(self.type(0, METRICS), r"\nquo_open\S* 1\n")
+        for step in (block("tls", "s/^#//"), block("tls", "/^cluster/")):
+            for number in range(3):
+                self.type(number, step)
+            self.assertIn("\nquo_links_plain 0\n", self.type(0, METRICS))
+        self.assertNotRegex(self.type(0, METRICS), r"\nquo_open\S* 1\n")
+        self.assert_nothing_is_lost()
+        self.type(0, inline("tls", "quorate-make-certificate --member metrics"))
+        self.add_access_control_and_https(1)
+
+    def add_access_control_and_https(self, number):
+        *make_token, request = block("access", "sha256sum").splitlines()
+        digest = self.type(number, "\n".join(make_token)).split()[0]
+        identities = block("access", "identities", "conf").replace("3c469e9d…64 digits", digest)
+        self.machines[number].write("root/access.conf", identities.replace("…64 digits", "0" * 56))
+        self.type(number, "cp access.conf /etc/quorate; cat >>/etc/quorate/proxy.conf <<'END'\n"
+                          + block("access", "access.conf", "conf") + "END")
+        self.type(number, block("tls", "https.pem"))
+        self.type(number, "echo 127.0.0.1 proxy.example.com >>/etc/hosts; "
+                          "echo cacert = /root/https/authority.pem >>.curlrc")
+        self.type(number, inline("access", "QUORATE_HEADER") + " quorate put default/shop/cart tea")
+        self.assertEqual(self.type(number, request), "tea")
+        self.assertIn("401", self.type(number, "quorate get default/shop/cart", fails=True))
+        self.type(number, inline("access", "systemctl reload"))
+
+
+class Repairing(Installed):
+    count = 5
+
+    def test_lost_stores_disks_and_machines(self):
+        self.await_status("All is well")
+        self.assertIn("\nready\n", self.type(0, block("trouble", "journalctl")))
+        self.assertIn("Nothing holds", self.type(0, "quorate namespace add bank --kind cas; " +
+                                                 block("trouble", "quorate release")))
+        self.type(2, "systemctl stop quorate-node; rm -r /var/lib/quorate/*")
+        self.type(2, block("trouble", "quorate-remake-identity"))
+        self.await_status("node-3 is catching up")
+        self.assertIn("event=voting.stopped", self.type(2, block("log", "journalctl")))
+        self.assert_nothing_is_lost()
+        # node-3 loses its store once more, and now cannot catch up with node-2.
+        self.machines[1].switch_off()
+        self.type(2, block("trouble", "rm -r"))
+        self.await_status("node-3 is catching up")
+        self.type(2, block("trouble", "--accept-loss"))
+        self.await_status("node-2 has been silent.*Every key still has its quorum")
+        self.machines[2].switch_off()
+        self.await_status("gone for good: quorate recover")
+        for number in (3, 4):
+            self.prepare(number)
+        recover = block("trouble", "quorate recover").strip()
+        self.assertIn("node-1 has all", self.type(0, recover, fails=True))
+        self.answer(f"{recover} --accept-loss")
+        self.assertEqual(self.type(0, "quorate get --level all default/colour"), "blue")
+
+
+if __name__ == "__main__":
+    unittest.main()

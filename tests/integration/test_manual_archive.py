@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+# labels: integration night
+"""install.md and the other operators' pages are typed on machines that have the archive, with the
+commands of packages.md in the place of each `apt install`."""
+import re
+import shutil
+import unittest
+
+import test_manual
+from machines import why_impossible
+from own_network import INSIDE, run_inside
+from test_archive import make_archive
+from test_manual import block
+from test_three_machines import Site
+
+
+@unittest.skipIf(INSIDE, "this is where the machines are")
+class Outside(unittest.TestCase):
+    def test_in_a_network_of_their_own(self):
+        if why_impossible():
+            self.skipTest(why_impossible())
+        run_inside(self, __file__, "ip link set lo up\n")
+
+
+class FromArchive(Site):
+    def make_releases(self, release):
+        shutil.copytree(make_archive(release).parent, self.first_release)
+
+    def read_page(self):
+        # The first installation on a machine also names curl.
+        page = re.sub(r"apt install .* curl\n", block("packages", "useradd"), super().read_page())
+        return re.sub(r"apt install .*\n", block("packages", "daemon-reload"), page)
+
+
+class Installing(FromArchive):
+    def test_every_command(self):
+        self.lay_packages(self.first_release)
+        self.assertIn("Logs and data", self.type(3, block("packages", "quorate try")))
+        self.type(3, "quorate-*/bin/quorate try stop")
+        for heading, _ in self.follow_page():
+            if heading.startswith("Prepare"):
+                self.machines[2].switch_off()
+        self.assertEqual(self.type(3, "quorate get --level all default/colour"), "blue")
+        self.assertRegex(self.type(0, "quorate status || :"), r"(?m)^node-5 .*machine-1")
+        self.type(1, "systemctl start quorate-backup && systemctl is-enabled quorate-node")
+
+
+class Changing(FromArchive, test_manual.Changing):
+    pass
+
+
+class Guarding(FromArchive, test_manual.Guarding):
+    pass
+
+
+class Repairing(FromArchive, test_manual.Repairing):
+    pass
+
+
+if __name__ == "__main__":
+    unittest.main()
