@@ -29,7 +29,7 @@ class IntentsLeftBehind(test_release.Release):
                 process.environment.update(environment)
                 process.start(wait=False)
             client = self.cluster.client(namespace="bank", contract=None)
-            wait_until(lambda: running[1].get("/healthz")[0] == 200, 30, "the proxy runs")
+            wait_until(lambda: running[1].get("/readyz")[0] is not None, 30, "the proxy runs")
             wait_until(lambda: client.add(payee, 0, headers={"Idempotency-Key": f'"{day}"'}).status
                        == 200, 30, "the deciding key is written")
             for process in running:
@@ -41,8 +41,8 @@ class IntentsLeftBehind(test_release.Release):
         self.start(test_release.LATER)
         self.assertEqual(self.client.add(payer, 1, "timeout=500ms").status, 504)
         for answer in self.client.get(payer), self.client.request("GET", "/v1/kv/bank?order=key"):
-            self.assertEqual((answer.status, answer.json["type"]),
-                             (503, "/problems/batch-outcome-lost"))
+            self.assertEqual(answer.status, 503, answer)
+            self.assertEqual(answer.problem["type"], "/problems/batch-outcome-lost")
         self.assertEqual(self.client.get(payer, "level=eventual").body, b"100")
         self.assertIn("quorate release", quorate(self.cluster, "key", f"bank/{payer}")[1])
         await_trouble(self.cluster, "still holds 1 key on node-1", serves=False, seconds=60)
