@@ -18,6 +18,7 @@
 #define QUO_RING_KEYED_MAX (QUO_RING_MAX - QUO_RING_UNKEYED_MAX)
 /* Of the others, so many before half of them are noted beside the record (note.h). */
 #define QUO_RING_KEYED_WANTED 64u
+#define QUO_CONVOY_KEYED_WANTED 10u /* likewise, where a convoy writes the key */
 /* Deferred additions of a counter whose operation ids begin with the same of 128 bytes. */
 #define QUO_DEFERRED_NEIGHBOURS_MAX 128u
 #define QUO_RING_UNKEYED_MS 20000u /* how long those are kept at most */

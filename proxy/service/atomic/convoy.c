@@ -78,6 +78,17 @@ static void submit_consensus_step_on_key(struct quo_convoy_slot *slot, const str
     quo_convoy_slot_submit_request(slot, &request, answer, slot);
 }
 
+/* A promise that nobody uses is written to every replica's disk a second later. So the last step
+ * at a key asks for one only if the hold has used one, or other batches are about [X14]. */
+static bool is_key_left_idle(const struct quo_convoy_slot *slot, uint32_t own_users)
+{
+    const struct quo_job *job = &slot->convoy->job;
+
+    return slot->response.receipt.round_trips > 1 && slot->key->users <= own_users + 1 &&
+           !quo_contended_has(&job->service->convoys.recent, slot->key->name.hash,
+                              quo_mono_us(job->env));
+}
+
 static void on_convoy_timer(struct quo_sleeper *sleeper);
 
 static void restart_convoy_timer(struct quo_convoy *c)
@@ -165,8 +176,10 @@ static void schedule_rival_poll(struct quo_convoy *c, const struct quo_convoy_sl
 /* Takes the next step on a key that has no operation under way. */
 static void apply_intent_or_release_key(struct quo_convoy *c, struct quo_convoy_slot *slot)
 {
-    const struct quo_part part = {
-        .type = QUO_PART_CONVOY_CARRY, .verdicts = c->verdicts, .noted = slot->noted};
+    const struct quo_part part = {.type = QUO_PART_CONVOY_CARRY,
+                                  .verdicts = c->verdicts,
+                                  .noted = slot->noted,
+                                  .is_last = is_key_left_idle(slot, 0)};
 
     if (slot->held_us != 0 && !c->is_in_doubt) {
         submit_consensus_step_on_key(slot, &part, on_intent_applied);
@@ -362,8 +375,11 @@ static void evaluate_batches_and_decide(struct quo_convoy *c)
     for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
         if (is_key_held_by_own_intent(slot))
             quo_convoy_slot_store_notes(slot);
-    const struct quo_part part = {
-        .type = QUO_PART_CONVOY_DECIDE, .from = c->from, .verdicts = c->verdicts};
+    const struct quo_part part = {.type = QUO_PART_CONVOY_DECIDE,
+                                  .from = c->from,
+                                  .verdicts = c->verdicts,
+                                  .is_last = quo_version_is_none(c->decider->noted) &&
+                                             is_key_left_idle(c->decider, c->decider->users)};
     submit_consensus_step_on_key(c->decider, &part, on_decision_written);
 }
 

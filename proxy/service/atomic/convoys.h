@@ -25,6 +25,7 @@ struct quo_convoys {
     uint64_t handed;         /* Counts the batches that were handed on, and so names them. */
     uint64_t older_until_us; /* Until then, nodes are taken to refuse the intents of convoys. */
     struct quo_contended rivals;
+    struct quo_contended recent; /* The keys that convoys of this loop have just released. */
     enum quo_rival last_rival;
     uint32_t sharing; /* A moving average of the batches that met others, in thousandths. */
 };

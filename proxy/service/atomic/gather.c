@@ -46,6 +46,7 @@ static void release_key_ref(struct quo_convoys *convoys, struct quo_convoy_key *
 
 void quo_gather_release_key(struct quo_service *service, struct quo_convoy_key *key)
 {
+    quo_contended_mark(&service->convoys.recent, key->name.hash, quo_mono_us(service->env));
     key->owner = NULL;
     release_key_ref(&service->convoys, key);
 }

@@ -96,8 +96,8 @@ static void store_idempotency_note(struct quo_convoy_slot *slot, const struct qu
 void quo_convoy_slot_store_notes(struct quo_convoy_slot *slot)
 {
     const struct quo_record *record = &slot->response.record;
-    const struct quo_version upto =
-        quo_ring_to_note(record->ring, slot->convoy->job.service->keyed_max);
+    const struct quo_version upto = quo_ring_to_note(
+        record->ring, QUO_MIN(slot->convoy->job.service->keyed_max, QUO_CONVOY_KEYED_WANTED));
     struct quo_ring_entry entry;
 
     if (quo_version_is_none(upto) || quo_version_compare(upto, slot->intent.next.version) >= 0)

@@ -269,11 +269,12 @@ TEST(a_key_that_is_late_holds_up_only_its_own_batches)
 
 /* ---- notes ---- */
 
+/* The second batch shows that the keys are in demand, so the third one starts warm. */
 static void age_accounts(int count)
 {
     for (int i = 0; i < count; i++) {
         pay_keys(0, i, "ba");
-        run_trips(i == 0 ? 3 : 2);
+        run_trips(i < 2 ? 3 : 2);
         assert_int_equal(batches[i].ending, QUO_ATOMIC_WRITTEN);
         world_run(&w);
     }
@@ -301,8 +302,8 @@ static bool keeps_entries_without_notes(void)
 {
     for (int i = 0; i < WORLD_REPLICAS; i++)
         w.replicas[i].keeps_notes = false;
-    age_accounts(33);
-    pay_keys(0, 33, "ba");
+    age_accounts(QUO_CONVOY_KEYED_WANTED / 2 + 1);
+    pay_keys(0, BATCHES - 1, "ba");
     world_run(&w);
     return quo_version_is_none(stored_record("a").keyed_from);
 }
@@ -348,27 +349,27 @@ static bool waits_for_decision(int id)
 
 static bool write_waits(void)
 {
-    age_accounts(1);
-    return waits_for_decision(1);
+    age_accounts(2);
+    return waits_for_decision(2);
 }
 
 static bool replay_waits(void)
 {
-    age_accounts(1);
+    age_accounts(2);
     return waits_for_decision(0);
 }
 
 static bool refusal_waits(void)
 {
-    age_accounts(1);
+    age_accounts(2);
     lines[1].write.has_max = true;
-    return waits_for_decision(1);
+    return waits_for_decision(2);
 }
 
 /* Each round of the read finds other versions, so it joins a convoy. */
 static bool read_waits(void)
 {
-    age_accounts(1);
+    age_accounts(2);
     submit_lines(0, 1, 0, make_lines(QUO_REQUEST_GET, "ba"));
     run_trip();
     pay_keys(0, 2, "ba");
@@ -690,4 +691,43 @@ TEST(a_batch_that_was_begun_one_way_is_finished_the_other_way)
             assert_int_equal(batches[0].results[i].counter, 1);
         assert_int_equal(balance_of("a") + balance_of("b") + balance_of("c"), 3);
     }
+}
+
+/* ---- costs ---- */
+
+static bool has_spare_promise(const char *key)
+{
+    const struct quo_replica_view *held = &world_key(&w, 0, 0, key)->held;
+
+    return quo_version_compare(held->promised, held->version) > 0;
+}
+
+TEST(only_keys_in_demand_are_left_with_a_promise)
+{
+    begin_world(1, 1, QUO_MUTANT_NONE);
+    for (int i = 0; i < 3; i++) {
+        pay_keys(0, i, "af");
+        assert_int_equal(await_batch(i), QUO_ATOMIC_WRITTEN);
+        assert_int_equal(has_spare_promise("a"), i > 0);
+        assert_int_equal(has_spare_promise("f"), i > 0);
+    }
+    world_pass(&w, QUO_WARM_IDLE_MS + 1);
+    pay_keys(0, 3, "af");
+    assert_int_equal(await_batch(3), QUO_ATOMIC_WRITTEN);
+    assert_false(has_spare_promise("a") || has_spare_promise("f"));
+}
+
+TEST(an_old_account_has_a_short_ring_and_still_knows_its_first_batch)
+{
+    begin_world(1, 1, QUO_MUTANT_NONE);
+    for (int i = 0; i < 30; i++) {
+        pay_keys(0, i, "af");
+        assert_int_equal(await_batch(i), QUO_ATOMIC_WRITTEN);
+        assert_in_range(quo_ring_count(stored_record("a").ring), 1, QUO_CONVOY_KEYED_WANTED + 3);
+        assert_in_range(quo_ring_count(stored_record("f").ring), 1, QUO_CONVOY_KEYED_WANTED + 3);
+    }
+    pay_keys(0, 0, "af");
+    assert_int_equal(await_batch(0), QUO_ATOMIC_WRITTEN);
+    assert_int_equal(batches[0].results[0].counter, 1);
+    assert_int_equal(balance_of("a"), 30);
 }
