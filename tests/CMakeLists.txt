@@ -59,7 +59,8 @@ endif()
 add_library(quo_check_trees STATIC support/check_trees.c)
 target_link_libraries(quo_check_trees PUBLIC quo_background)
 
-# These search or fill for long, so tests/run leaves them to the gate.
+# These search or fill for long, so tests/run leaves them to the gate, and with the thread sanitizer
+# to the night.
 set(searching unit.server.divergence unit.server.mutants.collect
     conformance.store_damage conformance.store_size)
 
@@ -85,6 +86,8 @@ function(quo_tests folder)
         set(labels sanitized)
         if(NOT target IN_LIST searching)
             list(APPEND labels quick)
+        elseif(QUO_SANITIZE MATCHES "thread")
+            list(APPEND labels night)
         endif()
         if(folder MATCHES "^(unit/runtime|unit/http|conformance)$")
             list(APPEND labels threads)
