@@ -78,9 +78,9 @@ class ChainTest(BackupTest):
     def manifest(self, name: str) -> Any:
         return json.loads((self.folder / name / "manifest.json").read_text())
 
-    def unpack_release(self, release: str) -> None:
+    def unpack_release(self, release: str, *more: str) -> None:
         """Its command is then deploy/quorate."""
-        files = subprocess.check_output(["git", "archive", release, "deploy"], cwd=ROOT)
+        files = subprocess.check_output(["git", "archive", release, "deploy", *more], cwd=ROOT)
         subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
 
     def lose_positions(self) -> None:

@@ -61,6 +61,7 @@ class Mirror(MirrorTest):
             self.assert_equal()
         self.assertEqual({name[:3] for name in os.listdir(self.folder / "state")},
                          {"app", "led", "to-"})
+        self.assertTrue((self.folder / "state/applied/manifest.json").stat().st_mode & 0o004)
 
         with self.subTest("a value that expires on its way replaces the old one"):
             relay = self.relay(self.target, batches=0)
@@ -395,6 +396,25 @@ class Guards(MirrorTest):
         run_old(*old, url_of(self.target), status=1)
         self.assertIn("changes", self.run_it(self.source, "backup", "next", "--since=monday"))
         self.run_it(self.source, "verify", "next", "--cluster")
+
+    @unittest.skipIf(first_release.why_impossible(first_release.SIXTH), "git lacks the history")
+    def test_the_timer_and_the_mirror_of_release_0_3_0_go_on(self) -> None:
+        def run_old(*words: str) -> None:
+            run = self.begin(self.source, "deploy/quorate", *words, stdin=subprocess.DEVNULL)
+            self.assertEqual((run.communicate()[1], run.returncode), ("", 0))
+        self.unpack_release(first_release.SIXTH, "api/clients/python")
+        timer, mirror = ["backup", "all", "--keep=1h"], ["mirror", "state", "--to",
+                                                         url_of(self.target)]
+        for words in timer, timer, [*mirror, "--once"]:
+            run_old(*words)
+        self.q.put("bank", "ada", "1")
+        self.assertIn("1 change", self.run_it(self.source, *timer))
+        self.assertIn("1 change", self.mirror("--once"))
+        run_old("verify", "all/latest", "--cluster")
+        run_old(*mirror, "--finish")
+        self.assertIn("finished before", self.mirror("--finish"))
+        self.assertIn("Deleted 3 backups", self.run_it(self.source, "backup", "all", "--keep=1ms",
+                                                       "--base-every=1ms"))
 
 
 if __name__ == "__main__":

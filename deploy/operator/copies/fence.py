@@ -18,7 +18,7 @@ from typing import Any, Dict, Iterable, Iterator, List, Optional
 from cluster.client import Client, Failure, NotSent, Refused
 from cluster.connections import Connections, read_clock
 from cluster.wire import format_seconds
-from copies.files import lock_folder, make_folder, replace_file
+from copies.files import is_claimed, lock_folder, make_folder, replace_file
 from terminal.progress import warn
 
 # A write may take this share of --timeout at first. That doubles whenever it is too short.
@@ -185,7 +185,5 @@ def remove_if_empty(folder: pathlib.Path) -> None:
 
 def has_ended(file: pathlib.Path) -> bool:
     with contextlib.suppress(FileNotFoundError):
-        if (lock := lock_folder(file.parent, fcntl.LOCK_SH | fcntl.LOCK_NB)) is not None:
-            os.close(lock)
-            return True
+        return not is_claimed(file.parent)
     return False

@@ -59,11 +59,17 @@ def lock_folder(folder: pathlib.Path, how: int = fcntl.LOCK_EX | fcntl.LOCK_NB) 
     return handle
 
 
-def claim_folder(folder: pathlib.Path, busy: str, may_make: bool = True) -> Tuple[int, List[str]]:
-    """Makes and locks a directory. Returns the lock, and the names in the directory."""
+def is_claimed(folder: pathlib.Path) -> bool:
+    if (lock := lock_folder(folder, fcntl.LOCK_SH | fcntl.LOCK_NB)) is not None:
+        os.close(lock)
+    return lock is None
+
+
+def claim_folder(folder: pathlib.Path, busy: str, mode: int = 0o700) -> Tuple[int, List[str]]:
+    """Locks a directory, which it makes unless `mode` is 0. Returns the lock, and its names."""
     try:
-        if may_make:
-            make_folder(folder)
+        if mode:
+            make_folder(folder, mode)
         lock, names = lock_folder(folder), names_in(folder)
     except OSError as error:
         raise Misuse(f"the directory {folder} cannot be used: {error.strerror}") from None

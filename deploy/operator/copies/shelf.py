@@ -14,7 +14,7 @@ from cluster.client import Failure, Misuse
 from cluster.namespaces import choose
 from cluster.wire import Document, format_seconds, parse_moment
 from copies.archive import MANIFEST, Archive, Chain, Damaged
-from copies.files import names_in
+from copies.files import is_claimed, names_in
 from copies.history import name_histories
 from terminal.progress import warn
 
@@ -39,9 +39,11 @@ def read_shelf(folder: pathlib.Path) -> Tuple[Dict[str, Archive], List[str]]:
         try:
             archives[name] = Archive(folder / name)
         except (Damaged, Misuse) as failure:
-            if not is_unfinished(folder / name):
-                warn(f"{failure}\n  If you do not need it: rm -r {shlex.quote(str(folder / name))}")
-                unreadable.append(name)
+            with contextlib.suppress(OSError):
+                if is_unfinished(folder / name) or is_claimed(folder / name):
+                    continue
+            warn(f"{failure}\n  If you do not need it: rm -r {shlex.quote(str(folder / name))}")
+            unreadable.append(name)
     return archives, unreadable
 
 

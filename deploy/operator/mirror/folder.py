@@ -60,7 +60,8 @@ class MirrorFolder:
 
     def __init__(self, directory: str, may_make: bool) -> None:
         self.path = pathlib.Path(directory)
-        names = claim_folder(self.path, "another mirror is running in", may_make)[1]
+        # Other users may read what is there for monitors; all else has its own modes.
+        names = claim_folder(self.path, "another mirror is running in", 0o755 if may_make else 0)[1]
         if names and not is_mirror(self.path):
             raise Misuse(f"{self.path} is neither empty nor the directory of a mirror")
         self.is_finished = "finished" in names
