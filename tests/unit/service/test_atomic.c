@@ -374,6 +374,7 @@ static void abandon_intents(const char *keys)
         while (replica_records(&w.replicas[i]) < request.count - 1)
             world_deliver(&w, 0);
     quo_service_free(w.services[0].service);
+    w.services[0].service = NULL;
     while (w.count > 0)
         world_drop(&w, 0);
     world_skip(&w, 1);

@@ -148,6 +148,7 @@ static void lose_frames(void)
 static void kill_service(int service)
 {
     quo_service_free(w.services[service].service);
+    w.services[service].service = NULL;
     lose_frames();
     world_start(&w, service, 0);
 }
