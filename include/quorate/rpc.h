@@ -42,7 +42,9 @@
 #define QUO_PROTOCOL_AMENDMENTS 7u /* From here on, movers notice that a plan was amended. */
 #define QUO_PROTOCOL_GROWTH 7u     /* From here on, all know entries with a growth. */
 #define QUO_PROTOCOL_DEFERRED 7u   /* From here on, all know deferred additions (deferred.h). */
-#define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_PERIODS
+/* From here on, a node that has taken over an Idempotency-Key seeks its note on other nodes too. */
+#define QUO_PROTOCOL_MOVED_NOTES 8u
+#define QUO_PROTOCOL_NEWEST 8u
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
 #define QUO_TRAFFIC_REPORT_MAX (64u * 1024) /* The bytes of one such report. */

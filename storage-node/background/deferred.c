@@ -11,7 +11,8 @@
 #include "quorate/own_namespace.h"
 #include "storage-node/background/internal.h"
 
-/* Under META: "deferred", be16 partition -> be64 oldest_ms. */
+/* Under META: "deferred", be16 partition -> be64 oldest_ms | be64 change_ms. Older releases wrote
+ * only the first. */
 #define PREFIX "deferred"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
@@ -21,6 +22,7 @@ struct deferred_flag {
     uint64_t oldest_ms;  /* the oldest version since it was raised; 0 if it is down */
     uint64_t sequence;   /* of the last group that brought such a record */
     uint64_t lowered_us; /* when it last went down; 0 if it never did */
+    uint64_t change_ms;  /* The last change of replicas, if it concerns none of the records. */
 };
 
 struct quo_deferrals {
@@ -56,12 +58,18 @@ static struct deferred_flag *set_pending_flag(struct quo_deferrals *d, uint32_t 
 static void set_and_store_pending_flag(struct quo_group *group,
                                        const struct quo_data_request *request)
 {
-    struct deferred_flag *flag = set_pending_flag(
-        group->server->background->deferrals, request->partition, quo_version_ms(request->version));
-    uint8_t key[KEY_LEN], value[8];
+    const struct quo_server *server = group->server;
+    const uint32_t partition = request->partition;
+    const uint64_t ms = quo_version_ms(request->version);
+    const bool has_moved = quo_deferred_add_oldest_moved_ms(server, partition) != UINT64_MAX ||
+                           quo_keyed_has_moved_before(server, partition, request->ns, ms);
+    struct deferred_flag *flag = set_pending_flag(server->background->deferrals, partition, ms);
+    uint8_t key[KEY_LEN], value[16];
     flag->sequence = group->sequence;
+    flag->change_ms = has_moved ? 0 : server->background->moves.formers[partition].since_ms;
     quo_put_u64(value, flag->oldest_ms);
-    quo_group_put(group, QUO_FAMILY_META, make_pending_flag_key(request->partition, key),
+    quo_put_u64(value + 8, flag->change_ms);
+    quo_group_put(group, QUO_FAMILY_META, make_pending_flag_key(partition, key),
                   quo_slice(value, sizeof value));
 }
 
@@ -81,10 +89,12 @@ static void clear_pending_flag(struct quo_server *server, struct quo_deferrals *
 static bool load_stored_flag(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct quo_server *server = context;
-    if (key.len == KEY_LEN && value.len == 8 &&
-        quo_get_u16(key.data + PREFIX_LEN) < server->partition_count)
-        set_pending_flag(server->background->deferrals, quo_get_u16(key.data + PREFIX_LEN),
-                         quo_get_u64(value.data));
+    if (key.len != KEY_LEN || value.len < 8 ||
+        quo_get_u16(key.data + PREFIX_LEN) >= server->partition_count)
+        return true;
+    struct deferred_flag *flag = set_pending_flag(
+        server->background->deferrals, quo_get_u16(key.data + PREFIX_LEN), quo_get_u64(value.data));
+    flag->change_ms = value.len >= 16 ? quo_get_u64(value.data + 8) : 0;
     return true;
 }
 
@@ -95,10 +105,11 @@ uint32_t quo_server_count_deferring_partitions(const struct quo_server *server)
 
 /* Keys and notes that are kept while a flag is up */
 
-uint64_t quo_deferred_add_oldest_ms(const struct quo_server *server, uint32_t partition)
+uint64_t quo_deferred_add_oldest_moved_ms(const struct quo_server *server, uint32_t partition)
 {
-    const uint64_t ms = server->background->deferrals->flags[partition].oldest_ms;
-    return ms != 0 ? ms : UINT64_MAX;
+    const struct deferred_flag *flag = &server->background->deferrals->flags[partition];
+    const uint64_t change_ms = server->background->moves.formers[partition].since_ms;
+    return flag->oldest_ms != 0 && flag->change_ms != change_ms ? flag->oldest_ms : UINT64_MAX;
 }
 
 /* A read that has met the last record may go on until its deadline. */

@@ -80,8 +80,9 @@ void quo_usage_adjust_for_record(struct quo_server *server, const struct quo_ran
 
 /* deferred.c */
 extern const struct quo_node_task quo_deferred_task;
-/* Returns the time of the partition's oldest pending deferred record; UINT64_MAX if it has none. */
-uint64_t quo_deferred_add_oldest_ms(const struct quo_server *server, uint32_t partition);
+/* Returns the time of the partition's oldest pending deferred record, or UINT64_MAX if it has none
+ * whose key may have belonged to another replica. */
+uint64_t quo_deferred_add_oldest_moved_ms(const struct quo_server *server, uint32_t partition);
 /* [Q8] Returns the moment after which a comparison that finds the partition equal allows keys to be
  * forgotten; UINT64_MAX while it has pending deferred records. Requires a mesh. */
 uint64_t quo_deferred_add_all_done_at_us(const struct quo_server *server, uint32_t partition);

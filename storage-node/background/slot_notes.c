@@ -22,6 +22,12 @@ struct side {
     bool has_failed; /* in this step */
 };
 
+/* Each step must succeed on `need` of these sides, of which each has a bit. */
+struct quorum {
+    uint32_t sides;
+    uint8_t need;
+};
+
 struct quo_slot_noting {
     struct quo_slot_noting *next;
     enum noting_step step;
@@ -29,7 +35,8 @@ struct quo_slot_noting {
     uint64_t asked_ms;      /* the proxy's clock at the addition that triggered this */
     struct quo_entry entry; /* all steps run under this entry */
     struct side sides[QUO_ENTRY_MEMBERS_MAX];
-    uint8_t side_count, need;
+    uint8_t side_count;
+    struct quorum quorums[2]; /* During a move or growth, they are the old and the new one. */
     struct quo_version noted;
     struct quo_slice key, record; /* the slot's key and record, stored in the arrays below */
     uint8_t key_bytes[QUO_STORAGE_KEY_PREFIX + 2 + QUO_COLLECTION_NAME_MAX + QUO_SLOT_KEY_SUFFIX];
@@ -145,19 +152,26 @@ static bool store_old_opids_as_notes(struct quo_server *server, struct quo_slot_
     return true;
 }
 
+static bool are_enough(const struct quorum quorums[2], uint32_t sides)
+{
+    return __builtin_popcount(sides & quorums[0].sides) >= quorums[0].need &&
+           __builtin_popcount(sides & quorums[1].sides) >= quorums[1].need;
+}
+
 /* Advances through the steps whose replies have arrived. Returns false when the work is over. */
 static bool advance_ring_trim(struct quo_server *server, struct quo_slot_noting *noting)
 {
     while (noting->step != PAUSE) {
-        uint8_t done = 0, failed = 0;
+        uint32_t done = 0, failed = 0;
         for (uint8_t i = 0; i < noting->side_count; i++) {
-            failed += noting->sides[i].has_failed;
-            done += !noting->sides[i].has_failed && noting->sides[i].question.waits == 0;
+            failed |= (uint32_t)noting->sides[i].has_failed << i;
+            done |= (uint32_t)(noting->sides[i].question.waits == 0) << i;
         }
-        if (noting->sides[0].has_failed || noting->side_count - failed < noting->need) {
+        if (noting->sides[0].has_failed || !are_enough(noting->quorums, ~failed)) {
             reset_replies_for_step(server, noting, PAUSE);
             noting->pause_us = quo_mono_us(server->env) + ANSWER_US;
-        } else if (noting->sides[0].question.waits > 0 || done < noting->need) {
+        } else if (noting->sides[0].question.waits > 0 ||
+                   !are_enough(noting->quorums, done & ~failed)) {
             return true;
         } else if (noting->step == ASK) {
             copy_counter_slot_to_peers(server, noting);
@@ -172,30 +186,51 @@ static bool advance_ring_trim(struct quo_server *server, struct quo_slot_noting 
 
 /* The task */
 
+/* Returns the write quorum among the first n of a list. Replicas that are gone cannot be asked, so
+ * after the loss of a majority all that are left will do. */
+static struct quorum make_quorum(const struct quo_data_request *request, const uint64_t *list,
+                                 uint8_t n, bool needs_all, const uint64_t *sides, uint8_t count)
+{
+    struct quorum quorum = {.need = 0};
+    for (uint8_t i = 0; i < n; i++) {
+        quorum.need += quo_entry_is_voter(&request->entry, list[i]);
+        for (uint8_t side = 0; side < count; side++)
+            quorum.sides |= (uint32_t)(sides[side] == list[i]) << side;
+    }
+    if (!needs_all)
+        quorum.need = QUO_MIN(quorum.need, quo_namespace_resized(request->ns, n).ws);
+    return quorum;
+}
+
 /* Writes the replicas that can be reached, this node first. Returns false if they are too few. */
 static bool find_reachable_replicas(struct quo_server *server,
                                     const struct quo_data_request *request, uint64_t *replicas,
-                                    uint8_t *ret_count, uint8_t *ret_need)
+                                    uint8_t *ret_count, struct quorum quorums[2])
 {
     const struct quo_entry *entry = &request->entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX], since_us;
+    const uint8_t adders = quo_entry_count_adders(entry, request->ns);
     const uint8_t holders = quo_entry_count_holders(entry, request->ns);
-    uint8_t count = 1, all = 1;
+    uint8_t count = 1;
     replicas[0] = server->replica;
-    for (uint8_t i = quo_entry_list_all_replicas(entry, members); i-- > 0;) {
-        if (members[i] == server->replica || !quo_entry_is_voter(entry, members[i]) ||
-            !quo_entry_has_replica_in_first_n(entry, members[i], holders))
-            continue;
-        all++;
-        if (server->mesh != NULL && quo_exchanges_is_up(server, members[i], &since_us))
+    for (uint8_t i = quo_entry_list_all_replicas(entry, members); i-- > 0;)
+        if (members[i] != server->replica && quo_entry_is_voter(entry, members[i]) &&
+            quo_entry_has_replica_in_first_n(entry, members[i], holders) && server->mesh != NULL &&
+            quo_exchanges_is_up(server, members[i], &since_us))
             replicas[count++] = members[i];
-    }
+    /* A replica of an older release seeks a key that it has taken over only in its own notes. */
     const bool needs_all =
-        entry->state != QUO_ENTRY_NORMAL || holders != request->ns->n ||
+        (quo_server_oldest_peer(server) < QUO_PROTOCOL_MOVED_NOTES ||
+         QUO_MUTANT(MOVED_NOTES_NEED_ALL)) &&
         quo_keyed_may_have_former_slot_owner(server, request->partition, request->ns);
+    const bool is_joint = entry->state != QUO_ENTRY_NORMAL;
+    quorums[0] = make_quorum(request, entry->replicas, QUO_MIN(entry->n, adders), needs_all,
+                             replicas, count);
+    quorums[1] = make_quorum(request, is_joint ? entry->next : entry->replicas,
+                             QUO_MIN(is_joint ? entry->n_next : entry->n, holders), needs_all,
+                             replicas, count);
     *ret_count = count;
-    *ret_need = needs_all ? all : request->ns->ws;
-    return count >= *ret_need;
+    return are_enough(quorums, UINT32_MAX);
 }
 
 static bool schedule_ring_trim(struct quo_server *server, const struct quo_data_request *request)
@@ -203,12 +238,13 @@ static bool schedule_ring_trim(struct quo_server *server, const struct quo_data_
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
     struct quo_slot_noting *noting;
     uint32_t under_way = 0;
-    uint8_t count, need;
+    struct quorum quorums[2];
+    uint8_t count;
     for (noting = server->background->notings; noting != NULL; noting = noting->next, under_way++)
         if (quo_slice_equal(noting->key, request->key))
             return noting->step != PAUSE || quo_mono_us(server->env) >= noting->pause_us;
     if (quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS ||
-        !find_reachable_replicas(server, request, replicas, &count, &need))
+        !find_reachable_replicas(server, request, replicas, &count, quorums))
         return false;
     /* If there is no room, the next addition tries again. */
     if (under_way == NOTINGS_MAX || (noting = calloc(1, sizeof *noting)) == NULL)
@@ -218,7 +254,7 @@ static bool schedule_ring_trim(struct quo_server *server, const struct quo_data_
     noting->entry = request->entry;
     noting->asked_ms = request->addition.since >> 16;
     noting->side_count = count;
-    noting->need = need;
+    memcpy(noting->quorums, quorums, sizeof quorums);
     for (uint8_t i = 0; i < count; i++)
         noting->sides[i] = (struct side){.noting = noting, .replica = replicas[i]};
     memcpy(noting->key_bytes, request->key.data, request->key.len);

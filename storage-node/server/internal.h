@@ -397,6 +397,8 @@ void quo_slot_apply(struct quo_server *server, const struct quo_data_request *re
 #define QUO_SLOT_NOTE_KEY_SIZE (QUO_STORAGE_KEY_PREFIX + QUO_NOTE_KEY_SIZE)
 struct quo_slice quo_slot_note_key(struct quo_slice slot_key, const struct quo_opid *opid,
                                    uint8_t out[QUO_SLOT_NOTE_KEY_SIZE]);
+/* Tells the addition what this record of its note says. Returns false if it is no note. */
+bool quo_slot_take_note(struct quo_replica_addition *addition, struct quo_slice bytes);
 
 /* scan.c */
 quo_message_fn quo_handle_scan, quo_handle_scan_live;

@@ -181,21 +181,27 @@ static bool make_room(struct quo_server *server, const struct quo_data_request *
     return false;
 }
 
+bool quo_slot_take_note(struct quo_replica_addition *addition, struct quo_slice bytes)
+{
+    struct quo_record record;
+    struct quo_ring_entry note;
+    if (quo_record_decode(bytes, &record) != QUO_OK ||
+        quo_note_decode_record(&record, &addition->opid, &note) != QUO_OK)
+        return false;
+    addition->note = note.digest == addition->digest ? QUO_NOTE_SAME : QUO_NOTE_OTHER;
+    return true;
+}
+
 /* The addition starts again with what was read of its note. */
 static void take_note(struct quo_server *server, struct quo_data_request *request,
                       struct quo_slice key, enum quo_status status, struct quo_found *found)
 {
     const struct quo_data_request query = {.op = QUO_OP_QUERY, .key = key};
-    struct quo_replica_addition *addition = &request->addition;
-    struct quo_record record;
-    struct quo_ring_entry note;
     if (status == QUO_OK) {
         const struct quo_slice bytes = found->record.bytes;
-        addition->note = QUO_NOTE_ABSENT;
-        if (bytes.len > 0 && quo_record_decode(bytes, &record) == QUO_OK &&
-            quo_note_decode_record(&record, &addition->opid, &note) == QUO_OK)
-            addition->note = note.digest == addition->digest ? QUO_NOTE_SAME : QUO_NOTE_OTHER;
-        else if (bytes.len > 0 || !quo_holes_may_answer_request(server, &query, &found->view))
+        request->addition.note = QUO_NOTE_ABSENT;
+        if (bytes.len > 0 ? !quo_slot_take_note(&request->addition, bytes)
+                          : !quo_holes_may_answer_request(server, &query, &found->view))
             status = QUO_CORRUPT;
         quo_found_release(server, found);
     }

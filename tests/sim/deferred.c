@@ -1,7 +1,8 @@
 /* The last phase of some seeds of kind crdt: one replica of a counter is silent, and additions with
  * an Idempotency-Key must succeed all the same. The replica may still take them without being able
  * to say so. The counter may be deleted, and more than the retention may pass. Every sum is known
- * exactly, and in the end all deferred additions must be folded. */
+ * exactly, and in the end all deferred additions must be folded. Some seeds first carry out a plan,
+ * during and after which a busy counter must go on without one replica. */
 #include "proxy/collections/deferred.h"
 
 #include "proxy/collections/sum.h"
@@ -23,6 +24,7 @@ static struct {
     struct sim_process *proxy;
     struct quo_request addition;
     uint32_t count; /* of additions so far; each has two bits of the sum */
+    uint64_t zeros; /* the number of keys that were tried for additions of 0 */
     int64_t due;    /* the sum of those that are not deleted */
     bool is_answered, is_first_try;
     struct quo_response response;
@@ -110,18 +112,30 @@ static bool demand_deed(struct sim *sim, enum deed deed)
     return false;
 }
 
-static bool send_addition(struct sim *sim, uint32_t number, uint64_t digest)
+/* Returns the replica that owns the addition's key, if the namespace has n replicas. */
+static uint64_t owner_under(const struct quo_entry *entry, uint8_t n)
 {
-    const uint64_t key = sim->seed << 8 | number;
-    sim_note(sim, "deferred: addition %u", number);
+    return quo_slot_choose(quo_get_u64(client.addition.write.opid.bytes), entry->replicas, n);
+}
+
+/* Numbers from 32 on add 0. */
+static void make_addition(const struct sim *sim, uint64_t number, uint64_t digest)
+{
+    const uint64_t key = sim->seed << 8 ^ number;
     client.addition = (struct quo_request){
         .type = QUO_REQUEST_ADD,
         .collection = QUO_COLLECTION_COUNTER,
-        .write = {.by = INT64_C(1) << 2 * number,
+        .write = {.by = number < 32 ? INT64_C(1) << 2 * number : 0,
                   .has_opid = true,
                   .opid = quo_opid_of_key(quo_slice(&key, sizeof key)),
                   .digest = digest},
     };
+}
+
+static bool send_addition(struct sim *sim, uint32_t number, uint64_t digest)
+{
+    sim_note(sim, "deferred: addition %u", number);
+    make_addition(sim, number, digest);
     return demand_deed(sim, ADD);
 }
 
@@ -180,6 +194,16 @@ static void restart_process(struct sim *sim, struct sim_process *process, uint64
     sim_at(sim, sim->now + after_us, SIM_EVENT_START, process, 0, NULL);
 }
 
+static void cut_from_nodes(struct sim *sim, uint32_t node, bool is_cut)
+{
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
+        for (uint32_t way = SIM_TO_NODE; way <= SIM_TO_PROXY && n != node; way++) {
+            sim_network_block(n, node, way, is_cut);
+            sim_network_block(node, n, way, is_cut);
+        }
+    }
+}
+
 /* The node still hears proxies if `hears` is set, but nobody hears it. */
 static void isolate_node(struct sim *sim, uint32_t node, bool is_isolated, bool hears)
 {
@@ -187,12 +211,7 @@ static void isolate_node(struct sim *sim, uint32_t node, bool is_isolated, bool 
         sim_network_block(sim_proxy_index(p), node, SIM_TO_NODE, is_isolated && !hears);
         sim_network_block(sim_proxy_index(p), node, SIM_TO_PROXY, is_isolated);
     }
-    for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
-        for (uint32_t way = SIM_TO_NODE; way <= SIM_TO_PROXY && n != node; way++) {
-            sim_network_block(n, node, way, is_isolated);
-            sim_network_block(node, n, way, is_isolated);
-        }
-    }
+    cut_from_nodes(sim, node, is_isolated);
 }
 
 /* Days would take too many events, so the clocks jump. Nodes restart, because their monotonic
@@ -204,9 +223,10 @@ static void let_days_pass(struct sim *sim)
         if (sim_node(sim, n)->alive)
             restart_process(sim, sim_node(sim, n), 1);
     }
-    for (uint32_t p = 0; p < sim->swarm.proxies; p++) {
+    for (uint32_t p = 0; p < SIM_PROXIES_MAX; p++) {
         sim_proxy(sim, p)->wall_offset_ms += LONG_MS;
-        restart_process(sim, sim_proxy(sim, p), 1);
+        if (p < sim->swarm.proxies || sim_proxy(sim, p)->alive)
+            restart_process(sim, sim_proxy(sim, p), 1);
     }
     sim_advance(sim, sim->now + 2 * SIM_S);
 }
@@ -262,6 +282,86 @@ static void play_outage(struct sim *sim, const struct quo_entry *entry)
     check_sum(sim, "at the end");
 }
 
+/* ---- plans ---- */
+
+/* Adds 0 under `count` keys that belong to the owner, and did so under the former entry too. */
+static void keep_busy(struct sim *sim, const struct quo_entry *former, uint8_t former_n,
+                      const struct quo_entry *entry, uint64_t owner, uint32_t count)
+{
+    sim_note(sim, "deferred: node%d gets %u additions", sim_node_of(sim, owner), count);
+    while (count > 0 && !sim_failed(sim)) {
+        make_addition(sim, 32 + client.zeros++, 0);
+        if (owner_under(former, former_n) == owner && owner_under(entry, sim->swarm.n) == owner)
+            count -= demand_deed(sim, ADD);
+    }
+}
+
+/* Each replica but the owner may be the silent one. A slot holds fewer keys than come meanwhile. */
+static void keep_busy_without_replica(struct sim *sim, const struct quo_entry *former,
+                                      uint8_t former_n, const struct quo_entry *entry, uint8_t at)
+{
+    const uint64_t place = (at + sim_between(&client.rng, 1, sim->swarm.n - 1u)) % sim->swarm.n;
+    const uint32_t silent = (uint32_t)sim_node_of(sim, entry->replicas[place]);
+    isolate_node(sim, silent, true, false);
+    keep_busy(sim, former, former_n, entry, entry->replicas[at], QUO_RING_KEYED_MAX + 1);
+    isolate_node(sim, silent, false, false);
+    sim_advance(sim, sim->now + 3 * SIM_S);
+}
+
+/* A key's new owner gets the former owner's slot from the proxies, but not the notes to which the
+ * key is moved. It may refuse a repetition, but must not count it. */
+static void repeat_without_notes(struct sim *sim, const struct quo_entry *former, uint8_t former_n,
+                                 const struct quo_entry *entry, uint32_t number)
+{
+    make_addition(sim, number, 0);
+    const uint64_t before = owner_under(former, former_n), now = owner_under(entry, sim->swarm.n);
+    if (before == now || !quo_entry_has_replica_in_first_n(entry, before, sim->swarm.n))
+        return;
+    /* The two have to be found equal first, which a new key of theirs brings about. */
+    do
+        make_addition(sim, 32 + client.zeros++, 0);
+    while (owner_under(former, former_n) != before || owner_under(entry, sim->swarm.n) != now);
+    (void)demand_deed(sim, ADD);
+    cut_from_nodes(sim, (uint32_t)sim_node_of(sim, now), true);
+    keep_busy(sim, former, former_n, entry, before, 20);
+    make_addition(sim, number, 0);
+    client.is_answered = false;
+    if (submit_deed(ADD) == QUO_OK) {
+        sim_process_end_turn(client.proxy);
+        (void)sim_await(sim, &client.is_answered, 3 * TIMEOUT_MS * SIM_MS);
+    }
+    cut_from_nodes(sim, (uint32_t)sim_node_of(sim, now), false);
+    sim_advance(sim, sim->now + 3 * SIM_S);
+    (void)send_addition(sim, number, 0);
+}
+
+/* Returns whether the counter has kept its replicas. Then the plan must make no difference. */
+static bool play_plan(struct sim *sim, uint32_t partition)
+{
+    const struct quo_entry former = *sim_map_entry(sim, partition);
+    const uint8_t former_n = sim->swarm.n;
+    const uint64_t until = sim->now + 2 * SIM_S;
+    add_some(sim, 4);
+    sim_operator_plans(sim);
+    while (sim_map_entry(sim, partition)->epoch == former.epoch && sim_advance_one(sim, until))
+        continue;
+    if (sim_map_entry(sim, partition)->state == QUO_ENTRY_JOINT && sim_chance(&client.rng, 300))
+        keep_busy_without_replica(sim, &former, former_n, &former, 0);
+    sim_move_await(sim);
+    const struct quo_entry entry = *sim_map_entry(sim, partition);
+    if (sim->swarm.n == former_n &&
+        memcmp(former.replicas, entry.replicas, former_n * sizeof *entry.replicas) == 0)
+        return true;
+    for (uint32_t number = 0; number < client.count; number++)
+        repeat_without_notes(sim, &former, former_n, &entry, number);
+    uint8_t at = 0;
+    while (!quo_entry_has_replica_in_first_n(&former, entry.replicas[at], former_n))
+        at++;
+    keep_busy_without_replica(sim, &former, former_n, &entry, at);
+    check_sum(sim, "after a plan");
+    return false;
+}
+
 void sim_deferred_play(struct sim *sim)
 {
     const struct sim_swarm swarm = sim->swarm;
@@ -272,8 +372,8 @@ void sim_deferred_play(struct sim *sim)
         swarm.reuses_name || QUO_MAX(swarm.rs, swarm.ws) >= swarm.n || swarm.grace_ms != 0 ||
         swarm.latency_max_us > 20 * SIM_MS || sim_has_lost_disk(sim))
         return;
-    const struct quo_entry entry =
-        *sim_map_entry(sim, quo_map_partition(sim->all, id, quo_slice(PREFIX, sizeof PREFIX - 1)));
+    const uint32_t partition =
+        quo_map_partition(sim->all, id, quo_slice(PREFIX, sizeof PREFIX - 1));
     /* The oracle knows only the keys of the other clients. */
     sim->is_oracle_off = true;
     sim_advance(sim, sim->now + 100 * SIM_MS);
@@ -285,6 +385,8 @@ void sim_deferred_play(struct sim *sim)
         sim->maps[i]->map.namespaces[0].retention_s = sim->swarm.retention_s;
     /* Nothing is deferred for one retention after a move. */
     let_days_pass(sim);
-    play_outage(sim, &entry);
+    if (!swarm.move || sim->swarm.retention_s == 1 || sim_chance(&client.rng, 300) ||
+        play_plan(sim, partition))
+        play_outage(sim, sim_map_entry(sim, partition));
     sim->swarm = swarm;
 }

@@ -116,6 +116,17 @@ void sim_operator_replaces(struct sim *sim, uint32_t leaves, uint32_t comes)
     publish_plan(sim, map);
 }
 
+void sim_operator_plans(struct sim *sim)
+{
+    struct quo_map *map = sim->draft;
+    quo_map_copy(map, sim_map_newest(sim));
+    const uint32_t comes = choose_node(sim, map, false);
+    if (sim->map_count + 100 > SIM_MAPS_MAX || (sim->swarm.grows && begin_growth(sim, map)))
+        return;
+    if (comes != UINT32_MAX)
+        sim_operator_replaces(sim, choose_node(sim, map, true), comes);
+}
+
 void sim_operator_acts(struct sim *sim)
 {
     struct quo_map *map = sim->draft;
@@ -236,18 +247,23 @@ static void accuse(struct sim *sim)
         sim_node_of(sim, wait.other), (int)wait.cause);
 }
 
-void sim_move_finish(struct sim *sim)
+void sim_move_await(struct sim *sim)
 {
-    uint64_t until = sim->now + END_US;
-    if (!sim->swarm.move || sim_failed(sim))
-        return;
-    make_last_plan(sim);
+    const uint64_t until = sim->now + END_US;
     while (!all_rest(sim) && !sim_failed(sim) && sim->now < until) {
         sim_advance(sim, sim->now + 100 * SIM_MS);
         restart_the_lost(sim);
     }
     if (!sim_failed(sim) && !all_rest(sim))
         accuse(sim);
+}
+
+void sim_move_finish(struct sim *sim)
+{
+    if (!sim->swarm.move || sim_failed(sim))
+        return;
+    make_last_plan(sim);
+    sim_move_await(sim);
     sim_slow_movers(sim, 1);
     if (!sim_failed(sim))
         judge_replicas(sim);

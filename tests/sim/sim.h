@@ -1160,6 +1160,9 @@ void sim_operator_acts(struct sim *sim);
 void sim_operator_replaces(struct sim *sim, uint32_t leaves, uint32_t comes);
 /* Everything that was begun must come to an end, and all learn of it. */
 void sim_move_finish(struct sim *sim);
+/* The first begins a growth or a replacement, if one is possible. The second waits for its end. */
+void sim_operator_plans(struct sim *sim);
+void sim_move_await(struct sim *sim);
 
 /* namespaces.c */
 /* Requires that all is healed and judged. */

@@ -62,8 +62,10 @@ struct quo_arrival {
 
 /* The replicas that owned a partition's counter slots before the last change. */
 struct quo_former {
-    uint64_t since_ms; /* the wall-clock time of the change; 0 if there was none */
-    uint8_t n;         /* 0 if they are unknown, after several changes */
+    uint64_t since_ms;   /* the wall-clock time of the change; 0 if there was none */
+    uint64_t earlier_ms; /* that of the change before, of which nothing else is known; or 0 */
+    uint32_t ns;         /* the namespace that has grown; 0 if the change may concern any */
+    uint8_t n;           /* 0 if they are unknown */
     uint64_t replicas[QUO_REPLICAS_MAX];
 };
 
@@ -129,6 +131,9 @@ uint64_t quo_arrivals_deadline(const struct quo_server *server);
 /* Reads the partitions' former replicas. Returns QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or
  * QUO_CORRUPT. */
 enum quo_status quo_keyed_load_former_replicas(struct quo_server *server);
+/* Returns whether the namespace's counters got other replicas less than a retention before `ms`. */
+bool quo_keyed_has_moved_before(const struct quo_server *server, uint32_t partition,
+                                const struct quo_namespace *ns, uint64_t ms);
 /* Returns whether a retained Idempotency-Key may have belonged to another replica. */
 bool quo_keyed_may_have_former_slot_owner(const struct quo_server *server, uint32_t partition,
                                           const struct quo_namespace *ns);
