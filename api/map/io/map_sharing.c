@@ -186,15 +186,19 @@ static bool counts_toward_majority(const struct quo_node_info *node, const struc
 static bool most_nodes_have_map(const struct quo_map_sharing *sharing, const struct quo_map *newer)
 {
     const struct quo_map *map = sharing->options.map;
+    /* A plan's maps were agreed on, and are needed most while its new nodes are dead too. */
+    bool ignores_silent = (newer->plan.id != 0 || map->plan.id != 0) && !newer->plan.accept_loss;
     uint32_t count = 0, known = 0;
 
     for (uint32_t i = 0; i < map->node_count; i++) {
-        known += counts_toward_majority(&map->nodes[i], newer);
+        const bool counts = counts_toward_majority(&map->nodes[i], newer);
+        known += counts;
+        ignores_silent &= !counts || !sharing->nodes[i].up || sharing->nodes[i].has >= newer->epoch;
         count += sharing->nodes[i].has >= newer->epoch &&
                  quo_map_node(newer, map->nodes[i].replica) >= 0;
     }
     /* Joining nodes cannot be asked yet, and one of the others may be dead. */
-    return count > QUO_MIN(known, newer->node_count) / 2;
+    return count > QUO_MIN(known, newer->node_count) / 2 || (ignores_silent && count >= 2);
 }
 
 static bool node_has_epoch(const struct quo_map_sharing *sharing, uint64_t replica, uint32_t epoch)

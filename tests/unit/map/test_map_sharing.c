@@ -382,6 +382,43 @@ TEST_WITH(a_proxy_follows_among_strangers, set_up_proxy, tear_down)
     quo_map_free(map);
 }
 
+/* Node 0 sends the next map, which has a plan if `plan` is not 0. Only two of four nodes answer. */
+static void send_map_of_four(uint32_t epoch, uint32_t plan)
+{
+    struct quo_map *map = quo_map_snapshot_copy_map(bed.newest);
+    struct quo_text text = {0};
+    uint8_t body[2048];
+    bed.map->nodes[3] = (struct quo_node_info){.name = "n4", .host = "h", .replica = 4, .port = 4};
+    bed.map->nodes[3].weight = bed.map->nodes[0].weight;
+    map->nodes[3] = bed.map->nodes[3];
+    map->node_count = bed.map->node_count = 4;
+    map->epoch = epoch;
+    map->plan.id = plan;
+    map->entries_digest = quo_map_digest_entries(map);
+    quo_map_write(map, &text);
+    const struct quo_msg_mapped message = {epoch, quo_slice(text.data, text.size)};
+    assert_true(quo_msg_mapped_size(&message) <= sizeof body);
+    quo_msg_mapped_encode(&message, body);
+    const struct quo_frame frame = {QUO_MESSAGE_MAPPED, QUO_MAP_SHARING_ID | 7,
+                                    quo_slice(body, quo_msg_mapped_size(&message))};
+    bed.nodes.events->on_frame(bed.nodes.receiver, 0, &frame);
+    quo_text_free(&text);
+    quo_map_free(map);
+}
+
+TEST_WITH(a_proxy_follows_a_plan_although_half_of_the_nodes_are_dead, set_up_proxy, tear_down)
+{
+    up(0);
+    send_map_of_four(6, 0);
+    up(2);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 6, false);
+    assert_int_equal(bed.offered, 0);
+    send_map_of_four(7, 7);
+    assert_int_equal(bed.offered, 0);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 7, false);
+    assert_int_equal(bed.newest->map.epoch, 7);
+}
+
 TEST(who_is_behind_is_sent_the_map_once)
 {
     up(1);
