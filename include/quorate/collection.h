@@ -26,6 +26,7 @@ enum quo_collection {
     QUO_COLLECTIONS = 5,
 };
 
+#define QUO_CLAIM_MARK 2u              /* It follows the timeline's name in the key of a claim. */
 #define QUO_NAMESPACE_ID_MAX 0xffffffu /* the byte above is the collection's */
 
 /* The namespace id of a collection's records, on the wire and in storage keys. */

@@ -10,7 +10,7 @@ struct quo_share {
     uint64_t hash;    /* its hash in the tree; 0 if there is no record */
     uint64_t gone_ms; /* quo_floors_gone_ms() of the record */
     uint64_t free_ms; /* when its bytes stop counting towards a quota; UINT64_MAX: never */
-    uint32_t bytes;   /* of the key and of the record as it was given; 0 for a tombstone */
+    uint32_t bytes;   /* of the key and of the record as it was given; 0 for what is deleted */
 };
 #define QUO_SHARE_NONE ((struct quo_share){.hash = 0, .gone_ms = UINT64_MAX})
 

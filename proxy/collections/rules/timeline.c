@@ -1,6 +1,6 @@
 #include "proxy/collections/rules/timeline.h"
 
-enum { MARK_ENTRY = QUO_ENTRY_MARK, MARK_CLAIM = 2 };
+enum { MARK_ENTRY = QUO_ENTRY_MARK, MARK_CLAIM = QUO_CLAIM_MARK };
 
 #define OPID_SIZE 16u
 

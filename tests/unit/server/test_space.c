@@ -179,6 +179,29 @@ TEST(notes_do_not_count)
     assert_int_equal(ask_bytes(h, NS_CAS), sizeof key + 100);
 }
 
+static uint64_t count_claim(struct harness *h, const char *content_type)
+{
+    uint8_t key[] = {0, 0, 0, 0, 0, 0, 0, 1, 'n', QUO_CLAIM_MARK, 7}, bytes[256];
+    const struct quo_record record = {.flags = QUO_RECORD_BLIND | QUO_RECORD_EXPIRES,
+                                      .version = version_of(1),
+                                      .ttl_ms = 600000,
+                                      .content_type = quo_slice_of(content_type)};
+    const struct quo_range_entry entry = {.key = quo_slice(key, sizeof key),
+                                          .value = quo_slice(bytes, quo_record_size(&record)),
+                                          .value_len = 100};
+
+    quo_record_encode(&record, bytes);
+    quo_put_u32(key + 2, quo_collection_ns(NS_CRDT, QUO_COLLECTION_TIMELINE));
+    quo_usage_adjust_for_record(h->server, &entry, 1);
+    return ask_bytes(h, NS_CRDT);
+}
+
+TEST(the_claim_of_a_deleted_entry_does_not_count)
+{
+    assert_int_equal(count_claim(*state, "the entry's id"), 0);
+    assert_int_equal(count_claim(*state, ""), 111);
+}
+
 static void fail_write(struct harness *h)
 {
     *quo_store_memory_faults(h->store) =
