@@ -3,7 +3,8 @@
  * partitions is kept like a storage key, with the kind of watch in the place of the partition.
  *
  * A waiting read rereads the key when it is told, and now and then anyway. So a watch may be
- * dropped at any time: when it is old, when there are too many, or at a restart.
+ * dropped at any time: when it is old, when there are too many, or at a restart. Only a hash of
+ * the key is kept, so that long keys take no more memory. At worst, a collision drops a watch.
  */
 #include <stdlib.h>
 
@@ -20,7 +21,7 @@ struct quo_watch {
     struct quo_watch *in_bucket;
     struct quo_watch *next, *previous;
     uint64_t hash, peer, expires_us;
-    struct quo_slice key; /* the storage key, stored after this struct */
+    size_t len; /* of the storage key */
 };
 
 static struct quo_watch **bucket_of(struct quo_watch_table *table, uint64_t hash)
@@ -37,7 +38,7 @@ static void remove_watch(struct quo_watch_table *table, struct quo_watch *watch)
     QUO_QUEUE_REMOVE(table->oldest, table->newest, watch);
     table->count--;
     if (table->of_length != NULL)
-        table->of_length[watch->key.len - QUO_STORAGE_KEY_PREFIX]--;
+        table->of_length[watch->len - QUO_STORAGE_KEY_PREFIX]--;
     free(watch);
 }
 
@@ -50,14 +51,14 @@ static void evict_old_watches(struct quo_watch_table *table, uint64_t now_us)
 
 static bool watch_matches_key(const struct quo_watch *watch, uint64_t hash, struct quo_slice key)
 {
-    return watch->hash == hash && quo_slice_equal(watch->key, key);
+    return watch->hash == hash && watch->len == key.len;
 }
 
 static void add_or_renew_watch(struct quo_watch_table *table, uint64_t peer, struct quo_slice key,
                                uint64_t expires_us)
 {
     uint64_t hash = quo_overlay_digest(key);
-    struct quo_watch *watch = malloc(sizeof *watch + key.len);
+    struct quo_watch *watch = malloc(sizeof *watch);
     if (watch == NULL)
         return;
     for (struct quo_watch *at = *bucket_of(table, hash); at != NULL; at = at->in_bucket) {
@@ -66,13 +67,12 @@ static void add_or_renew_watch(struct quo_watch_table *table, uint64_t peer, str
             break;
         }
     }
-    memcpy(watch + 1, key.data, key.len);
     *watch = (struct quo_watch){
         .in_bucket = *bucket_of(table, hash),
         .hash = hash,
         .peer = peer,
         .expires_us = expires_us,
-        .key = quo_slice(watch + 1, key.len),
+        .len = key.len,
     };
     *bucket_of(table, hash) = watch;
     QUO_QUEUE_APPEND(table->oldest, table->newest, watch);
