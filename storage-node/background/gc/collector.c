@@ -27,8 +27,9 @@ static enum quo_status open_collector(struct quo_server *server,
     collector->confirming = calloc(server->partition_count, sizeof *collector->confirming);
     collector->collect_us = calloc(server->partition_count, sizeof *collector->collect_us);
     collector->sweep_us = calloc(server->partition_count, sizeof *collector->sweep_us);
+    collector->only_seals = calloc(server->partition_count, sizeof *collector->only_seals);
     return collector->confirming != NULL && collector->collect_us != NULL &&
-                   collector->sweep_us != NULL
+                   collector->sweep_us != NULL && collector->only_seals != NULL
                ? QUO_OK
                : QUO_NO_MEMORY;
 }
@@ -42,6 +43,7 @@ static void free_collector(struct quo_server *server)
     free(collector->confirming);
     free(collector->collect_us);
     free(collector->sweep_us);
+    free(collector->only_seals);
     free(collector);
     server->background->collector = NULL;
 }
@@ -187,9 +189,11 @@ static void step(struct quo_server *server, struct quo_collecting *c,
     }
 }
 
-static void start(struct quo_server *server, struct quo_collecting *c, uint32_t partition)
+static void start_collection(struct quo_server *server, struct quo_collecting *c,
+                             uint32_t partition, bool only_seals)
 {
-    const struct quo_collector *collector = server->background->collector;
+    struct quo_collector *collector = server->background->collector;
+    collector->only_seals[partition] = only_seals;
     *c = (struct quo_collecting){
         .active = true,
         .partition = partition,
@@ -201,6 +205,7 @@ static void start(struct quo_server *server, struct quo_collecting *c, uint32_t 
                                       .grace_ms = collector->grace_ms,
                                       .pause_us = QUO_COLLECT_PAUSE_MS * MS,
                                       .timeout_us = QUO_COLLECT_TIMEOUT_MS * MS,
+                                      .only_seals = only_seals,
                                   });
     struct quo_collect_event event = {
         .type = QUO_COLLECT_START,
@@ -223,27 +228,50 @@ static bool all_up(const struct quo_server *server, const struct quo_entry *entr
     return true;
 }
 
-/* There is something to drop; or what was begun is to be ended; or, of records that merge, readers
- * ask up to where they have all of them. */
-static bool is_worth_it(struct quo_server *server, uint32_t partition, uint64_t now_ms)
+enum collection_need { NEEDS_NOTHING, NEEDS_SEAL, NEEDS_DROP };
+
+/* A DROP may be due, or unfinished. Records that merge are sealed in any case, because their
+ * readers ask up to where they have all of them. Then DROP follows if it has nothing to read. */
+static enum collection_need find_need(const struct quo_server *server, uint32_t partition,
+                                      uint64_t live_bytes, uint64_t now_ms)
 {
     const struct quo_collector *collector = server->background->collector;
     const struct quo_floors *floors = &server->partitions[partition].floors;
     const struct quo_forest *forest = &server->background->trees->partitions[partition];
-    uint64_t past_ms = now_ms > collector->grace_ms ? now_ms - collector->grace_ms : 0;
-    return quo_version_compare(floors->sealed, floors->cleared) > 0 || forest->gone_ms < past_ms ||
-           (forest->merging > 0 && quo_version_ms(floors->sealed) < past_ms);
+    const uint64_t past_ms = now_ms - QUO_MIN(now_ms, collector->grace_ms);
+    const struct quo_collect_backlog backlog = {live_bytes, forest->gone,
+                                                past_ms - QUO_MIN(past_ms, forest->gone_ms)};
+    const bool is_unfinished = quo_version_compare(floors->sealed, floors->cleared) > 0 &&
+                               !collector->only_seals[partition];
+    if (is_unfinished ||
+        (backlog.overdue_ms > 0 &&
+         quo_collect_is_drop_due(&backlog, collector->grace_ms, collector->every_us / MS)))
+        return NEEDS_DROP;
+    if (forest->merging == 0 || quo_version_ms(floors->sealed) >= past_ms)
+        return NEEDS_NOTHING;
+    return backlog.overdue_ms > 0 ? NEEDS_SEAL : NEEDS_DROP;
 }
 
 /* The other nodes are asked for their intents only if something is due, so idle ones stay quiet. */
-static bool is_wanted(struct quo_server *server, uint32_t partition)
+static void start_if_worth_it(struct quo_server *server, struct quo_collecting *c,
+                              uint32_t partition, uint64_t live_bytes)
+{
+    const uint64_t now_ms = quo_wall_ms(server->env);
+    if (find_need(server, partition, live_bytes, now_ms) == NEEDS_NOTHING)
+        return;
+    const uint64_t latest_ms = latest_clock_ms(server);
+    const enum collection_need need =
+        find_need(server, partition, live_bytes, QUO_MIN(now_ms, latest_ms));
+    if (need != NEEDS_NOTHING)
+        start_collection(server, c, partition, need == NEEDS_SEAL);
+}
+
+static bool may_control(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->entry.replicas[0] == server->replica &&
            ours->adopting == NULL && quo_trees_are_ready(server, partition) &&
-           all_up(server, &ours->entry) &&
-           is_worth_it(server, partition, quo_wall_ms(server->env)) &&
-           is_worth_it(server, partition, latest_clock_ms(server));
+           all_up(server, &ours->entry);
 }
 
 static bool is_under_way(const struct quo_collector *collector, uint32_t partition)
@@ -267,24 +295,49 @@ static bool is_connected(const struct quo_server *server)
     return server->background->collector->alone || quo_exchanges_any_up(server);
 }
 
+/* Returns whether any partition is being swept, or waits for it. This and the next function go on
+ * behind the partition that they started last, so that the first ones cannot take all turns. */
+static bool start_next_sweep(struct quo_server *server, uint64_t now_us)
+{
+    struct quo_collector *collector = server->background->collector;
+    bool is_wanted = false;
+    for (uint32_t i = 0; i < server->partition_count && !collector->sweep.active; i++) {
+        const uint32_t partition = (collector->next_swept + i) % server->partition_count;
+        if (!quo_sweep_wanted(server, partition))
+            continue;
+        is_wanted = true;
+        if (now_us >= collector->sweep_us[partition]) {
+            collector->next_swept = partition + 1;
+            quo_sweep_start(server, partition);
+        }
+    }
+    return is_wanted || collector->sweep.active;
+}
+
+static void start_next_collections(struct quo_server *server, uint64_t now_us)
+{
+    struct quo_collector *collector = server->background->collector;
+    const uint32_t first = collector->next_collected;
+    const uint64_t live_bytes = quo_usage_bytes_per_partition(server);
+    struct quo_collecting *slot;
+    for (uint32_t i = 0; i < server->partition_count && (slot = free_slot(collector)) != NULL;
+         i++) {
+        const uint32_t partition = (first + i) % server->partition_count;
+        collector->next_collected = partition + 1;
+        if (now_us >= collector->collect_us[partition] && may_control(server, partition) &&
+            !is_under_way(collector, partition))
+            start_if_worth_it(server, slot, partition, live_bytes);
+    }
+}
+
 /* What is found later than it could be is found with the next look. Nobody looks while there is no
  * peer and nothing to sweep. */
 static void look(struct quo_server *server, uint64_t now_us)
 {
     struct quo_collector *collector = server->background->collector;
-    bool sweeps = collector->sweep.active;
     collector->wake_us = UINT64_MAX;
-    for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (quo_sweep_wanted(server, i)) {
-            sweeps = true;
-            if (!collector->sweep.active && now_us >= collector->sweep_us[i])
-                quo_sweep_start(server, i);
-        }
-        struct quo_collecting *slot = free_slot(collector);
-        if (slot != NULL && now_us >= collector->collect_us[i] && is_wanted(server, i) &&
-            !is_under_way(collector, i))
-            start(server, slot, i);
-    }
+    const bool sweeps = start_next_sweep(server, now_us);
+    start_next_collections(server, now_us);
     if (sweeps || is_connected(server))
         collector->wake_us = QUO_MIN(
             collector->wake_us, now_us + QUO_MIN(collector->every_us, QUO_COLLECT_LOOK_MS * MS));

@@ -64,7 +64,9 @@ struct quo_collector {
     struct quo_confirming *confirming; /* by partition */
     uint64_t *collect_us;              /* by partition: no collection before */
     uint64_t *sweep_us;                /* likewise, no sweep */
-    uint64_t wake_us;                  /* the next look for something to do */
+    bool *only_seals;                  /* by partition: its last collection was to leave out DROP */
+    uint32_t next_collected, next_swept; /* The partitions whose turn is next. */
+    uint64_t wake_us;                    /* the next look for something to do */
     struct quo_collecting collecting[QUO_COLLECTS_MAX];
     struct quo_sweep sweep;
 };

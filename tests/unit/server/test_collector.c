@@ -140,6 +140,42 @@ TEST(records_that_merge_are_sealed_although_nothing_is_deleted)
     assert_true(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 3)));
 }
 
+TEST(a_large_partition_is_sealed_but_not_read_for_each_delete)
+{
+    static const uint8_t value[1000];
+    char key[16];
+
+    start_nodes();
+    for (uint32_t k = 0; k < 20 * PARTITIONS * NODES; k++) {
+        snprintf(key, sizeof key, "%u", k / NODES);
+        client_put(&c, k % NODES, 2, NS_CRDT, key, 1, quo_slice(value, sizeof value));
+    }
+    cluster_run(&c, 10000);
+    delete_keys(ALL_NODES, 2, 1);
+    cluster_run(&c, 40 * SECOND_US);
+    assert_in_range(SUM(&c, collections_done), 5, 20);
+    assert_int_equal(SUM(&c, collected), 0);
+    cluster_run(&c, 40 * SECOND_US);
+    assert_int_equal(SUM(&c, collected), NODES);
+}
+
+/* Each sweep here ends with more to drop, and takes longer than a partition has to rest. */
+TEST(the_last_partition_is_swept_although_the_first_ones_never_rest)
+{
+    c.options.collect_every_ms = 1;
+    start_nodes();
+    for (uint16_t partition = 0; partition < PARTITIONS; partition++)
+        delete_keys(ALL_NODES, partition, 1);
+    cluster_run(&c, 10 * SECOND_US);
+    struct quo_forest *forests = c.nodes[1].server->background->trees->partitions;
+    forests[PARTITIONS - 1].gone_ms = 0;
+    for (int turn = 0; turn < 1000 && forests[PARTITIONS - 1].gone_ms == 0; turn++) {
+        forests[0].gone_ms = forests[1].gone_ms = 0;
+        cluster_run(&c, 1000);
+    }
+    assert_int_equal(forests[PARTITIONS - 1].gone_ms, UINT64_MAX);
+}
+
 static void expect_waiting_for_link(uint32_t from, uint32_t to)
 {
     start_nodes();
