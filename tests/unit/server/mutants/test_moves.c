@@ -230,7 +230,8 @@ static enum quo_status add_at(struct cluster *c, uint32_t node)
     c->on_reply = note_status;
     last_status = QUO_UNAVAILABLE;
     client_send(c, node, QUO_MESSAGE_SLOT, packet);
-    cluster_run(c, 10000);
+    for (int i = 0; i < 200 && last_status == QUO_UNAVAILABLE; i++)
+        cluster_run(c, 10000);
     return last_status;
 }
 
