@@ -15,6 +15,16 @@ static bool is_unwanted_note(const struct quo_server *server,
            quo_server_oldest_peer(server) < QUO_PROTOCOL_NOTES;
 }
 
+uint32_t quo_counter_record_protocol(uint32_t id, struct quo_slice key, uint8_t flags)
+{
+    if (quo_collection_of(id) != QUO_COLLECTION_COUNTER || (flags & QUO_RECORD_TOMBSTONE) != 0)
+        return QUO_PROTOCOL_VERSION;
+    if (quo_deferred_add_type_of_key(id, key) != QUO_DEFERRED_NONE)
+        return QUO_PROTOCOL_DEFERRED;
+    const bool is_mark = key.len == 2 + quo_collection_name(key).len + QUO_MARK_KEY_SUFFIX;
+    return is_mark ? QUO_PROTOCOL_DELETIONS : QUO_PROTOCOL_VERSION;
+}
+
 /* Whether an older proxy would misread the record: a deferred addition, the mark of a slot, or a
  * restored entry with an operation, whose key has another version (api/protocol/collections.md). */
 static bool is_too_new(const struct quo_server *server, const struct quo_msg_store *message,
@@ -24,16 +34,14 @@ static bool is_too_new(const struct quo_server *server, const struct quo_msg_sto
     if (collection == QUO_COLLECTION_NONE || (message->flags & QUO_STORE_WRITEBACK) != 0 ||
         (record->flags & QUO_RECORD_TOMBSTONE) != 0)
         return false;
-    if (quo_deferred_add_type_of_key(message->ns, message->key) != QUO_DEFERRED_NONE)
-        return quo_server_oldest_peer(server) < QUO_PROTOCOL_DEFERRED;
     const size_t at = 2 + quo_collection_name(message->key).len;
-    const bool is_mark =
-        collection == QUO_COLLECTION_COUNTER && message->key.len == at + QUO_MARK_KEY_SUFFIX;
     const bool is_restored =
         collection == QUO_COLLECTION_TIMELINE &&
         message->key.len == at + 1 + QUO_VERSION_SIZE + sizeof(struct quo_opid) &&
         ~quo_get_u64(message->key.data + at + 1) != record->version.hlc;
-    return (is_mark || is_restored) && quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS;
+    return quo_server_oldest_peer(server) <
+           (is_restored ? QUO_PROTOCOL_DELETIONS
+                        : quo_counter_record_protocol(message->ns, message->key, record->flags));
 }
 
 /* Returns false if it has refused a new deferred addition. */
