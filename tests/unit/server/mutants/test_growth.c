@@ -43,6 +43,55 @@ static void restart_comer(struct cluster *c)
     node_open(&c->nodes[COMER]);
 }
 
+static void defer_addition(struct cluster *c, uint32_t node)
+{
+    uint8_t key[QUO_STORAGE_KEY_MAX], bytes[QUO_RECORD_OVERHEAD_MAX];
+    struct quo_server *server = c->nodes[node].server;
+    const struct quo_record record = {.flags = QUO_RECORD_BLIND,
+                                      .version = {quo_wall_ms(server->env) << 16, 1}};
+    const struct quo_slice name =
+        quo_deferred_add_encode_key(quo_slice_of("likes"), &(struct quo_opid){{1}},
+                                    QUO_DEFERRED_ADDITION, key + QUO_STORAGE_KEY_PREFIX);
+
+    quo_put_u16(key, MOVED);
+    quo_put_u32(key + 2, quo_collection_ns(NS_CRDT, QUO_COLLECTION_COUNTER));
+    quo_record_encode(&record, bytes);
+    assert_true(quo_write_copy(server, 0, &c->map->entries[MOVED],
+                               quo_slice(key, QUO_STORAGE_KEY_PREFIX + name.len),
+                               quo_slice(bytes, quo_record_size(&record))));
+    quo_server_end_turn(server);
+    cluster_run(c, SECOND_US / 100);
+    assert_int_equal(quo_server_count_deferring_partitions(server), 1);
+}
+
+static bool may_have_moved(const struct cluster *c, uint32_t node, uint32_t id)
+{
+    const struct quo_namespace ns = {.id = id, .n = 3, .retention_s = 600};
+    return quo_keyed_may_have_former_slot_owner(c->nodes[node].server, MOVED, &ns);
+}
+
+/* Only an addition that was deferred before the growth can be folded into the wrong slot. */
+TEST(a_growth_holds_only_its_own_counters_and_longer_only_for_earlier_deferred_additions)
+{
+    enum { NS_GROWN = 99 };
+    struct cluster c;
+
+    start_cluster(&c, 1);
+    begin_growth(&c, NS_GROWN);
+    defer_addition(&c, 0);
+    set_growth(&c, QUO_ENTRY_NORMAL, (struct quo_growth){.ns = NS_GROWN, .to = NODES});
+    moves_tell_all(&c);
+    defer_addition(&c, 1);
+    quo_server_free(c.nodes[1].server);
+    node_open(&c.nodes[1]);
+    assert_true(may_have_moved(&c, 1, NS_GROWN));
+    assert_false(may_have_moved(&c, 1, NS_CRDT));
+    cluster_run(&c, 700 * SECOND_US);
+    assert_true(may_have_moved(&c, 0, NS_GROWN));
+    assert_false(may_have_moved(&c, 1, NS_GROWN));
+    cluster_stop(&c);
+}
+
 /* Otherwise a proxy would have to rewrite every old key. */
 TEST(records_below_the_gate_and_the_horizon_are_copied)
 {
