@@ -132,6 +132,17 @@ class Proxies(StatusTest):
         second.start()
         self.await_well()
 
+    def test_a_look_lists_only_one_of_many_alike_namespaces(self) -> None:
+        def count_listings() -> int:
+            metrics = self.cluster.nodes[0].get("/metrics")[2].decode()
+            return int(re.search(r"^quorate_node_scans_total (\d+)", metrics, re.M)[1])
+
+        self.start(Cluster(nodes=1, namespaces=[{"id": i, "name": f"n{i}", "kind": "lww"}
+                                                for i in range(1, 33)]))
+        before = count_listings()
+        look(self.cluster)
+        self.assertIn(count_listings() - before, range(1, 8))
+
     def test_requests_fail_at_one_proxy_only(self) -> None:
         """All nodes are up, but they do not know one of that proxy's namespaces. So it cannot take
         their next map either."""

@@ -14,7 +14,7 @@
 /* The three kinds are tried at once, each in one namespace after the other. */
 struct chain {
     struct trial *trial;
-    uint32_t step, failures;
+    uint32_t kind, step, end, failures;
 };
 
 struct trial {
@@ -26,11 +26,23 @@ struct trial {
     uint32_t count;
     const struct quo_namespace *namespaces[NAMESPACES_MAX];
     char key[32];
-    struct chain chains[QUO_TRIAL_KINDS];
+    uint32_t kinds;
+    struct chain chains[QUO_TRIAL_KINDS], after_read[QUO_TRIAL_KINDS];
     struct quo_trial_result result;
 };
 
+static enum quo_status start_probe(struct chain *chain);
 static void probe_next_or_finish(struct chain *chain);
+
+static bool has_quorums_of_earlier_namespace(const struct trial *trial, uint32_t step)
+{
+    const struct quo_namespace *ns = trial->namespaces[step];
+
+    for (uint32_t i = 0; i < step; i++)
+        if (trial->namespaces[i]->n == ns->n && trial->namespaces[i]->rs == ns->rs)
+            return true;
+    return false;
+}
 
 static void finish_probe_chain(struct trial *trial)
 {
@@ -51,7 +63,14 @@ static void record_probe(struct chain *chain, bool has_worked)
         probe_next_or_finish(chain);
         return;
     }
-    trial->result.failed[chain - trial->chains] = trial->namespaces[chain->step]->id;
+    trial->result.failed[chain->kind] = trial->namespaces[chain->step]->id;
+    /* The other kinds may have skipped this namespace. */
+    for (uint32_t kind = 0; chain->kind == QUO_TRIAL_READ && kind < trial->kinds; kind++) {
+        if (kind == QUO_TRIAL_READ || !has_quorums_of_earlier_namespace(trial, chain->step))
+            continue;
+        trial->after_read[kind] = (struct chain){trial, kind, chain->step, chain->step + 1, 0};
+        trial->running += start_probe(&trial->after_read[kind]) == QUO_OK;
+    }
     finish_probe_chain(trial);
 }
 
@@ -81,14 +100,14 @@ static enum quo_status start_probe(struct chain *chain)
     struct quo_job *job;
     char why[1];
 
-    if (chain == &trial->chains[QUO_TRIAL_READ]) {
+    if (chain->kind == QUO_TRIAL_READ) {
         const struct quo_request read = {.type = QUO_REQUEST_GET,
                                          .ns = ns,
                                          .key = key,
                                          .consistency = quo_strong_consistency(ns, ask.timeout_ms)};
         return quo_service_submit(trial->job.service, &read, on_read_probe_done, chain, NULL);
     }
-    if (chain == &trial->chains[QUO_TRIAL_CHANGES]) {
+    if (chain->kind == QUO_TRIAL_CHANGES) {
         const struct quo_changes_request changes = {.ns = ns,
                                                     .prefix = key,
                                                     .mode = QUO_CHANGES_NOW,
@@ -108,7 +127,12 @@ static void probe_next_or_finish(struct chain *chain)
     const bool is_late = chain->failures == 0 &&
                          quo_job_elapsed_us(&trial->job) > trial->attempt_ms * UINT64_C(1000);
 
-    if (chain->step == trial->count || is_late || !trial->job.is_wanted ||
+    /* Listings and changes ask about every partition, and namespaces with the same quorums ask the
+     * same nodes. So those two are tried only in the first of such namespaces. */
+    while (chain->kind != QUO_TRIAL_READ && chain->failures == 0 && chain->step < chain->end &&
+           has_quorums_of_earlier_namespace(trial, chain->step))
+        chain->step++;
+    if (chain->step == chain->end || is_late || !trial->job.is_wanted ||
         start_probe(chain) != QUO_OK)
         finish_probe_chain(trial);
 }
@@ -144,7 +168,7 @@ static void start_probe_chains(struct quo_job *job)
 
     /* The last chain may end the job, so the count is read beforehand. */
     for (uint32_t i = 0, kinds = trial->running; i < kinds; i++) {
-        trial->chains[i].trial = trial;
+        trial->chains[i] = (struct chain){.trial = trial, .kind = i, .end = trial->count};
         probe_next_or_finish(&trial->chains[i]);
     }
 }
@@ -164,7 +188,7 @@ enum quo_status quo_trial_begin_read_probes(struct quo_service *service, uint32_
     trial->done = done;
     trial->context = context;
     trial->attempt_ms = QUO_MAX(timeout_ms / ATTEMPTS, ATTEMPT_MIN_MS);
-    trial->running = kinds;
+    trial->running = trial->kinds = kinds;
     snprintf(trial->key, sizeof trial->key, "quorate-trial-%016" PRIx64, chance);
     choose_namespaces_to_probe(trial, chance);
     return quo_job_start(job, start_probe_chains, ret_job);
