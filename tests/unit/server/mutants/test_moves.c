@@ -354,8 +354,10 @@ static bool a_noted_key_outlasts_its_replica(void)
 {
     struct cluster c;
     cluster_prepare(&c, 10);
-    for (uint32_t i = 0; i < c.map->namespace_count; i++)
+    for (uint32_t i = 0; i < c.map->namespace_count; i++) {
         c.map->namespaces[i].retention_s = 600;
+        c.map->namespaces[i].rs = c.map->namespaces[i].ws = 2;
+    }
     c.options.keyed_max = 2;
     cluster_open(&c);
     links_set(&c, true);
