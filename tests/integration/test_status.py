@@ -135,7 +135,7 @@ class Proxies(StatusTest):
     def test_a_look_lists_only_one_of_many_alike_namespaces(self) -> None:
         def count_listings() -> int:
             metrics = self.cluster.nodes[0].get("/metrics")[2].decode()
-            return int(re.search(r"^quorate_node_scans_total (\d+)", metrics, re.M)[1])
+            return int(re.findall(r"^quorate_node_scans_total (\d+)", metrics, re.M)[0])
 
         self.start(Cluster(nodes=1, namespaces=[{"id": i, "name": f"n{i}", "kind": "lww"}
                                                 for i in range(1, 33)]))
