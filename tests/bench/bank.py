@@ -16,7 +16,7 @@ from distance import check_books
 from distance_rows import RECORDS, Result, count_failed
 from peers import Etcd, program_of
 from places import read_balances
-from report import markdown_table
+from report import blur, markdown_table
 from systems import NAMESPACES, prepare, quorate_cluster
 
 CLIENTS = 64
@@ -108,12 +108,13 @@ def measure_case(ours: Proxies, theirs: postgres.Postgres, case: Case, prefix: s
                       for one in POSTGRES_CLIENTS])
     rate, cpu = (statistics.median(one[name] for one in results)
                  for name in ("per_second", "cpu_us"))
-    best = max(map(statistics.median, zip(*rates)))
+    better = max(zip(*rates), key=statistics.median)
+    best = statistics.median(better)
+    ratio = best and (blur([one["per_second"] for one in results], better) or f"{rate / best:.2f}")
     results += earlier
     fault = check_books(read_balances(ours.addresses()[0], prefix), case.fee and prefix + case.fee,
                         results)
-    return ([f"{rate:,.0f}", f"{cpu:,.0f}", *([f"{best:,.0f}", f"{rate / best:.2f}"] if best
-                                              else ["", ""])],
+    return ([f"{rate:,.0f}", f"{cpu:,.0f}", *([f"{best:,.0f}", ratio] if best else ["", ""])],
             fault or (f"{count_failed(results)} failed" if count_failed(results) else None))
 
 

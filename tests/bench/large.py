@@ -18,6 +18,7 @@ import sys
 import tempfile
 import time
 import typing
+import urllib.parse
 
 import large_mending
 import machine
@@ -28,6 +29,7 @@ from systems import ROOT, prepare
 Figures = dict[str, float]
 SHORT_GRACE = "delete_grace_ms = 2000; allow_short_delete_grace = true; collect_every_ms = 2000;\n"
 SPACE_SECONDS = 300  # after the collection
+TYPES = {"values": ["put"], "counters": ["add"], "timelines": 3 * ["append"]}  # what makes one
 NODE_MIB = 512  # as deploy/docs/sizing.md says
 
 
@@ -83,6 +85,31 @@ def measure_reads(site: Site) -> Figures:
             "reads, peak MiB of a node": peak_mib(site)}
 
 
+def shorten_grace(site: Site) -> None:
+    for node in site.nodes:
+        node.terminate()
+        node.config.write_text(node.config.read_text() + SHORT_GRACE)
+    for node in site.nodes:
+        node.start(wait=False)
+    wait_for(lambda: all(node.is_ready() for node in site.nodes), "the nodes are ready")
+    site.wait_for_links()
+
+
+def measure_trickle(site: Site) -> Figures:
+    """As on a store's second day, each collection finds a few deletes. They come in ten parts."""
+    shorten_grace(site)
+    large_mending.settle(site)
+    wait_for_rest(site)
+    doomed = random.Random(1).sample(range(site.keys), min(site.keys, 1000))
+    before = site.usage(site.nodes)
+    for part in range(10):
+        site.load("delete", doomed[part::10], streams=1)
+        time.sleep(1)
+    wait_for(lambda: site.metric("quorate_node_collected_total") >= len(doomed) * len(site.nodes),
+             "the deletes are collected")
+    return {"trickle of deletes, MB read": (site.usage(site.nodes) - before).read / 1e6}
+
+
 def measure_expiry(site: Site) -> Figures:
     """A fifth more keys are written, expire, and are collected."""
     count, before = site.keys // 5, disk_bytes(site)
@@ -92,13 +119,7 @@ def measure_expiry(site: Site) -> Figures:
     taken = disk_bytes(site) - before
     figures = {"expired, first page, ms": page_ms(site, "prefix=session/"),
                "writes, peak MiB of a node": peak_mib(site)}
-    for node in site.nodes:
-        node.terminate()
-        node.config.write_text(node.config.read_text() + SHORT_GRACE)
-    for node in site.nodes:
-        node.start(wait=False)
-    wait_for(lambda: all(node.is_ready() for node in site.nodes), "the nodes are ready")
-    site.wait_for_links()
+    shorten_grace(site)
     wait_for(lambda: site.metric("quorate_node_collected_total") >= count * len(site.nodes),
              "expired keys are collected")
     collected = time.monotonic()
@@ -137,6 +158,43 @@ def measure_restore(site: Site) -> Figures:
         return figures | cost_of("batches", plain, count, lambda: plain.load("put", range(count)))
 
 
+def measure_types(site: Site) -> Figures:
+    """Each type has a cluster of its own, with a tenth as many names as the site has keys."""
+    figures: Figures = {}
+    names = range(site.keys // 10)
+    for kind, ops in TYPES.items():
+        backup = site.folder / kind
+        with Site() as filled, Site() as empty:
+            for op in ops:
+                filled.load(op, names, "quorum", namespace="social")
+            figures |= cost_of(f"backup of {kind}", filled, len(names),
+                               lambda: filled.operate("backup", backup))
+            figures |= cost_of(f"restore of {kind}", empty, len(names),
+                               lambda: empty.operate("restore", backup))
+    return figures
+
+
+def measure_follower(site: Site) -> Figures:
+    """A node is replaced, and 100 keys change. A follower should be told of nothing else."""
+    def page_since(position: str) -> typing.Any:
+        status, _, body = site.proxies[0].get(f"/v1/changes/default?since={position}&limit=1000")
+        assert status == 200, f"the follower cannot go on: {body[:400]!r}"
+        return json.loads(body)
+
+    large_mending.settle(site)
+    page, new = page_since("now"), site.start_waiting_node(len(site.nodes) + 1)
+    site.operate("replace", site.nodes[2].name, f"{new.name}=127.0.0.1:{new.port}", "--yes")
+    site.load("put", range(100))
+    began, told = time.monotonic(), list[str]()
+    while not told or not page["complete"]:
+        page = page_since(page["position"])
+        told += [urllib.parse.unquote(change["key"]) for change in page["changes"]]
+        assert told or not page["complete"], "the follower is told of no change"
+    assert set(told) >= set(map(key, range(100))), "the follower has missed changes"
+    return {"follower after replace, changes told": len(told),
+            "follower after replace, s": time.monotonic() - began}
+
+
 def measure_verify(site: Site) -> Figures:
     """After a backup, one key is changed, one deleted and one added. It has to name just these."""
     def verify() -> None:
@@ -168,6 +226,7 @@ def measure_increment(site: Site) -> Figures:
 SCENARIOS: dict[str, typing.Callable[[Site], Figures]] = {
     "reads": measure_reads, "expiry": measure_expiry, "backup": measure_backup,
     "restore": measure_restore, "verify": measure_verify, "increment": measure_increment,
+    "types": measure_types, "trickle": measure_trickle, "follower": measure_follower,
     "mending": large_mending.measure}
 
 
@@ -177,6 +236,11 @@ def of_large(name: str) -> typing.Callable[..., float]:
 
 def growth(name: str) -> typing.Callable[..., float]:
     return lambda m: m("large", name) / m("small", name)
+
+
+def to_values(work: str, kind: str) -> typing.Callable[..., float]:
+    return lambda m: (m("large", f"{work} of {kind}, us a key")
+                      / m("large", f"{work} of values, us a key"))
 
 
 GOALS = [
@@ -192,6 +256,12 @@ GOALS = [
          lambda m: m("large", "backup, keys a second") / m("large", "verify, keys a second")),
     Goal("increment of 1,000 keys", "<=", 5, of_large("increment, s"), " s"),
     Goal("increment, read by the nodes", "<=", 50, of_large("increment, MB read"), " MB"),
+    *(Goal(f"{work} of {kind}, processor time to that of values", "<=", 3, to_values(work, kind))
+      for work in ("backup", "restore") for kind in ("counters", "timelines")),
+    Goal("trickle of deletes, read by the nodes, large to small", "<=", 1.5,
+         growth("trickle of deletes, MB read")),
+    Goal("100 changes after a replacement, told to a follower", "<=", 200,
+         of_large("follower after replace, changes told"), ""),
     *large_mending.GOALS,
     *(Goal(f"first page of a listing, keys are {state}", "<=", 200,
            of_large(f"{state}, first page, ms"), " ms") for state in ("expired", "collected")),

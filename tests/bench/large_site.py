@@ -146,10 +146,11 @@ class Site(quorate_cluster.Cluster):
     def load(self, op: str, numbers: typing.Sequence[int], level: str = "strong",
              ttl: str | None = None, prefix: str = "user/", namespace: str = "default",
              streams: int = STREAMS) -> None:
-        """Does "put", "get" or "delete" with these keys, in batches, and insists on success."""
-        pool = text() if op == "put" else ""
+        """Does a batch's op, such as "put" or "add", with these keys, and insists on success."""
+        pool = text() if op in ("put", "append") else ""
         head = json.dumps({"op": op, "ns": namespace, "level": level,
-                           **({"ttl": ttl} if ttl else {})})[:-1]
+                           **({"ttl": ttl} if ttl else {}),
+                           **({"by": 1} if op == "add" else {})})[:-1]
         starts, lock = iter(range(0, len(numbers), LINES)), threading.Lock()
 
         def line(number: int) -> str:

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from peers import PROGRAMS, program_of
-from systems import ROOT
+from systems import BIN, ROOT
 
 TICKS = os.sysconf("SC_CLK_TCK")
 # More than this share of the machine's time used by others: the measurement is marked.
@@ -27,6 +27,12 @@ def package(name):
     return first_line("dpkg-query", "-W", "-f", "${Version}", name)
 
 
+def rocksdb():
+    """Returns the name of the library that the measured nodes load."""
+    loaded = subprocess.run(["ldd", BIN / "quorate-node"], capture_output=True, text=True).stdout
+    return "".join(re.findall(r"^\s*(librocksdb\S*)", loaded, re.M))
+
+
 def facts(options):
     cpu = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
@@ -39,8 +45,8 @@ def facts(options):
                   + (" and changes" if changed else ""),
         **{name: first_line(program_of(name), "--version") if program_of(name) else "not there"
            for name in PROGRAMS},
-        **{name: package(name) for name in ("libh2o-evloop0.13", "librocksdb7.8", "wrk",
-                                            "nghttp2-client")},
+        **{name: package(name) for name in ("libh2o-evloop0.13", "wrk", "nghttp2-client")},
+        "rocksdb": rocksdb(),
         "load": round(os.getloadavg()[0], 2), **options}
 
 

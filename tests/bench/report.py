@@ -12,7 +12,38 @@ GROUPS = {
     "rates": "Fixed rates",
     "nodes": "Nodes", "keys": "Keys", "cache": "Data and cache", "tls": "TLS", "memory": "Memory"}
 HEAD = ["", "per second", "spread", "CPU µs", "p50 ms", "p99 ms", "p99.9 ms", "bad", ""]
+# These members of a measurement are the sums of its turns.
+SUMS = ("requests", "us", "refused", "broken", "failed", "wrong", "stale", "lost")
 PAGE_COLUMNS = HEAD.index("p99.9 ms")
+
+
+def joined(turns):
+    """Returns the measurement that the turns make up. Its percentiles are medians of theirs."""
+    def join(name, values):
+        if isinstance(values[0], bool):
+            return any(values)
+        if not isinstance(values[0], (int, float, dict)):
+            return values[0]
+        if isinstance(values[0], dict):
+            return joined(values)
+        if name in SUMS:
+            return sum(values)
+        return (statistics.median if name.endswith("_us") else statistics.mean)(values)
+    return turns[0] if len(turns) == 1 else {
+        name: join(name, [turn[name] for turn in turns if name in turn]) for name in turns[0]}
+
+
+def spread_of(values):
+    middle = statistics.median(values)
+    return (max(values) - min(values)) / middle if middle else 0
+
+
+def blur(first, second):
+    """Returns "" if the medians of two series differ by more than the spread of either. Otherwise
+    it returns what to show instead of their ratio."""
+    low, high = sorted(map(statistics.median, (first, second)))
+    spread = max(spread_of(first), spread_of(second))
+    return f"within the spread of {spread:.0%}" if spread and high <= low * (1 + spread) else ""
 
 
 class Results:
@@ -38,7 +69,6 @@ class Results:
             return None
         rates = [run["per_second"] for run in runs]
         middle = statistics.median(rates)
-        spread = (max(rates) - min(rates)) / middle if middle else 0
         marks = " ".join(filter(None, [
             "loaded" if any(run["loaded"] for run in runs) else "",
             "behind" if any(run.get("unanswered") for run in runs) else "",
@@ -47,7 +77,7 @@ class Results:
             f"groups of {self.median(row_id, 'at_once'):.0f}" if "at_once" in runs[0] else "",
             "wrapped" if any(run.get("wrapped") for run in runs)
             and "cold" in row_id else ""]))
-        return [row_id, f"{middle:,.0f}", f"{spread:.0%}", self.cost(row_id),
+        return [row_id, f"{middle:,.0f}", f"{spread_of(rates):.0%}", self.cost(row_id),
                 *(self.time(row_id, field) for field in ("p50_us", "p99_us", "p999_us")),
                 f"{sum(bad(run) for run in runs):,}", marks]
 
@@ -87,14 +117,25 @@ class Results:
                                     ("proxy at start, resident", "proxy_bytes"),
                                     ("idle connection", "connection_bytes"))]
 
+    def goal_row(self, goal):
+        series = []
+
+        def median(row_id, field):
+            series.append([run[field] for run in self.runs[row_id]])
+            return self.median(row_id, field)
+
+        value, reached = judge(goal, median)
+        if value is None:
+            return None
+        blurred = blur(*series) if len(series) == 2 else ""
+        # Noise decides a goal whose limit is as near to 1 as the ratio may be.
+        is_open = blurred and max(goal.limit, 1 / goal.limit) <= 1 + max(map(spread_of, series))
+        return [goal.text, f"{goal.sign} {goal.limit:.3g}{goal.unit}",
+                blurred or f"{value:.3g}{goal.unit}",
+                "undecided" if is_open else "reached" if reached else "not reached"]
+
     def goal_rows(self):
-        rows = []
-        for goal in GOALS:
-            value, reached = judge(goal, self.median)
-            if value is not None:
-                rows.append([goal.text, f"{goal.sign} {goal.limit:.3g}{goal.unit}",
-                             f"{value:.3g}{goal.unit}", "reached" if reached else "not reached"])
-        return rows
+        return list(filter(None, map(self.goal_row, GOALS)))
 
 
 GOAL_HEAD = ["goal", "wanted", "measured", ""]

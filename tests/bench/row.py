@@ -9,7 +9,7 @@ from systems import write_requests
 class Row:
     """`run(context)` measures once. `data`: (name, count, size) of what has to be there before.
     `expect`: whether answers other than those expected are a fault. `once`: it counts and does not
-    time, so that one round tells all."""
+    time, so that one round tells all. `place`: where it stands among the rows of all systems."""
     system: str
     name: str
     group: str
@@ -18,6 +18,7 @@ class Row:
     goal: bool = False
     expect: bool = True
     once: bool = False
+    place: int = 0
 
     @property
     def id(self) -> str:

@@ -1,6 +1,6 @@
 """The systems that are compared, how they are started, filled and asked.
 
-Each keeps its data while it is stopped, so that every round starts it anew, alone on the machine.
+Each keeps its data while it is stopped, so that every round starts it anew.
 """
 import contextlib
 import http.client
@@ -197,8 +197,8 @@ class Quorate(System):
             node.kill()
 
     def pids(self):
-        return super().pids() + [p.pid for p in self.cluster.processes()
-                                 if p.process.poll() is None]
+        return super().pids() + [p.pid for p in (self.cluster.processes() if self.cluster else [])
+                                 if p.process and p.process.poll() is None]
 
     def victim(self):
         """There is no leader, and each node has all keys."""
@@ -290,7 +290,8 @@ class Quorate(System):
 
 
 class EarlierRelease(Quorate):
-    """The release of the commit that is its name, built as `prepare` builds this one."""
+    """The release of the commit that is its name, optimised, but without a profile and with the
+    system's RocksDB."""
 
     def __init__(self, name):
         super().__init__(name)
@@ -302,15 +303,42 @@ def prepare():
     subprocess.run([ROOT / "deploy" / "install-packages", "build", "bench"], check=True)
     if BIN != ROOT / "build" / "bench":
         return
-    log = BIN / "log"
     BIN.mkdir(parents=True, exist_ok=True)
-    with open(log, "wb") as output:
-        for command in (["cmake", "--preset", "release", "-S", ROOT, "-B", BIN],
-                        ["cmake", "--build", BIN, "--target", "quorate-node", "quorate-proxy",
-                         "test-clock", "chaos-relay",
-                         *(f"quorate-bench-{name}" for name in tools())]):
-            if subprocess.run(command, cwd=ROOT, stdout=output, stderr=output).returncode != 0:
-                raise SystemExit(f"the build failed, see {log}")
+    (BIN / "log").write_text("")
+    # The engine alone is a ceiling only if it has the release's RocksDB.
+    rocksdb = build(ROOT / "deploy" / "fetch-rocksdb", ROOT / "build") \
+        if shutil.which("micromamba") else ""
+    build(ROOT / "deploy" / "configure", "release", BIN, "-U*ROCKSDB*",
+          f"-DCMAKE_PREFIX_PATH={rocksdb}")
+    build("cmake", "--build", BIN, "--target", "test-clock", "chaos-relay",
+          *(f"quorate-bench-{name}" for name in tools()))
+    unpack_release()
+
+
+def build(*command):
+    """Returns the last line that the command prints."""
+    with open(BIN / "log", "a") as log:
+        run = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=log, text=True)
+        log.write(run.stdout)
+    if run.returncode != 0:
+        raise SystemExit(f"the build failed, see {BIN / 'log'}")
+    return run.stdout.rstrip().rsplit("\n", 1)[-1]
+
+
+def unpack_release():
+    """Takes the programs from an archive that is made as deploy/docs/release.md says. That takes
+    minutes, so it is made once for each commit, and for a changed checkout every time."""
+    name = build(ROOT / "deploy" / "build-name")
+    folder = BIN / "release"
+    if name.endswith("changed") or not (folder / name).exists():
+        print("building the archive of a release", flush=True)
+        shutil.rmtree(folder, ignore_errors=True)
+        archive = build(ROOT / "deploy" / "package", "--profile-guided", "--archive", folder)
+        build("tar", "-xf", archive, "-C", folder, "--strip-components=1")
+        (folder / name).touch()
+    for program in first_release.PROGRAMS:
+        (BIN / program).unlink(missing_ok=True)
+        (BIN / program).symlink_to(folder / "bin" / program)
 
 
 def tools():

@@ -97,6 +97,15 @@ class Rows(unittest.TestCase):
             self.assertIn(row.group, report.GROUPS)
         self.assertLessEqual(set(PEERS), set(SYSTEMS))
 
+    def test_systems_take_turns_and_members_fail_last(self):
+        chosen = COMMAND.selected(argparse.Namespace(
+            keys=1, peers="etcd", goals=False, only="YCSB A, strong$|is killed"))
+        turns = COMMAND.turns([row for rows in chosen.values() for row in rows], 5)
+        self.assertEqual([(row.system, row.group, *rest) for row, *rest in turns], [
+            ("quorate", "ycsb", 2, False), ("etcd", "ycsb", 2, False),
+            ("quorate", "ycsb", 3, True), ("etcd", "ycsb", 3, True),
+            ("quorate", "pauses", 5, True), ("etcd", "pauses", 5, True)])
+
     def test_the_goals_ask_for_rows_that_are_theirs(self):
         theirs = {row.id for row in all_rows(100000) if row.goal}
         asked = set()
@@ -140,6 +149,19 @@ class Report(unittest.TestCase):
         self.assertRegex(text, r"quorate: strong PUT +200 +100% +5000\.0 +0\.50 +1\.00 +2\.00 +0\n")
         self.assertRegex(text, r"etcd: put +40 .* 2  loaded\n")
         self.assertRegex(text, r"strong PUT, to etcd put over JSON +>= 5x +5x  reached")
+
+    def test_a_ratio_within_the_spread_is_not_shown(self):
+        for row in ("redis: SET + WAIT 1", "etcd: gRPC, put"):
+            self.results.add(run_of(row, 120))
+        text = report.as_text(self.results, {})
+        self.assertRegex(text, r"WAIT 1 +>= 0.8x +within the spread of 100%  undecided")
+        self.assertRegex(text, r"over gRPC +>= 3x +within the spread of 100%  not reached")
+
+    def test_turns_make_one_measurement(self):
+        whole = report.joined([run_of("", 100, 1000, lost=1), run_of("", 200, 9000, lost=2),
+                               run_of("", 600, 2000, lost=0, loaded=True)])
+        self.assertEqual([whole[name] for name in ("per_second", "p99_us", "lost", "loaded")],
+                         [300, 2000, 3, True])
 
     def test_markdown_replaces_what_is_between_the_markers(self):
         old = f"before\n{report.BEGIN}\nold\n{report.END}\nafter\n"
@@ -265,7 +287,7 @@ class Faults(unittest.TestCase):
         options = argparse.Namespace(seconds=1, rounds=1, keys=1)
         measured = COMMAND.Run(options, pathlib.Path("nowhere"))
         with contextlib.redirect_stdout(io.StringIO()):
-            measured.measure(Row("redis", "row", "levels", run, expect=expect), None, 1)
+            measured.measure_all({"counts": [Row("counts", "row", "levels", run, expect=expect)]})
         return measured.faults
 
     def test_answers_that_must_not_be(self):
@@ -286,7 +308,7 @@ class Faults(unittest.TestCase):
             answers = [{"steal": steal, "refused": refused, "broken": 0} for steal, refused in runs]
             with contextlib.redirect_stdout(io.StringIO()), \
                     unittest.mock.patch.object(measured, "measure_once", side_effect=answers):
-                return answers.index(measured.measure_undisturbed(Row("", "", "", None), None))
+                return answers.index(measured.measure_undisturbed(Row("", "", "", None), None, 1))
 
         self.assertEqual(kept((0.01, 0)), 0)
         self.assertEqual(kept((0.3, 0), (0.01, 0)), 1)

@@ -22,9 +22,11 @@ def data_of(keys: int) -> tuple[str, int, int]:
 
 
 def prepare(system: Any, keys: int, workload: str) -> None:
-    """Fills the system, or reads each record once, which also shows that none was lost."""
-    level = "strong" if system.dialect == "quorate" else "eventual"
-    result = generators.ycsb(system, workload, "--keys", keys, "--level", level)
+    """Fills the system, or reads each record once, which also shows that none was lost. A strong
+    read would leave the caches of one replica in three cold."""
+    options = ("--level", "eventual") if system.dialect != "quorate" else \
+        ("--level", "all", "--system", "quorate-http2") if workload == "warm" else ()
+    result = generators.ycsb(system, workload, "--keys", keys, *options)
     if result["requests"] != keys or result["wrong"]:
         raise RuntimeError(f"{system.name}: {workload} of {keys} records: {result}")
 
