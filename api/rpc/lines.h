@@ -22,13 +22,19 @@ enum quo_changes_mode {
     QUO_CHANGES_SETTLE = 4,     /* whether the list is settled up to the cursor [Y7] */
 };
 
-/* A line with one of the last three flags has no key, and is never sent. But the last line of an
- * answer has FORGOT if the cursor is void, and the node knows of no loss that explains it [Y9]. */
+/* A gap or a break has no key, and is never sent. But the last line of an answer has FORGOT if the
+ * cursor is void, and the node knows of no loss that explains it [Y9]. */
 enum quo_line_flag {
     QUO_LINE_INTENT = 1u << 0, /* the record has an intent */
     QUO_LINE_JOINED = 1u << 1, /* a gap: the node has become a replica of some partition */
     QUO_LINE_FORGOT = 1u << 2, /* a gap: its store may have forgotten something */
     QUO_LINE_BREAK = 1u << 3,  /* the list may lack anything before this line */
+    /* Records of the namespace have come without lines. The key names their witnesses, be64 each
+     * [Y12]. The line has BREAK too, so that older releases do not pass it. */
+    QUO_LINE_FILLED = 1u << 4,
+    /* On the last line of an answer: the node has been without a vote since the position's last
+     * complete page, so its list may lack what it had as a witness. */
+    QUO_LINE_NO_WITNESS = 1u << 5,
 };
 
 /* Names a line of one list. Number 0 is the place before the first line. */
@@ -100,6 +106,14 @@ static inline bool quo_changes_does_record_match_feed(uint32_t ns, struct quo_sl
     return quo_collection_base(record_ns) == ns &&
            quo_collection_of(record_ns) < QUO_COLLECTION_NOTES && name.len > 0 &&
            name.len >= prefix.len && quo_slice_equal(quo_slice(name.data, prefix.len), prefix);
+}
+
+static inline bool quo_changes_is_line_of_feed(const struct quo_line *line, uint32_t ns,
+                                               struct quo_slice prefix)
+{
+    return (line->flags & QUO_LINE_FILLED) != 0
+               ? line->ns == ns
+               : quo_changes_does_record_match_feed(ns, prefix, line->ns, line->key);
 }
 
 #endif

@@ -47,6 +47,9 @@
 #define QUO_PROTOCOL_NEWEST 8u
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
+#define QUO_PROTOCOL_WITNESSES                                                                     \
+    8u /* From here on, all know lines that name witnesses (lines.h).                              \
+        */
 #define QUO_TRAFFIC_REPORT_MAX (64u * 1024) /* The bytes of one such report. */
 
 /* A proxy adds this bit to the kind of a STORE or ACC that brings no new data, but serves a read, a

@@ -1,5 +1,6 @@
 /* Pages of what has changed since a position (api/protocol/changes.md). page.c asks the nodes for
- * their lines, reads.c reads the records that these name, and wait.c waits for the next change. */
+ * their lines, reads.c reads the records that these name, ahead.c skips lines that cannot be passed
+ * yet, and wait.c waits for the next change. */
 #ifndef QUORATE_CHANGES_CHANGES_H
 #define QUORATE_CHANGES_CHANGES_H
 
@@ -37,6 +38,7 @@ struct quo_changes_answer {
     /* FOUND; or else UNAVAILABLE, TIMEOUT or REFUSED, and nothing below `node` is set. Besides the
      * usual refusals there are QUO_TOO_OLD, QUO_CHANGES_OFF and QUO_UNSUPPORTED, for an older
      * release, and QUO_UNAVAILABLE if all nodes are needed: `node` says which one is the cause. A
+     * tail gets QUO_NOT_REPLICA if the snapshot has no witness of that node's fill. A
      * TIMEOUT with QUO_NACK means that the cursors could not pass an unfinished write. */
     enum quo_verdict verdict;
     enum quo_status refusal;

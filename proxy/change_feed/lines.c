@@ -39,6 +39,8 @@ bool quo_change_line_parse_item(const struct quo_line *line, struct quo_changed 
         .collection = collection,
         .name = collection == QUO_COLLECTION_NONE ? line->key : quo_collection_name(line->key),
     };
+    if ((line->flags & QUO_LINE_FILLED) != 0)
+        return false;
     if (collection == QUO_COLLECTION_TIMELINE)
         return parse_timeline_entry_id(line, ret);
     if (collection == QUO_COLLECTION_SET)

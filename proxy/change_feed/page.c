@@ -12,7 +12,8 @@
 #define LINES_MAX 12288u   /* This limits the lines of all nodes together. */
 #define PAUSE_US 2000u     /* The pause after a round without progress, which doubles. */
 #define PAUSE_DOUBLINGS 6u
-#define PACE_MS 20u /* A request that waits reads this long after a complete page. */
+#define LIST_END_US 60000000u /* For this long, a new position may begin where a list ended. */
+#define PACE_MS 20u           /* A request that waits reads this long after a complete page. */
 
 static void release_page(struct quo_job *job)
 {
@@ -152,6 +153,18 @@ static uint32_t count_skipped_partitions(const struct quo_changes_page *page, co
     return lacking < page->job.map->partition_count ? lacking : 0;
 }
 
+/* Returns a digest of the partitions that this round leaves out, or 0 if there are none. */
+static uint64_t digest_skipped_partitions(const struct quo_changes_page *page)
+{
+    uint64_t digest = 0;
+
+    for (uint32_t p = 0; page->lacking > 0 && p < page->job.map->partition_count; p++)
+        if (!quo_cover_has_read_quorum(page->job.service, page->request.ns, (uint16_t)p,
+                                       page->will_answer))
+            digest = quo_entry_add_to_digest(digest, (uint16_t)p, &(struct quo_entry){0});
+    return digest;
+}
+
 /* Prepares the failure that explains why `nodes` are not enough. With `have_answered` they are the
  * nodes that answered, and otherwise those that can be reached. */
 static void prepare_too_few_nodes_failure(struct quo_changes_page *page, const bool *nodes,
@@ -209,13 +222,21 @@ void quo_changes_on_records_read(struct quo_changes_page *page)
     const enum quo_changes_mode mode = page->request.mode;
     bool is_at_end[QUO_NODES_MAX] = {false}, has_more = false;
 
+    page->has_called_witness = false;
     for (uint32_t i = 0; i < page->node_count; i++) {
         const bool is_passed =
             page->sources[i].status == QUO_OK && quo_changes_advance_cursor(page, i);
         is_at_end[i] = is_passed && !page->sources[i].more;
         has_more |= is_passed && page->sources[i].more;
     }
-    const bool is_complete = are_nodes_enough(page, is_at_end);
+    const uint32_t unwitnessed = QUO_MIN(find_node_with_status(page, QUO_TOO_OLD),
+                                         find_node_with_status(page, QUO_NOT_REPLICA));
+    if (unwitnessed < page->node_count) {
+        refuse_page(page, page->sources[unwitnessed].status, unwitnessed);
+        return;
+    }
+    quo_changes_confirm_ahead(page, is_at_end);
+    const bool is_complete = !page->has_called_witness && are_nodes_enough(page, is_at_end);
     const uint32_t count = quo_changes_collect_items(page);
     if (mode == QUO_CHANGES_FOLLOW ? is_complete && !quo_changes_is_snapshot_tail(page)
                                    : mode != QUO_CHANGES_SETTLE)
@@ -229,23 +250,21 @@ void quo_changes_on_records_read(struct quo_changes_page *page)
     if (is_complete || count > 0 || mode != QUO_CHANGES_FOLLOW)
         answer_with_items(page, count, is_complete);
     else
-        retry_round_or_give_up(page, !has_more);
+        retry_round_or_give_up(page, !has_more && !page->has_called_witness);
 }
 
 /* ---- what the nodes say ---- */
 
-/* Returns whether the lines are well-formed, were asked for, and end with one that has no key. */
-static bool lines_are_valid(const struct quo_changes_request *request, struct quo_slice lines)
+/* Returns whether the lines are well-formed, were asked for, and end with one that has no key. Sets
+ * the outputs to that one. */
+static bool lines_are_valid(const struct quo_changes_request *request, struct quo_slice lines,
+                            struct quo_line *line, struct quo_line_cursor *cursor)
 {
-    struct quo_line_cursor cursor;
-    struct quo_line line;
-
-    for (size_t at = 0; quo_change_line_decode_next_sent(lines, &at, &line, &cursor);) {
-        if (line.key.len == 0)
-            return at == lines.len && line.ns == 0;
-        if (!quo_changes_does_record_match_feed(request->ns->id, request->prefix, line.ns,
-                                                line.key) ||
-            !quo_collection_fits(line.ns, request->ns->kind))
+    for (size_t at = 0; quo_change_line_decode_next_sent(lines, &at, line, cursor);) {
+        if (line->key.len == 0)
+            return at == lines.len && line->ns == 0 && (line->flags & QUO_LINE_FILLED) == 0;
+        if (!quo_changes_is_line_of_feed(line, request->ns->id, request->prefix) ||
+            !quo_collection_fits(line->ns, request->ns->kind))
             break;
     }
     return false;
@@ -265,20 +284,30 @@ static size_t store_node_answer(struct quo_changes_page *page,
                                 const struct quo_survey_answer *answer, uint8_t *out)
 {
     struct quo_changes_source *source = &page->sources[answer->node];
+    struct quo_list_end *known = quo_service_get_list_end(page->job.service, answer->node);
     struct quo_msg_listed message;
+    struct quo_line_cursor cursor = {0};
+    struct quo_line last = {0};
 
     if (answer->is_strange)
         source->status = QUO_UNSUPPORTED;
     if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK ||
         !quo_status_on_wire(message.status) ||
-        (message.status == QUO_OK && !lines_are_valid(&page->request, message.items)))
+        (message.status == QUO_OK &&
+         !lines_are_valid(&page->request, message.items, &last, &cursor)))
         return 0;
     source->status = (enum quo_status)message.status;
     if (message.status == QUO_WRONG_EPOCH)
         quo_cover_reconcile_map_entries(page->job.service, page->request.ns, answer->node,
                                         message.entries);
+    if (message.status == QUO_TOO_OLD)
+        known->until_us = 0;
     if (message.status != QUO_OK)
         return 0;
+    if (message.more == 0 && page->request.mode != QUO_CHANGES_SETTLE &&
+        !quo_changes_is_snapshot_tail(page))
+        *known = (struct quo_list_end){cursor, quo_mono_us(page->job.env) + LIST_END_US};
+    source->has_forgotten = (last.flags & (QUO_LINE_NO_WITNESS | QUO_LINE_FORGOT)) != 0;
     source->more = message.more != 0;
     source->is_unexplained = has_node_forgotten_cursor(message.items);
     source->lines = quo_slice_copy(out, message.items);
@@ -358,11 +387,37 @@ static uint32_t find_refusing_node(const struct quo_changes_page *page)
                    find_node_with_status(page, QUO_CHANGES_OFF));
 }
 
+static bool is_list_end_known(const struct quo_changes_page *page, uint32_t node)
+{
+    return quo_service_get_list_end(page->job.service, node)->until_us > quo_mono_us(page->job.env);
+}
+
+/* [Y7] An earlier cursor only repeats items, so a node that has not answered gets its last one. */
+static void begin_at_known_list_ends(struct quo_changes_page *page)
+{
+    for (uint32_t i = 0; i < page->node_count; i++)
+        if (!page->has_answered[i] && is_list_end_known(page, i))
+            quo_position_set_cursor(&page->position, page->job.map->nodes[i].replica,
+                                    quo_service_get_list_end(page->job.service, i)->cursor);
+}
+
+static void read_records_unless_outdated(struct quo_changes_page *page)
+{
+    if (page->request.mode == QUO_CHANGES_NOW)
+        begin_at_known_list_ends(page);
+    if (quo_changes_take_back_if_outdated(page, digest_skipped_partitions(page))) {
+        page->has_moved = true;
+        retry_round_or_give_up(page, false);
+    } else {
+        quo_changes_read_records(page);
+    }
+}
+
 static void on_change_lines_from_nodes(void *context, const struct quo_survey_answer *answers,
                                        uint32_t count)
 {
     struct quo_changes_page *page = context;
-    bool *has_answered = page->has_answered, will_answer[QUO_NODES_MAX] = {false};
+    bool *has_answered = page->has_answered, *will_answer = page->will_answer;
 
     if (!store_node_answers(page, answers, count)) {
         refuse_page(page, QUO_NO_MEMORY, 0);
@@ -382,13 +437,13 @@ static void on_change_lines_from_nodes(void *context, const struct quo_survey_an
     } else if (are_nodes_enough(page, has_answered)) {
         page->failure =
             (struct quo_changes_answer){.verdict = QUO_VERDICT_TIMEOUT, .refusal = QUO_NACK};
-        quo_changes_read_records(page);
+        read_records_unless_outdated(page);
     } else {
         if (!is_left_out)
             prepare_too_few_nodes_failure(page, has_answered, true);
         page->lacking = count_skipped_partitions(page, will_answer);
         if (page->lacking > 0)
-            quo_changes_read_records(page);
+            read_records_unless_outdated(page);
         else
             retry_round_or_give_up(page, true);
     }
@@ -397,7 +452,8 @@ static void on_change_lines_from_nodes(void *context, const struct quo_survey_an
 /* ---- asking ---- */
 
 /* Late nodes keep their cursors, like silent ones [Y2]. But a new position needs a cursor for every
- * node that can give one, and a void cursor can be judged only beside all others [Y9]. */
+ * node that can give one, a void cursor can be judged only beside all others [Y9], and a witness
+ * that is left out would undo what the cursors ahead have read. */
 static bool can_skip_late_nodes(void *context, const struct quo_survey_answer *answers,
                                 uint32_t count)
 {
@@ -411,10 +467,15 @@ static bool can_skip_late_nodes(void *context, const struct quo_survey_answer *a
                                  message.status == QUO_OK;
         if (nodes[answers[i].node] && has_node_forgotten_cursor(message.items))
             return false;
+        if (page->request.mode == QUO_CHANGES_NOW && !answers[i].is_there &&
+            !is_list_end_known(page, answers[i].node))
+            return false;
     }
+    if (page->awaits_all || !quo_changes_has_all_witnesses(page, nodes))
+        return false;
     if (page->lacking > 0)
         return count_skipped_partitions(page, nodes) == page->lacking;
-    return page->request.mode == QUO_CHANGES_FOLLOW && are_nodes_enough(page, nodes);
+    return page->request.mode <= QUO_CHANGES_NOW && are_nodes_enough(page, nodes);
 }
 
 static enum quo_status ask_nodes_for_change_lines(struct quo_changes_page *page,
@@ -583,6 +644,8 @@ enum quo_status quo_service_list_changes(struct quo_service *service,
     page->request.prefix = quo_slice_copy(page->prefix, request->prefix);
     if (request->mode == QUO_CHANGES_FOLLOW || request->mode == QUO_CHANGES_SETTLE)
         page->position = *request->since;
+    if (request->mode == QUO_CHANGES_SETTLE)
+        quo_position_end_ahead(&page->position, false);
     page->records = malloc(request->limit * sizeof *page->records);
     page->slots = malloc(2 * sizeof *page->slots * request->limit);
     page->items = malloc(request->limit * sizeof *page->items);

@@ -28,28 +28,28 @@ static uint16_t *find_record_hash_slot(const struct quo_changes_page *page,
     return &page->slots[at];
 }
 
-/* Returns NULL if the line names nothing. Requires a line that was taken. */
+/* Returns NULL if the line names nothing, or was skipped. Requires a line that was taken. */
 static struct quo_changes_record *find_record_of_line(const struct quo_changes_page *page,
                                                       const struct quo_line *line)
 {
     struct quo_changed item;
+    const uint16_t slot =
+        quo_change_line_parse_item(line, &item) ? *find_record_hash_slot(page, line, &item) : 0;
 
-    return quo_change_line_parse_item(line, &item)
-               ? &page->records[*find_record_hash_slot(page, line, &item) - 1]
-               : NULL;
+    return slot != 0 ? &page->records[slot - 1] : NULL;
 }
 
-/* [Y10] Returns whether the line's record cannot be read, so that its cursor has to stop. */
-static bool line_lacks_quorum(const struct quo_changes_page *page, const struct quo_line *line)
+/* [Y10] Returns whether these nodes are too few to read the line's record. */
+static bool line_lacks_quorum(const struct quo_changes_page *page, const struct quo_line *line,
+                              const bool *nodes)
 {
     return page->lacking > 0 &&
            !quo_cover_has_read_quorum(page->job.service, page->request.ns,
-                                      quo_map_partition(page->job.map, line->ns, line->key),
-                                      page->has_answered);
+                                      quo_map_partition(page->job.map, line->ns, line->key), nodes);
 }
 
-/* Takes the source's next line. Returns false if there is none, if it is left out, or if there is
- * no room for its record. */
+/* Takes the source's next line. Returns false if there is none, if its record cannot be read just
+ * now, or if there is no room for it. */
 static bool queue_record_of_next_change_line(struct quo_changes_page *page,
                                              struct quo_changes_source *source)
 {
@@ -62,8 +62,10 @@ static bool queue_record_of_next_change_line(struct quo_changes_page *page,
         return false;
     uint16_t *slot =
         quo_change_line_parse_item(&line, &item) ? find_record_hash_slot(page, &line, &item) : NULL;
-    if (slot != NULL && *slot == 0) {
-        if (page->record_count == page->request.limit || line_lacks_quorum(page, &line))
+    if (slot != NULL && *slot == 0 &&
+        (!line_lacks_quorum(page, &line, page->will_answer) || QUO_MUTANT(SKIPPING_STOPS))) {
+        if (page->record_count == page->request.limit ||
+            line_lacks_quorum(page, &line, page->has_answered))
             return false;
         page->records[page->record_count++] =
             (struct quo_changes_record){.page = page,
@@ -116,27 +118,55 @@ static enum quo_line_verdict may_cursor_pass_line(const struct quo_changes_recor
     return quo_change_line_check_against_read(line, record->item.version, is_covered);
 }
 
+enum step { STEP_STOP, STEP_PASS, STEP_SKIP };
+
+static enum step choose_step(struct quo_changes_page *page, const struct quo_line *line,
+                             uint32_t node)
+{
+    struct quo_changes_record *record = find_record_of_line(page, line);
+    struct quo_changed item;
+
+    if ((line->flags & QUO_LINE_FILLED) != 0 && !QUO_MUTANT(FILL_UNWITNESSED))
+        return page->lacking > 0 || quo_changes_call_witness(page, node, line) ? STEP_SKIP
+                                                                               : STEP_STOP;
+    if (record == NULL)
+        return quo_change_line_parse_item(line, &item) && !QUO_MUTANT(SKIPPED_FORGOTTEN)
+                   ? STEP_SKIP
+                   : STEP_PASS;
+    const enum quo_line_verdict verdict = quo_changes_is_snapshot_tail(page) ? QUO_LINE_PASSES
+                                          : record->is_read
+                                              ? may_cursor_pass_line(record, line, node)
+                                              : QUO_LINE_IS_UNSEEN;
+    if (verdict == QUO_LINE_PASSES) {
+        record->is_passed = true;
+        return STEP_PASS;
+    }
+    /* An intent may wait for a decision that is in a partition without a quorum. */
+    return page->lacking > 0 && (verdict == QUO_LINE_IS_HELD || record->is_out_of_reach)
+               ? STEP_SKIP
+               : STEP_STOP;
+}
+
 bool quo_changes_advance_cursor(struct quo_changes_page *page, uint32_t node)
 {
     const struct quo_changes_source *source = &page->sources[node];
-    struct quo_line_cursor cursor, passed = {0};
+    const uint64_t replica = page->job.map->nodes[node].replica;
+    struct quo_line_cursor cursor, passed = quo_position_get_cursor(&page->position, replica);
     struct quo_line line;
     size_t end = 0;
 
     for (size_t at = 0;
          at < source->taken && quo_change_line_decode_next_sent(source->lines, &at, &line, &cursor);
          end = at) {
-        struct quo_changes_record *record = find_record_of_line(page, &line);
-        if (record != NULL && !quo_changes_is_snapshot_tail(page) &&
-            (!record->is_read || may_cursor_pass_line(record, &line, node) != QUO_LINE_PASSES))
+        const enum step step = choose_step(page, &line, node);
+        if (step == STEP_SKIP)
+            page->has_moved |= quo_position_set_cursor(&page->position, replica, passed);
+        if (step == STEP_STOP ||
+            (step == STEP_SKIP && !quo_position_run_ahead(&page->position, replica)))
             break;
-        if (record != NULL)
-            record->is_passed = true;
         passed = cursor;
     }
-    if (end > 0)
-        page->has_moved |=
-            quo_position_set_cursor(&page->position, page->job.map->nodes[node].replica, passed);
+    page->has_moved |= quo_position_set_cursor(&page->position, replica, passed);
     return end == source->lines.len;
 }
 
@@ -216,6 +246,7 @@ static void on_record_read(void *context, const struct quo_response *response)
         store_read_result(record, response);
     else
         note_read_failure(record->page, response);
+    record->is_out_of_reach = response->verdict == QUO_VERDICT_UNAVAILABLE;
     record->page->reads_pending--;
     continue_reads(record->page);
 }

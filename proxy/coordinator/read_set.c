@@ -50,18 +50,30 @@ static bool are_map_entries_equivalent(const struct quo_entry *a, const struct q
             a->growth.to == b->growth.to);
 }
 
+/* A new replica may hold records that only one old replica has listed, and a tail would miss them
+ * without that one [Y12]. */
+static bool may_count(const struct quo_read_set_row *row, const struct quo_read_set_row *own)
+{
+    const struct quo_entry *entry = &row->entry;
+    const uint8_t old = entry->growth.from != 0 ? entry->growth.from : entry->n;
+
+    return entry->n_next == 0 || count_voters(own, entry->replicas, old) > 0 ||
+           count_voters(row, entry->replicas, old) == old;
+}
+
 void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
                                       const struct quo_read_set_row *own, quo_quorums quorums)
 {
     if (own->counted == 0)
         return;
     if (!are_map_entries_equivalent(&row->entry, &own->entry)) {
-        if (own->entry.epoch > row->entry.epoch)
-            *row = *own;
-    } else {
-        row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
-        quorums |= quo_quorums_of_growth(&row->entry.growth);
-        if (!quo_read_set_has_quorums(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
-            row->counted |= own->counted;
+        if (own->entry.epoch <= row->entry.epoch)
+            return;
+        *row = (struct quo_read_set_row){.entry = own->entry};
     }
+    row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
+    quorums |= quo_quorums_of_growth(&row->entry.growth);
+    if ((!quo_read_set_has_quorums(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)) &&
+        may_count(row, own))
+        row->counted |= own->counted;
 }

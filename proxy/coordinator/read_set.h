@@ -20,7 +20,8 @@ quo_quorums quo_quorums_of_growth(const struct quo_growth *growth);
 bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums);
 
 /* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest
- * entry count, and no more are added once they satisfy all `quorums` [I3]. */
+ * entry count, and no more are added once they satisfy all `quorums` [I3]. A new replica counts
+ * only once all old ones do, so the caller offers each report twice. */
 void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
                                       const struct quo_read_set_row *own, quo_quorums quorums);
 

@@ -95,6 +95,7 @@ struct quo_unsynced {
     bool brings_record;             /* or drops it; else only the promise is not on disk */
     bool has_intent;                /* the record that it brings */
     bool is_change;                 /* The list of changes gets a line for it [Y1]. */
+    bool is_fetched;                /* This node has copied the record from another. */
     struct quo_version replaced;    /* The version that was held before. */
     struct quo_replica_view view;   /* with both */
     uint64_t digest;                /* of the record */

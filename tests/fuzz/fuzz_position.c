@@ -13,8 +13,9 @@ static void check_round_trip(const struct quo_position *position, struct quo_pos
     QUO_INVARIANT(quo_position_parse(written, &scope, &back));
     QUO_INVARIANT(back.complete_ms == position->complete_ms);
     for (uint32_t i = 0; i < position->count; i++)
-        QUO_INVARIANT(
-            !quo_position_set_cursor(&back, position->nodes[i].replica, position->nodes[i].cursor));
+        QUO_INVARIANT(!quo_position_set_cursor(
+            &back, position->nodes[i].replica,
+            quo_position_get_cursor(position, position->nodes[i].replica)));
     scope.ns++;
     QUO_INVARIANT(!quo_position_parse(written, &scope, &back));
 }
@@ -37,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                                line.ns, line.key) &&
             quo_change_line_parse_item(&line, &item))
             QUO_INVARIANT(quo_changed_is_same_item(&item, &item));
-        cursor.number >>= 16;
+        cursor.number >>= 19;
         quo_position_set_cursor(&position, line.version.node, cursor);
         scope.prefix = line.key;
         scope.snapshot = line.version;

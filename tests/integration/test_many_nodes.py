@@ -127,8 +127,8 @@ class TwoDead(BackupTest):
         dead = [node for node in cluster.nodes if node.name in holders[KEYS[0]]][:2]
         names = {node.name for node in dead}
         served = {key for key in KEYS if not names <= holders[key]}
-        # This write stops the cursor of the third replica, in front of all later ones.
-        self.assertEqual(fill(self.client, KEYS[:1], "2")[0]["status"], 204)
+        # These writes are in front of all later ones, in every list.
+        self.assertEqual({one["status"] for one in fill(self.client, KEYS, "2")}, {204})
         for node in dead:
             node.kill()
         self.assertEqual({one["status"] for one in fill(self.client, sorted(served), "3",
@@ -152,11 +152,31 @@ class TwoDead(BackupTest):
             node.start()
         cluster.wait_for_links()
         self.assertNotIn("partitions_without_quorum", self.follow(heard, "complete"))
-        self.assertEqual(heard, served | {KEYS[0]})
+        self.assertEqual(heard, set(KEYS))
         self.assertIn("point-in-time", self.run_it(cluster, "backup", "all", "--skip-unavailable"))
 
 
 class DeathDuringPlan(BackupTest):
+    def test_a_follower_that_is_away_outlives_two_replacements(self) -> None:
+        cluster = Cluster(nodes=3, replicas=3)
+        cluster.write_map(partitions=16)
+        client = self.enterContext(cluster).client()
+        fill(client, KEYS, "1")
+        page = client.request("GET", "/v1/changes/default?since=now&level=all").json
+        fill(client, ["later"], "1")
+        for number in 4, 5:
+            heir = f"node-{number}=127.0.0.1:{cluster.start_waiting_node(number).port}"
+            self.run_it(cluster, "replace", f"node-{number - 3}", heir, "--yes")
+        heard, page["complete"] = set(), False
+        while not page["complete"]:
+            answer = client.request("GET", f"/v1/changes/default?since={page['position']}")
+            self.assertEqual(answer.status, 200, answer)
+            page = answer.json
+            heard.update(item["key"] for item in page["changes"])
+        self.assertIn("later", heard)
+        # Where fetching fails, comparisons copy a partition, and that makes lines.
+        self.assertLess(len(heard), len(KEYS) / 2)
+
     def test_the_plan_is_amended_and_ends(self) -> None:
         cluster = Cluster(nodes=4, replicas=3)
         cluster.write_map(partitions=16)

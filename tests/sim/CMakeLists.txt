@@ -32,7 +32,7 @@ add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c coll
     maps.c move.c namespaces.c nemesis.c network.c oracle.c order.c process.c run.c seats.c sessions.c share.c state.c swarm.c transfers.c verdict.c
     views.c waits.c zones.c
     listings.c features.c shops.c shop_reads.c shop_writes.c
-    deferred.c followed.c followers.c growth.c losses.c periods.c progress.c
+    deferred.c followed.c followers.c growth.c losses.c outages.c periods.c progress.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/cache.c ${CMAKE_SOURCE_DIR}/storage-node/engine/range.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/store_cached.c ${CMAKE_SOURCE_DIR}/proxy/http/common/session_course.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/merge.c ${CMAKE_SOURCE_DIR}/proxy/session/token.c

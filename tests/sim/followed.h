@@ -16,4 +16,7 @@ void sim_followed_judge(struct sim *sim, const struct quo_changes_answer *page);
 /* Whether a delete of the item has reached its quorum so late that the feed may miss it. */
 bool sim_followed_is_late(const struct quo_changed *item);
 
+/* followers.c: fails the run unless something has happened that may end a position. */
+void sim_followers_judge_too_old(struct sim *sim);
+
 #endif

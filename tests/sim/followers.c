@@ -334,7 +334,7 @@ static void on_ended(void *context, const struct quo_snapshot_answer *answer)
 
 /* ---- pages ---- */
 
-static void judge_too_old(struct sim *sim)
+void sim_followers_judge_too_old(struct sim *sim)
 {
     bool may_be = sim->swarm.grace_ms > 0;
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
@@ -350,7 +350,7 @@ static void on_page(void *context, const struct quo_changes_answer *page)
              client->is_chain ? "chain" : "follower", (int)client->step, (int)page->verdict,
              quo_status_text(page->refusal), page->count, page->is_complete ? ", complete" : "");
     if (page->refusal == QUO_TOO_OLD) {
-        judge_too_old(sim_world);
+        sim_followers_judge_too_old(sim_world);
         restart_client(client);
     } else if (page->verdict != QUO_VERDICT_FOUND) {
         retry_step(client);

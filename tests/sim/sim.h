@@ -34,6 +34,7 @@
  *   order.c    judges the one order across keys, and snapshots
  *   followers.c  a follower of changes, and a chain of backups
  *   followed.c   judges what the follower is told
+ *   outages.c  takes the quorum of some partitions away under a follower
  *   losses.c   takes a write quorum back in time under a follower
  *   periods.c  holds up writes that were given up, while later ones are made
  *   deferred.c  silences a replica of a counter, which must go on taking keyed additions
@@ -1101,9 +1102,10 @@ void sim_finish(struct sim *sim);
 /* Waits until every node that has forgotten something votes again. All must be healed. */
 void sim_demand_votes(struct sim *sim);
 
-/* periods.c, losses.c and deferred.c: all require that all is healed and judged. */
+/* periods.c, outages.c, losses.c and deferred.c: all require that all is healed and judged. */
 void sim_periods_play(struct sim *sim);
 void sim_losses_play(struct sim *sim);
+void sim_outages_play(struct sim *sim);
 void sim_deferred_play(struct sim *sim);
 
 /* idle.c */

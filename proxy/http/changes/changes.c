@@ -87,6 +87,13 @@ static bool set_changes_problem(const struct quo_changes_answer *page, const cha
         quo_problem_set(problem, QUO_PROBLEM_POSITION_TOO_OLD,
                         "The list of changes on %s may lack something since this position.", node);
         return true;
+    case QUO_NOT_REPLICA:
+        quo_problem_set(problem, QUO_PROBLEM_SNAPSHOT_GONE,
+                        "Partitions have moved to %s since this position, and the snapshot has "
+                        "none of the nodes that they came from.",
+                        node);
+        problem->advice = "Follow the changes up to a complete page, then take another snapshot.";
+        return true;
     case QUO_CHANGES_OFF:
         quo_problem_set(problem, QUO_PROBLEM_CHANGES_OFF, "%s has changes_bytes = 0.", node);
         return true;

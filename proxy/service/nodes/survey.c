@@ -164,6 +164,11 @@ uint32_t quo_service_node_latency_us(const struct quo_service *service, uint32_t
     return service->liveness.peers[node].latency_us;
 }
 
+struct quo_list_end *quo_service_get_list_end(struct quo_service *service, uint32_t node)
+{
+    return &service->surveys.list_ends[node];
+}
+
 void quo_service_abandon_survey(struct quo_service *service, quo_ticket ticket)
 {
     struct quo_survey *survey = find_survey(service, ticket);
@@ -282,6 +287,7 @@ void quo_surveys_on_node_down(struct quo_service *service, uint64_t peer)
     struct quo_survey *survey;
     uint32_t place;
 
+    service->surveys.list_ends[peer].until_us = 0;
     while ((survey = find_survey_awaiting_node(service, peer, &place)) != NULL)
         stop_awaiting_node(service, survey, place);
 }

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "api/rpc/lines.h"
 #include "proxy/service/service.h"
 
 struct quo_survey_answer;
@@ -77,6 +78,13 @@ const struct quo_entry *quo_service_get_map_entry(const struct quo_service *serv
 
 /* Returns a node's latency for this loop, smoothed over its last replies, or 0 if unknown. */
 uint32_t quo_service_node_latency_us(const struct quo_service *service, uint32_t node);
+
+/* Where a node's list of changes ended when this loop last heard of it. */
+struct quo_list_end {
+    struct quo_line_cursor cursor;
+    uint64_t until_us; /* It may be used until then; 0 once the node has gone down. */
+};
+struct quo_list_end *quo_service_get_list_end(struct quo_service *service, uint32_t node);
 
 /* Cancels a survey, so that `done` is not called. No-op if the survey is already over. */
 void quo_service_abandon_survey(struct quo_service *service, quo_ticket ticket);

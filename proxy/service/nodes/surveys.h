@@ -12,6 +12,7 @@ struct quo_surveys {
     size_t bytes; /* of their answers */
     uint64_t last_id;
     uint64_t late_until_us[QUO_NODES_MAX]; /* Until then, the node is expected to be late again. */
+    struct quo_list_end list_ends[QUO_NODES_MAX];
 };
 
 void quo_surveys_free(struct quo_service *service);

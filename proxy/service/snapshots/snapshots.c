@@ -131,7 +131,8 @@ static void choose_read_set(const struct quo_map *map, const struct quo_survey_a
 
     for (uint32_t i = 0; i < map->namespace_count; i++)
         all |= quo_quorums_of_namespace(&map->namespaces[i]);
-    for (uint32_t rank = 1; rank <= 2 * count; rank++) {
+    for (uint32_t offer = 0; offer < 4 * count; offer++) {
+        const uint32_t rank = 1 + offer % (2 * count);
         for (uint32_t i = 0; i < count; i++) {
             if (answers[i].turn + (map->nodes[answers[i].node].leaving ? count : 0) == rank)
                 add_node_to_read_set(map, &answers[i], all, rows);

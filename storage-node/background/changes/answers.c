@@ -41,13 +41,21 @@ static void send_change_lines(struct quo_server *server, uint64_t peer, uint64_t
         quo_count(&server->stats.dropped, 1);
 }
 
+static struct quo_line make_last_line(const struct quo_server *server,
+                                      const struct quo_msg_changes *asked)
+{
+    const bool has_forgotten = server->background->changes.forgot_ms > asked->complete_ms;
+    return (struct quo_line){.flags = has_forgotten ? QUO_LINE_NO_WITNESS : 0};
+}
+
 static void reply_with_cursor_only(struct quo_server *server, uint64_t peer, uint64_t id,
+                                   const struct quo_msg_changes *asked,
                                    struct quo_line_cursor cursor, bool more)
 {
+    const struct quo_line line = make_last_line(server, asked);
     uint8_t out[SENT_HEAD];
-    send_change_lines(server, peer, id,
-                      quo_slice(out, encode_change_line(out, cursor, &(struct quo_line){0})), more,
-                      quo_wall_ms(server->env));
+    send_change_lines(server, peer, id, quo_slice(out, encode_change_line(out, cursor, &line)),
+                      more, quo_wall_ms(server->env));
 }
 
 /* Sends the position back to the beginning of the list. If its cursor is void although this node
@@ -55,12 +63,12 @@ static void reply_with_cursor_only(struct quo_server *server, uint64_t peer, uin
 static void reply_with_rewound_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
                                       const struct quo_msg_changes *asked, bool is_void)
 {
-    const bool is_unexplained =
-        is_void && server->background->changes.forgot_ms <= asked->complete_ms;
-    const struct quo_line line = {.flags = is_unexplained ? QUO_LINE_FORGOT : 0};
+    struct quo_line line = make_last_line(server, asked);
     uint8_t out[SENT_HEAD];
     if (is_void)
         QUO_PROBE(CURSOR_VOID);
+    if (is_void && line.flags == 0)
+        line.flags = QUO_LINE_FORGOT;
     send_change_lines(server, peer, id,
                       quo_slice(out, encode_change_line(out, (struct quo_line_cursor){0}, &line)),
                       true, quo_wall_ms(server->env));
@@ -177,6 +185,16 @@ static bool has_quorum_lost_data(const struct quo_server *server, uint32_t ns_id
     return losses != 0 && ns != NULL && quo_change_line_lost_replica_count(losses, ns->n) >= ns->ws;
 }
 
+static bool ends_position(const struct quo_changes_read *read, const struct quo_line *line)
+{
+    if ((line->flags & QUO_LINE_FILLED) != 0)
+        return line->ns == read->asked.ns &&
+               !quo_server_peer_knows(read->server, read->peer, QUO_PROTOCOL_WITNESSES);
+    return (line->flags & read->refused) != 0 ||
+           ((line->flags & QUO_LINE_FORGOT) != 0 &&
+            has_quorum_lost_data(read->server, read->asked.ns, line->version.hlc));
+}
+
 /* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
 static enum quo_status collect_change_lines_of_block(struct quo_changes_read *read,
                                                      struct quo_slice entry,
@@ -192,12 +210,10 @@ static enum quo_status collect_change_lines_of_block(struct quo_changes_read *re
         if (cursor.number > read->end || asked->count_max == 0 ||
             read->len + 2 * SENT_HEAD + line.key.len > ANSWER_MAX)
             return QUO_OK;
-        if ((line.flags & read->refused) != 0 ||
-            ((line.flags & QUO_LINE_FORGOT) != 0 &&
-             has_quorum_lost_data(read->server, asked->ns, line.version.hlc)))
+        if (ends_position(read, &line))
             return QUO_TOO_OLD;
         read->at = cursor;
-        if (!quo_changes_does_record_match_feed(asked->ns, asked->prefix, line.ns, line.key) ||
+        if (!quo_changes_is_line_of_feed(&line, asked->ns, asked->prefix) ||
             (QUO_MUTANT(POSITION_IS_TIME) &&
              quo_version_ms(line.version) + 100 < asked->complete_ms))
             continue;
@@ -238,7 +254,8 @@ static void reply_with_change_lines(struct quo_changes_read *read)
         quo_list_refuse_request(read->server, read->peer, read->id, QUO_TOO_OLD);
         return;
     }
-    read->len += encode_change_line(read->out + read->len, read->at, &(struct quo_line){0});
+    const struct quo_line last = make_last_line(read->server, &read->asked);
+    read->len += encode_change_line(read->out + read->len, read->at, &last);
     send_change_lines(read->server, read->peer, read->id, quo_slice(read->out, read->len), more,
                       read->asked_ms);
 }
@@ -282,7 +299,7 @@ static void answer_from_cursor(struct quo_server *server, uint64_t peer, uint64_
     const struct quo_line_cursor last = server->background->changes.stored;
     if ((cursor.number == end && end == last.number && cursor.boot == last.boot) ||
         (QUO_MUTANT(UNKNOWN_LIST_SKIPPED) && cursor.number == 0)) {
-        reply_with_cursor_only(server, peer, id, last, false);
+        reply_with_cursor_only(server, peer, id, asked, last, false);
         return;
     }
     if (cursor.number > last.number) {
@@ -378,7 +395,7 @@ static void answer_changes_request(struct quo_server *server, uint64_t peer, uin
     else if (asked->mode == QUO_CHANGES_FOLLOW)
         answer_from_cursor(server, peer, id, asked, cursor, end);
     else
-        reply_with_cursor_only(server, peer, id, at,
+        reply_with_cursor_only(server, peer, id, asked, at,
                                asked->mode != QUO_CHANGES_NOW &&
                                    !check_replicated_up_to_line(server, at.number));
 }

@@ -54,14 +54,14 @@ void quo_changes_on_voting_changed(struct quo_server *server)
 
 /* ---- writing ---- */
 
-struct line_writer {
+struct quo_line_writer {
     struct quo_group *group;
     struct quo_changes *changes;
     size_t len;
     uint16_t count;
 };
 
-static void flush_change_lines_to_group(struct line_writer *w)
+static void flush_change_lines_to_group(struct quo_line_writer *w)
 {
     uint8_t key[8], *entry = w->changes->entry;
     if (w->count == 0)
@@ -77,7 +77,7 @@ static void flush_change_lines_to_group(struct line_writer *w)
     w->count = 0;
 }
 
-static void append_change_line(struct line_writer *w, const struct quo_line *line)
+void quo_changes_append_line(struct quo_line_writer *w, const struct quo_line *line)
 {
     if (w->len + QUO_LINE_HEAD + line->key.len > ENTRY_MAX)
         flush_change_lines_to_group(w);
@@ -94,7 +94,7 @@ static bool is_timeline_claim(const struct quo_line *line)
 
 /* When a claim replaces another, the entry that the old one named vanishes without a write. So the
  * old claim gets a line too. */
-static void append_record_change_lines(struct line_writer *w, const struct quo_unsynced *record)
+static void append_record_change_lines(struct quo_line_writer *w, const struct quo_unsynced *record)
 {
     const struct quo_slice key = record->entry.key;
     const bool is_dropped = quo_version_is_none(record->view.version);
@@ -104,12 +104,12 @@ static void append_record_change_lines(struct line_writer *w, const struct quo_u
         .version = is_dropped ? record->replaced : record->view.version,
         .key = quo_user_key(key),
     };
-    append_change_line(w, &line);
+    quo_changes_append_line(w, &line);
     if (is_dropped || !is_timeline_claim(&line) || quo_version_is_none(record->replaced) ||
         QUO_MUTANT(REPLACED_CLAIM_UNLISTED))
         return;
     line.version = record->replaced;
-    append_change_line(w, &line);
+    quo_changes_append_line(w, &line);
 }
 
 static uint64_t hash_boot(struct quo_boot boot)
@@ -146,17 +146,18 @@ static void add_change_lines_to_group(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     const struct quo_voting *voting = group->server->background->voting;
-    struct line_writer w = {group, changes, QUO_CHANGES_ENTRY_HEAD, 0};
+    struct quo_line_writer w = {group, changes, QUO_CHANGES_ENTRY_HEAD, 0};
     if (changes->entry == NULL)
         return;
     if (changes->due != 0)
-        append_change_line(
+        quo_changes_append_line(
             &w, &(struct quo_line){.flags = changes->due, .version.hlc = changes->losses});
     changes->committing = changes->due;
     changes->due = 0;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
-        if (at->is_change)
+        if (at->is_change && !quo_fills_leave_out(group, at))
             append_record_change_lines(&w, at);
+    quo_fills_add_lines(group, &w);
     flush_change_lines_to_group(&w);
     clamp_loss_time_to_now(group->server);
     const bool has_boots = group->boots || (voting != NULL && voting->unstored);
@@ -173,6 +174,7 @@ static void on_commit_group_stored(struct quo_group *group)
     if (changes->committed != changes->stored.number)
         changes->stored = (struct quo_line_cursor){changes->committed, changes->boot};
     changes->committing = 0;
+    quo_fills_end_commit(group->server, true);
     publish_last_change_line_number(group->server);
     if (group->started_us >= changes->look_us)
         quo_changes_read_oldest_block(group->server);
@@ -185,19 +187,26 @@ static void revert_failed_commit(struct quo_group *group)
     changes->due |= changes->committing;
     changes->committing = 0;
     changes->must_note = true;
+    quo_fills_end_commit(group->server, false);
     publish_last_change_line_number(group->server);
+}
+
+void quo_changes_start_commit(struct quo_server *server)
+{
+    if (server->groups != NULL || quo_tasks_must_stop(server) ||
+        quo_request_may_write(server, 0) != QUO_OK)
+        return;
+    struct quo_group *group = quo_group_gather(server, 0);
+    if (group != NULL)
+        save_list_checkpoint(group);
 }
 
 /* Proxies get no answer until a gap is on disk, so it does not wait for other writes. */
 static void start_commit_for_gap(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
-    if (changes->due == 0 || changes->entry == NULL || server->groups != NULL ||
-        quo_tasks_must_stop(server) || quo_request_may_write(server, 0) != QUO_OK)
-        return;
-    struct quo_group *group = quo_group_gather(server, 0);
-    if (group != NULL)
-        save_list_checkpoint(group);
+    if (changes->due != 0 && changes->entry != NULL)
+        quo_changes_start_commit(server);
 }
 
 /* ---- gaps and breaks ---- */
@@ -205,8 +214,9 @@ static void start_commit_for_gap(struct quo_server *server)
 static void add_gap_if_joining(struct quo_group *group, uint32_t partition,
                                const struct quo_entry *previous, const struct quo_entry *next)
 {
-    (void)partition;
     const uint64_t self = group->server->replica;
+    if (quo_fills_ends_unclosed(group->server, partition, previous, next))
+        quo_changes_queue_gap_or_break(group->server, QUO_LINE_BREAK);
     if (quo_replica_must_start_empty(previous, next, self) ||
         (quo_entry_is_new_in_namespace_growth(next, self) &&
          !quo_entry_is_new_in_namespace_growth(previous, self)))
@@ -216,6 +226,9 @@ static void add_gap_if_joining(struct quo_group *group, uint32_t partition,
 static void add_gap_if_joining_at_start(struct quo_group *group, uint32_t partition)
 {
     const struct quo_partition *ours = &group->server->partitions[partition];
+    if (quo_fills_ends_unclosed(group->server, partition, &group->server->replaced[partition],
+                                &ours->entry))
+        quo_changes_queue_gap_or_break(group->server, QUO_LINE_BREAK);
     if (group->server->fresh || ours->has_leftovers ||
         quo_entry_is_new_in_namespace_growth(&ours->entry, group->server->replica))
         quo_changes_queue_gap_or_break(group->server, QUO_LINE_JOINED);
@@ -232,6 +245,7 @@ static void add_break_if_plan_lossy(struct quo_server *server, const struct quo_
 static void on_new_map(struct quo_server *server, const struct quo_map_change *change)
 {
     add_break_if_plan_lossy(server, &change->map->plan);
+    quo_fills_follow_map(server, change->map);
 }
 
 /* ---- opening ---- */
@@ -301,15 +315,17 @@ static enum quo_status open_change_list(struct quo_server *server,
     if (!options->keeps_changes)
         return QUO_OK;
     changes->entry = malloc(ENTRY_MAX);
-    if (changes->entry == NULL)
+    const enum quo_status fills = quo_fills_load(server);
+    if (changes->entry == NULL || fills == QUO_NO_MEMORY)
         return QUO_NO_MEMORY;
+    quo_fills_follow_map(server, options->map);
     changes->boot = (uint32_t)quo_random(server->env);
     changes->must_note = true;
     /* If META cannot be read, the list gets a break. */
     (void)quo_tasks_scan_meta_prefix(server, NOTE, load_list_checkpoint, &note);
     (void)quo_tasks_scan_meta_prefix(server, FORGOT, load_loss_time, changes);
     if (!find_last_stored_change_line(server, note.line) ||
-        !was_list_kept_last_boot(server, &note) || options->accepts_loss)
+        !was_list_kept_last_boot(server, &note) || options->accepts_loss || fills != QUO_OK)
         quo_changes_queue_gap_or_break(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;
     add_break_if_plan_lossy(server, &options->map->plan);
@@ -321,6 +337,7 @@ static void free_changes(struct quo_server *server)
 {
     quo_changes_free_reads(server);
     free(server->background->changes.entry);
+    free(server->background->changes.fills);
 }
 
 static bool has_no_read_running(const struct quo_server *server)

@@ -1,5 +1,6 @@
 /* A node's list of the records that it has stored, in order of arrival (api/protocol/changes.md).
- * changes.c writes it, and answers.c reads it for proxies.
+ * changes.c writes it, fills.c leaves out what a new replica fetches, and answers.c reads it for
+ * proxies.
  *
  *   CHANGES: be64 number of its last line -> be32 boot | be32 seconds since 1970 | be16 count |
  *            lines
@@ -15,6 +16,19 @@
 #define QUO_CHANGES_ENTRY_HEAD 10u
 
 struct quo_changes_read;
+struct quo_line_writer;
+struct quo_unsynced;
+
+/* What a partition has fetched without lines, as a new replica [Y12]. */
+struct quo_fill {
+    uint8_t unlisted;      /* Bit n: such records of namespaces with n replicas await their line. */
+    uint64_t stored_us;    /* When the last of them came to the disk. */
+    uint32_t due_epoch;    /* The next group is to name the witnesses under this entry. */
+    uint8_t equal;         /* Those witnesses: a bit for each old replica. */
+    uint32_t closed_epoch; /* The witnesses were named under this entry. */
+    bool is_closing;       /* That is not on disk yet. */
+    uint8_t was_unlisted;  /* `unlisted` before then, in case the commit fails. */
+};
 
 struct quo_changes {
     uint8_t *entry; /* The buffer in which entries are built; NULL if no list is kept. */
@@ -27,6 +41,11 @@ struct quo_changes {
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
     uint64_t losses;    /* The next FORGOT says this, for quo_change_line_lost_replica_count. */
     uint64_t forgot_ms; /* When the node last lost its vote or got it back [Y9]. */
+
+    struct quo_fill *fills; /* By partition; NULL if no list is kept. */
+    bool has_due_fills, commits_fills;
+    uint64_t staying[QUO_NODES_MAX]; /* The nodes that the present plan keeps in the cluster. */
+    uint32_t staying_count;
 
     struct quo_changes_read *reads;
     uint32_t read_count;
@@ -49,6 +68,29 @@ void quo_changes_queue_gap_or_break(struct quo_server *server, enum quo_line_fla
 void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1]);
 /* Notes that the node stops voting, or votes everywhere again. */
 void quo_changes_on_voting_changed(struct quo_server *server);
+/* Starts a group of writes, unless there is one, so that due lines do not wait for other writes. */
+void quo_changes_start_commit(struct quo_server *server);
+void quo_changes_append_line(struct quo_line_writer *w, const struct quo_line *line);
+
+/* fills.c */
+
+/* Returns QUO_OK, QUO_NO_MEMORY, or the store's error. */
+enum quo_status quo_fills_load(struct quo_server *server);
+void quo_fills_follow_map(struct quo_server *server, const struct quo_map *map);
+/* Returns whether this record of the group that is being committed goes without a line. */
+bool quo_fills_leave_out(struct quo_group *group, const struct quo_unsynced *record);
+/* Returns whether a comparison that began then has seen all the partition's unlisted records. */
+bool quo_fills_is_stored_before(const struct quo_server *server, uint32_t partition,
+                                uint64_t mono_us);
+/* Has the witnesses named: `equal` has a bit for each old replica that such a comparison has found
+ * equal. Returns true once that is on disk; until then the caller keeps trying. */
+bool quo_fills_close(struct quo_server *server, uint32_t partition, uint8_t equal);
+void quo_fills_add_lines(struct quo_group *group, struct quo_line_writer *w);
+void quo_fills_end_commit(struct quo_server *server, bool is_stored);
+/* Returns whether `next` makes this node a full replica although it has named no witnesses. That
+ * happens only if its store has gone back to the middle of the fill. */
+bool quo_fills_ends_unclosed(const struct quo_server *server, uint32_t partition,
+                             const struct quo_entry *previous, const struct quo_entry *next);
 
 /* answers.c */
 

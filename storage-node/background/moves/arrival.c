@@ -79,12 +79,14 @@ static bool was_found_equal_with_replica(const struct quo_server *server, uint32
         const struct quo_pair *pair = quo_pairs_find(server, partition, replica);
         return pair != NULL && pair->mono_us != 0;
     }
-    return quo_exchanges_equal_us(server, partition, replica) != 0;
+    const uint64_t equal_us = quo_exchanges_equal_us(server, partition, replica);
+    return equal_us != 0 && quo_fills_is_stored_before(server, partition, equal_us);
 }
 
 /* Returns whether all voting old replicas are equal to this one and have reported their gates. Asks
- * those for which either is missing. */
-static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t partition)
+ * those for which either is missing. Sets a bit in *witnesses for each that has all we have. */
+static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t partition,
+                                          uint8_t *witnesses)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint32_t equal = 0, known = 0, count = 0;
@@ -94,8 +96,9 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
         if (!quo_entry_is_voter(entry, replica))
             continue;
         const bool up = quo_exchanges_is_up(server, replica, &up_us);
-        const bool is_same = was_found_equal_with_replica(server, partition, replica) ||
-                             (current_arrival_state(server, partition)->covered >> i & 1) != 0;
+        *witnesses |= (uint8_t)(was_found_equal_with_replica(server, partition, replica) << i);
+        const bool is_same =
+            ((*witnesses | current_arrival_state(server, partition)->covered) >> i & 1) != 0;
         const bool gate = quo_peer_gc_floors_get(server, partition, replica).has_gate ||
                           server->namespace_count == 0;
         count++;
@@ -131,9 +134,11 @@ static bool advance_partition_filling(struct quo_server *server, uint32_t partit
     if (arrival->ready)
         return false;
     arrival->filled = arrival->filled || !has_voting_old_replica(&ours->entry);
+    uint8_t witnesses = 0;
     if (!arrival->filled)
         quo_missed_try_start_filling(server, partition);
-    else if (check_equal_with_old_replicas(server, partition))
+    else if (check_equal_with_old_replicas(server, partition, &witnesses) &&
+             quo_fills_close(server, partition, witnesses))
         adopt_highest_gc_gate(server, partition, arrival);
     return !arrival->ready;
 }

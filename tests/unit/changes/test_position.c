@@ -8,7 +8,8 @@ static const struct quo_position_scope usual = {.cluster = 7, .ns = 1};
 static const struct quo_position written = {
     .complete_ms = UINT64_C(1700000000000),
     .count = 2,
-    .nodes = {{101, {UINT64_C(0x123456789abc), 0xfedcba98}}, {102, {3, 4}}}};
+    .nodes = {{.replica = 101, .cursor = {UINT64_C(0x123456789abc), 0xfedcba98}},
+              {.replica = 102, .cursor = {3, 4}}}};
 static char text[QUO_POSITION_TEXT_MAX + 4];
 static struct quo_position parsed;
 
@@ -31,6 +32,25 @@ TEST(the_text_has_all_of_a_position_and_nothing_of_an_earlier_one)
         assert_int_equal(cursor.number, written.nodes[i].cursor.number);
         assert_int_equal(cursor.boot, written.nodes[i].cursor.boot);
     }
+}
+
+TEST(the_text_has_cursors_that_run_ahead_and_witnesses)
+{
+    static struct quo_position ahead;
+
+    ahead = written;
+    ahead.skipped = 77;
+    quo_position_run_ahead(&ahead, 102);
+    quo_position_set_cursor(&ahead, 102, (struct quo_line_cursor){9, 5});
+    quo_position_add_witness(&ahead, 103);
+    assert_true(quo_position_parse(quo_slice(text, quo_position_format(&ahead, &usual, text)),
+                                   &usual, &parsed));
+    assert_int_equal(parsed.skipped, 77);
+    assert_int_equal(parsed.count, 3);
+    assert_true(quo_position_find_node(&parsed, 103).is_witness);
+    assert_int_equal(quo_position_get_cursor(&parsed, 102).number, 9);
+    assert_true(quo_position_end_ahead(&parsed, false));
+    assert_int_equal(quo_position_get_cursor(&parsed, 102).number, 3);
 }
 
 TEST(a_position_is_bound_to_its_scope)
@@ -93,7 +113,7 @@ TEST(a_history_is_known_by_its_replicas_and_by_the_seats_that_plans_hand_on)
     assert_false(quo_position_is_of_history(&written, &map, is_void));
     map.entries_digest = 1;
     assert_true(quo_position_is_of_history(&written, &map, is_void));
-    parsed = (struct quo_position){.count = 1, .nodes = {{201, {1, 1}}}};
+    parsed = (struct quo_position){.count = 1, .nodes = {{.replica = 201}}};
     quo_position_drop_removed_nodes(&parsed, &map);
     map.nodes[0].replica = 301;
     assert_true(quo_position_is_of_history(&parsed, &map, is_void));

@@ -108,6 +108,75 @@ TEST(a_late_node_is_hardly_awaited_but_gets_its_chance_again)
     assert_true(page.elapsed_us >= TIMEOUT_MS * 1000 / 2);
 }
 
+TEST(a_new_position_gives_a_late_node_the_cursor_that_it_had_a_moment_ago)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    expect_page("a", true);
+    add_line(ALL_NODES, write_key("b", "1"));
+    lists[0].is_silent = true;
+    request.mode = QUO_CHANGES_NOW;
+    expect_page("", true);
+    assert_in_range(page.elapsed_us, 50000, 60000);
+    assert_int_equal(cursor_of(0), 1);
+    assert_int_equal(cursor_of(1), 2);
+    world_skip(&w, 60000);
+    expect_page("", true);
+    assert_true(page.elapsed_us >= TIMEOUT_MS * 1000 / 2);
+    assert_int_equal(cursor_of(0), 0);
+}
+
+/* The node's list says that its fill has these witnesses. An id of 0 is a node that has left. */
+static void add_fill(int node, uint64_t one, uint64_t other)
+{
+    static uint8_t witnesses[WORLD_REPLICAS][16];
+
+    quo_put_u64(witnesses[node], one);
+    quo_put_u64(witnesses[node] + 8, other);
+    add_line(1u << node, (struct quo_line){.flags = QUO_LINE_FILLED | QUO_LINE_BREAK,
+                                           .ns = request.ns->id,
+                                           .key = quo_slice(witnesses[node], 16)});
+}
+
+/* Two nodes were replaced in a row, and only the third has listed what they were filled with. */
+TEST(a_quorum_of_new_nodes_waits_for_their_witness)
+{
+    add_line(1, write_key("a", "1"));
+    add_fill(1, 0, w.replicas[0].id);
+    add_fill(2, w.replicas[1].id, w.replicas[0].id);
+    lose_node(0);
+    expect_page("", false);
+    expect_refusal(QUO_UNAVAILABLE, 0);
+    w.services[0].transport.events->on_up(w.services[0].transport.receiver, 0);
+    expect_page("a", false);
+    expect_page("", true);
+    lose_node(0);
+    expect_page("", true);
+}
+
+TEST(a_witness_that_fails_before_its_end_is_replaced_by_another)
+{
+    add_line(3, write_key("a", "1"));
+    add_line(3, write_key("b", "1"));
+    add_fill(2, w.replicas[0].id, w.replicas[1].id);
+    request.limit = 1;
+    expect_page("a", false);
+    assert_true(quo_position_find_node(&position, w.replicas[0].id).is_witness);
+    lose_node(0);
+    expect_page("b", false);
+    expect_page("", true);
+    assert_int_equal(quo_position_find_node(&position, w.replicas[2].id).cursor.number, 1);
+}
+
+TEST(a_position_ends_when_all_witnesses_have_left_or_have_forgotten)
+{
+    uint8_t bytes[64];
+
+    add_fill(2, 0, w.replicas[0].id);
+    lists[0].items =
+        quo_slice(bytes, put_line(bytes, 0, &(struct quo_line){.flags = QUO_LINE_NO_WITNESS}));
+    expect_refusal(QUO_TOO_OLD, 2);
+}
+
 TEST(a_page_is_not_complete_while_a_quorum_has_more)
 {
     const struct quo_line line = write_key("a", "1");

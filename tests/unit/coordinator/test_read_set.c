@@ -46,7 +46,24 @@ TEST(only_the_newest_entry_counts_and_a_move_needs_both_quorums)
     assert_false(report_replica(moving, 3, 3));
     assert_false(report_replica(settled, 2, 1));
     assert_false(report_replica(moving, 3, 4));
-    assert_true(report_replica(moving, 3, 2));
+    assert_false(report_replica(moving, 3, 2));
+    assert_true(report_replica(moving, 3, 1));
     assert_false(report_replica(moving, 4, 1));
     assert_false(report_replica(moving, 4, 3));
+}
+
+TEST(a_new_replica_counts_only_beside_all_old_ones)
+{
+    const quo_quorums one = quo_quorums_of_namespace(&(struct quo_namespace){.n = 1, .rs = 1});
+    struct quo_entry entry = moving;
+
+    entry.next[0] = 4;
+    entry.next[2] = 3;
+    row = (struct quo_read_set_row){.counted = 0};
+    for (const char *replica = "\4\1\2\4\3\4"; *replica != 0; replica++) {
+        const struct quo_read_set_row own = {entry,
+                                             quo_read_set_replica_bit(&entry, (uint64_t)*replica)};
+        quo_read_set_merge_partition_row(&row, &own, one);
+        assert_int_equal(quo_read_set_has_quorums(&row, one), replica[1] == 0);
+    }
 }

@@ -177,6 +177,71 @@ TEST(test_even_a_small_partition_comes_as_one_page)
     cluster_stop(&c);
 }
 
+static void begin_move_with_lists(struct cluster *c, uint32_t keys, bool do_old_ones_leave)
+{
+    cluster_prepare(c, 14);
+    c->options.keeps_changes = true;
+    c->options.mend_rate = 1 << 20;
+    cluster_open(c);
+    fill_old_replicas(c, keys);
+    c->map->plan.id = 1;
+    for (uint32_t i = 0; i < NODES; i++) {
+        c->map->nodes[i].port = 1;
+        c->map->nodes[i].leaving = do_old_ones_leave && i != COMER;
+    }
+    moves_publish(c, QUO_ENTRY_JOINT);
+    moves_tell_all(c);
+    links_set(c, true);
+}
+
+static void restart_comer(struct cluster *c)
+{
+    node_close(&c->nodes[COMER]);
+    node_open(&c->nodes[COMER]);
+    cluster_run(c, 10000);
+    links_set(c, true);
+}
+
+/* Its list has the gaps of joining, and a line for each namespace that names the witnesses. */
+TEST(test_its_fill_makes_no_lines_even_across_a_restart)
+{
+    struct cluster c;
+    begin_move_with_lists(&c, 3000, false);
+    const uint64_t gaps = c.nodes[COMER].server->last_line;
+    cluster_run(&c, SECOND_US);
+    assert_in_range(count_in(&c, COMER, QUO_FAMILY_DATA), 1, 2999);
+    restart_comer(&c);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 3000);
+    assert_int_equal(c.nodes[COMER].server->last_line, gaps + c.map->namespace_count);
+    cluster_stop(&c);
+}
+
+TEST(test_its_fill_is_listed_if_no_witness_stays)
+{
+    struct cluster c;
+    begin_move_with_lists(&c, 20, true);
+    const uint64_t gaps = c.nodes[COMER].server->last_line;
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(c.nodes[COMER].server->last_line, gaps + 20);
+    cluster_stop(&c);
+}
+
+/* The mover may act on its first report at any time. */
+TEST(test_what_it_fetches_after_it_was_ready_is_listed)
+{
+    struct cluster c;
+    begin_move_with_lists(&c, 20, false);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    const uint64_t lines = c.nodes[COMER].server->last_line;
+    links_set(&c, false);
+    write_at(&c, 0, "late", 100);
+    restart_comer(&c);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(c.nodes[COMER].server->last_line, lines + 1);
+    cluster_stop(&c);
+}
+
 TEST(test_it_keeps_to_the_rate_of_repairs)
 {
     enum { KEYS = 3000, RATE = 1 << 20 };
