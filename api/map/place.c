@@ -173,11 +173,16 @@ static uint64_t place_of(uint32_t namespace_id, struct quo_slice key)
     return XXH3_64bits_withSeed(name.data, name.len, namespace_id);
 }
 
-uint16_t quo_map_partition(const struct quo_map *map, uint32_t namespace_id, struct quo_slice key)
+uint16_t quo_key_partition(uint32_t partition_count, uint32_t namespace_id, struct quo_slice key)
 {
     const uint64_t hash = place_of(namespace_id, key);
 
     /* The count is a power of two, so this takes the hash's top bits, also none for one partition.
      */
-    return (uint16_t)(((hash >> 32) * map->partition_count) >> 32);
+    return (uint16_t)(((hash >> 32) * partition_count) >> 32);
+}
+
+uint16_t quo_map_partition(const struct quo_map *map, uint32_t namespace_id, struct quo_slice key)
+{
+    return quo_key_partition(map->partition_count, namespace_id, key);
 }

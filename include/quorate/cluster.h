@@ -284,6 +284,7 @@ uint8_t quo_map_prefer(const struct quo_map *map, uint32_t partition, const bool
 /* The partition of a key: the top bits of XXH3_64(key, seed = namespace id). Of a record of a
  * collection: that of the collection's name (collection.h); of a note: that of the key (note.h). */
 uint16_t quo_map_partition(const struct quo_map *map, uint32_t namespace_id, struct quo_slice key);
+uint16_t quo_key_partition(uint32_t partition_count, uint32_t namespace_id, struct quo_slice key);
 
 /* Returns NULL when there is none. Borrowed from the map. */
 const struct quo_namespace *quo_map_namespace(const struct quo_map *map, struct quo_slice name);

@@ -98,12 +98,13 @@ static bool has_flag(struct quo_slice record, enum quo_record_flag flag)
     return quo_record_peek(record, &version, &flags) == QUO_OK && (flags & flag) != 0;
 }
 
-/* [Y1] Followers have already heard of a tombstone that is dropped. */
+/* [Y1] Followers have already heard of a tombstone that is dropped. Notes and hidden namespaces are
+ * listed only for replicas that catch up, and those drop records by themselves. */
 static bool is_change(const struct quo_data_request *request,
                       const struct quo_replica_verdict *verdict, const struct quo_held *held)
 {
-    if (quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES ||
-        quo_namespace_is_hidden(request->ns))
+    if (verdict->drop && (quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES ||
+                          quo_namespace_is_hidden(request->ns)))
         return false;
     if (!verdict->drop)
         return verdict->write && !(QUO_MUTANT(COPY_UNLISTED) && request->copy);

@@ -55,7 +55,9 @@ class ChangesTest(ClusterTest):
     def follower(self, namespace=None, prefix=None):
         follower = Follower(self.client, namespace or self.namespace,
                             self.prefix if prefix is None else prefix)
-        self.assertEqual(follower.follow(), [])
+        # Without a prefix, a node that is late for since=now could repeat earlier writes.
+        self.assertEqual(follower.page("&level=all")["changes"] if prefix == "" else
+                         follower.follow(), [])
         return follower
 
     def put_all(self, values, namespace="default", level="quorum"):

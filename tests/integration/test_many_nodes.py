@@ -72,7 +72,7 @@ class ManyNodes(ClusterTest):
 
     def test_nobody_waits_until_a_node_that_hangs_is_given_up(self) -> None:
         client, proxy = self.client, self.cluster.proxies[0]
-        position = client.request("GET", "/v1/changes/default?since=now").json["position"]
+        position = client.request("GET", "/v1/changes/default?since=now&level=all").json["position"]
         self.assertEqual(client.put(KEYS[0], b"2").status, 204)
         downs = proxy.log().count("event=peer.down")
         with self.cluster.paused(self.cluster.nodes[:1]):
@@ -167,7 +167,8 @@ class DeathDuringPlan(BackupTest):
         for number in 4, 5:
             heir = f"node-{number}=127.0.0.1:{cluster.start_waiting_node(number).port}"
             self.run_it(cluster, "replace", f"node-{number - 3}", heir, "--yes")
-        heard, page["complete"] = set(), False
+        heard: set[str] = set()
+        page["complete"] = False
         while not page["complete"]:
             answer = client.request("GET", f"/v1/changes/default?since={page['position']}")
             self.assertEqual(answer.status, 200, answer)

@@ -334,9 +334,23 @@ static void on_ended(void *context, const struct quo_snapshot_answer *answer)
 
 /* ---- pages ---- */
 
+/* [Y12] A fill has all old replicas as witnesses, but fewer in a growth or beside full disks, and
+ * none if the new replica has gone back to a copy. */
+static bool may_witnesses_be_lost(const struct sim *sim)
+{
+    const struct sim_swarm *s = &sim->swarm;
+    uint32_t unfit = sim_map_newest(sim)->removed_count;
+    bool is_one_enough = s->grows || s->weight_fault[SIM_FAULT_DISK_FULL] > 0;
+    for (uint32_t n = 0; n < s->nodes; n++) {
+        unfit += sim->disks[n].forgot;
+        is_one_enough |= sim->disks[n].forgot && sim->disks[n].copy != NULL;
+    }
+    return s->move && unfit >= (is_one_enough ? 1 : s->n);
+}
+
 void sim_followers_judge_too_old(struct sim *sim)
 {
-    bool may_be = sim->swarm.grace_ms > 0;
+    bool may_be = sim->swarm.grace_ms > 0 || may_witnesses_be_lost(sim);
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
         may_be |= sim->disks[n].is_trimmed;
     if (!may_be)

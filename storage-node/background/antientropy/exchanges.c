@@ -180,7 +180,8 @@ static bool take_recheck(struct quo_server *server, struct quo_recheck *ret)
 {
     struct quo_exchanges *x = server->background->exchanges;
     while (x->recheck_count > 0) {
-        *ret = x->rechecks[--x->recheck_count];
+        *ret = x->rechecks[0];
+        memmove(x->rechecks, x->rechecks + 1, --x->recheck_count * sizeof *ret);
         if (is_possible(server, ret->partition, ret->peer, ret->hurries))
             return true;
     }
@@ -546,6 +547,7 @@ static bool is_under_way(const struct quo_exchanges *x, const struct quo_recheck
     return false;
 }
 
+/* Regular turns come first, or partitions that differ again and again would take all places. */
 static void start_what_is_due(struct quo_server *server, uint64_t now_us)
 {
     struct quo_exchanges *x = server->background->exchanges;
@@ -554,8 +556,8 @@ static void start_what_is_due(struct quo_server *server, uint64_t now_us)
         if (x->comparisons[i].active)
             continue;
         if (!quo_exchanges_may_work(server) ||
-            !(take_recheck(server, &pair) || take_due(server, now_us, &pair) ||
-              take_turn(server, now_us, &pair)))
+            !(take_turn(server, now_us, &pair) || take_recheck(server, &pair) ||
+              take_due(server, now_us, &pair)))
             return;
         if (is_under_way(x, &pair))
             continue;
@@ -564,18 +566,19 @@ static void start_what_is_due(struct quo_server *server, uint64_t now_us)
     }
 }
 
-/* One at a time goes through keys. */
+/* One comparison at a time goes through keys, the oldest first. */
 static void grant_keys(struct quo_server *server)
 {
     struct quo_exchanges *x = server->background->exchanges;
-    for (size_t i = 0; i < x->active_end; i++) {
-        struct quo_comparison *c = &x->comparisons[i];
-        if (!c->wants_keys || x->keys_of != NULL || x->keys.ranging)
-            continue;
-        c->wants_keys = false;
-        quo_keys_start_comparing(server, c);
-        quo_copy_continue_page(&server->background->exchanges->keys);
-    }
+    struct quo_comparison *oldest = NULL;
+    for (struct quo_comparison *c = x->comparisons; c < x->comparisons + x->active_end; c++)
+        if (c->wants_keys && (oldest == NULL || c->began_us < oldest->began_us))
+            oldest = c;
+    if (oldest == NULL || x->keys_of != NULL || x->keys.ranging)
+        return;
+    oldest->wants_keys = false;
+    quo_keys_start_comparing(server, oldest);
+    quo_copy_continue_page(&x->keys);
 }
 
 static void end_turn(struct quo_server *server)

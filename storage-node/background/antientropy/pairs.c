@@ -74,6 +74,7 @@ void quo_pairs_equal(struct quo_server *server, uint32_t partition, const struct
 {
     struct quo_pair *pair = quo_pairs_make(server, partition, entry, replica);
     pair->mono_us = mono_us;
+    pair->line = quo_changes_find_line_at(server, mono_us);
     pair->epoch = entry->epoch;
     pair->differs = false;
 }

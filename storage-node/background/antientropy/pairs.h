@@ -30,6 +30,7 @@ struct quo_told_floors {
 struct quo_pair {
     uint64_t replica; /* the peer; 0: the slot is free */
     uint64_t mono_us; /* by our clock, when it was equal; 0: never */
+    uint64_t line;    /* of our list of changes, which had it by then */
     uint32_t epoch;   /* of the partition's entry then */
     bool differs;     /* it was found different since */
     struct quo_told_floors told;

@@ -161,6 +161,9 @@ static void on_peer_record_fetched(struct quo_server *server, struct quo_questio
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     if (answer->reply != NULL && answer->reply->status == QUO_OK) {
+        const uint32_t size = (uint32_t)answer->reply->record.len;
+        slot->lane->expected_size = QUO_MAX(size, slot->lane->expected_size / 2);
+        quo_exchanges_spend(server, size);
         write_fetched_record(server, slot, answer->reply->record);
         return;
     }
@@ -176,9 +179,11 @@ static void store_or_fetch_record(struct quo_server *server, struct quo_missed_l
         slot++;
     slot->lane = lane;
     slot->item = *item;
+    if (item->record.len == 0)
+        slot->item.size = QUO_MAX(item->size, lane->expected_size);
     lane->slot_count++;
-    lane->slot_bytes += item->size;
-    quo_exchanges_spend(server, item->key.len + item->size);
+    lane->slot_bytes += slot->item.size;
+    quo_exchanges_spend(server, item->key.len + item->record.len);
     if (item->record.len > 0)
         write_fetched_record(server, slot, item->record);
     else if (!quo_copy_send_record_query(server, lane->peer,
@@ -266,8 +271,8 @@ static void request_next_page(struct quo_server *server, struct quo_missed_lane 
     };
     if (lane->differs)
         message.leaves = encode_leaf_hashes(server, lane->partition, replicas, leaves);
-    /* A new replica lacks nearly everything, so it wants pages, not a list of recent keys to fetch
-     * one by one. It gets them by naming a cursor, which sorts before all keys. */
+    /* A new replica lacks nearly everything, so it wants pages, not keys to fetch one by one.
+     * Older releases send pages only if it names a cursor, so it names one before all keys. */
     if (is_new_replica(lane) && !lane->is_served && lane->after_len == 0) {
         quo_put_u16(start, (uint16_t)lane->partition);
         message.after = quo_slice(start, sizeof start);
@@ -329,6 +334,7 @@ static void start_partition_fetch(struct quo_server *server, struct quo_missed_l
     lane->partition = partition;
     lane->entry = server->partitions[partition].entry;
     lane->asked = 0;
+    lane->expected_size = QUO_MISSED_WINDOW_BYTES / 16;
     lane->is_served = false;
     switch_to_next_replica(server, lane);
 }
@@ -408,6 +414,7 @@ void quo_missed_try_start_filling(struct quo_server *server, uint32_t partition)
 static void advance_all_fetches(struct quo_server *server)
 {
     struct quo_missed *missed = &server->background->missed;
+    quo_written_take_turn(server);
     for (size_t i = 0; missed->wanted != NULL && i < QUO_MISSED_LANES; i++) {
         if (!missed->lanes[i].active)
             fetch_next_wanted_partition(server, &missed->lanes[i]);
@@ -419,7 +426,7 @@ static void advance_all_fetches(struct quo_server *server)
 static uint64_t next_fetch_us(const struct quo_server *server)
 {
     const struct quo_missed *missed = &server->background->missed;
-    uint64_t deadline = UINT64_MAX;
+    uint64_t deadline = quo_written_deadline(server);
     for (size_t i = 0; missed->wanted != NULL && i < QUO_MISSED_LANES; i++) {
         const struct quo_missed_lane *lane = &missed->lanes[i];
         const uint64_t rest_us = server->background->exchanges->rest_us;
@@ -443,7 +450,7 @@ static enum quo_status init_missed_task(struct quo_server *server,
     if (options->mesh == NULL)
         return QUO_OK;
     missed->wanted = malloc(server->partition_count * sizeof *missed->wanted);
-    if (missed->wanted == NULL || !quo_recent_keys_init(server))
+    if (missed->wanted == NULL)
         return QUO_NO_MEMORY;
     for (uint32_t i = 0; i < server->partition_count; i++)
         missed->wanted[i] = true;
@@ -458,13 +465,12 @@ static void free_missed_task(struct quo_server *server)
     for (size_t i = 0; i < QUO_MISSED_LANES; i++)
         free(missed->lanes[i].page);
     free(missed->wanted);
-    free(missed->recent);
-    free(missed->recent_lens);
+    quo_written_free(server);
 }
 
 static bool has_no_pending_answers(const struct quo_server *server)
 {
-    return server->background->missed.answers == NULL;
+    return server->background->missed.answers == NULL && !quo_written_is_reading(server);
 }
 
 static const struct quo_message_handler messages[] = {
@@ -482,7 +488,7 @@ const struct quo_node_task quo_missed_task = {
     .messages = messages,
     .open = init_missed_task,
     .free = free_missed_task,
-    .on_disk = quo_recent_keys_add_from_commit,
+    .on_disk = quo_written_add_group,
     .turn = advance_all_fetches,
     .deadline = next_fetch_us,
     .idle = has_no_pending_answers,

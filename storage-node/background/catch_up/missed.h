@@ -3,7 +3,7 @@
  *
  *   missed.c          asks the other replicas, partition by partition, and takes their records
  *   missed_answers.c  answers such a question
- *   recent.c          the keys that were written last, so that most answers need not read anything
+ *   written.c         finds the keys in the list of changes, so that no partition has to be read
  *
  * Fetching need not be complete: comparisons follow, and find whatever it has left out. */
 #ifndef QUORATE_NODE_BACKGROUND_MISSED_H
@@ -13,18 +13,17 @@
 #include "storage-node/background/ask.h"
 #include "storage-node/server/tasks.h"
 
-#define QUO_MISSED_LANES 4u              /* partitions that a node fetches at once */
-#define QUO_MISSED_WINDOW 64u            /* records in flight for each partition */
-#define QUO_MISSED_WINDOW_BYTES 262144u  /* their bytes; the first may be larger */
-#define QUO_MISSED_ANSWERS_MAX 16u       /* answers that a node prepares at once */
-#define QUO_RECENT_BYTES (8u << 20)      /* memory for the recent keys of all partitions */
-#define QUO_RECENT_PARTITION_BYTES 8192u /* the most that one partition gets of it */
+#define QUO_MISSED_LANES 4u             /* partitions that a node fetches at once */
+#define QUO_MISSED_WINDOW 64u           /* records in flight for each partition */
+#define QUO_MISSED_WINDOW_BYTES 262144u /* their bytes; the first may be larger */
+#define QUO_MISSED_ANSWERS_MAX 16u      /* answers that a node prepares at once */
+#define QUO_MISSED_READ_SHARE 8u        /* This many bytes read count as one byte sent. */
 
-/* A key in the answer to MISSED, or among the recent ones:
+/* A key in the answer to MISSED:
  * be16 length | storage key | be32 bytes of the record | u8 1 and the record, or u8 0 */
 struct quo_missed_item {
     struct quo_slice key;
-    uint32_t size;
+    uint32_t size;           /* only a guess if the key comes from the list of changes */
     struct quo_slice record; /* empty if the record has to be fetched separately */
 };
 #define QUO_MISSED_ITEM_OVERHEAD 7u
@@ -56,6 +55,7 @@ struct quo_missed_lane {
     struct quo_missed_slot slots[QUO_MISSED_WINDOW];
     uint32_t slot_count; /* the number of slots in use */
     size_t slot_bytes;
+    uint32_t expected_size; /* The next record that is fetched may be this large. */
 };
 
 struct quo_missed_answer;
@@ -70,9 +70,7 @@ struct quo_missed {
     struct quo_missed_answer *answers; /* the answers that are being prepared */
     uint32_t answer_count;
 
-    uint8_t *recent;       /* for each partition `recent_room` bytes of items, the oldest first */
-    uint32_t *recent_lens; /* by partition */
-    uint32_t recent_room;
+    struct quo_written *written; /* NULL unless a replica has asked lately. */
 };
 
 /* missed.c */
@@ -95,18 +93,29 @@ bool quo_missed_is_fetch_pending(const struct quo_server *server, uint32_t parti
 quo_message_fn quo_handle_missed;
 /* Requires that no range read is in progress, or that it will never call back. */
 void quo_missed_answers_free(struct quo_server *server);
-
-/* recent.c */
-
 /* Reads the item at *at and advances. Returns false at the end, or if the bytes are malformed. */
 bool quo_missed_decode_next_item(struct quo_slice items, size_t *at, struct quo_missed_item *ret);
-/* Returns how many bytes it has written. */
-size_t quo_missed_encode_item(const struct quo_missed_item *item, uint8_t *out);
-/* Returns false when out of memory. */
-bool quo_recent_keys_init(struct quo_server *server);
-/* Remembers the keys that a group has written. Called once the group is on disk. */
-void quo_recent_keys_add_from_commit(struct quo_group *group);
-/* Returns items without records, in which a key may repeat. They are valid until the next group. */
-struct quo_slice quo_recent_keys_of_partition(const struct quo_server *server, uint32_t partition);
+/* Returns the line of this node's list after which the replica may lack records of the partition.
+ */
+uint64_t quo_missed_first_unshared_line(const struct quo_server *server, uint32_t partition,
+                                        uint64_t replica);
+
+/* written.c */
+
+/* Returns QUO_OK if the keys written since that line are at hand, QUO_MORE while the list is being
+ * read, and otherwise QUO_UNAVAILABLE. With `needs_all`, the list must reach back that far.
+ */
+enum quo_status quo_written_prepare(struct quo_server *server, uint32_t partition, uint64_t replica,
+                                    bool needs_all);
+/* Steps through those keys and some older ones, which may repeat. *at begins at 0. Requires that
+ * quo_written_prepare has just returned QUO_OK. */
+bool quo_written_next_key(const struct quo_server *server, uint32_t partition, uint32_t *at,
+                          struct quo_slice *ret);
+void quo_written_add_group(struct quo_group *group);
+void quo_written_take_turn(struct quo_server *server);
+uint64_t quo_written_deadline(const struct quo_server *server);
+bool quo_written_is_reading(const struct quo_server *server);
+/* Requires that no read is in progress, or that it will never call back. */
+void quo_written_free(struct quo_server *server);
 
 #endif

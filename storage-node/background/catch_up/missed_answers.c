@@ -1,6 +1,6 @@
 /* Answers MISSED with the records that another replica probably lacks: those in the leaves of the
- * hash tree that differ. If each such leaf has a recently written key, the answer names those keys.
- * Otherwise the partition is read, page by page. */
+ * hash tree that differ. The answer names the keys of those leaves that the list of changes has
+ * since the two were last equal. Only if the list cannot tell is the partition read. */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -8,8 +8,12 @@
 
 #define READ_BYTES (QUO_MISSED_BYTES_MAX / 2)
 #define RECORD_BYTES (64u * 1024) /* longer records are sent as keys only */
-#define READ_SHARE 8u             /* this many bytes read count as one byte sent */
 #define CROWDED_MS 10u
+#define READING_MS 25u     /* Each question carries all leaves, so it is not repeated sooner. */
+#define GUESSED_SIZE 1024u /* Lines have no sizes, but older releases pace themselves by them. */
+/* Two nodes that have not been equal since this one started differ mostly in the last writes before
+ * they stopped. This many lines before the start are searched for those. */
+#define LINES_BEFORE_START 100000u
 
 _Static_assert(QUO_MISSED_LEAVES_SIZE == 4 * QUO_TREE_BRANCHES * QUO_TREE_LEAVES, "be32 for each");
 _Static_assert(QUO_MISSED_ITEM_OVERHEAD <= QUO_RANGE_ENTRY_HEADER, "items are not longer");
@@ -26,6 +30,34 @@ struct quo_missed_answer {
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1], hi[QUO_STORAGE_KEY_MAX + 1];
     struct quo_range range;
 };
+
+bool quo_missed_decode_next_item(struct quo_slice items, size_t *at, struct quo_missed_item *ret)
+{
+    const size_t left = items.len - *at;
+    if (left < QUO_MISSED_ITEM_OVERHEAD)
+        return false;
+    const uint8_t *bytes = items.data + *at;
+    const size_t len = quo_get_u16(bytes), head = QUO_MISSED_ITEM_OVERHEAD + len;
+    if (len < QUO_STORAGE_KEY_PREFIX || len > QUO_STORAGE_KEY_MAX || left < head)
+        return false;
+    const uint32_t size = quo_get_u32(bytes + 2 + len), here = bytes[head - 1] != 0 ? size : 0;
+    if (size > QUO_RECORD_MAX || left - head < here)
+        return false;
+    *ret = (struct quo_missed_item){
+        .key = quo_slice(bytes + 2, len), .size = size, .record = quo_slice(bytes + head, here)};
+    *at += head + here;
+    return true;
+}
+
+static size_t encode_item(const struct quo_missed_item *item, uint8_t *out)
+{
+    const size_t head = QUO_MISSED_ITEM_OVERHEAD + item->key.len;
+    quo_put_u16(out, (uint16_t)item->key.len);
+    memcpy(out + 2, item->key.data, item->key.len);
+    quo_put_u32(out + 2 + item->key.len, item->size);
+    out[head - 1] = item->record.len > 0;
+    return head + quo_slice_copy(out + head, item->record).len;
+}
 
 /* A partition that has forgotten data does not answer. As an older copy it may hold records that
  * all others have dropped, and an emptied store that asks has no seal to refuse them. */
@@ -55,36 +87,99 @@ static void diff_tree_leaves(const struct quo_server *server, const struct quo_m
     }
 }
 
-static bool items_contain_key(struct quo_slice items, struct quo_slice key)
+/* Keys from the list of changes */
+
+static bool was_ever_equal(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
-    struct quo_missed_item item;
-    for (size_t at = 0; quo_missed_decode_next_item(items, &at, &item);)
-        if (quo_slice_equal(item.key, key))
-            return true;
-    return false;
+    const struct quo_pair *pair = quo_pairs_find(server, partition, replica);
+    return pair != NULL && pair->mono_us != 0;
 }
 
-/* Writes the recent keys of these leaves, each once. Returns false if some leaf has none. */
-static bool list_recent_keys(const struct quo_server *server, const struct quo_msg_missed *asked,
-                             const uint64_t leaves[QUO_TREE_BRANCHES],
-                             uint8_t out[QUO_RECENT_PARTITION_BYTES], size_t *ret_len)
+uint64_t quo_missed_first_unshared_line(const struct quo_server *server, uint32_t partition,
+                                        uint64_t replica)
 {
-    const struct quo_slice recent = quo_recent_keys_of_partition(server, asked->partition);
-    uint64_t met[QUO_TREE_BRANCHES] = {0};
-    struct quo_missed_item item;
-    size_t len = 0;
-    for (size_t at = 0; quo_missed_decode_next_item(recent, &at, &item);) {
-        const uint32_t leaf = quo_tree_leaf(item.key), branch = leaf / QUO_TREE_LEAVES;
+    const uint64_t start = server->background->changes.at_start;
+    return was_ever_equal(server, partition, replica)
+               ? quo_pairs_find(server, partition, replica)->line
+               : start - QUO_MIN(start, LINES_BEFORE_START);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return quo_storage_key_compare(*(const struct quo_slice *)a, *(const struct quo_slice *)b);
+}
+
+/* Counts the written keys of these leaves that follow the asker's cursor, and puts them into `out`
+ * unless that is NULL. Marks in `met` the leaves that have any written key. */
+static size_t find_written_keys(const struct quo_server *server, const struct quo_msg_missed *asked,
+                                const uint64_t *leaves, uint64_t *met, struct quo_slice *out)
+{
+    struct quo_slice key;
+    size_t count = 0;
+    for (uint32_t at = 0; quo_written_next_key(server, asked->partition, &at, &key);) {
+        const uint32_t leaf = quo_tree_leaf(key), branch = leaf / QUO_TREE_LEAVES;
         const uint64_t bit = UINT64_C(1) << leaf % QUO_TREE_LEAVES;
         if ((leaves[branch] & bit) == 0 ||
-            quo_request_count_holders(server, item.key) < QUO_MAX(asked->replicas, 1) ||
-            ((met[branch] & bit) != 0 && items_contain_key(quo_slice(out, len), item.key)))
+            quo_request_count_holders(server, key) < QUO_MAX(asked->replicas, 1))
             continue;
         met[branch] |= bit;
-        len += quo_missed_encode_item(&item, out + len);
+        if (quo_storage_key_compare(key, asked->after) <= 0)
+            continue;
+        if (out != NULL)
+            out[count] = key;
+        count++;
     }
-    *ret_len = len;
-    return memcmp(met, leaves, sizeof met) == 0;
+    return count;
+}
+
+/* Encodes as many of the sorted keys as fit into a page, each once. */
+static void encode_written_keys(const struct quo_slice *keys, size_t count, uint8_t *items,
+                                struct quo_msg_missing *page)
+{
+    size_t len = 0, i = 0;
+    for (; i < count && len + QUO_MISSED_ITEM_OVERHEAD + keys[i].len <= READ_BYTES; i++) {
+        if (!quo_slice_equal(keys[i], page->upto))
+            len += encode_item(&(struct quo_missed_item){.key = keys[i], .size = GUESSED_SIZE},
+                               items + len);
+        page->upto = keys[i];
+    }
+    page->more = i < count;
+    page->items = quo_slice(items, len);
+}
+
+/* A new replica and one that has forgotten something lack older records too. */
+static enum quo_status prepare_written_keys(struct quo_server *server,
+                                            const struct quo_msg_missed *asked)
+{
+    if (server->partitions[asked->partition].entry.state != QUO_ENTRY_NORMAL ||
+        asked->has_forgotten != 0)
+        return QUO_UNAVAILABLE;
+    return quo_written_prepare(server, asked->partition, asked->replica,
+                               was_ever_equal(server, asked->partition, asked->replica));
+}
+
+/* Returns QUO_OK if it has answered, or else as quo_written_prepare. */
+static enum quo_status answer_from_list(struct quo_server *server, uint64_t peer, uint64_t id,
+                                        const struct quo_msg_missed *asked, const uint64_t *leaves)
+{
+    uint64_t met[QUO_TREE_BRANCHES] = {0};
+    const enum quo_status status = prepare_written_keys(server, asked);
+    if (status != QUO_OK)
+        return status;
+    const size_t count = find_written_keys(server, asked, leaves, met, NULL);
+    if (!was_ever_equal(server, asked->partition, asked->replica) &&
+        memcmp(met, leaves, sizeof met) != 0)
+        return QUO_UNAVAILABLE;
+    struct quo_slice *keys = malloc(count * sizeof *keys + READ_BYTES);
+    struct quo_msg_missing page = {.status = QUO_OK};
+    if (keys == NULL)
+        return QUO_UNAVAILABLE;
+    find_written_keys(server, asked, leaves, met, keys);
+    qsort(keys, count, sizeof *keys, compare_keys);
+    encode_written_keys(keys, count, (uint8_t *)(keys + count), &page);
+    quo_send_missing(server->transport, peer, id, &page);
+    free(keys);
+    return QUO_OK;
 }
 
 /* Pages */
@@ -115,7 +210,7 @@ static void encode_missed_records(const struct quo_missed_answer *answer, uint8_
         struct quo_missed_item item = {.key = entry.key, .size = entry.value_len};
         if (entry.value.len == entry.value_len)
             item.record = entry.value;
-        len += quo_missed_encode_item(&item, items + len);
+        len += encode_item(&item, items + len);
     }
     page->more = answer->range.more;
     page->items = quo_slice(items, len);
@@ -144,7 +239,7 @@ static void send_page_after_read(struct quo_load *load)
         page.status = QUO_OK;
         encode_missed_records(answer, items, &page);
         quo_pace_spend_bytes(&server->background->exchanges->pace,
-                             page.items.len + answer->range.len / READ_SHARE);
+                             page.items.len + answer->range.len / QUO_MISSED_READ_SHARE);
     }
     quo_send_missing(server->transport, answer->peer, answer->id, &page);
     free(items);
@@ -185,20 +280,18 @@ static void answer_differing_leaves(struct quo_server *server, uint64_t peer, ui
                                     const struct quo_msg_missed *asked)
 {
     uint64_t leaves[QUO_TREE_BRANCHES];
-    uint8_t keys[QUO_RECENT_PARTITION_BYTES];
     struct quo_missed_answer *answer = NULL;
-    size_t len;
     diff_tree_leaves(server, asked, leaves);
-    if (asked->after.len == 0 && list_recent_keys(server, asked, leaves, keys, &len)) {
-        quo_send_missing(server->transport, peer, id,
-                         &(struct quo_msg_missing){.items = quo_slice(keys, len)});
+    const enum quo_status listed = answer_from_list(server, peer, id, asked, leaves);
+    if (listed == QUO_OK)
         return;
-    }
     struct quo_msg_missing later = {.more = 1, .wait_ms = CROWDED_MS, .upto = asked->after};
     if (!quo_exchanges_may_work(server))
         later.wait_ms =
             (uint32_t)((server->background->exchanges->rest_us - quo_mono_us(server->env)) / 1000) +
             1;
+    else if (listed == QUO_MORE)
+        later.wait_ms = READING_MS;
     else if (server->background->missed.answer_count < QUO_MISSED_ANSWERS_MAX)
         answer = malloc(sizeof *answer);
     if (answer == NULL) {
@@ -230,6 +323,9 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
         answer.status = (uint8_t)check_partition_may_answer(server, asked.partition, &carried);
     if (answer.status == QUO_OK)
         answer.more = asked.root != quo_trees_root_hash(server, asked.partition, asked.replicas);
+    if (answer.more != 0 && asked.leaves.len == 0 &&
+        prepare_written_keys(server, &asked) == QUO_MORE)
+        answer.wait_ms = CROWDED_MS;
     if (answer.more != 0 && asked.leaves.len > 0)
         answer_differing_leaves(server, peer, id, &asked);
     else

@@ -128,10 +128,8 @@ static void start_list_read(struct quo_changes_read *read, uint32_t count_max,
     server->store->ops->range(server->store, &read->range);
 }
 
-/* Returns the next entry's lines, and in *ret_before the number of the line before its first one,
- * with the entry's boot. Returns false at the end. */
-static bool parse_next_change_block(const struct quo_range *range, size_t *at,
-                                    struct quo_slice *ret, struct quo_line_cursor *ret_before)
+bool quo_changes_parse_next_block(const struct quo_range *range, size_t *at, struct quo_slice *ret,
+                                  struct quo_line_cursor *ret_before)
 {
     struct quo_range_entry entry;
     if (!quo_range_next(range, at, &entry) || entry.key.len != 8 ||
@@ -152,7 +150,8 @@ static void on_oldest_change_block_read(struct quo_load *load)
     struct quo_line_cursor before;
     struct quo_slice entry;
     size_t at = 0;
-    if (load->status == QUO_OK && parse_next_change_block(&read->range, &at, &entry, &before)) {
+    if (load->status == QUO_OK &&
+        quo_changes_parse_next_block(&read->range, &at, &entry, &before)) {
         read->server->background->changes.oldest_ms = quo_get_u32(entry.data + 4) * UINT64_C(1000);
         atomic_store_explicit(&read->server->stats.changes_trimmed, before.number,
                               memory_order_relaxed);
@@ -233,7 +232,7 @@ static enum cursor_state classify_cursor(const struct quo_changes_read *read)
     size_t at = 0;
     if (read->at.number == 0)
         return CURSOR_VALID;
-    if (!parse_next_change_block(&read->range, &at, &entry, &before) ||
+    if (!quo_changes_parse_next_block(&read->range, &at, &entry, &before) ||
         before.number >= read->at.number)
         return CURSOR_TRIMMED;
     return before.boot == read->at.boot || QUO_MUTANT(CURSOR_WITHOUT_BOOT) ? CURSOR_VALID
@@ -246,7 +245,7 @@ static void reply_with_change_lines(struct quo_changes_read *read)
     struct quo_line_cursor before;
     struct quo_slice entry;
     for (size_t at = 0;
-         status == QUO_MORE && parse_next_change_block(&read->range, &at, &entry, &before);)
+         status == QUO_MORE && quo_changes_parse_next_block(&read->range, &at, &entry, &before);)
         status = collect_change_lines_of_block(read, entry, before);
     const bool more = read->at.number < read->end;
     if (status == QUO_TOO_OLD || (status == QUO_MORE && more && !read->range.more)) {

@@ -12,6 +12,7 @@
 #define NOTE_EVERY 65536u
 /* Fewer lines than this can follow the one that META records. */
 #define LOST_MAX (UINT64_C(1) << 20)
+#define MARK_EVERY_US 1000000u
 #define CLAIM_TAIL (1u + sizeof(struct quo_opid)) /* bytes of a claim's key after the name */
 #define CLAIM_MARK 2u
 
@@ -166,11 +167,35 @@ static void add_change_lines_to_group(struct quo_group *group)
     changes->must_note = false;
 }
 
+uint64_t quo_changes_find_line_at(const struct quo_server *server, uint64_t mono_us)
+{
+    const struct quo_changes *changes = &server->background->changes;
+    if (changes->stored_us < mono_us)
+        return changes->stored.number;
+    for (uint64_t i = changes->mark_count; i-- > 0 && changes->mark_count - i <= QUO_CHANGES_MARKS;)
+        if (changes->marks[i % QUO_CHANGES_MARKS].mono_us < mono_us)
+            return changes->marks[i % QUO_CHANGES_MARKS].line;
+    return changes->at_start;
+}
+
+/* Notes the end of the list before a commit moves it, if the last note is a second old. */
+static void mark_end_of_list(struct quo_changes *changes, uint64_t now_us)
+{
+    const uint64_t last = (changes->mark_count - 1) % QUO_CHANGES_MARKS;
+    if (changes->mark_count == 0 || now_us >= changes->marks[last].mono_us + MARK_EVERY_US) {
+        const uint64_t next = changes->mark_count++ % QUO_CHANGES_MARKS;
+        changes->marks[next].mono_us = changes->stored_us;
+        changes->marks[next].line = changes->stored.number;
+    }
+    changes->stored_us = now_us;
+}
+
 static void on_commit_group_stored(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     if (changes->entry == NULL)
         return;
+    mark_end_of_list(changes, quo_mono_us(group->server->env));
     if (changes->committed != changes->stored.number)
         changes->stored = (struct quo_line_cursor){changes->committed, changes->boot};
     changes->committing = 0;
@@ -327,7 +352,7 @@ static enum quo_status open_change_list(struct quo_server *server,
     if (!find_last_stored_change_line(server, note.line) ||
         !was_list_kept_last_boot(server, &note) || options->accepts_loss || fills != QUO_OK)
         quo_changes_queue_gap_or_break(server, QUO_LINE_BREAK);
-    changes->committed = changes->stored.number;
+    changes->at_start = changes->committed = changes->stored.number;
     add_break_if_plan_lossy(server, &options->map->plan);
     publish_last_change_line_number(server);
     return QUO_OK;

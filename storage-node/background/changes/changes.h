@@ -14,9 +14,11 @@
 #include "storage-node/server/tasks.h"
 
 #define QUO_CHANGES_ENTRY_HEAD 10u
+#define QUO_CHANGES_MARKS 128u
 
 struct quo_changes_read;
 struct quo_line_writer;
+struct quo_range;
 struct quo_unsynced;
 
 /* What a partition has fetched without lines, as a new replica [Y12]. */
@@ -41,6 +43,12 @@ struct quo_changes {
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
     uint64_t losses;    /* The next FORGOT says this, for quo_change_line_lost_replica_count. */
     uint64_t forgot_ms; /* When the node last lost its vote or got it back [Y9]. */
+
+    /* Where the list ended at the start, and in each of the last seconds that had a commit. */
+    uint64_t at_start, mark_count, stored_us;
+    struct {
+        uint64_t mono_us, line;
+    } marks[QUO_CHANGES_MARKS];
 
     struct quo_fill *fills; /* By partition; NULL if no list is kept. */
     bool has_due_fills, commits_fills;
@@ -68,6 +76,8 @@ void quo_changes_queue_gap_or_break(struct quo_server *server, enum quo_line_fla
 void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1]);
 /* Notes that the node stops voting, or votes everywhere again. */
 void quo_changes_on_voting_changed(struct quo_server *server);
+/* Returns a line that was on disk at that recent moment: the last one, or one shortly before it. */
+uint64_t quo_changes_find_line_at(const struct quo_server *server, uint64_t mono_us);
 /* Starts a group of writes, unless there is one, so that due lines do not wait for other writes. */
 void quo_changes_start_commit(struct quo_server *server);
 void quo_changes_append_line(struct quo_line_writer *w, const struct quo_line *line);
@@ -95,6 +105,10 @@ bool quo_fills_ends_unclosed(const struct quo_server *server, uint32_t partition
 /* answers.c */
 
 quo_message_fn quo_handle_changes;
+/* Returns the next entry's lines, and in *ret_before the number of the line before its first one,
+ * with the entry's boot. Returns false at the end. */
+bool quo_changes_parse_next_block(const struct quo_range *range, size_t *at, struct quo_slice *ret,
+                                  struct quo_line_cursor *ret_before);
 /* Starts a read of the oldest entry, if the last one was long enough ago. */
 void quo_changes_read_oldest_block(struct quo_server *server);
 /* Requires that no read will call back. */

@@ -168,6 +168,7 @@ static inline void begin_page(void)
     pages = 0;
     assert_int_equal(
         quo_service_list_changes(w.services[0].service, &request, keep_page, &page, &job), QUO_OK);
+    world_end_turn(&w);
 }
 
 static inline void expect_verdict(enum quo_verdict verdict, enum quo_status refusal)

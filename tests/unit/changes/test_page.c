@@ -49,6 +49,7 @@ static void request_page(struct quo_version snapshot)
 
     assert_int_equal(quo_service_list_changes(f.service, &request, keep_position, NULL, &job),
                      QUO_OK);
+    quo_service_run_queued(f.service);
 }
 
 static void deliver_answer(const struct fake_frame *to, uint8_t type, struct quo_slice body)

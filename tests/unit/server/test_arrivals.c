@@ -162,7 +162,7 @@ TEST(test_it_asks_each_once_where_there_is_nothing)
     cluster_stop(&c);
 }
 
-/* The old replicas remember these keys as recent, but fetching them one by one would cost more. */
+/* Fetching these keys one by one would cost more. */
 TEST(test_even_a_small_partition_comes_as_one_page)
 {
     struct cluster c;

@@ -36,11 +36,12 @@ static void write_keys(uint32_t nodes, uint32_t from, uint32_t to)
     for (uint32_t i = from; i < to; i++) {
         c.last_version = QUO_MAX(c.last_version + 1, c.mono_us / 1000 << 16);
         snprintf(key, sizeof key, "key-%06u", i);
+        const uint32_t ns = i % 3 == 0 ? NS_CAS : NS_LWW;
         for (uint32_t node = 0; node < NODES; node++)
             if ((nodes >> node & 1) != 0)
-                (i % 3 == 0 ? client_acc : client_put)(&c, node, (uint16_t)(i % PARTITIONS),
-                                                       i % 3 == 0 ? NS_CAS : NS_LWW, key,
-                                                       c.last_version, quo_slice(value, VALUE_LEN));
+                (i % 3 == 0 ? client_acc
+                            : client_put)(&c, node, quo_map_partition(c.map, ns, quo_slice_of(key)),
+                                          ns, key, c.last_version, quo_slice(value, VALUE_LEN));
         if (i % 500 == 0)
             cluster_run(&c, 10000);
     }
@@ -52,6 +53,7 @@ static void start_filled(uint32_t keys, uint64_t rate)
 {
     cluster_prepare(&c, 1);
     c.options.mend_rate = rate;
+    c.options.keeps_changes = true;
     for (uint32_t i = 0; i < NODES; i++)
         count_reads(c.nodes[i].store);
     cluster_open(&c);
@@ -115,11 +117,78 @@ TEST(a_short_outage_reads_no_partition)
     cluster_stop(&c);
 }
 
-TEST(a_long_one_reads_each_partition_once_and_sends_what_was_missed)
+TEST(nor_does_a_long_one)
 {
     start_filled(STORED, 0);
     node_close(&c.nodes[2]);
     write_keys(3, STORED - 2000, STORED + 6000);
+    assert_true(rejoin_node(2) < SECOND_US);
+    assert_int_equal(records_read[0] + records_read[1] + records_read[2], 0);
+    assert_int_equal(NODE_STAT(&c, 2, mends_pulled), 8000);
+    assert_true(c.bytes < 8000 * VALUE_LEN * 2);
+    cluster_stop(&c);
+}
+
+/* The keys take 32 MB, so the list is read for several runs of partitions, and sent in pages. */
+TEST(nor_do_more_keys_than_fit_into_memory)
+{
+    char key[QUO_KEY_MAX + 1];
+    start_filled(0, 0);
+    node_close(&c.nodes[2]);
+    for (uint32_t i = 0; i < (32u << 20) / QUO_KEY_MAX; i++) {
+        snprintf(key, sizeof key, "%0*u", (int)QUO_KEY_MAX, i);
+        for (uint32_t node = 0; node < 2; node++)
+            client_put(&c, node, quo_map_partition(c.map, NS_LWW, quo_slice_of(key)), NS_LWW, key,
+                       c.mono_us / 1000 << 16, quo_slice_of("v"));
+        cluster_run(&c, 1000);
+    }
+    rejoin_node(2);
+    assert_int_equal(NODE_STAT(&c, 2, mends_pulled), (32u << 20) / QUO_KEY_MAX);
+    assert_int_equal(records_read[0] + records_read[1] + records_read[2], 0);
+    cluster_stop(&c);
+}
+
+TEST(nor_does_a_restart_of_all_nodes)
+{
+    start_filled(STORED, 0);
+    node_close(&c.nodes[2]);
+    write_keys(3, STORED, STORED + 100);
+    for (uint32_t node = 0; node < 2; node++) {
+        node_close(&c.nodes[node]);
+        node_open(&c.nodes[node]);
+    }
+    rejoin_node(2);
+    assert_int_equal(records_read[0] + records_read[1] + records_read[2], 0);
+    cluster_stop(&c);
+}
+
+static void on_committed(struct quo_commit *commit)
+{
+    assert_int_equal(commit->status, QUO_OK);
+}
+
+/* Leaves only the last thousand lines. */
+static void trim_list(uint32_t node)
+{
+    struct quo_store *store = c.nodes[node].store;
+    struct quo_commit commit = {.batch = store->ops->batch_new(store), .done = on_committed};
+    uint8_t key[8];
+    for (uint64_t line = 0; line < c.nodes[node].server->last_line - 1000; line++) {
+        quo_put_u64(key, line);
+        store->ops->batch_delete(store, commit.batch, QUO_FAMILY_CHANGES, quo_slice(key, 8));
+    }
+    store->ops->commit(store, &commit);
+    cluster_run(&c, 10000);
+    store->ops->batch_free(store, commit.batch);
+}
+
+TEST(if_the_lists_do_not_reach_each_partition_is_read_once_and_what_was_missed_is_sent)
+{
+    start_filled(STORED, 0);
+    node_close(&c.nodes[2]);
+    write_keys(3, STORED - 2000, STORED + 6000);
+    trim_list(0);
+    trim_list(1);
     assert_true(rejoin_node(2) < SECOND_US);
     assert_int_equal(records_read[2], 0);
     assert_int_equal(records_read[0] + records_read[1], STORED + 6000);
@@ -195,8 +264,8 @@ TEST(large_records_come_by_themselves)
     write_keys(6, 100, 6000);
     for (uint32_t i = 0; i < 2 * 40; i++) {
         snprintf(key, sizeof key, "large-%u", i / 2);
-        client_put(&c, 1 + i % 2, 3, NS_MIXED, key, c.last_version + 1 + i / 2,
-                   quo_slice(value, sizeof value));
+        client_put(&c, 1 + i % 2, quo_map_partition(c.map, NS_MIXED, quo_slice_of(key)), NS_MIXED,
+                   key, c.last_version + 1 + i / 2, quo_slice(value, sizeof value));
     }
     assert_true(rejoin_node(0) < SECOND_US / 2);
     assert_int_equal(records_read[0], 0);
@@ -206,18 +275,34 @@ TEST(large_records_come_by_themselves)
 TEST(what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy)
 {
     start_filled(100, 0);
-    client_prep(&c, 2, 3, NS_CAS, "other", c.last_version + 9);
+    const uint16_t partition = quo_map_partition(c.map, NS_CAS, quo_slice_of("under way"));
+    client_prep(&c, 2, partition, NS_CAS, "other", c.last_version + 9);
     cluster_run(&c, 10000);
     isolate_node(2);
     quo_server_free(c.nodes[2].server);
     for (uint32_t node = 0; node < 2; node++)
-        client_acc(&c, node, 3, NS_CAS, "under way", c.last_version + 5, quo_slice_of("v"));
+        client_acc(&c, node, partition, NS_CAS, "under way", c.last_version + 5, quo_slice_of("v"));
     node_open(&c.nodes[2]);
     cluster_run(&c, 10000);
     links_set(&c, true);
     cluster_run(&c, SECOND_US / 10);
     assert_true(c.mends > 0);
     assert_string_equal(c.last_mend, "under way");
+    cluster_stop(&c);
+}
+
+/* The first node is ahead of the others in most partitions, however often they are mended. */
+TEST(partitions_that_always_differ_leave_the_others_their_turn)
+{
+    start_filled(0, 0);
+    client_put(&c, 0, PARTITIONS - 1, NS_LWW, "quiet", 1, quo_slice_of("v"));
+    for (uint32_t step = 0; step < 300; step++) {
+        for (uint16_t partition = 0; partition < PARTITIONS - 1; partition++)
+            client_put(&c, 0, partition, NS_LWW, "busy", c.mono_us / 1000 << 16, quo_slice_of("v"));
+        cluster_run(&c, SECOND_US / 4);
+    }
+    for (uint32_t node = 1; node < NODES; node++)
+        assert_int_equal(contents_of(&c.nodes[node]).records, PARTITIONS);
     cluster_stop(&c);
 }
 
@@ -246,8 +331,8 @@ static void accept_key(uint32_t nodes, uint32_t number)
     snprintf(key, sizeof key, "%u", number);
     for (uint32_t node = 0; node < NODES; node++)
         if ((nodes >> node & 1) != 0)
-            client_acc(&c, node, (uint16_t)(number % PARTITIONS), NS_CAS, key, c.last_version,
-                       quo_slice_of("v"));
+            client_acc(&c, node, quo_map_partition(c.map, NS_CAS, quo_slice_of(key)), NS_CAS, key,
+                       c.last_version, quo_slice_of("v"));
 }
 
 /* `nodes`: a bit for each one that gets the proxy's ACCs. */
