@@ -4,6 +4,7 @@
 #include "shops.h"
 
 #include "proxy/cluster/rules/removal.h"
+#include "storage-node/background/intents/settled.h"
 
 #define WRITES 50u /* So many are drawn in the first phase, and half as many in the second. */
 #define DAYS_MS (3 * QUO_DELETE_GRACE_MS)
@@ -152,6 +153,22 @@ static void demand_all(struct sim *sim)
 
 /* ---- the first phase ---- */
 
+/* Nodes that have left the cluster must not hold up the collection of deletes. */
+static void demand_settled_time(struct sim *sim)
+{
+    const uint64_t begun_ms = shop_true_ms(sim) - 2 * QUO_SKEW_MAX_MS;
+    struct sim_process *node =
+        sim_node(sim, (uint32_t)sim_node_of(sim, sim_map_entry(sim, 0)->replicas[0]));
+
+    for (uint32_t try = 0; try < 8 * TRIES && !sim_failed(sim); try++) {
+        if (quo_settled_in_cluster_ms(node->server, 0) > begun_ms)
+            return;
+        sim_process_end_turn(node);
+        sim_advance(sim, sim->now + 200 * SIM_MS);
+    }
+    sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "no node learns that all batches are settled");
+}
+
 static void play_faults_and_plans(struct sim *sim)
 {
     sim_advance(sim, sim->now + 2 * SIM_MS + 3 * (uint64_t)sim->swarm.latency_max_us);
@@ -170,6 +187,7 @@ static void play_faults_and_plans(struct sim *sim)
     sim_move_finish(sim);
     for (uint32_t shop = 0; shop < SHOPS && sim->swarm.move; shop++)
         sim_feature_used(SIM_PLANS, shop, SHOP_ALL_KEYS);
+    demand_settled_time(sim);
     if (sim->swarm.n > 3)
         sim_feature_used(SIM_GROWTH, SHOP_NARROW, SHOP_ALL_KEYS);
     demand_all(sim);

@@ -33,6 +33,8 @@ static void add_peers(struct quo_server *server, const struct quo_map *map)
                                                  .due = server->partition_count};
         x->peer_count = map->node_count;
     }
+    for (uint32_t i = 0; x != NULL && i < map->node_count; i++)
+        x->peers[i].has_left = map->nodes[i].port == 0;
 }
 
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)

@@ -47,6 +47,7 @@ struct quo_comparison {
 struct quo_exchange_peer {
     uint64_t replica;
     bool up;
+    bool has_left;        /* The map keeps its place, but it is no longer in the cluster. */
     bool missed;          /* a partition could not be compared in the round since it came up */
     uint64_t up_us;       /* When it came up. */
     uint64_t down_us;     /* When it was added or went down. */

@@ -1,6 +1,7 @@
 #include "storage-node/background/intents/settled.h"
 
 #include "quorate/gauge.h"
+#include "quorate/own_namespace.h"
 #include "storage-node/background/internal.h"
 
 #define ANSWER_US 5000000u
@@ -34,12 +35,17 @@ static void on_gauges(struct quo_server *server, struct quo_question *question,
     end_round_if_complete(server);
 }
 
+static bool must_ask(const struct quo_server *server, const struct quo_exchange_peer *peer)
+{
+    return peer->replica != server->replica && !peer->has_left;
+}
+
 static bool reaches_all_nodes(const struct quo_server *server)
 {
     const struct quo_exchanges *exchanges = server->background->exchanges;
 
     for (uint32_t i = 0; i < exchanges->peer_count; i++)
-        if (!exchanges->peers[i].up && exchanges->peers[i].replica != server->replica)
+        if (!exchanges->peers[i].up && must_ask(server, &exchanges->peers[i]))
             return false;
     return true;
 }
@@ -55,7 +61,7 @@ static void ask_all_nodes(struct quo_server *server)
     settled->asked_us = quo_mono_us(server->env);
     settled->round_ms = quo_intents_settled_ms(server);
     for (uint32_t i = 0; i < exchanges->peer_count; i++) {
-        if (exchanges->peers[i].replica == server->replica)
+        if (!must_ask(server, &exchanges->peers[i]))
             continue;
         settled->question.waits++;
         (void)quo_send_gauge(server->mesh, i, id, &message);
@@ -67,7 +73,8 @@ static void ask_all_nodes(struct quo_server *server)
 static bool may_have_batches(const struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->namespace_count; i++)
-        if (server->namespaces[i]->kind == QUO_KIND_CAS)
+        if (server->namespaces[i]->kind == QUO_KIND_CAS &&
+            strcmp(server->namespaces[i]->name, QUO_CLUSTER_NAMESPACE) != 0)
             return true;
     return false;
 }

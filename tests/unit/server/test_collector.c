@@ -15,6 +15,9 @@ static int prepare_nodes(void **state)
 {
     (void)state;
     cluster_prepare(&c, 1);
+    /* A node without a port counts as one that has left. */
+    for (uint32_t i = 0; i < NODES; i++)
+        c.map->nodes[i].port = (uint16_t)(7000 + i);
     c.options.delete_grace_ms = GRACE_MS;
     c.options.collect_every_ms = EVERY_MS;
     return 0;
@@ -195,6 +198,22 @@ TEST(nothing_is_begun_while_a_replica_is_away)
 TEST(nor_while_the_second_replica_is_away_from_the_first)
 {
     expect_waiting_for_link(0, 1);
+}
+
+TEST(only_batches_make_a_partition_wait_for_other_nodes)
+{
+    c.map->replicas = 1;
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        c.map->entries[i].n = 1;
+    for (uint32_t i = 0; i < c.map->namespace_count; i++) {
+        c.map->namespaces[i].n = 1;
+        if (c.map->namespaces[i].kind == QUO_KIND_CAS)
+            strcpy(c.map->namespaces[i].name, QUO_CLUSTER_NAMESPACE);
+    }
+    cluster_open(&c);
+    delete_keys(1, 2, 1);
+    cluster_run(&c, 15 * SECOND_US);
+    assert_int_equal(count_records(0), 0);
 }
 
 TEST(an_only_replica_needs_no_peer)
