@@ -26,12 +26,16 @@ bool quo_part_is_blocked_by_intent(const struct quo_changing *a)
     return !quo_part_has_own_intent(a);
 }
 
-/* When a client resolves the operation, its id gives the time at which it was submitted. */
+/* When a client resolves the operation, its id gives the time of its last attempt. An earlier one
+ * may have been decided before that, which no watermark tells after a day. */
 bool quo_part_would_see_batch_decision(const struct quo_changing *a)
 {
     const struct quo_change_context *context = a->context;
     const uint64_t from = a->change->part != NULL ? a->change->part->from : a->change->since;
 
+    if (a->change->part == NULL &&
+        quo_version_ms(context->ballot) > (from >> 16) + QUO_DECISION_KEPT_MS)
+        return false;
     return context->floor.hlc < from && (a->identity->keyed_from.hlc < from ||
                                          (context->notes.recall == QUO_RECALL_NOTHING &&
                                           quo_intent_are_decisions_kept(a->identity, from)));

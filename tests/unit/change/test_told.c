@@ -97,10 +97,11 @@ TEST(what_is_said_decides_when_nobody_knows)
         quo_part_is_intent_before_commit((struct quo_version){hlc_at(1), 1}, result.changed));
 }
 
-TEST(a_ring_that_has_forgotten_nothing_knows_after_days_too)
+TEST(after_days_a_complete_ring_settles_an_intent_but_cannot_speak_for_earlier_attempts)
 {
     record.keyed_from.hlc = hlc_at(0);
-    assert_int_equal(resolve_transfer(1, 48), QUO_DECISION_WRITE);
+    assert_int_equal(resolve_transfer(0, 48), QUO_DECISION_UNPROVABLE);
+    assert_int_equal(ask_for_decision(48), QUO_DECISION_WRITE);
     assert_int_equal(result.code, QUO_CHANGE_FENCED);
 }
 
