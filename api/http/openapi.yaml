@@ -3729,8 +3729,8 @@ components:
       required: false
       description: |
         What to take for true of an atomic batch if nobody can know any more whether it took effect. If
-        somebody can, this changes nothing; but at a key that the batch has held for over a day, the
-        statement is taken at its word, for that key only.
+        somebody can, this changes nothing. For batches that were written together, it counts only at
+        this key.
       schema: {type: string, enum: [applied, not-applied]}
     Atomic:
       name: atomic

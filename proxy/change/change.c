@@ -398,8 +398,6 @@ static enum quo_decision apply(const struct quo_changing *a, struct quo_record *
 
     if (quo_part_is_of_convoy(a->change->part))
         return quo_convoy_apply_step(a, made);
-    if (quo_convoy_awaits_statement(a))
-        return quo_convoy_apply_statement(a, made);
     if (quo_convoy_blocks_change(a) && !find_entry(a, &entry))
         return quo_part_must_not_wait_for_key(a->change->part)
                    ? quo_changing_decline(a, QUO_CHANGE_HELD)

@@ -64,11 +64,6 @@ enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo
 /* For other changes. Returns whether a convoy's intent makes them wait. */
 bool quo_convoy_blocks_change(const struct quo_changing *a);
 
-/* Returns whether the change states the outcome of the first batch in a convoy's intent, and the
- * intent is so old that its decision may be lost. The second function then carries that out. */
-bool quo_convoy_awaits_statement(const struct quo_changing *a);
-enum quo_decision quo_convoy_apply_statement(const struct quo_changing *a, struct quo_record *made);
-
 /* part.c */
 
 /* Makes the record found, with this intent. Returns DONE, NO_MEMORY or TOO_LARGE. */

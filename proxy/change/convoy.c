@@ -319,6 +319,34 @@ static enum quo_decision apply_convoy_decision_to_key(const struct quo_changing 
     return own != NULL || drops ? QUO_DECISION_WRITE : QUO_DECISION_KEEP;
 }
 
+/* Carries out the intent's first line, or fences its batch. The other lines stay in the intent, and
+ * keep their versions, which count from its end [X13]. */
+static enum quo_decision apply_stated_verdict(const struct quo_changing *a,
+                                              struct quo_intent intent, struct quo_record *made)
+{
+    const struct quo_verdicts stated = a->change->part->verdicts;
+    struct quo_intent_line line;
+    const size_t next = quo_intent_line_decode(&intent, 0, &line);
+    const struct quo_ring_entry fence = {line.write.opid, a->context->ballot, QUO_CHANGE_FENCED, 0,
+                                         0};
+    struct quo_ring_entry entry;
+
+    if (!is_line_from_given_batches(stated.judged, &line))
+        return QUO_DECISION_KEEP;
+    enum quo_change_code code =
+        apply_intent_lines(a, intent, (struct quo_verdicts){stated.applied, stated.applied}, made);
+    if (code == QUO_CHANGE_DONE && !quo_ring_find(made->ring, &fence.opid, &entry) &&
+        !quo_changing_append(a, &fence, made))
+        code = QUO_CHANGE_RING_FULL;
+    const struct quo_record carried = *made;
+    struct quo_changing after = *a;
+    after.identity = &carried;
+    intent.lines = quo_slice(intent.lines.data + next, intent.lines.len - next);
+    if (code == QUO_CHANGE_DONE && --intent.count > 0)
+        code = quo_part_set_intent(&after, &intent, made);
+    return code == QUO_CHANGE_DONE ? QUO_DECISION_WRITE : quo_changing_decline(a, code);
+}
+
 enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo_record *made)
 {
     struct quo_intent intent;
@@ -330,50 +358,8 @@ enum quo_decision quo_convoy_apply_step(const struct quo_changing *a, struct quo
     a->result->code = QUO_CHANGE_DONE;
     if (quo_changing_is_batch_step_type(a, QUO_PART_CONVOY_HOLD))
         return is_own ? QUO_DECISION_FOUND : set_intent_on_key(a, made);
+    if (is_own && a->change->part->is_stated)
+        return apply_stated_verdict(a, intent, made);
     return (is_carry ? apply_convoy_decision_to_key : decide_convoy)(a, is_own ? &intent : NULL,
                                                                      made);
-}
-
-/* ---- an operator's statements [X13] ---- */
-
-bool quo_convoy_awaits_statement(const struct quo_changing *a)
-{
-    const struct quo_write *change = a->change;
-    struct quo_intent_line line;
-    struct quo_intent intent;
-
-    if (change->type != QUO_CHANGE_RESOLVE || change->part != NULL || change->by == 0 ||
-        !quo_intent_decode(a->identity, &intent) || intent.count == 0)
-        return false;
-    quo_intent_line_decode(&intent, 0, &line);
-    return quo_opid_equal(&line.write.opid, &change->opid) &&
-           quo_version_ms(a->context->ballot) > intent.begun_ms + QUO_DECISION_KEPT_MS;
-}
-
-/* The other lines stay in the intent. Their versions count from its end, so they do not change. */
-enum quo_decision quo_convoy_apply_statement(const struct quo_changing *a, struct quo_record *made)
-{
-    struct quo_intent_line line;
-    struct quo_ring_entry entry;
-    struct quo_intent intent;
-
-    QUO_INVARIANT(quo_intent_decode(a->identity, &intent));
-    const size_t next = quo_intent_line_decode(&intent, 0, &line);
-    const uint64_t applied = (uint64_t)(a->change->by > 0) << line.member;
-    enum quo_change_code code =
-        apply_intent_lines(a, intent, (struct quo_verdicts){applied, applied}, made);
-    if (code == QUO_CHANGE_DONE && !quo_ring_find(made->ring, &line.write.opid, &entry) &&
-        !quo_changing_remember(a, QUO_CHANGE_FENCED, made))
-        code = QUO_CHANGE_RING_FULL;
-    const struct quo_record carried = *made;
-    struct quo_changing after = *a;
-    after.identity = &carried;
-    intent.lines = quo_slice(intent.lines.data + next, intent.lines.len - next);
-    if (code == QUO_CHANGE_DONE && --intent.count > 0)
-        code = quo_part_set_intent(&after, &intent, made);
-    if (code != QUO_CHANGE_DONE)
-        return quo_changing_decline(a, code);
-    QUO_INVARIANT(quo_ring_find(made->ring, &line.write.opid, &entry));
-    quo_changing_replay(&after, &entry);
-    return QUO_DECISION_WRITE;
 }

@@ -58,7 +58,8 @@ struct quo_part {
     bool brings_data;                /* For HOLD: full disks are to refuse it. */
     struct quo_verdicts verdicts;
     struct quo_version noted; /* For CARRY: keyed entries up to this one have their notes. */
-    bool is_last; /* For a convoy, no write of the key is expected soon after this one [X14]. */
+    bool is_stated; /* For CARRY: an operator has stated the verdict on one member [X13]. */
+    bool is_last;   /* For a convoy, no write of the key is expected soon after this one [X14]. */
 };
 
 /* `part` may be NULL. */

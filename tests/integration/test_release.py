@@ -72,6 +72,19 @@ class Release(unittest.TestCase):
             self.assertEqual(answer.status, 200, answer)
         self.assertEqual([client.get(key).body for key in (payer, payee)], [b"51", b"50"])
 
+    def test_a_stated_outcome_does_not_replace_one_that_is_only_out_of_reach(self):
+        payer, _, _ = self.hold()
+        for process in self.cluster.nodes[0], self.cluster.proxies[0]:
+            process.programs = BIN
+            process.environment.update(LATER)
+            process.start(wait=False)
+        wait_until(lambda: b'"held"' in self.cluster.proxies[0].get(
+            f"/v1/kv/bank/{payer}/replicas")[2], 30, "the payer is reached")
+        self.client = self.cluster.client(namespace="bank", contract=None)
+        path = self.look(payer)["held"]["operation"] + ":resolve?as=applied&timeout=500ms"
+        self.assertGreater(self.client.request("POST", path).status, 500)
+        self.assertEqual(self.client.get(payer, "level=eventual").body, b"100")
+
     def test_an_old_batch_is_settled_without_an_operator(self):
         payer, _, _ = self.hold()
         self.start(LATER)

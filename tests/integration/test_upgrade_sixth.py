@@ -49,6 +49,9 @@ class IntentsLeftBehind(test_release.Release):
         status, said = quorate(self.cluster, "release", f"bank/{payer}")
         self.assertEqual(status, 1, said)
         self.assertIn("which adds -50", said)
+        status, said = quorate(self.cluster, "release", "--as", "applied", "--batch", "0" * 32,
+                               f"bank/{payer}")
+        self.assertEqual((status, self.client.get(payer).status), (1, 503), said)
         status, said = quorate(self.cluster, "release", "--as", "applied", f"bank/{payer}")
         self.assertEqual(status, 0, said)
         self.assertIn("took effect", said)

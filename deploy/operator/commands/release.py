@@ -21,6 +21,8 @@ def register(subparsers) -> None:
     parser.add_argument("name", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
     parser.add_argument("--as", dest="outcome", choices=["applied", "not-applied"],
                         help="whether the batch took effect, in case the cluster no longer knows")
+    parser.add_argument("--batch", metavar="ID",
+                        help="the batch that --as speaks of, if several hold the key")
     parser.set_defaults(run=run)
 
 
@@ -56,8 +58,11 @@ def settle_own_batch(client: Client, args: argparse.Namespace, held: Dict[str, A
     except Refused as refusal:
         if refusal.kind != "batch-outcome-lost":
             raise
-    if not args.outcome:
-        raise forgotten(args, held, f"It is {describe(held)}. What to do: check your own records")
+    # Without its id, a repeated command would state the outcome of the next batch.
+    naming = f", and --batch {id_of(held)}" if held["batches"] > 1 or args.batch else ""
+    if not args.outcome or (naming and args.batch != id_of(held)):
+        raise forgotten(args, held, f"It is {describe(held)}. What to do: check your own records",
+                        naming)
     return str(client.send("POST", f"{held['operation']}:resolve?as={args.outcome}")["state"])
 
 
@@ -73,17 +78,22 @@ def settle_at_deciding_key(client: Client, args: argparse.Namespace, held: Dict[
     return state
 
 
-def forgotten(args: argparse.Namespace, held: Dict[str, Any], advice: str) -> Failure:
+def forgotten(args: argparse.Namespace, held: Dict[str, Any], advice: str,
+              naming: str = "") -> Failure:
     return Failure(
         f"the cluster no longer knows whether the atomic batch that has held "
         f"{printable(args.name)} since {held['since']} took effect\n"
         f"  {advice} to find out. Then run the command again with --as applied or --as "
-        "not-applied.")
+        f"not-applied{naming}.")
+
+
+def id_of(held: Dict[str, Any]) -> str:
+    return str(held["operation"].rsplit("/")[-1][:32])
 
 
 def describe(held: Dict[str, Any]) -> str:
     """Names the first batch that holds the key, by what the answer to that batch has shown."""
-    return (f"the batch whose operation ids begin with {held['operation'].rsplit('/')[-1][:32]}"
+    return (f"the batch whose operation ids begin with {id_of(held)}"
             + (f", which adds {held['by']}" if "by" in held else ""))
 
 

@@ -92,6 +92,7 @@ struct quo_part quo_forward_decode_batch_step(const struct quo_msg_forward_part 
         {0, 0},
         QUO_VERSION_NONE,
         false,
+        false,
     };
 
     quo_put_u64(ret.attempt.bytes, message->attempt_high);

@@ -12,6 +12,8 @@
  * end before the nodes ask again, or the key would stay held all that time. */
 #define PUT_OFF_MAX_US (QUO_INTENT_ASK_MS * UINT64_C(1000) / 2)
 
+#define NOTHING_STATED ((struct quo_verdicts){0, 0})
+
 struct quo_settle {
     struct quo_sleeper sleeper;
     struct quo_settle *next, *previous; /* The list of all settlements. */
@@ -19,6 +21,8 @@ struct quo_settle {
     struct quo_service *service;
     /* For a convoy's intent: its decision is being written, or waits for such a write. */
     bool is_deciding, is_parked;
+    /* An operator's verdict on the first batch. It counts only if the decision is lost [X13]. */
+    struct quo_verdicts stated;
     uint32_t ns;
     struct quo_slice key;
     struct quo_intent intent; /* borrows from `bytes` */
@@ -95,9 +99,11 @@ static void queue_settlement(struct quo_settle *settle)
     settles->wanted = settle;
 }
 
-static void apply_convoy_decision(struct quo_settle *settle, struct quo_verdicts verdicts)
+static void apply_convoy_decision(struct quo_settle *settle, struct quo_verdicts verdicts,
+                                  bool is_stated)
 {
-    const struct quo_part part = {.type = QUO_PART_CONVOY_CARRY, .verdicts = verdicts};
+    const struct quo_part part = {
+        .type = QUO_PART_CONVOY_CARRY, .verdicts = verdicts, .is_stated = is_stated};
 
     if (!submit_settling_step(settle, settle->ns, settle->key, &part, on_intent_settled))
         free_settlement(settle);
@@ -108,7 +114,8 @@ static bool has_same_deciding_key(const struct quo_settle *a, const struct quo_s
     return a->intent.ns == b->intent.ns && quo_slice_equal(a->intent.key, b->intent.key);
 }
 
-/* The decision serves all intents of the convoy that have waited for this write. */
+/* The decision serves all intents of the convoy that have waited for this write. An intent without
+ * lines only reads its key, and so needs none. */
 static void on_convoy_decided(void *context, const struct quo_response *response)
 {
     struct quo_settle *settle = context, *served = settle;
@@ -129,9 +136,10 @@ static void on_convoy_decided(void *context, const struct quo_response *response
     while ((settle = served) != NULL) {
         served = settle->next_wanted;
         if (quo_convoy_is_decided(response))
-            apply_convoy_decision(settle, response->change.verdicts);
-        else if (response->change.code == QUO_CHANGE_HISTORY_LOST && settle->intent.count == 0)
-            apply_convoy_decision(settle, (struct quo_verdicts){0, 0}); /* It only read the key. */
+            apply_convoy_decision(settle, response->change.verdicts, false);
+        else if (response->change.code == QUO_CHANGE_HISTORY_LOST &&
+                 (settle->stated.judged != 0 || settle->intent.count == 0))
+            apply_convoy_decision(settle, settle->stated, settle->intent.count > 0);
         else
             free_settlement(settle);
     }
@@ -144,7 +152,7 @@ static void abort_convoy_if_undecided(struct quo_settle *settle)
         .type = QUO_PART_CONVOY_DECIDE, .from = settle->intent.from, .code = QUO_CHANGE_FENCED};
 
     if (QUO_MUTANT(SETTLED_UNDECIDED)) {
-        apply_convoy_decision(settle, (struct quo_verdicts){0, 0});
+        apply_convoy_decision(settle, (struct quo_verdicts){0, 0}, false);
         return;
     }
     for (const struct quo_settle *at = settle->service->settles.first; at != NULL; at = at->next)
@@ -204,7 +212,8 @@ static void settle_after_delay(struct quo_sleeper *sleeper)
 }
 
 static void schedule_settlement(struct quo_service *service, uint32_t ns, struct quo_slice key,
-                                const struct quo_record *record, uint64_t pause_us)
+                                const struct quo_record *record, uint64_t pause_us,
+                                struct quo_verdicts stated)
 {
     struct quo_settles *settles = &service->settles;
     const struct quo_name name = quo_name_of(service->name_seed, ns, key);
@@ -212,11 +221,12 @@ static void schedule_settlement(struct quo_service *service, uint32_t ns, struct
     const uint64_t now_us = quo_mono_us(service->env);
 
     if ((record->flags & QUO_RECORD_INTENT) == 0 || settles->count >= QUO_SETTLES_MAX ||
-        now_us < *until_us)
+        (now_us < *until_us && stated.judged == 0))
         return;
     struct quo_settle *settle = create_settlement(service, ns, key, record);
     if (settle == NULL)
         return;
+    settle->stated = stated;
     *until_us = now_us + QUO_MIN(quo_settle_intent_grace_us(service), PUT_OFF_MAX_US);
     QUO_LIST_PUSH(settles->first, settle);
     settles->count++;
@@ -230,7 +240,7 @@ static void schedule_settlement(struct quo_service *service, uint32_t ns, struct
 void quo_settle_schedule_intent(struct quo_service *service, const struct quo_namespace *ns,
                                 struct quo_slice key, const struct quo_record *record)
 {
-    schedule_settlement(service, ns->id, key, record, 0);
+    schedule_settlement(service, ns->id, key, record, 0, NOTHING_STATED);
 }
 
 void quo_settle_schedule_intent_later(struct quo_service *service, const struct quo_namespace *ns,
@@ -238,7 +248,8 @@ void quo_settle_schedule_intent_later(struct quo_service *service, const struct 
 {
     const uint64_t longest_us = QUO_MIN(2 * quo_settle_intent_grace_us(service), PUT_OFF_MAX_US);
 
-    schedule_settlement(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
+    schedule_settlement(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us,
+                        NOTHING_STATED);
 }
 
 /* Returns the age at which any intent counts as abandoned. */
@@ -266,6 +277,21 @@ bool quo_settle_is_due(const struct quo_service *service, const struct quo_inten
             intent->begun_ms + abandoned_intent_age_us(service) / 1000 <= quo_now_ms(service));
 }
 
+/* Returns what a client's resolution says of the first batch in a convoy's intent, if anything. */
+static struct quo_verdicts verdict_stated_by(const struct quo_write *write,
+                                             const struct quo_intent *intent)
+{
+    struct quo_intent_line line;
+
+    if (write->type != QUO_CHANGE_RESOLVE || write->by == 0 || intent->count == 0)
+        return NOTHING_STATED;
+    quo_intent_line_decode(intent, 0, &line);
+    if (!quo_opid_equal(&line.write.opid, &write->opid))
+        return NOTHING_STATED;
+    return (struct quo_verdicts){UINT64_C(1) << line.member, (uint64_t)(write->by > 0)
+                                                                 << line.member};
+}
+
 void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
                                 const struct quo_record *record)
 {
@@ -280,7 +306,8 @@ void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
     }
     if (now_us - op->consensus.held_us >= op->coordinator.rmw.options.patience_us ||
         quo_settle_is_due(service, &intent, op->consensus.held_us))
-        schedule_settlement(service, op->ns, op->part[QUO_OP_KEY], record, 0);
+        schedule_settlement(service, op->ns, op->part[QUO_OP_KEY], record, 0,
+                            verdict_stated_by(&op->write, &intent));
 }
 
 void quo_settles_free(struct quo_settles *settles)

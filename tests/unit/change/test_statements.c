@@ -1,5 +1,6 @@
 /* An operator states the outcomes of the batches in a convoy whose decision is forgotten [X13]. */
 #include "proxy/change/intent.h"
+#include "proxy/change/part.h"
 #include "tests/support/test.h"
 
 #define BEGUN_MS UINT64_C(1700000000000)
@@ -70,11 +71,14 @@ static int teardown(void **state)
 
 AROUND_EACH_TEST(setup, teardown);
 
-/* `outcome` is 1 for applied, -1 for not applied, and 0 for a mere resolution. */
-static enum quo_decision resolve_batch(uint8_t batch, int outcome, uint64_t ms)
+/* This is the step of a proxy that has found the decision to be lost. */
+static enum quo_decision state_outcome(uint8_t batch, bool is_applied)
 {
-    const struct quo_write write = {
-        .type = QUO_CHANGE_RESOLVE, .has_opid = true, .opid = id_of(batch), .by = outcome};
+    const uint64_t member = UINT64_C(1) << (2 * batch + 1), ms = LATER_MS;
+    const struct quo_part part = {.type = QUO_PART_CONVOY_CARRY,
+                                  .verdicts = {member, is_applied ? member : 0},
+                                  .is_stated = true};
+    const struct quo_write write = {.type = QUO_CHANGE_RESOLVE, .opid = id_of(99), .part = &part};
     const struct quo_change_context context = {
         .ballot = {QUO_MAX(ms << 16, record.version.hlc + 1), 2000},
         .now_ms = ms,
@@ -95,31 +99,31 @@ static void expect_account(const char *value, bool is_held)
     assert_int_equal((record.flags & QUO_RECORD_INTENT) != 0, is_held);
 }
 
+static enum quo_change_code outcome_of(uint8_t batch)
+{
+    const struct quo_opid id = id_of(batch);
+    struct quo_ring_entry entry;
+
+    assert_true(quo_ring_find(record.ring, &id, &entry));
+    return entry.code;
+}
+
 TEST(each_batch_gets_its_own_outcome)
 {
-    assert_int_equal(resolve_batch(0, 1, LATER_MS), QUO_DECISION_WRITE);
-    assert_int_equal(result.code, QUO_CHANGE_DONE);
+    assert_int_equal(state_outcome(0, true), QUO_DECISION_WRITE);
     expect_account("110", true);
-    assert_int_equal(resolve_batch(1, -1, LATER_MS), QUO_DECISION_WRITE);
-    assert_int_equal(result.code, QUO_CHANGE_FENCED);
+    assert_int_equal(state_outcome(1, false), QUO_DECISION_WRITE);
     expect_account("110", true);
-    assert_int_equal(resolve_batch(2, 1, LATER_MS), QUO_DECISION_WRITE);
+    assert_int_equal(state_outcome(2, true), QUO_DECISION_WRITE);
     expect_account("115", false);
+    assert_int_equal(outcome_of(0), QUO_CHANGE_DONE);
+    assert_int_equal(outcome_of(1), QUO_CHANGE_FENCED);
 }
 
-TEST(a_repeated_statement_changes_nothing)
+TEST(a_statement_that_is_early_or_repeated_changes_nothing)
 {
-    assert_int_equal(resolve_batch(0, 1, LATER_MS), QUO_DECISION_WRITE);
-    assert_int_equal(resolve_batch(0, 1, LATER_MS), QUO_DECISION_FOUND);
-    assert_int_equal(resolve_batch(0, -1, LATER_MS), QUO_DECISION_FOUND);
-    assert_int_equal(result.code, QUO_CHANGE_DONE);
+    assert_int_equal(state_outcome(1, true), QUO_DECISION_KEEP);
+    assert_int_equal(state_outcome(0, true), QUO_DECISION_WRITE);
+    assert_int_equal(state_outcome(0, true), QUO_DECISION_KEEP);
     expect_account("110", true);
-}
-
-TEST(only_a_statement_on_the_first_batch_counts_and_only_after_a_day)
-{
-    assert_int_equal(resolve_batch(0, 1, LATER_MS - 1), QUO_DECISION_HELD);
-    assert_int_equal(resolve_batch(1, 1, LATER_MS), QUO_DECISION_HELD);
-    assert_int_equal(resolve_batch(0, 0, LATER_MS), QUO_DECISION_HELD);
-    expect_account("100", true);
 }
