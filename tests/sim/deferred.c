@@ -253,7 +253,8 @@ static void play_outage(struct sim *sim, const struct quo_entry *entry)
     const uint64_t place = sim_below(&client.rng, sim->swarm.n);
     const uint32_t silent = (uint32_t)sim_node_of(sim, entry->replicas[place]);
     const uint32_t second = (uint32_t)sim_node_of(sim, entry->replicas[(place + 1) % sim->swarm.n]);
-    add_some(sim, sim_below(&client.rng, 4));
+    /* Only the first 21 additions are small enough to be deferred, and a plan has made four. */
+    add_some(sim, sim_below(&client.rng, client.count == 0 ? 4 : 3));
     sim_note(sim, "deferred: node%u falls silent", silent);
     isolate_node(sim, silent, true, sim_chance(&client.rng, 800));
     add_some(sim, 4);
