@@ -3561,7 +3561,8 @@ components:
       required: false
       description: |
         The write gets a version later than this moment, so no write that had the same moment as `not-after`
-        can replace it. A moment more than 5 s ahead of the proxy's clock gets 503. Deleting a counter of
+        can replace it. The write waits for that moment. One that is beyond its timeout gets 503, and one
+        that is 5 s ahead or more gets 409 (`too-early`). Deleting a counter of
         kind `crdt` then needs all replicas. Not for atomic batches; in others it applies to each line that
         writes.
       schema: {type: string, format: date-time}
@@ -4915,6 +4916,7 @@ components:
             - /problems/contention
             - /problems/not-a-counter
             - /problems/operation-fenced
+            - /problems/too-early
             - /problems/too-late
             - /problems/history-lost
             - /problems/snapshot-gone
@@ -5270,7 +5272,8 @@ components:
       description: |
         The namespace's kind does not allow the write (`kind-mismatch`), another operation on the key was in
         the way (`contention`), the value is no counter (`not-a-counter`), the operation was resolved before
-        (`operation-fenced`), `not-after` has passed (`too-late`), a node's release does not know the request
+        (`operation-fenced`), `not-before` is far ahead (`too-early`),
+        `not-after` has passed (`too-late`), a node's release does not know the request
         (`release-too-old`), or it is unknown whether it took effect before (`history-lost`; this attempt
         wrote nothing).
       headers:

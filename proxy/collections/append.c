@@ -219,7 +219,7 @@ static enum quo_status store_entry(struct append *a)
     if (!a->is_claimed && !quo_version_is_none(a->restored.version)) {
         request.naming = QUO_NAMED_BY_KEY;
         request.key = quo_slice(key, quo_entry_key(name_of(a), &a->restored, key));
-        request.above = QUO_MAX(a->above, a->restored.version.hlc);
+        request.consistency.awaited_hlc = QUO_MAX(a->want.awaited_hlc, a->restored.version.hlc);
         return quo_service_knows_deletions(a->job.service) ? submit(a, &request, on_restored)
                                                            : QUO_BAD_KIND;
     }

@@ -131,10 +131,11 @@ static enum quo_status read_or_delete_entry(struct entry *e)
         .type = e->is_delete ? QUO_REQUEST_DELETE : QUO_REQUEST_GET,
         .key = quo_slice(key, quo_entry_key(quo_slice(e->name, e->name_len), &e->id, key)),
         .consistency = e->want,
-        /* A tombstone that is older than what it deletes would not. */
-        .above = e->is_delete ? QUO_MAX(e->above, e->id.version.hlc) : 0,
+        .above = e->is_delete ? e->above : 0,
     };
 
+    /* A tombstone that is older than what it deletes would not. */
+    request.consistency.awaited_hlc = QUO_MAX(e->want.awaited_hlc, e->id.version.hlc);
     const enum quo_status status = submit_timeline_request(e, &request, close_claim_or_answer);
     return status == QUO_SKEW && e->is_delete
                ? look_up_timeline_entry(e, on_future_dated_entry_read)

@@ -51,6 +51,7 @@ struct quo_consistency {
     /* A quorum read asks the replicas of this snapshot's read set. None means the present. */
     struct quo_version snapshot;
     struct quo_period period; /* It holds for every record that the request writes. */
+    uint64_t awaited_hlc;     /* [W9] A write waits until the clock is there, and is above it. */
 };
 
 /* Returns the same consistency in the namespace's present numbers. A job that outlasts a growth

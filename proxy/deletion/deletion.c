@@ -684,6 +684,7 @@ enum quo_status quo_service_delete_records(struct quo_service *service,
         .dw = w,
         .timeout_ms = asked->timeout_ms,
         .period = asked->period,
+        .awaited_hlc = asked->awaited_hlc,
     };
     d->started_ms = quo_wall_ms(job->env);
     d->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};

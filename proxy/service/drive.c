@@ -204,15 +204,17 @@ static bool may_be_taken_over(struct quo_service *service, uint64_t since)
 /* What the next ballot is above. The moment that names an operation's submission is at or below
  * every ballot of it, or what is told of the operation later would be wrong; it follows when the
  * clock is set back. Of an operation that another proposer named, the ballots are above one of its
- * own; of a RESOLVE it is a stranger's, and moves only what it may. */
+ * own; of a batch's RESOLVE it is a stranger's, and moves only what it may. A client's RESOLVE has
+ * waited for it (awaited.h). */
 static struct quo_version floor_of(struct quo_service *service, struct quo_op *op,
                                    struct quo_version seen)
 {
     const struct quo_version submitted = {op->write.since, UINT64_MAX};
 
     if (op->type == QUO_REQUEST_RESOLVE)
-        return may_be_taken_over(service, op->write.since) ? quo_version_max(seen, submitted)
-                                                           : seen;
+        return quo_op_is_of_batch(op) && may_be_taken_over(service, op->write.since)
+                   ? quo_version_max(seen, submitted)
+                   : seen;
     if (!op->is_consensus || op->consensus.origin.is_set)
         return seen;
     if (op->consensus.clock_node != service->clock.node) {

@@ -122,6 +122,7 @@ struct quo_op {
     bool is_consensus;
     bool is_started;      /* its coordinator is; until then it waits for its turn */
     bool is_answered;     /* likewise; also of one that never started */
+    bool awaits_clock;    /* It has not asked for its turn yet: see awaited.h. */
     bool hurried;         /* it fell back before it was started */
     bool no_memory;       /* something could not be kept or made */
     bool is_repair;       /* answered, and goes on as one of those that are counted */

@@ -203,7 +203,8 @@ void quo_service_follow_map(struct quo_service *service);
 /* Queues an operation. Requires what struct quo_request says. `ret_ticket` may be NULL.
  * QUO_OK: `answer` will be called.
  * QUO_BUSY: a limit is reached; QUO_NO_MEMORY; QUO_SKEW: replicas would refuse a version `above`,
- * or in the period, as too far ahead. Nothing was attempted, `answer` is not called. */
+ * or the moment that it has to wait for is too far ahead. Nothing was attempted, `answer` is not
+ * called. */
 enum quo_status quo_service_submit(struct quo_service *service, const struct quo_request *request,
                                    quo_answer_fn *answer, void *context, quo_ticket *ret_ticket);
 

@@ -1,6 +1,7 @@
 #include "proxy/service/start.h"
 
 #include "proxy/service/addition.h"
+#include "proxy/service/awaited.h"
 #include "proxy/service/bundle.h"
 #include "proxy/service/deliver.h"
 #include "proxy/service/drive.h"
@@ -227,6 +228,11 @@ static uint64_t held_until_us(struct quo_service *service, const struct quo_op *
     return is_held ? since_us + quo_settle_intent_grace_us(service) : 0;
 }
 
+static uint64_t end_us(const struct quo_op *op)
+{
+    return op->started_us + op->want.timeout_ms * UINT64_C(1000);
+}
+
 /* Until when it waits for its turn: to its end, or until something weaker will do. */
 static uint64_t patience_us(const struct quo_op *op)
 {
@@ -266,17 +272,26 @@ static bool must_give_way(struct quo_service *service, const struct quo_op *op)
             held_until_us(service, op) > quo_mono_us(service->env));
 }
 
+static void end_unstarted(struct quo_service *service, struct quo_op *op, enum quo_verdict verdict,
+                          enum quo_status refusal)
+{
+    const struct quo_outcome outcome = {
+        .verdict = verdict,
+        .effect = QUO_NOT_APPLIED,
+        .refusal = refusal,
+        .receipt = {.level = op->want.level, .n = op->want.n, .need = op->want.w},
+    };
+
+    quo_deliver(service, op, &outcome, quo_slice(NULL, 0));
+    quo_drive_end(service, op);
+}
+
 static void give_way(struct quo_service *service, struct quo_later *step)
 {
     struct quo_op *op = QUO_CONTAINER_OF(step, struct quo_op, start);
-    const struct quo_outcome outcome = {
-        .verdict = QUO_VERDICT_DECLINED,
-        .effect = QUO_NOT_APPLIED,
-        .receipt = {.level = op->want.level, .n = op->want.n, .need = op->want.w},
-    };
+
     op->result.code = QUO_CHANGE_HELD;
-    quo_deliver(service, op, &outcome, quo_slice(NULL, 0));
-    quo_drive_end(service, op);
+    end_unstarted(service, op, QUO_VERDICT_DECLINED, QUO_OK);
 }
 
 static void start_submitted(struct quo_service *service, struct quo_later *step)
@@ -286,6 +301,14 @@ static void start_submitted(struct quo_service *service, struct quo_later *step)
 
 enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
 {
+    const uint64_t early_ms = quo_awaited_ms_left(service, op->want.awaited_hlc);
+
+    op->awaits_clock = early_ms > 0;
+    if (op->awaits_clock) {
+        const uint64_t due_us = quo_mono_us(service->env) + early_ms * 1000;
+        quo_deadlines_set(&service->deadlines, op, QUO_MIN(due_us, end_us(op)));
+        return QUO_OK;
+    }
     if (op->is_consensus) {
         op->consensus.forward.route = quo_proposer_choose(service, op);
         /* Elsewhere it waits there. */
@@ -363,9 +386,23 @@ void quo_start_ready(struct quo_service *service)
         take_turn(service, op);
 }
 
+/* The clock may have been set back meanwhile, so it is checked again. */
+static void stop_awaiting_clock(struct quo_service *service, struct quo_op *op)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+
+    quo_deadlines_set(&service->deadlines, op, UINT64_MAX);
+    const enum quo_status status = now_us < end_us(op) ? quo_start(service, op) : QUO_SKEW;
+    if (status != QUO_OK)
+        end_unstarted(service, op, QUO_VERDICT_REFUSED, status);
+}
+
 void quo_start_give_up(struct quo_service *service, struct quo_op *op)
 {
-    const uint64_t end_us = op->started_us + op->want.timeout_ms * UINT64_C(1000);
+    if (op->awaits_clock) {
+        stop_awaiting_clock(service, op);
+        return;
+    }
 
     QUO_REQUIRE(op->consensus.turn.state == QUO_TURN_WAITS || op->consensus.is_put_off);
     if (op->consensus.is_put_off && quo_mono_us(service->env) < patience_us(op)) {
@@ -373,7 +410,7 @@ void quo_start_give_up(struct quo_service *service, struct quo_op *op)
         start(service, op);
         return;
     }
-    if (op->want.fallback != 0 && quo_mono_us(service->env) < end_us) {
+    if (op->want.fallback != 0 && quo_mono_us(service->env) < end_us(op)) {
         op->hurried = true;
         quo_submit_go_blind(service, op);
         start(service, op);

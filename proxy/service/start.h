@@ -19,7 +19,8 @@ void quo_start_released(struct quo_service *service, const struct quo_op *op);
 void quo_start_ready(struct quo_service *service);
 
 /* The deadline of an operation that has not begun yet has passed, or its time for the level asked
- * for: then it goes on as a blind write. One that waited for its key to be released begins. */
+ * for: then it goes on as a blind write. One that waited for its key to be released, or for the
+ * clock, begins. */
 void quo_start_give_up(struct quo_service *service, struct quo_op *op);
 
 #endif

@@ -1,6 +1,7 @@
 #include "proxy/service/submit.h"
 
 #include "proxy/service/addition.h"
+#include "proxy/service/awaited.h"
 #include "proxy/service/drive.h"
 #include "proxy/service/start.h"
 
@@ -193,7 +194,7 @@ static enum quo_batch_role role_in_batch(const struct quo_request *request, uint
 }
 
 static void fill(struct quo_service *service, struct quo_op *op, const struct quo_request *request,
-                 const struct quo_handed *handed)
+                 const struct quo_handed *handed, uint64_t awaited_hlc)
 {
     op->type = request->type;
     op->is_consensus = handed != NULL || quo_request_is_consensus(request);
@@ -204,9 +205,8 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->want = op->is_consensus ? consensus_want(request)
                                 : quo_consistency_fitted(request->consistency, request->ns);
     op->fresh = request->fresh;
-    op->above = request->above;
-    if (!quo_op_is_read(op) && !QUO_MUTANT(EARLY_WRITE_STORED))
-        op->above = QUO_MAX(op->above, quo_period_last_hlc_before_start(op->want.period));
+    op->want.awaited_hlc = awaited_hlc;
+    op->above = QUO_MAX(request->above, awaited_hlc);
     op->raises_slot = request->raises_slot;
     op->may_be_deferred = request->may_be_deferred;
     op->shows_intent = request->shows_intent;
@@ -241,32 +241,35 @@ void quo_submit_go_blind(struct quo_service *service, struct quo_op *op)
     quo_op_drop(&service->ops, op, QUO_OP_REQUEST);
 }
 
-/* A clock that followed it would be of no use to anybody else. A period is compared with physical
- * time alone: any client can name one, and could otherwise push the clock on step by step. */
-static bool is_ahead(const struct quo_service *service, const struct quo_request *request)
+/* Returns whether replicas would refuse a version that is high enough, or the write would have to
+ * wait for all of its time. */
+static bool is_ahead(const struct quo_service *service, const struct quo_request *request,
+                     uint64_t awaited_hlc)
 {
-    uint64_t now = QUO_MAX(quo_wall_ms(service->env), service->clock.last >> 16);
-    const uint64_t not_before_ms = request->consistency.period.not_before_ms;
+    const uint64_t now = QUO_MAX(quo_wall_ms(service->env), service->clock.last >> 16);
 
     return request->above >> 16 > now + QUO_SKEW_MAX_MS ||
-           (not_before_ms != 0 && not_before_ms >= quo_physical_ms(service) + QUO_SKEW_MAX_MS);
+           quo_awaited_ms_left(service, awaited_hlc) >=
+               QUO_MIN(request->consistency.timeout_ms, QUO_SKEW_MAX_MS);
 }
 
 enum quo_status quo_submit(struct quo_service *service, const struct quo_request *request,
                            const struct quo_handed *handed, quo_answer_fn *answer, void *context,
                            quo_ticket *ret_ticket)
 {
+    /* The proposer that handed a write on has waited, and its first ballot is high enough. */
+    const uint64_t awaited_hlc = handed == NULL ? quo_awaited_hlc(service, request) : 0;
     enum quo_status status = QUO_BUSY;
 
     check_request(request);
-    if (is_ahead(service, request))
+    if (is_ahead(service, request, awaited_hlc))
         return QUO_SKEW;
     if (!make_room(service))
         goto refused;
     struct quo_op *op = quo_ops_acquire(&service->ops);
     if (op == NULL)
         return QUO_NO_MEMORY;
-    fill(service, op, request, handed);
+    fill(service, op, request, handed, awaited_hlc);
     op->answer = answer;
     op->context = context;
     status = make_parts(service, op, request, handed != NULL);

@@ -75,6 +75,7 @@ struct quo_token {
 #define QUO_TOKEN_SECRET_DIGITS_MAX 128u
 struct quo_token_secret {
     uint32_t cluster;
+    bool is_derived; /* from the cluster's id, so that tokens can be forged */
     uint8_t size;
     uint8_t bytes[QUO_TOKEN_SECRET_DIGITS_MAX / 2];
 };

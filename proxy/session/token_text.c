@@ -38,6 +38,7 @@ enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
         memcpy(secret.bytes, derived, sizeof derived);
         quo_put_u64(secret.bytes + sizeof derived, cluster);
         secret.size = sizeof derived + sizeof cluster;
+        secret.is_derived = true;
         *ret = secret;
         return QUO_OK;
     }

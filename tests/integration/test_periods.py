@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 # labels: integration sanitized
 """A write with not-after never replaces one with the same moment as not-before."""
+import base64
 import datetime
+import hmac
 import json
+import time
 import unittest
 
 from client import new_key
@@ -12,6 +15,7 @@ from test_batch import LINES
 JSON = {"Content-Type": "application/json"}
 PAST, FUTURE = "2020-01-01T00:00:00Z", "2200-01-01T00:00:00Z"
 KINDS = ("default", "bank", "cache", "social")
+DERIVED = b"quorate session token\0"
 
 
 def moment(seconds):
@@ -21,6 +25,14 @@ def moment(seconds):
 
 def milliseconds(text):
     return round(datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp() * 1000)
+
+
+def forge(token, cluster, hlc):
+    """Raises a token's highest version, as anybody can who knows the cluster's id."""
+    raw = bytearray(base64.urlsafe_b64decode(token + "==")[:-16])
+    raw[5:13] = hlc.to_bytes(8, "big")
+    signature = hmac.digest(DERIVED + bytes.fromhex(cluster), raw, "sha256")[:16]
+    return base64.urlsafe_b64encode(raw + signature).decode().rstrip("=")
 
 
 class PeriodTest(ClusterTest):
@@ -70,12 +82,11 @@ class Periods(PeriodTest):
                     return self.client.request(method, target + query, body, JSON if body else {})
                 self.assert_too_late(send(f"not-after={PAST}"))
                 answer = send(f"not-before={FUTURE}")
-                self.assertEqual((answer.status, answer.slug), (503, "clock-skew"), answer)
+                self.assertEqual((answer.status, answer.slug), (409, "too-early"), answer)
                 self.assertLess(send(f"not-before={PAST}&not-after={FUTURE}").status, 300)
 
     def test_a_write_that_is_held_up_replaces_nothing(self):
-        """The moment is still to come, so only versions can stop the writes that come second."""
-        end, other = moment(4), self.cluster.client(1)
+        end, other = moment(0.2), self.cluster.client(1)
         self.addCleanup(other.close)
         answers = self.write(f"not-before={end}",
                              *({"op": "put", "ns": kind, "value": "new"} for kind in KINDS))
@@ -115,13 +126,34 @@ class Periods(PeriodTest):
         self.assertEqual(self.client.counter(self.prefix, "", "social").json["value"], 7)
         self.assertEqual(self.write(f"not-before={PAST}", delete)[0]["document"]["deleted"], 1)
 
-    def test_a_clock_cannot_be_pushed_on_step_by_step(self):
-        self.assertEqual(self.client.put(self.prefix, b"", f"not-before={moment(4)}").status, 204)
-        # Were the clock believed, it would allow 9 s by now.
-        start = moment(8.5)
-        answer = self.client.put(self.prefix, b"", f"level=eventual&not-before={start}")
-        if milliseconds(start) > milliseconds(moment(5)):
-            self.assertIn("The proxy cannot take", answer.problem["detail"])
+    def test_nothing_that_a_client_names_moves_a_clock(self):
+        """Each request names a moment that is 4 s ahead, and may not wait as long."""
+        def ahead():
+            return milliseconds(moment(4)) << 16
+
+        key, timeline = f"/v1/kv/bank/{self.prefix}", f"/v1/timelines/social/{self.prefix}"
+        session = self.client.put(self.prefix, b"", "level=session").headers["Session-Token"]
+        cluster = self.client.request("GET", "/v1/namespaces").json["cluster"]
+        for method, target, token, slug in (
+                ("PUT", lambda: f"{key}?not-before={moment(4)}", None, "clock-skew"),
+                ("POST", lambda: f"{key}/operations/{'0' * 31}1{ahead():016x}:resolve", None,
+                 "clock-skew"),
+                ("POST", lambda: f"{timeline}?id={ahead():016x}{1:016x}", None, "clock-skew"),
+                ("DELETE", lambda: f"{timeline}/entries/{ahead():016x}{1:016x}", None,
+                 "key-not-found"),
+                ("PUT", lambda: key, session, "clock-skew"),
+                ("POST", lambda: timeline, session, "clock-skew"),
+                ("DELETE", lambda: timeline, session, "clock-skew")):
+            with self.subTest(f"{method} {target()}"):
+                self.client.request("POST", timeline, b"x")
+                due = time.time() + 1
+                headers = {"Session-Token": forge(token, cluster, ahead())} if token else {}
+                query = "&timeout=2s" if "?" in target() else "?timeout=2s"
+                answer = self.client.request(method, target() + query, None, headers)
+                if time.time() < due:
+                    self.assertEqual(answer.slug, slug, answer)
+                etag = self.client.put("other", b"", "level=eventual").headers["ETag"]
+                self.assertLessEqual(int(etag[1:13], 16), milliseconds(moment(0.002)))
 
     def test_mistakes_are_refused(self):
         lines = [{"op": "put", "ns": "bank", "key": key, "value": ""} for key in "ab"]

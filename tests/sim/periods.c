@@ -3,9 +3,12 @@
  * point, by a proxy that stands still or by its network, until the second ones are done. Then
  * nothing may be left of them.
  *
+ * Then it names moments that are still to come, in each way that a client can. No clock may follow.
+ *
  * Only wrong answers count here. If a request keeps failing, the phase ends. */
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
+#include "proxy/collections/timeline.h"
 #include "proxy/deletion/deletion.h"
 #include "proxy/service/intents/decided.h"
 #include "sim.h"
@@ -204,6 +207,53 @@ static bool play_round(struct sim *sim, struct request *writes, uint64_t moment_
     return true;
 }
 
+static void on_ended(void *context, const struct quo_response *response)
+{
+    (void)response;
+    take_answer(context, true);
+}
+
+static void on_restored(void *context, const struct quo_append_answer *answer)
+{
+    on_ended(context, answer->response);
+}
+
+/* The moment is that of an entry's id, a period's beginning, a forged token or an operation's id.
+ */
+static enum quo_status submit_future_moment(struct sim_process *proxy, enum thing thing,
+                                            struct request *request)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, NAMESPACE);
+    const uint64_t ms = sim_fastest_clock_ms(sim_world) + sim_below(&rng, 2 * TIMEOUT_MS);
+    const struct quo_entry_id id = {.version = {ms << 16, 1}};
+    struct quo_request write = {.type = QUO_REQUEST_PUT,
+                                .ns = ns,
+                                .key = quo_slice_of(NAME),
+                                .consistency = quo_strong_consistency(ns, 2 * TIMEOUT_MS)};
+    const struct quo_entry_request entry = {
+        .is_delete = true, .ns = ns, .name = write.key, .id = id, .consistency = write.consistency};
+    const struct quo_append_request append = {
+        .ns = ns, .name = write.key, .id = id, .consistency = write.consistency};
+    const uint64_t way = sim_below(&rng, 4);
+    struct quo_job *job;
+
+    (void)thing;
+    if (way == 0 && ns->kind == QUO_KIND_CRDT)
+        return quo_service_get_or_delete_entry(proxy->service, &entry, on_ended, request, &job);
+    if (way == 1 && ns->kind == QUO_KIND_CRDT)
+        return quo_service_append(proxy->service, &append, on_restored, request, &job);
+    if (way <= 1 && (ns->kind == QUO_KIND_CAS || ns->kind == QUO_KIND_MIXED)) {
+        write.type = QUO_REQUEST_RESOLVE;
+        write.write = (struct quo_write){
+            .has_opid = true, .opid = quo_opid_make(ms << 16, sim_random(&rng)), .since = ms << 16};
+    } else if (way % 2 == 0) {
+        write.consistency.period.not_before_ms = ms;
+    } else {
+        write.above = write.consistency.awaited_hlc = ms << 16;
+    }
+    return quo_service_submit(proxy->service, &write, on_ended, request, NULL);
+}
+
 void sim_periods_play(struct sim *sim)
 {
     uint64_t moment_ms = 0;
@@ -222,4 +272,5 @@ void sim_periods_play(struct sim *sim)
         if (!play_round(sim, late[round], moment_ms))
             return;
     }
+    repeat_until_done(sim_proxy(sim, 0), KEY, (struct quo_period){0}, submit_future_moment);
 }

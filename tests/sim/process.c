@@ -4,6 +4,8 @@
 #include "sim.h"
 #include "storage-node/engine/cache/store_cached.h"
 
+/* A ballot may lead by 250 ms [P12], and a clock that is counted on from another one drifts. */
+#define CLOCK_SLACK_MS 300u
 #define HOUR_MS 3600000
 #define BURIAL_TURNS_MAX 10000u
 #define TIMER_SPINS_MAX 1000u
@@ -42,8 +44,25 @@ uint64_t sim_process_wall_ms(struct sim_process *of)
 {
     const struct sim_process *p = of->clock;
     int64_t ms = (int64_t)(sim_world->now / SIM_MS);
-    return (uint64_t)((int64_t)(SIM_WALL_BASE_MS + sim_world->skipped_ms) + ms +
-                      ms * p->drift_ppm / 1000000 + p->wall_offset_ms);
+    const int64_t lead_ms = ms * p->drift_ppm / 1000000 + p->wall_offset_ms;
+    sim_world->clock_lead_ms = QUO_MAX(sim_world->clock_lead_ms, lead_ms);
+    return (uint64_t)((int64_t)(SIM_WALL_BASE_MS + sim_world->skipped_ms) + ms + lead_ms);
+}
+
+uint64_t sim_fastest_clock_ms(const struct sim *sim)
+{
+    return SIM_WALL_BASE_MS + sim->skipped_ms + sim->now / 1000 + (uint64_t)sim->clock_lead_ms;
+}
+
+/* [W9] Each version and each verdict on expiry comes from a proxy's clock. */
+static void check_clock(struct sim *sim, struct sim_process *proxy)
+{
+    const uint64_t ms = quo_service_now_ms(proxy->service);
+
+    if (ms > sim_fastest_clock_ms(sim) + CLOCK_SLACK_MS)
+        sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
+                    "the clock of %s is %llu ms ahead of the fastest real one",
+                    sim_process_name(proxy), (unsigned long long)(ms - sim_fastest_clock_ms(sim)));
 }
 
 static uint64_t env_wall_ms(struct quo_env *env)
@@ -455,6 +474,8 @@ void sim_process_end_turn(struct sim_process *p)
         quo_service_run_queued(p->service);
     if (p->is_node && sim_world->swarm.boots)
         sim_oracle_turned(p);
+    if (!p->is_node)
+        check_clock(sim_world, p);
     sim_network_flush(p);
     set_timer(p);
     set_mover_timer(p);

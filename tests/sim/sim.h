@@ -733,6 +733,7 @@ struct sim {
     bool unsafe_disk, unsafe_amnesia; /* the world lies: the checkers must notice */
     bool clients_only;                /* judge by what clients saw and by nothing else */
     bool is_oracle_off;               /* likewise, for the rest of this seed */
+    int64_t clock_lead_ms;            /* The most that any wall clock was ahead of the true time. */
     bool audit_only;                  /* likewise, by what proxies find in their own answers */
 };
 
@@ -790,6 +791,8 @@ static inline uint32_t sim_proxy_index(uint32_t number)
 extern struct sim *sim_world; /* the one that runs: ports have no other way to it */
 void sim_process_init(struct sim_process *process, uint32_t index);
 uint64_t sim_process_wall_ms(struct sim_process *process);
+/* Returns what the wall clock that was ever furthest ahead would show now. */
+uint64_t sim_fastest_clock_ms(const struct sim *sim);
 /* The monotonic clock of the movers, and of the service of the proxy that does nothing else. */
 static inline uint64_t sim_paced_us(const struct sim *sim)
 {

@@ -182,6 +182,12 @@ bool quo_request_resolve_expiry_and_age(struct quo_parsed *parsed, uint64_t now_
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "The time of this id is still to come: id is for entries that existed "
                         "before. Leave it out, or correct the clocks.");
+    if (parsed->consistency.period.not_before_ms >= now_ms + QUO_SKEW_MAX_MS &&
+        quo_method_is_write(parsed->method))
+        return QUO_FAIL(
+            problem, QUO_PROBLEM_TOO_EARLY,
+            "not-before is %" PRIu64 " s ahead of the cluster's clock; it must be less than %u.",
+            (parsed->consistency.period.not_before_ms - now_ms) / 1000, QUO_SKEW_MAX_MS / 1000);
     /* This comes after the digest was made, so a retry is the same request though the default
      * changes. A patch or an addition gets the default only if it creates the key. */
     if (writes_whole_value(parsed) && parsed->ask.ttl_ms == 0 && !parsed->ask.never_expires)

@@ -216,7 +216,7 @@ static struct quo_slice copy_request_header(struct quo_http_exchange *exchange, 
 
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
 {
-    const struct quo_parsed *parsed = &exchange->http->parsed;
+    struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
     bool has_token;
 
@@ -232,6 +232,8 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
     exchange->in_session = (has_token && quo_version_is_none(parsed->consistency.snapshot)) ||
                            parsed->consistency.level == QUO_LEVEL_SESSION ||
                            parsed->consistency.fallback == QUO_LEVEL_SESSION;
+    if (has_token && exchange->http->options.secret->is_derived)
+        parsed->consistency.awaited_hlc = exchange->token.max_hlc;
     exchange->session_key = quo_token_key(parsed->ns->id, quo_slice(parsed->key, parsed->key_len));
     exchange->operation = quo_operation_from_parsed(parsed);
     if (!quo_method_is_write(parsed->method)) {
@@ -260,8 +262,13 @@ void quo_http_track_work_or_refuse(struct quo_http_exchange *exchange, enum quo_
     if (status == QUO_OK || !quo_http_exchange_resume(exchange, NULL))
         return;
     quo_count(&exchange->http->stats.refused_service, 1);
-    quo_problem_set(&problem, status == QUO_SKEW ? QUO_PROBLEM_CLOCK_SKEW : QUO_PROBLEM_OVERLOADED,
-                    "The proxy cannot take the operation: %s.", quo_status_text(status));
+    if (status == QUO_SKEW)
+        quo_problem_set(&problem, QUO_PROBLEM_CLOCK_SKEW,
+                        "The write has to be later than its not-before, session token or id, which "
+                        "is further ahead of the proxy's clock than it can wait.");
+    else
+        quo_problem_set(&problem, QUO_PROBLEM_OVERLOADED,
+                        "The proxy cannot take the operation: %s.", quo_status_text(status));
     quo_http_refuse(exchange, &problem);
 }
 

@@ -1,0 +1,45 @@
+#include "proxy/service/awaited.h"
+
+/* An hlc up to this count leaves room for further versions within its millisecond. */
+#define COUNT_MAX 0x7fffu
+
+/* A fence is above its operation's submission, so that a later blind write, which forgets the
+ * fence, is as well. A clock that was much further ahead has submitted nothing that anybody
+ * accepts. */
+static bool must_fence_above(const struct quo_service *service, const struct quo_request *request)
+{
+    return request->type == QUO_REQUEST_RESOLVE && request->write.part == NULL &&
+           request->write.since >> 16 <= quo_now_ms(service) + 4 * QUO_SKEW_MAX_MS;
+}
+
+uint64_t quo_awaited_hlc(const struct quo_service *service, const struct quo_request *request)
+{
+    const struct quo_consistency *want = &request->consistency;
+    const uint64_t start =
+        QUO_MUTANT(EARLY_WRITE_STORED) ? 0 : quo_period_last_hlc_before_start(want->period);
+    const uint64_t since = must_fence_above(service, request) ? request->write.since : 0;
+
+    if (request->type == QUO_REQUEST_GET || request->type == QUO_REQUEST_SETTLE)
+        return 0;
+    return QUO_MAX(want->awaited_hlc, QUO_MAX(start, since));
+}
+
+/* Returns the later of our physical clock and that of the node last heard. Like quo_hlc_observe,
+ * it ignores one that is far ahead. */
+static uint64_t real_time_ms(const struct quo_service *service)
+{
+    const uint64_t own_ms = quo_physical_ms(service);
+    const uint64_t node_ms =
+        service->heard_ms + (quo_mono_us(service->env) - service->heard_us) / 1000;
+
+    return service->heard_us != 0 && node_ms <= own_ms + QUO_SKEW_MAX_MS ? QUO_MAX(own_ms, node_ms)
+                                                                         : own_ms;
+}
+
+uint64_t quo_awaited_ms_left(const struct quo_service *service, uint64_t hlc)
+{
+    if (hlc <= service->clock.last || QUO_MUTANT(CLIENT_MOVES_CLOCK))
+        return 0;
+    const uint64_t due_ms = (hlc >> 16) + ((hlc & UINT16_MAX) > COUNT_MAX);
+    return due_ms - QUO_MIN(due_ms, real_time_ms(service));
+}
