@@ -24,6 +24,21 @@ struct replicas_work {
     uint8_t key[];
 };
 
+/* A batch can be asked about at each of its keys, so the sender is shown one that it may read. */
+static void hide_foreign_deciding_key(struct quo_http_exchange *exchange)
+{
+    struct replicas_work *work = exchange->work;
+    struct quo_key_holder *holder = &work->replicas.holder;
+    const struct quo_namespace *ns =
+        quo_map_namespace_by_id(exchange->http->options.map, holder->ns);
+
+    if (ns == NULL ||
+        quo_access_may_read_key(exchange, ns, quo_slice(holder->key, holder->key_len)))
+        return;
+    holder->ns = work->ns->id;
+    holder->key_len = quo_slice_copy(holder->key, quo_slice(work->key, work->key_len)).len;
+}
+
 static void send_replica_report(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
@@ -31,6 +46,7 @@ static void send_replica_report(struct quo_http_exchange *exchange)
 
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
+    hide_foreign_deciding_key(exchange);
     quo_key_replicas_render(&work->replicas, http->options.map,
                             quo_service_now_ms(http->options.service), &http->text);
     quo_http_reply_text(exchange, 200, "application/json");

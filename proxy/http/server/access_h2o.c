@@ -387,12 +387,12 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
     if (!has_right(who, want))
         return QUO_REFUSAL_NO_RIGHT;
     if (who->rate != 0 &&
-        !quo_rate_try_consume(&who->meter->due_ns, who->rate, 1, exchange->started_us))
+        !quo_rate_try_consume(&who->meter->due_ns, who->rate, 1, quo_mono_us(http->env)))
         return QUO_REFUSAL_RATE;
     /* A batch is not data itself, so only its lines count. */
     if (who->rate_bytes != 0 && want->access == QUO_ROUTE_IS_DATA && input->body.len > 0 &&
         !quo_rate_try_consume(&who->meter->bytes_due_ns, who->rate_bytes, (uint32_t)input->body.len,
-                              exchange->started_us))
+                              quo_mono_us(http->env)))
         return QUO_REFUSAL_RATE;
     return QUO_REFUSAL_NONE;
 }
@@ -403,8 +403,12 @@ RARE static void describe_and_log_refusal(struct quo_http_exchange *exchange,
                                           struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
-    const struct want want = right_for_request(http, input, parsed);
+    struct want want = right_for_request(http, input, parsed);
 
+    /* A listing's prefix is known only if its namespace exists, which a stranger must not learn. */
+    if (refusal == QUO_REFUSAL_NO_RIGHT && want.has_key && parsed != NULL &&
+        !quo_route_has_key(parsed->route))
+        want.has_key = quo_identity_may_access(http->who, QUO_RIGHT_READ, want.ns, false, want.key);
     quo_count(&http->stats.refusals[refusal], 1);
     describe_refusal(exchange, refusal, http->who, &want, problem);
     log_refusal(exchange, input, refusal, http->who, &want);
@@ -429,7 +433,9 @@ bool quo_access_check_request(struct quo_http_exchange *exchange,
         describe_and_log_refusal(exchange, input, parsed, refusal, problem);
         return false;
     }
-    if (want.access != QUO_ROUTE_IS_DATA && !is_batch_line(exchange))
+    if ((want.access != QUO_ROUTE_IS_DATA ||
+         (parsed != NULL && parsed->route == QUO_ROUTE_REPLICAS)) &&
+        !is_batch_line(exchange))
         exchange->caller = exchange->connection->credential->caller;
     return true;
 }
