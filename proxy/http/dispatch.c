@@ -131,6 +131,18 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
            quo_query_parse(ret->target.query, 0, &query, problem);
 }
 
+static bool check_quota(const struct quo_http *http, struct quo_parsed *parsed,
+                        struct quo_problem *problem)
+{
+    const struct quo_namespace *ns = parsed->ns;
+
+    return ns == NULL || ns->bytes_max == 0 ||
+           quo_request_check_quota(
+               parsed,
+               quo_usages_get_namespace_size(&http->options.shared->usages, parsed->map, ns),
+               problem);
+}
+
 static bool parse_and_authorize(struct quo_http_exchange *exchange,
                                 const struct quo_http_request *request, struct quo_parsed *ret,
                                 struct quo_problem *problem)
@@ -151,12 +163,22 @@ static bool parse_and_authorize(struct quo_http_exchange *exchange,
     quo_http_traffic_record_request(exchange, ret, is_understood);
     if (!is_understood)
         quo_http_blame_unconfirmed_map(http, problem);
-    return is_understood &&
-           (ret->ns == NULL || ret->ns->bytes_max == 0 ||
-            quo_request_check_quota(
-                ret,
-                quo_usages_get_namespace_size(&http->options.shared->usages, ret->map, ret->ns),
-                problem));
+    return is_understood && check_quota(http, ret, problem);
+}
+
+/* A value or an entry may be anything, so a mistake in its request is not due to the missing body.
+ */
+static bool check_head(struct quo_http *http, const struct quo_http_request *head,
+                       struct quo_problem *problem)
+{
+    struct quo_parsed *parsed = &http->parsed;
+
+    if (quo_request_parse(head, http->options.map, parsed, problem))
+        return check_quota(http, parsed, problem);
+    return problem->type != QUO_PROBLEM_NOT_FOUND &&
+           problem->type != QUO_PROBLEM_NAMESPACE_NOT_FOUND &&
+           problem->type != QUO_PROBLEM_METHOD_NOT_ALLOWED && parsed->method != QUO_METHOD_PUT &&
+           parsed->route != QUO_ROUTE_TIMELINE;
 }
 
 /* Returns whether the request reads a range of records, if perhaps a short one. */
@@ -226,7 +248,7 @@ static void serve_request(struct quo_http_exchange *exchange,
 
 struct quo_http *quo_http_new_server(const struct quo_http_options *options)
 {
-    static const struct quo_http_ops ops = {parse_and_authorize, serve_request};
+    static const struct quo_http_ops ops = {parse_and_authorize, serve_request, check_head};
 
     return quo_http_new_with_ops(options, &ops);
 }

@@ -6,9 +6,11 @@ import json
 import re
 import select
 import socket
+import struct
 import unittest
 
 import beat
+import http2
 from cluster import Cluster, wait_until
 
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas"}, {"id": 2, "name": "feed", "kind": "crdt"}]
@@ -115,16 +117,79 @@ class Overload(unittest.TestCase):
         self.assertRegex(self.cluster.proxies[0].log(), r"http.slow.*late.* queued_us=[2-9]\d{5} ")
 
     def test_a_refusal_is_held_back_and_takes_no_memory_for_bodies(self):
-        """The queue takes half of bodies_max, and all these bodies together take more than all."""
+        """The queue takes half of bodies_max, and all these bodies together take more than all.
+        They are not large, so they are read."""
         with beat.standing():
-            feed, _ = self.flood(1, value="x" * 1000000)
-            for count in range(2, 41):
-                feed.append(self.send("PUT", f"/v1/kv/feed/{count}?timeout=50s", "x" * 1000000))
-                self.wait_for_waiting(count)
+            feed, _ = self.flood(1, value="x" * 120000)
+            for count in range(2, 321):
+                feed.append(self.send("PUT", f"/v1/kv/feed/{count}?timeout=50s", "x" * 120000))
+                if count % 20 == 0:
+                    self.wait_for_waiting(count)
             self.assertEqual(select.select(feed, [], [], 0)[0], [])
         wait_until(lambda: select.select(feed[-1:], [], [], 0)[0], 30, "the last one is answered")
         self.resume_nodes()
         self.assertRegex(self.answer(feed[-1]), r"(?s)^HTTP/1.1 503.*queue in this proxy is full")
+
+    def announce(self, target, size):
+        """Sends the head of a write that waits to be asked for its body."""
+        link = socket.create_connection(("127.0.0.1", self.cluster.proxies[0].http_port), 60)
+        self.addCleanup(link.close)
+        link.sendall(f"PUT {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
+                     f"Expect: 100-continue\r\nContent-Length: {size}\r\n\r\n".encode())
+        return link
+
+    def test_no_large_body_is_asked_for_that_will_be_refused(self):
+        with beat.standing():
+            self.flood(18, value="x" * 500000)
+            late, patient = (self.announce(f"/v1/kv/feed/k?timeout={timeout}", 500000)
+                             for timeout in ("200ms", "50s"))
+            self.wait_for_waiting(20)
+            self.assertRegex(self.announce("/v1/kv/bank/k", 500000).recv(99), b"^HTTP/1.1 100")
+            for target, status in (("nowhere/k", 404), ("bank/k?level=some", 400)):
+                self.assertRegex(self.answer(self.announce(f"/v1/kv/{target}", 500000)),
+                                 f"^HTTP/1.1 {status}")
+        self.assertRegex(self.answer(late), "(?s)^HTTP/1.1 503.*waited too long")
+        self.resume_nodes()
+        self.assertRegex(patient.recv(99), b"^HTTP/1.1 100")
+        patient.sendall(b"x" * 500000)
+        self.assertRegex(self.answer(patient), "^HTTP/1.1 204")
+
+    def test_a_body_in_chunks_is_left_unread_once_it_is_large(self):
+        with beat.standing():
+            self.flood(18, value="x" * 500000)
+            link = socket.create_connection(("127.0.0.1", self.cluster.proxies[0].http_port), 60)
+            self.addCleanup(link.close)
+            link.sendall(b"PUT /v1/kv/feed/k?timeout=50s HTTP/1.1\r\nHost: x\r\nConnection: close"
+                         b"\r\nTransfer-Encoding: chunked\r\n\r\n30000\r\n" + b"x" * 0x30000)
+            self.wait_for_waiting(19)
+        self.resume_nodes()
+        link.sendall(b"\r\n0\r\n\r\n")
+        self.assertRegex(self.answer(link), "^HTTP/1.1 204")
+        self.assertEqual(len(self.client.get("k", "timeout=50s").body), 0x30000)
+
+    def test_over_http_2_a_large_body_gets_its_window_only_with_its_turn(self):
+        link = self.enterContext(http2.connect(self.cluster.proxies[0].http_port, 60))
+        frames, window_update = http2.frames(link), 8
+        settings = dict(struct.iter_unpack(">HI", next(frames)[3]))
+        self.assertEqual(settings[4], 128 * 1024)
+        with beat.standing():
+            self.flood(18, value="x" * 500000)
+            for stream, timeout in ((1, "200ms"), (3, "50s")):
+                link.sendall(http2.headers(stream, "PUT", f"/v1/kv/feed/k?timeout={timeout}",
+                                           http2.END_HEADERS, [("content-length", "160000")]))
+            self.wait_for_waiting(20)
+
+        def next_frame():
+            return next(one for one in frames if one[2] and one[0] != http2.RST_STREAM)
+
+        self.assertEqual(next_frame()[::2], (http2.HEADERS, 1))
+        self.assertIn(b"waited too long", next_frame()[3])
+        self.resume_nodes()
+        self.assertEqual(next_frame()[::2], (window_update, 3))
+        link.sendall(http2.frame(http2.DATA, 0, 3, b"x" * 16000) * 10
+                     + http2.frame(http2.DATA, http2.END_STREAM, 3))
+        self.assertEqual(next_frame()[::2], (http2.HEADERS, 3))
+        self.assertEqual(len(self.client.get("k", "timeout=50s").body), 160000)
 
     def test_a_batch_waits_for_room_and_none_of_its_lines_is_refused(self):
         with beat.standing():

@@ -26,6 +26,8 @@ struct quo_http_stats {
 #undef QUO_SERVICE_COUNTER
 #undef QUO_NET_COUNTER
 #undef QUO_HTTP_COUNTER
+    _Atomic uint64_t
+        uploads_waiting;      /* Their bodies are not read yet, so they are not among `requests`. */
     _Atomic uint64_t lacking; /* The partitions without a quorum at the loop's last check. */
     /* `below` of struct quo_shortage, from the same check. */
     _Atomic uint32_t below[QUO_REPLICAS_MAX + 1][QUO_REPLICAS_MAX + 1];

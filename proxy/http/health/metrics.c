@@ -302,7 +302,8 @@ static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_
     add_gauge(text, "quo_tls_connections", "Open connections that use TLS.",
               sum_counter_over_loops(sources, HTTP(tls_handshakes), 0) - tls_closed);
     add_gauge(text, "quo_http_requests_waiting", "Requests that are waiting for their response.",
-              sum_counter_over_loops(sources, HTTP(requests), 0) - ended);
+              sum_counter_over_loops(sources, HTTP(requests), 0) - ended +
+                  sum_counter_over_loops(sources, HTTP(uploads_waiting), 0));
     add_gauge(text, "quo_partitions_lacking_quorum",
               "Partitions in which strong operations of some namespace would fail now.",
               quo_http_count_no_quorum_partitions(sources));

@@ -440,6 +440,38 @@ bool quo_access_check_request(struct quo_http_exchange *exchange,
     return true;
 }
 
+/* Returns whether the rate allows so many more, without using it up. */
+static bool has_rate_left(const _Atomic uint64_t *due_ns, uint32_t rate, uint64_t count,
+                          uint64_t now_us)
+{
+    _Atomic uint64_t copy = atomic_load_explicit(due_ns, memory_order_relaxed);
+
+    return rate == 0 || quo_rate_try_consume(&copy, rate, (uint32_t)count, now_us);
+}
+
+bool quo_access_check_head(struct quo_connection *connection, const struct quo_http_request *head,
+                           uint64_t size, struct quo_problem *problem)
+{
+    struct quo_http *http = connection->http;
+    const uint64_t now_us = quo_mono_us(http->env);
+    const struct want want = right_for_request(http, head, NULL);
+    const struct quo_access_identity *who;
+
+    if (http->access == NULL || want.access == QUO_ROUTE_IS_OPEN)
+        return true;
+    if (identify_sender(connection, head, &who) != QUO_REFUSAL_NONE || !has_right(who, &want))
+        return QUO_FAIL(problem, QUO_PROBLEM_FORBIDDEN, "The sender may not do that.");
+    if (has_rate_left(&who->meter->due_ns, who->rate, 1, now_us)) {
+        if (want.access != QUO_ROUTE_IS_DATA ||
+            has_rate_left(&who->meter->bytes_due_ns, who->rate_bytes, size, now_us))
+            return true;
+        /* Without its body, the request will pass the usual check. */
+        quo_count(&http->stats.refusals[QUO_REFUSAL_RATE], 1);
+    }
+    describe_rate_limit(who, problem);
+    return false;
+}
+
 bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_namespace *ns)
 {
     return !quo_namespace_is_hidden(ns) &&

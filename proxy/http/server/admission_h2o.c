@@ -58,19 +58,32 @@ void quo_admission_release_request(struct quo_http_exchange *exchange, size_t an
     admission->state = QUO_ADMISSION_NONE;
 }
 
+void quo_admission_set_overload_problem(struct quo_http *http, uint32_t flow, const char *why,
+                                        struct quo_problem *ret)
+{
+    quo_count(&http->stats.queue_refused, 1);
+    quo_problem_set(ret, QUO_PROBLEM_OVERLOADED,
+                    "Requests for namespace %s arrive faster than they are answered, and %s.",
+                    http->options.map->namespaces[flow].name, why);
+    ret->advice = "Retry after a pause, and send less at a time. Operators: see quorate top; "
+                  "add nodes or proxies, or raise the weight of the namespace.";
+}
+
 static void send_overload_refusal(struct quo_http_exchange *exchange)
 {
-    const struct quo_map *map = exchange->http->options.map;
+    const struct quo_admission *admission = &exchange->admission;
     struct quo_problem problem;
 
-    quo_count(&exchange->http->stats.queue_refused, 1);
-    quo_problem_set(&problem, QUO_PROBLEM_OVERLOADED,
-                    "Requests for namespace %s arrive faster than they are answered, and %s.",
-                    map->namespaces[exchange->admission.item.flow].name,
-                    exchange->admission.refusal);
-    problem.advice = "Retry after a pause, and send less at a time. Operators: see quorate top; "
-                     "add nodes or proxies, or raise the weight of the namespace.";
+    quo_admission_set_overload_problem(exchange->http, admission->item.flow, admission->refusal,
+                                       &problem);
     quo_http_refuse(exchange, &problem);
+}
+
+uint64_t quo_admission_hold_back_us(struct quo_http *http, uint64_t left_us)
+{
+    const uint64_t percent = 50 + quo_random(http->env) % 40;
+
+    return QUO_MIN(left_us, (uint64_t)QUO_HELD_TICKS * QUO_FAIR_SWEEP_US) * percent / 100;
 }
 
 /* [B8] A client that ignores Retry-After sends again as soon as it is refused, and the proxy has to
@@ -83,9 +96,6 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     struct quo_http_queue *queue = &exchange->http->server->queue;
     struct quo_admission *admission = &exchange->admission;
     const uint64_t end_us = exchange->started_us + admission->timeout_ms * UINT64_C(1000);
-    const uint64_t left_us =
-        QUO_MIN(end_us - QUO_MIN(now_us, end_us), (uint64_t)QUO_HELD_TICKS * QUO_FAIR_SWEEP_US);
-    const uint64_t percent = 50 + quo_random(exchange->http->env) % 40;
 
     admission->refusal = why;
     if (exchange->connection->http1 == NULL || exchange->line != NULL) {
@@ -94,7 +104,8 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     }
     quo_http1_release_body(exchange->connection->http1);
     admission->state = QUO_ADMISSION_REFUSED;
-    admission->item.expires_us = now_us + left_us * percent / 100;
+    admission->item.expires_us =
+        now_us + quo_admission_hold_back_us(exchange->http, end_us - QUO_MIN(now_us, end_us));
     if (queue->held_count++ == 0)
         queue->tick = now_us / QUO_FAIR_SWEEP_US;
     QUO_LIST_PUSH(*delayed_refusals_due_at(queue, admission->item.expires_us), &admission->item);
@@ -178,6 +189,11 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
     item->continues = batch != NULL && batch->admission.keeps_turn;
     item->cost = cost + *average_answer_size(queue, item);
     quo_windows_mark_flow_active(queue->windows, item, now_us);
+    /* Its body is complete, so the next one may be read unless this one has to wait. */
+    if (item->is_large && queue->uploads[item->flow].first != NULL) {
+        queue->uploads[item->flow].next_us = 0;
+        queue->windows->has_news = true;
+    }
     if (!admission->has_waited && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;
@@ -239,18 +255,23 @@ static void serve_queued_requests(struct quo_timed *timed, uint64_t now_us)
     while ((item = quo_fair_take_next(&queue->fair, false, now_us, inflight_window_has_room,
                                       http)) != NULL)
         serve_or_expire_request(http, item, now_us);
+    quo_uploads_serve(http, now_us);
     queue->windows->has_news = false;
 }
 
 static uint64_t next_queue_wakeup_us(struct quo_timed *timed)
 {
-    const struct quo_http_queue *queue = QUO_CONTAINER_OF(timed, struct quo_http_queue, timed);
+    const struct quo_http_server *server =
+        QUO_CONTAINER_OF(timed, struct quo_http_server, queue.timed);
+    const struct quo_http_queue *queue = &server->queue;
+    const bool has_uploads = quo_counted(&server->http.stats.uploads_waiting) > 0;
     const uint64_t held_us =
         queue->held_count > 0 ? (queue->tick + 1) * QUO_FAIR_SWEEP_US : UINT64_MAX;
 
-    if (queue->fair.count > 0 && queue->windows->has_news)
+    if ((queue->fair.count > 0 || has_uploads) && queue->windows->has_news)
         return 0;
-    return QUO_MIN(quo_fair_next_expiry_check_us(&queue->fair), held_us);
+    return QUO_MIN(QUO_MIN(quo_fair_next_expiry_check_us(&queue->fair), held_us),
+                   has_uploads ? queue->uploads_sweep_us : UINT64_MAX);
 }
 
 void quo_admission_adjust_inflight_windows(struct quo_http *http)

@@ -198,7 +198,8 @@ static void enforce_idle_and_read_timeouts(struct quo_connection *connection, ui
 {
     struct quo_http *http = connection->http;
 
-    if (connection->http1 != NULL && quo_http1_is_parked(connection->http1)) {
+    if (connection->http1 != NULL && (quo_http1_is_parked(connection->http1) ||
+                                      quo_http1_is_upload_waiting(connection->http1))) {
         connection->partial_since = 0;
     } else if (connection->socket->input->size == 0) {
         uint64_t limit_us = (uint64_t)http->options.idle_timeout_ms * 1000;

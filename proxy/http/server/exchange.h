@@ -36,6 +36,10 @@ struct quo_http_ops {
                    struct quo_parsed *ret, struct quo_problem *problem);
     /* Accepts a request as above, and begins its work. */
     void (*serve)(struct quo_http_exchange *exchange, const struct quo_http_request *request);
+    /* Parses a request without its body into http->parsed. Returns false if no body could make it
+     * acceptable. */
+    bool (*check_head)(struct quo_http *http, const struct quo_http_request *head,
+                       struct quo_problem *problem);
 };
 
 /* The state that all requests of one event loop share. */
@@ -160,7 +164,8 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
 /* Returns whether the namespace is not hidden and the sender may read something in it. */
 bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_namespace *ns);
 
-/* Returns whether the sender may read the key now. Requires a route of the access CLUSTER. */
+/* Returns whether the sender may read the key now. Requires the route REPLICAS, or one of the
+ * access CLUSTER. */
 bool quo_access_may_read_key(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
                              struct quo_slice key);
 

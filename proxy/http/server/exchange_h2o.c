@@ -152,12 +152,23 @@ void quo_http_omit_query_from_log(struct quo_http_exchange *exchange)
     exchange->target = quo_slice_split_first(&target, '?');
 }
 
+/* The time for which a body was left unread counts as time in the queue. */
+static void add_upload_wait(struct quo_http_exchange *exchange, const struct quo_upload *upload)
+{
+    if (upload == NULL)
+        return;
+    exchange->admission.queued_us = upload->waited_us;
+    exchange->started_us -= upload->waited_us;
+}
+
 void quo_http_serve_request(struct quo_http *http, h2o_req_t *request,
-                            const struct quo_http_request *input, size_t header_count)
+                            const struct quo_http_request *input, size_t header_count,
+                            const struct quo_upload *upload)
 {
     struct quo_http_exchange *exchange = open_exchange(http, request, input);
     struct quo_problem problem;
 
+    add_upload_wait(exchange, upload);
     if (header_count <= QUO_HTTP_HEADER_COUNT_MAX) {
         http->ops->serve(exchange, input);
         return;
@@ -172,7 +183,7 @@ void quo_http_serve_request(struct quo_http *http, h2o_req_t *request,
 
 void quo_http_refuse_unparsed(struct quo_http *http, h2o_req_t *request,
                               const struct quo_http_request *input,
-                              const struct quo_problem *problem)
+                              const struct quo_problem *problem, const struct quo_upload *upload)
 {
     struct quo_http_exchange *exchange = open_exchange(http, request, input);
     struct quo_problem other;
@@ -182,6 +193,13 @@ void quo_http_refuse_unparsed(struct quo_http *http, h2o_req_t *request,
     /* The size limit reveals something about the namespace, so rights are checked first. */
     if (http->access != NULL && problem->type == QUO_PROBLEM_VALUE_TOO_LARGE &&
         !quo_access_check_request(exchange, input, NULL, &other))
+        problem = &other;
+    /* A refused upload is counted and logged like any request. Its sender's rights come first. */
+    add_upload_wait(exchange, upload);
+    if (upload != NULL && upload->state == QUO_UPLOAD_IS_REFUSED &&
+        !http->ops->accept(exchange, input, &http->parsed, &other) &&
+        (upload->waited_us == 0 || other.challenge != NULL) &&
+        problem->type != QUO_PROBLEM_RATE_EXCEEDED)
         problem = &other;
     quo_http_refuse(exchange, problem);
 }

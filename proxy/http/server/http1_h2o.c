@@ -43,6 +43,8 @@ struct quo_http1 {
     uint64_t length;  /* In STAGE_BODY, the Content-Length, unless it is chunked. */
     uint64_t unread;  /* The bytes of a refused body to drop before the next request. */
     uint64_t held;    /* Its share of the memory for bodies, in bytes. */
+    struct quo_upload upload;
+    struct quo_deferred resume; /* It goes on when the upload has stopped waiting. */
     h2o_req_t request;
 };
 
@@ -69,6 +71,8 @@ static void close_connection(struct quo_http1 *self, bool in_stages)
     if (is_answering(self))
         h2o_dispose_request(&self->request);
     quo_http1_release_body(self);
+    quo_upload_end(&self->upload);
+    quo_loop_undefer(connection->http->options.loop, &self->resume);
     connection->http1 = NULL;
     free(self);
     if (in_stages)
@@ -224,6 +228,21 @@ static void init_h2o_request(struct quo_http1 *self, const struct quo_head *head
     self->may_send = head->persists;
 }
 
+static struct quo_http_request request_without_body(const struct quo_http1 *self,
+                                                    const struct quo_head *head)
+{
+    const struct quo_http *http = self->connection->http;
+
+    return (struct quo_http_request){
+        .method = head->method,
+        .target = head->target,
+        .authority = head->host,
+        .headers = http->server->headers,
+        .header_count = QUO_MIN(head->field_count, QUO_HTTP_HEADER_COUNT_MAX),
+        .origins = http->options.origins,
+    };
+}
+
 /* Answers with a problem without reading the body, of which `rest` bytes are left. If that is
  * little, it is skipped and the connection goes on. Otherwise, as for UINT64_MAX, it ends. */
 static void refuse_request(struct quo_http1 *self, const struct quo_head *head,
@@ -231,13 +250,7 @@ static void refuse_request(struct quo_http1 *self, const struct quo_head *head,
 {
     struct quo_connection *connection = self->connection;
     h2o_buffer_t **input = &connection->socket->input;
-    const struct quo_http_request request = {
-        .method = head->method,
-        .target = head->target,
-        .headers = connection->http->server->headers,
-        .header_count = QUO_MIN(head->field_count, QUO_HTTP_HEADER_COUNT_MAX),
-        .origins = connection->http->options.origins,
-    };
+    const struct quo_http_request request = request_without_body(self, head);
     const size_t here = rest == UINT64_MAX ? 0 : (size_t)QUO_MIN(rest, (*input)->size - head->size);
     const bool goes_on = rest <= QUO_HTTP_UNREAD_MAX && head->persists;
 
@@ -246,7 +259,8 @@ static void refuse_request(struct quo_http1 *self, const struct quo_head *head,
         self->may_send = true;
         self->request.http1_is_persistent = 0;
     }
-    quo_http_refuse_unparsed(connection->http, &self->request, &request, problem);
+    quo_http_refuse_unparsed(connection->http, &self->request, &request, problem, &self->upload);
+    self->upload = (struct quo_upload){0};
     self->unread = goes_on ? rest - here : 0;
     h2o_buffer_consume(input, goes_on ? head->size + here : (*input)->size);
 }
@@ -305,7 +319,26 @@ static void send_100_continue(struct quo_http1 *self)
     h2o_socket_write(self->connection->socket, &text, 1, on_continue_written);
 }
 
-/* Returns whether the body that a valid head announces is accepted. If not, refuses the request. */
+/* Returns whether a body of at least this size is read now. If not, it waits or is refused. A
+ * refusal ends the connection, because skipping the body would mean reading it. */
+static bool admit_upload(struct quo_http1 *self, const struct quo_head *head, uint64_t size)
+{
+    const struct quo_http_request request = request_without_body(self, head);
+    struct quo_problem problem;
+
+    if (size <= QUO_COST_SMALL_MAX)
+        return true;
+    const enum quo_upload_state state =
+        quo_upload_judge(&self->upload, self->connection, &request, size, &problem);
+    if (state == QUO_UPLOAD_WAITS)
+        h2o_socket_read_stop(self->connection->socket);
+    else if (state == QUO_UPLOAD_IS_REFUSED)
+        refuse_request(self, head, &problem, UINT64_MAX);
+    return state == QUO_UPLOAD_IS_READ;
+}
+
+/* Returns whether the body that a valid head announces is read now. If not, it waits or is refused.
+ */
 static bool admit_body(struct quo_http1 *self, const struct quo_head *head)
 {
     struct quo_http *http = self->connection->http;
@@ -327,6 +360,8 @@ static bool admit_body(struct quo_http1 *self, const struct quo_head *head)
         refuse_too_large(self, head, head->length, limit, rest);
         return false;
     }
+    if (!admit_upload(self, head, head->length))
+        return false;
     if (!quo_http_reserve_body_memory(http, head->length)) {
         refuse_for_memory(self, head, rest);
         return false;
@@ -422,8 +457,8 @@ static void reparse_request_head(struct quo_http1 *self, struct quo_head *ret)
     QUO_INVARIANT(framing == QUO_FRAMING_WHOLE);
 }
 
-/* Counts `content` more bytes of a chunked body. Returns false if it refused the request. */
-static bool count_chunked_bytes(struct quo_http1 *self, size_t content)
+/* Counts `content` more bytes of a chunked body. Returns false if it waits or is refused. */
+static bool count_chunked_bytes(struct quo_http1 *self, size_t content, bool is_whole)
 {
     struct quo_http *http = self->connection->http;
     struct quo_head head;
@@ -443,7 +478,7 @@ static bool count_chunked_bytes(struct quo_http1 *self, size_t content)
         return false;
     }
     self->held = self->body_size;
-    return true;
+    return is_whole || admit_upload(self, &head, self->body_size);
 }
 
 /* Returns true when the body is whole; its content then follows the head in the buffer. */
@@ -466,7 +501,8 @@ static bool read_chunked_body(struct quo_http1 *self)
     }
     memmove(bytes + content, bytes + taken, len - taken);
     input->size -= taken - content;
-    return count_chunked_bytes(self, content) && framing == QUO_FRAMING_WHOLE;
+    return count_chunked_bytes(self, content, framing == QUO_FRAMING_WHOLE) &&
+           framing == QUO_FRAMING_WHOLE;
 }
 
 static bool read_request_body(struct quo_http1 *self)
@@ -515,16 +551,11 @@ static void process_input(struct quo_http1 *self)
     if (!is_new)
         reparse_request_head(self, &head);
     init_h2o_request(self, &head);
-    request = (struct quo_http_request){
-        .method = head.method,
-        .target = head.target,
-        .authority = head.host,
-        .headers = connection->http->server->headers,
-        .header_count = QUO_MIN(head.field_count, QUO_HTTP_HEADER_COUNT_MAX),
-        .body = quo_slice(input_bytes(self) + self->head_size, self->body_size),
-        .origins = connection->http->options.origins,
-    };
-    quo_http_serve_request(connection->http, &self->request, &request, head.field_count);
+    request = request_without_body(self, &head);
+    request.body = quo_slice(input_bytes(self) + self->head_size, self->body_size);
+    quo_http_serve_request(connection->http, &self->request, &request, head.field_count,
+                           &self->upload);
+    self->upload = (struct quo_upload){0};
     h2o_buffer_consume(input, self->head_size + self->body_size);
 }
 
@@ -558,6 +589,26 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
 void quo_http1_read_to_detect_close(struct quo_http1 *self)
 {
     h2o_socket_read_start(self->connection->socket, on_socket_read);
+}
+
+bool quo_http1_is_upload_waiting(const struct quo_http1 *self)
+{
+    return self->upload.state == QUO_UPLOAD_WAITS;
+}
+
+static void go_on_with_upload(struct quo_deferred *resume)
+{
+    struct quo_http1 *self = QUO_CONTAINER_OF(resume, struct quo_http1, resume);
+
+    h2o_socket_read_start(self->connection->socket, on_socket_read);
+    if (!self->connection->cut && !is_answering(self) && !self->continues)
+        process_input(self);
+}
+
+void quo_http1_resume_upload(struct quo_http1 *self)
+{
+    self->resume.run = go_on_with_upload;
+    quo_loop_defer(self->connection->http->options.loop, &self->resume);
 }
 
 bool quo_http1_is_parked(const struct quo_http1 *self)

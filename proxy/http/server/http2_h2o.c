@@ -115,6 +115,28 @@ static void account_body_memory(struct quo_connection *connection, const h2o_htt
     connection->held = bytes;
 }
 
+/* The library has no place for our state of a stream, but never uses an empty `env`. */
+struct stream_upload {
+    struct quo_upload upload;
+    bool is_window_open;
+    uint64_t refused_us;
+};
+
+static struct stream_upload *upload_of(const h2o_http2_stream_t *stream)
+{
+    return (struct stream_upload *)(void *)stream->req.env.entries;
+}
+
+static struct quo_upload *plain_upload_of(const h2o_http2_stream_t *stream)
+{
+    return upload_of(stream) != NULL ? &upload_of(stream)->upload : NULL;
+}
+
+static void on_upload_freed(void *own)
+{
+    quo_upload_end(&((struct stream_upload *)own)->upload);
+}
+
 /* Returns whether a body that has begun to arrive is accepted. If not, sets the problem. */
 static bool admit_body(struct quo_connection *connection, const h2o_http2_stream_t *stream,
                        struct quo_problem *problem)
@@ -217,7 +239,7 @@ static void refuse_stream(struct quo_connection *connection, const h2o_http2_con
     quo_guard_refused(connection->guard, stream->stream_id);
     connection->refused_us = quo_mono_us(http->env);
     h2o_req_bind_conf(request, conn->super.hosts[0], &conn->super.hosts[0]->fallback_path);
-    quo_http_refuse_unparsed(http, request, &input, problem);
+    quo_http_refuse_unparsed(http, request, &input, problem, plain_upload_of(stream));
 }
 
 static void reset_stream(h2o_http2_stream_t *stream, int error)
@@ -233,10 +255,53 @@ static void reset_stream(h2o_http2_stream_t *stream, int error)
  * without an error, so that the response still counts (RFC 9113 section 8.1). */
 static void discard_refused_body(struct quo_connection *connection, h2o_http2_stream_t *stream)
 {
+    const struct stream_upload *own = upload_of(stream);
+    const uint64_t refused_us =
+        own != NULL && own->refused_us != 0 ? own->refused_us : connection->refused_us;
+
     h2o_buffer_consume(&stream->_req_body, stream->_req_body->size);
-    if (quo_mono_us(connection->http->env) - connection->refused_us > REFUSED_PATIENCE_US) {
+    if (quo_mono_us(connection->http->env) - refused_us > REFUSED_PATIENCE_US) {
         quo_guard_stopped(connection->guard, stream->stream_id);
         reset_stream(stream, NO_ERROR);
+    }
+}
+
+/* Opens the stream's window once its body may be read, or refuses it. A body that was refused for
+ * another reason gets its window too, because some clients look for an answer only after sending.
+ */
+static void admit_upload(struct quo_connection *connection, h2o_http2_conn_t *conn,
+                         h2o_http2_stream_t *stream)
+{
+    const size_t window = H2O_HTTP2_SETTINGS_HOST.initial_window_size;
+    const size_t length = stream->_expected_content_length;
+    const size_t size = length != SIZE_MAX ? length : stream->_req_body->size;
+    struct stream_upload *own = upload_of(stream);
+    enum quo_upload_state state = QUO_UPLOAD_IS_READ;
+    struct quo_problem problem;
+
+    if (own == NULL && size <= QUO_HTTP2_FIRST_WINDOW &&
+        window - (size_t)stream->input_window._avail < QUO_HTTP2_FIRST_WINDOW / 2)
+        return;
+    if (own == NULL) {
+        own = h2o_mem_alloc_shared(&stream->req.pool, sizeof *own, on_upload_freed);
+        *own = (struct stream_upload){.is_window_open = false};
+        stream->req.env.entries = (void *)own;
+    }
+    if (own->is_window_open || own->refused_us != 0)
+        return;
+    if (!is_stream_answered(stream) && (length == SIZE_MAX || size > QUO_HTTP2_FIRST_WINDOW)) {
+        const struct quo_http_request head =
+            convert_request_from_h2o(connection->http, &stream->req);
+        state = quo_upload_judge(&own->upload, connection, &head, size, &problem);
+    }
+    if (state == QUO_UPLOAD_IS_REFUSED) {
+        own->refused_us = quo_mono_us(connection->http->env);
+        refuse_stream(connection, conn, stream, &problem);
+    } else if (state == QUO_UPLOAD_IS_READ) {
+        own->is_window_open = true;
+        h2o_http2_encode_window_update_frame(&conn->_write.buf, stream->stream_id,
+                                             (int32_t)(window - QUO_HTTP2_FIRST_WINDOW));
+        h2o_http2_conn_request_write(conn);
     }
 }
 
@@ -261,6 +326,7 @@ static void enforce_body_limits(struct quo_connection *connection, h2o_http2_con
             continue;
         if (!is_stream_answered(stream) && !admit_body(connection, stream, &problem))
             refuse_stream(connection, conn, stream, &problem);
+        admit_upload(connection, conn, stream);
         if (is_stream_answered(stream))
             discard_refused_body(connection, stream);
         else
@@ -379,14 +445,18 @@ void quo_http2_run_turn_end_checks(struct quo_http *http)
 static void serve_or_reject_request(struct quo_http *http, h2o_req_t *request,
                                     const struct quo_http_request *input)
 {
+    struct quo_upload *upload = plain_upload_of(QUO_CONTAINER_OF(request, h2o_http2_stream_t, req));
     struct quo_problem problem;
 
+    /* It may still be waiting, if its body has fitted into the first window. */
+    if (upload != NULL)
+        quo_upload_end(upload);
     if (quo_room_may_serve_request(quo_connection_of_request(request), input->target)) {
-        quo_http_serve_request(http, request, input, request->headers.size);
+        quo_http_serve_request(http, request, input, request->headers.size, upload);
         return;
     }
     quo_room_set_overloaded_problem(http, &problem);
-    quo_http_refuse_unparsed(http, request, input, &problem);
+    quo_http_refuse_unparsed(http, request, input, &problem, NULL);
 }
 
 int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)

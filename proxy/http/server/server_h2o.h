@@ -12,6 +12,10 @@
  * otherwise be lost (RFC 9113 section 6.8). */
 #define QUO_HTTP_GAP_US 200000u
 
+/* An HTTP/2 client may send this much of a body until its upload has its turn. The library believes
+ * in its own, larger window, which the stream then gets. */
+#define QUO_HTTP2_FIRST_WINDOW QUO_COST_SMALL_MAX
+
 struct quo_http1;
 struct quo_secure;
 struct quo_credential;
@@ -87,6 +91,29 @@ struct quo_http_listener {
 
 #define QUO_HELD_TICKS 100u /* A refusal is held back for less than a second. */
 
+enum quo_upload_state {
+    QUO_UPLOAD_NEW = 0,
+    QUO_UPLOAD_WAITS,
+    QUO_UPLOAD_IS_READ,
+    QUO_UPLOAD_IS_REFUSED,
+};
+
+/* A request whose large body has not been read yet. Zero-initialise it. */
+struct quo_upload {
+    struct quo_upload *next, *previous;
+    struct quo_http *http;
+    struct quo_connection *connection;
+    enum quo_upload_state state;
+    uint16_t flow; /* The index of its namespace. */
+    uint64_t since_us, expires_us, refuse_us;
+    uint64_t waited_us;
+};
+
+struct quo_upload_lane {
+    struct quo_upload *first, *last;
+    uint64_t next_us; /* The next one is not read before this time. */
+};
+
 /* The requests that wait for their turn, and what decides whether there is one. */
 struct quo_http_queue {
     struct quo_timed timed;
@@ -97,6 +124,8 @@ struct quo_http_queue {
     struct quo_fair_item *held[QUO_HELD_TICKS];
     uint64_t tick; /* The first one whose refusals have not been sent. */
     uint32_t held_count;
+    struct quo_upload_lane uploads[QUO_NAMESPACES_MAX];
+    uint64_t uploads_sweep_us;
 };
 
 /* The part of a loop's server that only the connections need. */
@@ -141,6 +170,23 @@ void quo_admission_init(struct quo_http *http);
 void quo_admission_adjust_inflight_windows(struct quo_http *http);
 /* Takes a request out of the queue, or gives its room back. Calling it again does nothing. */
 void quo_admission_release_request(struct quo_http_exchange *exchange, size_t answer_bytes);
+/* Returns for how long a refusal is held back, of the time that its request has left. */
+uint64_t quo_admission_hold_back_us(struct quo_http *http, uint64_t left_us);
+/* Counts a refusal by the queue of the namespace with this index, and sets its problem. */
+void quo_admission_set_overload_problem(struct quo_http *http, uint32_t flow, const char *why,
+                                        struct quo_problem *ret);
+
+/* uploads_h2o.c */
+
+/* Decides what becomes of a body of at least `size` bytes. IS_REFUSED sets the problem for
+ * quo_http_refuse_unparsed. After WAITS, the connection is woken when it should ask again. */
+enum quo_upload_state quo_upload_judge(struct quo_upload *upload, struct quo_connection *connection,
+                                       const struct quo_http_request *head, uint64_t size,
+                                       struct quo_problem *problem);
+/* Call this when the request is gone. The upload can then be used for the next one. */
+void quo_upload_end(struct quo_upload *upload);
+/* Gives turns to waiting uploads, and refuses those that have waited too long. */
+void quo_uploads_serve(struct quo_http *http, uint64_t now_us);
 
 /* connection_h2o.c */
 
@@ -205,6 +251,10 @@ void quo_http1_release_body(struct quo_http1 *self);
 bool quo_http1_is_parked(const struct quo_http1 *self);
 void quo_http1_unpark(struct quo_http1 *self);
 void quo_http1_refuse_parked(struct quo_http1 *self);
+/* The first returns whether a large body waits for its turn. The second goes on with it, after the
+ * events at hand. */
+bool quo_http1_is_upload_waiting(const struct quo_http1 *self);
+void quo_http1_resume_upload(struct quo_http1 *self);
 
 /* http2_h2o.c */
 
@@ -261,20 +311,25 @@ void quo_secure_free(struct quo_connection *connection);
 /* Makes all clients authenticate again. Requests that wait for a change are answered, so that their
  * clients ask again. */
 void quo_access_force_reauth(struct quo_http *http);
+/* Returns whether the sender has the right and the rate for a request with a body of this size. It
+ * uses up neither, and the problem only stands in until the request is refused. */
+bool quo_access_check_head(struct quo_connection *connection, const struct quo_http_request *head,
+                           uint64_t size, struct quo_problem *problem);
 /* Wipes and frees the cached credential of a closed connection. */
 void quo_credential_free(struct quo_connection *connection);
 
 /* exchange_h2o.c */
 
 /* Serves a request. `header_count` is its real number of fields, of which `input` holds at most
- * QUO_HTTP_HEADER_COUNT_MAX. `input` is not used after the return. */
+ * QUO_HTTP_HEADER_COUNT_MAX. `input` is not used after the return. `upload` may be NULL. */
 void quo_http_serve_request(struct quo_http *http, h2o_req_t *request,
-                            const struct quo_http_request *input, size_t header_count);
+                            const struct quo_http_request *input, size_t header_count,
+                            const struct quo_upload *upload);
 /* Answers a request with a problem without parsing it. `input` has the method and the target, as
- * far as they are known. */
+ * far as they are known. `upload` may be NULL. */
 void quo_http_refuse_unparsed(struct quo_http *http, h2o_req_t *request,
                               const struct quo_http_request *input,
-                              const struct quo_problem *problem);
+                              const struct quo_problem *problem, const struct quo_upload *upload);
 /* Ends the waits for changes of a client that has stopped sending and may be gone. */
 void quo_http_end_long_polls(struct quo_connection *connection);
 /* Abandons the work of a closed connection's requests. */

@@ -11,12 +11,14 @@
 #define MORE (QUO_HTTP_STREAMS_MAX - LIBRARY_MAX)
 #define SETTING_SIZE 6u
 
-/* Corrects the limit in the SETTINGS frame with which the library greets the client. */
-static void patch_max_streams_setting(uint8_t *frame, size_t size)
+/* Corrects the limits in the SETTINGS frame with which the library greets the client. */
+static void patch_settings(uint8_t *frame, size_t size)
 {
     for (size_t at = H2O_HTTP2_FRAME_HEADER_SIZE; at + SETTING_SIZE <= size; at += SETTING_SIZE) {
         if (frame[at] == 0 && frame[at + 1] == H2O_HTTP2_SETTINGS_MAX_CONCURRENT_STREAMS)
             quo_put_u32(frame + at + 2, QUO_HTTP_STREAMS_MAX);
+        if (frame[at] == 0 && frame[at + 1] == H2O_HTTP2_SETTINGS_INITIAL_WINDOW_SIZE)
+            quo_put_u32(frame + at + 2, QUO_HTTP2_FIRST_WINDOW);
     }
 }
 
@@ -40,8 +42,8 @@ static ssize_t decode_with_raised_stream_limit(h2o_http2_conn_t *conn, const uin
     }
     if (is_greeting && conn->_write.buf->size > written) {
         connection->is_greeted = true;
-        patch_max_streams_setting((uint8_t *)conn->_write.buf->bytes + written,
-                                  conn->_write.buf->size - written);
+        patch_settings((uint8_t *)conn->_write.buf->bytes + written,
+                       conn->_write.buf->size - written);
     }
     return taken;
 }
