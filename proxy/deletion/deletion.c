@@ -44,7 +44,8 @@ struct deletion {
     uint8_t *keys_end;
     uint32_t count, next, pending, deleted;
     bool more, may_have_effect;
-    struct quo_response response; /* Its verdict is WRITTEN until a step fails. */
+    bool has_raised_down, has_raised_all; /* The slots of replicas that are down, and of all. */
+    struct quo_response response;         /* Its verdict is WRITTEN until a step fails. */
     struct quo_receipt writes;
     size_t after_len;
     uint8_t after[QUO_KEY_MAX], name[QUO_KEY_MAX];
@@ -581,12 +582,16 @@ static void find_targets(struct deletion *d)
 
 /* Raising slots */
 
+static void raise_counter_slot_versions(struct deletion *d);
+
 static void continue_once_slots_are_raised(struct deletion *d)
 {
     if (d->pending > 0)
         return;
     if (has_failed(d))
         finish_deletion(d);
+    else if (!d->has_raised_all)
+        raise_counter_slot_versions(d);
     else
         find_targets(d);
 }
@@ -634,13 +639,12 @@ static void raise_counter_slot_versions(struct deletion *d)
     const struct quo_entry entry =
         *quo_service_get_map_entry(d->job.service, quo_map_partition(d->job.map, id, prefix));
 
-    for (int is_up = 0; is_up <= 1; is_up++) {
-        for (uint8_t i = 0; i < quo_entry_count_adders(&entry, d->request.ns) && !has_failed(d);
-             i++) {
-            const int node = quo_liveness_find(d->job.liveness, entry.replicas[i]);
-            if ((node >= 0 && d->job.liveness->peers[node].up) == is_up)
-                raise_counter_slot_version(d, prefix, entry.replicas[i]);
-        }
+    d->has_raised_all = d->has_raised_down;
+    d->has_raised_down = true;
+    for (uint8_t i = 0; i < quo_entry_count_adders(&entry, d->request.ns) && !has_failed(d); i++) {
+        const int node = quo_liveness_find(d->job.liveness, entry.replicas[i]);
+        if (d->has_raised_all || node < 0 || !d->job.liveness->peers[node].up)
+            raise_counter_slot_version(d, prefix, entry.replicas[i]);
     }
     continue_once_slots_are_raised(d);
 }
