@@ -82,6 +82,9 @@ static void end(struct quo_server *server, struct quo_collecting *c, bool done)
     struct quo_server_stats *stats = &server->stats;
     quo_count(done ? &stats->collections_done : &stats->collections_given_up, 1);
     c->active = false;
+    /* A replica that has caught up drops what all have sealed. If that is why the collection has
+     * failed, only DROP makes the replicas equal again. */
+    server->background->collector->only_seals[c->partition] &= done;
     for (uint8_t i = 0; i < c->entry.n; i++)
         quo_ask_end_question(server, &c->asked[i].question);
     server->background->collector->collect_us[c->partition] =

@@ -143,7 +143,7 @@ TEST(records_that_merge_are_sealed_although_nothing_is_deleted)
     assert_true(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 3)));
 }
 
-TEST(a_large_partition_is_sealed_but_not_read_for_each_delete)
+static void delete_in_large_partition(void)
 {
     static const uint8_t value[1000];
     char key[16];
@@ -155,11 +155,34 @@ TEST(a_large_partition_is_sealed_but_not_read_for_each_delete)
     }
     cluster_run(&c, 10000);
     delete_keys(ALL_NODES, 2, 1);
+}
+
+TEST(a_large_partition_is_sealed_but_not_read_for_each_delete)
+{
+    delete_in_large_partition();
     cluster_run(&c, 40 * SECOND_US);
     assert_in_range(SUM(&c, collections_done), 5, 20);
     assert_int_equal(SUM(&c, collected), 0);
     cluster_run(&c, 40 * SECOND_US);
     assert_int_equal(SUM(&c, collected), NODES);
+}
+
+/* The node starts without its mark, so it catches up, and then drops what all have sealed. */
+TEST(deletes_are_not_put_off_once_a_replica_has_dropped_them)
+{
+    static struct quo_mark mark;
+
+    c.options.mark = &mark;
+    c.options.forgotten_ms = 1;
+    c.options.collect_every_ms = 12000;
+    delete_in_large_partition();
+    cluster_run(&c, 30 * SECOND_US);
+    node_close(&c.nodes[2]);
+    node_open(&c.nodes[2]);
+    links_set(&c, true);
+    cluster_run(&c, 5 * SECOND_US);
+    assert_int_equal(SUM(&c, collected), 1);
+    RUN_UNTIL(SUM(&c, collected) == NODES);
 }
 
 /* Each sweep here ends with more to drop, and takes longer than a partition has to rest. */
