@@ -154,6 +154,16 @@ class Overload(unittest.TestCase):
         patient.sendall(b"x" * 500000)
         self.assertRegex(self.answer(patient), "^HTTP/1.1 204")
 
+    def test_queued_listings_keep_no_large_body_out(self):
+        with beat.standing():
+            self.flood(0)
+            for _ in range(30):
+                self.send("GET", "/v1/kv/feed?order=key&limit=1000&timeout=50s")
+            self.wait_for_waiting(30)
+            self.assertGreater(self.metric("quo_http_queued_total"), 0)
+            self.assertRegex(self.announce("/v1/kv/feed/k?timeout=50s", 500000).recv(99),
+                             b"^HTTP/1.1 100")
+
     def test_a_body_in_chunks_is_left_unread_once_it_is_large(self):
         with beat.standing():
             self.flood(18, value="x" * 500000)

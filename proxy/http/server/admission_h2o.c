@@ -39,6 +39,14 @@ static void remove_delayed_refusal(struct quo_http_queue *queue, struct quo_admi
     admission->state = QUO_ADMISSION_NONE;
 }
 
+/* Call this with 1 when an item enters the fair queue, and with -1 when it leaves. */
+static void count_queued_body(struct quo_http_queue *queue, const struct quo_fair_item *item,
+                              int sign)
+{
+    if (item->bytes > QUO_COST_SMALL_MAX)
+        queue->uploads[item->flow].queued += (uint32_t)sign;
+}
+
 void quo_admission_release_request(struct quo_http_exchange *exchange, size_t answer_bytes)
 {
     struct quo_http_queue *queue = &exchange->http->server->queue;
@@ -51,6 +59,7 @@ void quo_admission_release_request(struct quo_http_exchange *exchange, size_t an
         quo_windows_release_room(queue->windows, &admission->item);
     } else if (admission->state == QUO_ADMISSION_QUEUED) {
         quo_fair_remove(&queue->fair, &admission->item);
+        count_queued_body(queue, &admission->item, -1);
         free(admission->request);
     } else if (admission->state == QUO_ADMISSION_REFUSED) {
         remove_delayed_refusal(queue, admission);
@@ -150,6 +159,7 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
         return;
     }
     admission->state = QUO_ADMISSION_QUEUED;
+    count_queued_body(&http->server->queue, &admission->item, 1);
     if (is_line)
         admission->batch->admission.has_queued_line = true;
     http->server->queue.windows->has_news = true;
@@ -217,6 +227,7 @@ static void serve_or_expire_request(struct quo_http *http, struct quo_fair_item 
     struct quo_http_request *request = exchange->admission.request;
 
     exchange->admission.state = QUO_ADMISSION_NONE;
+    count_queued_body(&http->server->queue, item, -1);
     if (!quo_http_exchange_resume(exchange, NULL)) {
         free(request);
         return;

@@ -112,6 +112,7 @@ struct quo_upload {
 struct quo_upload_lane {
     struct quo_upload *first, *last;
     uint64_t next_us; /* The next one is not read before this time. */
+    uint32_t queued;  /* The large bodies that have been read, and wait in the fair queue. */
 };
 
 /* The requests that wait for their turn, and what decides whether there is one. */

@@ -2,7 +2,8 @@
  * then refused would take the time of a loop that all namespaces share.
  *
  * A turn reserves nothing, or a slow sender could block its namespace. It only lets one more body
- * into the namespace's queue, when that is empty. */
+ * into the namespace's queue, when no other is there. Waiting for an empty queue would let scans
+ * and batches, which enter it directly, keep all bodies out. */
 #include "api/list.h"
 #include "proxy/http/server/server_h2o.h"
 
@@ -12,11 +13,6 @@
 static struct quo_upload_lane *lane_of(const struct quo_upload *upload)
 {
     return &upload->http->server->queue.uploads[upload->flow];
-}
-
-static bool has_queued_large_request(const struct quo_http_queue *queue, uint32_t flow)
-{
-    return queue->fair.flows[flow].lanes[1].first != NULL;
 }
 
 void quo_upload_end(struct quo_upload *upload)
@@ -71,8 +67,7 @@ enum quo_upload_state quo_upload_judge(struct quo_upload *upload, struct quo_con
             parsed->ask.timeout_ms != 0 ? parsed->ask.timeout_ms : parsed->ns->timeout_ms;
 
         upload->flow = (uint16_t)(parsed->ns - http->options.map->namespaces);
-        if (lane_of(upload)->first != NULL ||
-            has_queued_large_request(&http->server->queue, upload->flow))
+        if (lane_of(upload)->first != NULL || lane_of(upload)->queued > 0)
             begin_waiting(upload, timeout_ms != 0 ? timeout_ms : QUO_TIMEOUT_DEFAULT_MS);
     }
     return upload->state;
@@ -93,8 +88,7 @@ static void stop_waiting(struct quo_upload *upload, enum quo_upload_state state,
 static void serve_lane(struct quo_http *http, uint32_t flow, bool sweeps, uint64_t now_us)
 {
     struct quo_upload_lane *lane = &http->server->queue.uploads[flow];
-    bool has_turn =
-        now_us >= lane->next_us && !has_queued_large_request(&http->server->queue, flow);
+    bool has_turn = now_us >= lane->next_us && lane->queued == 0;
     struct quo_upload *next;
 
     for (struct quo_upload *at = lane->first; at != NULL && (has_turn || sweeps); at = next) {
