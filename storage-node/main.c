@@ -365,6 +365,7 @@ static void make_server(bool new_replicas)
         .is_node = quo_acceptor_is_node,
         .oldest_peer = quo_acceptor_oldest_peer,
         .knows = quo_acceptor_knows,
+        .mesh_knows = quo_peers_knows,
         .mark = quo_node_uses_rocksdb() ? &node.mark : NULL,
         .accepts_loss = quo_mark_has_accept_loss_file(settings->data),
         .keeps_changes = settings->changes_bytes > 0,

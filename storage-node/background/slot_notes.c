@@ -202,6 +202,16 @@ static struct quorum make_quorum(const struct quo_data_request *request, const u
     return quorum;
 }
 
+/* A replica of an older release seeks a key that it has taken over only in its own notes. That
+ * matters most while it is cut off, so its last greeting counts, and one never met may be older. */
+static bool may_read_only_own_notes(const struct quo_server *server, uint64_t replica)
+{
+    if (server->mesh == NULL || server->mesh_knows == NULL)
+        return false;
+    const int peer = quo_exchanges_peer(server, replica);
+    return peer < 0 || !server->mesh_knows(server->mesh, (uint64_t)peer, QUO_PROTOCOL_MOVED_NOTES);
+}
+
 /* Writes the replicas that can be reached, this node first. Returns false if they are too few. */
 static bool find_reachable_replicas(struct quo_server *server,
                                     const struct quo_data_request *request, uint64_t *replicas,
@@ -212,17 +222,18 @@ static bool find_reachable_replicas(struct quo_server *server,
     const uint8_t adders = quo_entry_count_adders(entry, request->ns);
     const uint8_t holders = quo_entry_count_holders(entry, request->ns);
     uint8_t count = 1;
+    bool has_older = QUO_MUTANT(MOVED_NOTES_NEED_ALL);
     replicas[0] = server->replica;
-    for (uint8_t i = quo_entry_list_all_replicas(entry, members); i-- > 0;)
-        if (members[i] != server->replica && quo_entry_is_voter(entry, members[i]) &&
-            quo_entry_has_replica_in_first_n(entry, members[i], holders) && server->mesh != NULL &&
-            quo_exchanges_is_up(server, members[i], &since_us))
+    for (uint8_t i = quo_entry_list_all_replicas(entry, members); i-- > 0;) {
+        if (members[i] == server->replica || !quo_entry_is_voter(entry, members[i]) ||
+            !quo_entry_has_replica_in_first_n(entry, members[i], holders))
+            continue;
+        has_older |= may_read_only_own_notes(server, members[i]);
+        if (server->mesh != NULL && quo_exchanges_is_up(server, members[i], &since_us))
             replicas[count++] = members[i];
-    /* A replica of an older release seeks a key that it has taken over only in its own notes. */
+    }
     const bool needs_all =
-        (quo_server_oldest_peer(server) < QUO_PROTOCOL_MOVED_NOTES ||
-         QUO_MUTANT(MOVED_NOTES_NEED_ALL)) &&
-        quo_keyed_may_have_former_slot_owner(server, request->partition, request->ns);
+        has_older && quo_keyed_may_have_former_slot_owner(server, request->partition, request->ns);
     const bool is_joint = entry->state != QUO_ENTRY_NORMAL;
     quorums[0] = make_quorum(request, entry->replicas, QUO_MIN(entry->n, adders), needs_all,
                              replicas, count);

@@ -223,6 +223,7 @@ struct quo_server {
     bool (*is_node)(struct quo_transport *transport, uint64_t peer);                 /* likewise */
     uint32_t (*oldest_peer)(struct quo_transport *transport);                        /* likewise */
     bool (*knows)(struct quo_transport *transport, uint64_t peer, uint32_t version); /* likewise */
+    bool (*mesh_knows)(struct quo_transport *mesh, uint64_t peer, uint32_t version); /* likewise */
     struct quo_transport *mesh; /* NULL: there is none */
     struct quo_store *store;
     uint64_t replica;

@@ -117,6 +117,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
     server->is_node = options->is_node;
     server->oldest_peer = options->oldest_peer;
     server->knows = options->knows;
+    server->mesh_knows = options->mesh_knows;
     server->store = options->store;
     server->tasks = options->tasks;
     server->replica = options->replica;
