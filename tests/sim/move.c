@@ -147,9 +147,10 @@ void sim_operator_acts(struct sim *sim)
         return;
     uint32_t comes = choose_node(sim, map, false), leaves = choose_node(sim, map, true);
     uint64_t seat = 0;
-    if (sim_chance(&sim->rng, 100))
-        map->nodes[sim_below(&sim->rng, map->node_count)].weight =
-            1 + 99 * (uint32_t)sim_below(&sim->rng, 2);
+    if (sim_chance(&sim->rng, 100)) {
+        struct quo_node_info *weighed = &map->nodes[sim_below(&sim->rng, map->node_count)];
+        weighed->weight = 1 + 99 * (uint32_t)sim_below(&sim->rng, 2);
+    }
     if (comes == UINT32_MAX || sim_chance(&sim->rng, 700))
         seat = leave(sim, map, leaves);
     if (comes != UINT32_MAX && (seat == 0 || sim_chance(&sim->rng, 800)))

@@ -299,9 +299,9 @@ static void fault_damage(struct sim *sim)
     if (!may_forget(sim))
         return;
     sim_note(sim, "node%u: a block is damaged", node);
+    const bool is_all = sim_chance(&sim->rng, 500);
     sim_disk_damage(&sim->disks[node],
-                    sim_chance(&sim->rng, 700) ? QUO_FAMILY_DATA : QUO_FAMILY_PROMISE, key,
-                    sim_chance(&sim->rng, 500));
+                    sim_chance(&sim->rng, 700) ? QUO_FAMILY_DATA : QUO_FAMILY_PROMISE, key, is_all);
 }
 
 /* A proxy dies with a proposal under way: what it asked for reaches some nodes only. */

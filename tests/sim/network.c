@@ -57,8 +57,8 @@ static uint64_t latency_of(struct sim *sim, const struct sim_packet *packet)
     if (frame->type != QUO_MESSAGE_SNAPSHOT || frame->body[0] != QUO_SNAPSHOT_RESUME ||
         !sim->is_lagging || !sim_chance(&sim->rng, 400))
         return sim_zone_way_us(sim, conn->from, conn->to) + latency(sim);
-    return sim_below(&sim->rng, 30 * step_us) +
-           (sim_chance(&sim->rng, 500) ? QUO_SNAPSHOT_PAUSE_MS * SIM_MS : 1);
+    const uint64_t lag_us = sim_below(&sim->rng, 30 * step_us);
+    return lag_us + (sim_chance(&sim->rng, 500) ? QUO_SNAPSHOT_PAUSE_MS * SIM_MS : 1);
 }
 
 /* ---- packets ---- */
