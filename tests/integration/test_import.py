@@ -205,13 +205,13 @@ class Import(unittest.TestCase):
         examples = list(examples_of(page))
         folder = self.cluster.folder / "page"
         folder.mkdir()
-        (folder / "deploy").symlink_to(ROOT / "deploy")
         for example in examples:
             if example.command.startswith("cat "):
                 (folder / example.command.split()[-1]).write_text(example.output + "\n",
                                                                   encoding="utf-8")
         url = f"http://127.0.0.1:{self.client.port}"
         clean = {name: text for name, text in os.environ.items() if "QUORATE" not in name}
+        clean["PATH"] = f"{ROOT / 'deploy'}:{clean['PATH']}"
         self.assertGreater(len(examples), 2)
         for example in examples:
             command = example.command.replace("http://127.0.0.1:8080", url)

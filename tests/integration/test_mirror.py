@@ -310,11 +310,10 @@ class Guards(MirrorTest):
         self.fill()
         self.mirror("--once")
         self.change()
-        (self.folder / "deploy").symlink_to(ROOT / "deploy")
         page = (ROOT / "deploy/docs/mirror.md").read_text()
         drill, = re.findall(r"(?ms)^```sh\n(.*?)^```$", page)
         shell = self.begin(self.source, "sh", "-euc", f"paris={url_of(self.source)} "
-                           f"dublin={url_of(self.target)}\n{drill}")
+                           f"dublin={url_of(self.target)} PATH='{COMMAND.parent}':$PATH\n{drill}")
         output, errors = shell.communicate()
         self.assertEqual((errors, shell.returncode), ("", 0))
         self.assertEqual(output.count("It is a point-in-time copy"), 2)
