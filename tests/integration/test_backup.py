@@ -44,7 +44,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
     """Passes requests on to a proxy. The server's `is_old`: as an earlier release, which lists no
     partitions; `batches`: how many it takes before it refuses all. It counts `lines` that write.
     Its `rewrite` may change each path, and `rewrite_body` each body. Its `hold` gets each request,
-    and returns True if that is to get no answer. deliver() passes it on later."""
+    and returns True if that is to get no answer. deliver() passes it on later. Its `date`
+    replaces the proxy's."""
 
     protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
 
@@ -71,7 +72,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
         self.send_response_only(answer.status)
         for name, value in answer.getheaders():
             if name.lower() not in ("content-length", "transfer-encoding"):
-                self.send_header(name, value)
+                self.send_header(name, getattr(server, "date", value) if name.lower() == "date"
+                                 else value)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

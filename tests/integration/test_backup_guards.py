@@ -2,6 +2,7 @@
 # labels: integration long
 """Backups that run by themselves, verify, and what backup, restore and import refuse to claim."""
 import collections
+import email.utils
 import gzip
 import hashlib
 import json
@@ -11,6 +12,7 @@ import re
 import shutil
 import stat
 import threading
+import time
 import unittest
 from typing import Any, Callable
 
@@ -20,6 +22,8 @@ from faulty_relay import FaultyRelay
 from test_access import TOKENS, identity
 from test_backup import COMMAND, deliver
 from test_chains import ChainTest, url_of
+
+YEAR = 365 * 86400
 
 
 class GuardTest(ChainTest):
@@ -68,6 +72,32 @@ class Backups(GuardTest):
                             ("is one backup", "a/all/latest --keep=1d"),
                             ("given twice", "a/all --keep=1d --keep=2d")):
             self.assertIn(said, self.said("backup", *words.split(), status=2))
+
+    def test_a_wrong_clock_deletes_nothing_although_the_proxy_shares_it(self) -> None:
+        timer, relay = ["backup", "all", "--keep=14d", "--base-every=1ms"], self.relay(self.source)
+        for _ in range(2):
+            self.said(*timer)
+        before, relay.date = set(self.folder.glob("all/2*")), email.utils.formatdate(
+            time.time() + YEAR, usegmt=True)
+        run = self.begin_preloaded(self.source, *timer, relay.option, oddity=("shift_clock", YEAR))
+        said = run.communicate()[1]
+        self.assertLess(before, set(self.folder.glob("all/2*")))
+        self.assertIn("until the clocks agree", said)
+
+    def test_a_cluster_that_is_installed_from_the_old_map_replaces_no_backup(self) -> None:
+        """The new node has the old one's seat, as if it had replaced that."""
+        timer, node = ["backup", "all", "--keep=1ms", "--base-every=1ms"], self.source.nodes[0]
+        self.q.put("bank", "ada", "1")
+        self.said(*timer)
+        for process in self.source.processes():
+            process.terminate()
+        shutil.rmtree(node.data)
+        seat, node.replica = node.replica, self.source.init_node(node.data, self.source.cluster_id)
+        self.source.write_map(nodes=[{"name": node.name, "replica": node.replica, "seat": seat,
+                                      "host": "127.0.0.1", "port": node.port}])
+        self.source.start()
+        self.assertIn("from before this one was installed again", self.said(*timer))
+        self.assertIn(("key", "ada", ""), read_backup(min(self.folder.glob("all/2*")))["bank"])
 
     def test_a_timer_that_never_succeeds_is_noticed(self) -> None:
         self.source.proxies[0].terminate()
@@ -310,8 +340,8 @@ class Verify(GuardTest):
                 self.change()
                 self.assertEqual(self.said("verify", *words).count(" 0 differences"), 4)
                 self.copy.put("default", "still/7", "theirs")
-                self.assertIn("default: the key 'still/7' differs",
-                              self.said("verify", *words, status=1))
+                self.assertRegex(self.said("verify", *words, status=1),
+                                 "(?s)default: the key 'still/7' differs.*--repair --once")
                 self.q.put("bank", "later", "1")
                 wait_until(lambda: "later" in self.copy.keys("bank"), 30, "the bank goes on")
             finally:

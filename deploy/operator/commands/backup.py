@@ -17,6 +17,7 @@ from cluster.wire import Document
 from copies import gauges, rotation
 from copies.archive import Archive, Damaged, NewArchive
 from copies.drafts import Drafts
+from copies.history import read_time
 from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
 from copies.index import Index, temporary_database
 from copies.records import Reader, in_pieces
@@ -83,10 +84,14 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     if earlier and "cluster" not in earlier.manifest:
         raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
     source = connect(client, args)
-    clock_error, is_base = warn_of_clocks(source), False
-    if kept := rotation.Rotation(args, clock_error) if args.keep else None:
+    clock_error, kept, is_base = warn_of_clocks(source), None, False
+    if args.keep:
+        listed = list_namespaces(source)
+        kept = rotation.Rotation(args, clock_error, min((
+            read_time(Tracker(source, one["name"], Progress(False)).probe()) for one in
+            choose(listed["namespaces"], args.namespace, "the cluster")[:1]), default=0))
         kept.delete_old()  # this may make the room that the backup needs
-        earlier, is_base = kept.find_earlier(list_namespaces(source).get("cluster", ""))
+        earlier, is_base = kept.find_earlier(listed.get("cluster", ""))
         args.chain, args.directory = True, kept.folder / kept.name
     manifest, progress = back_up(source, args, earlier, is_base, {"job": kept.job} if kept else {})
     entries = manifest["namespaces"]

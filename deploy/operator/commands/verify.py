@@ -203,7 +203,7 @@ def verify_mirror(client: Client, args: argparse.Namespace) -> int:
                         read_blocks, copy, there[name], snapshot, Progress(False)))
                         for name, (whole, tail) in copies.items()], "copy", [copy])}
     return tell_end(source, args, wanted, with_attempts(source, attempt), "copy",
-                    "if the first cluster is right, stop the mirror and start it with --repair.")
+                    "if the first cluster is right, stop the mirror and add --repair --once.")
 
 
 def run_verify(client: Client, args: argparse.Namespace) -> int:

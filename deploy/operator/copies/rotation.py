@@ -37,11 +37,11 @@ def read_duration(text: str) -> float:
 
 def read_keep(text: str) -> float:
     """Other backup tools take m for months, and what is deleted too early cannot be got back."""
-    if not re.fullmatch("[1-5]?[0-9]m", text):
+    if not re.fullmatch("[1-5]?[0-9] ?m", text):
         return read_duration(text)
     days = 31 * round(read_duration(text) / 60)
     warn(f"--keep {text} can mean minutes or months, so backups are kept for {days} days. Write "
-         f"{text}in or {days}d.")
+         f"{text.replace(' ', '')}in or {days}d.")
     return days * DAY
 
 
@@ -55,10 +55,12 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 class Rotation:
     """Holds the directory's lock for as long as the process runs. The cluster's clock is
-    `clock_error` seconds ahead of this machine's, and dates the backup if that is much."""
+    `clock_error` seconds ahead of this machine's, and dates the backup if that is much. The
+    proxy that says so may run on this machine, so `nodes_time` has to agree as well."""
 
-    def __init__(self, args: argparse.Namespace, clock_error: float) -> None:
-        self.args, self.folder, self._clock_error = args, pathlib.Path(args.directory), clock_error
+    def __init__(self, args: argparse.Namespace, clock_error: float, nodes_time: float) -> None:
+        self.args, self.folder = args, pathlib.Path(args.directory)
+        self._clock_error = max(abs(clock_error), time.time() - nodes_time)
         self.job = {"namespaces": sorted(set(args.namespace or [])), "keep": args.keep}
         names = claim_folder(self.folder, "another backup is being written to")[1]
         if MANIFEST in names:
@@ -69,10 +71,9 @@ class Rotation:
                     (name.endswith(".part") or is_unfinished(self.folder / name)):
                 shutil.rmtree(self.folder / name, ignore_errors=True)
         self.archives = read_shelf(self.folder)[0]
-        self._now = time.time()
-        if abs(clock_error) > CLOCK_ERROR_MAX:
-            warn("no old backup is deleted until the clocks agree")
-            self._now += clock_error
+        self._now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
+        if self._clock_error > CLOCK_ERROR_MAX:
+            warn("no old backup is deleted until the clocks agree; check them with quorate status")
         self._past = [name for name in self.archives if time_of(name) < self._now + CLOCK_ERROR_MAX]
         # The name sorts last even if the clock was set back a little.
         self.name = name_of(max([self._now, *(time_of(name) + 0.002 for name in self._past)]))

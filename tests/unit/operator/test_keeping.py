@@ -74,6 +74,8 @@ class Retention(unittest.TestCase):
             self.assertEqual([read_keep(text) for text in ("2w", "14days", "6min", "90m", "6m")],
                              [14 * DAY, 14 * DAY, 360, 5400, 186 * DAY])
         warn.assert_called_once()
+        with mock.patch("copies.rotation.warn"):
+            self.assertEqual(read_keep("6 m"), 186 * DAY)
         for text in "6M", "6months", "1y", "0m", "7":
             self.assertRaises(argparse.ArgumentTypeError, read_keep, text)
         self.assertEqual(read_duration("6m"), 360)
@@ -91,6 +93,12 @@ class Histories(unittest.TestCase):
             for name, cluster, nodes in (("a", "x", [1, 2]), ("b", "x", [2, 3]), ("c", "x", [3, 4]),
                                          ("d", "x", [5, 6]), ("e", "y", [1]))}),
             {"a": "a", "b": "a", "c": "a", "d": "d", "e": "e"})
+
+    def test_an_increment_continues_its_history_on_other_nodes(self):
+        self.assertEqual(name_histories({
+            "a": {"namespaces": [{"position": position(1)}]},
+            "b": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}},
+            "c": {"namespaces": [{"position": position(2)}]}}), dict.fromkeys("abc", "a"))
 
     def test_a_position_ends_although_an_earlier_proxy_takes_it(self):
         def check(today):
