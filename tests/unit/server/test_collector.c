@@ -231,7 +231,8 @@ TEST(only_batches_make_a_partition_wait_for_other_nodes)
     for (uint32_t i = 0; i < c.map->namespace_count; i++) {
         c.map->namespaces[i].n = 1;
         if (c.map->namespaces[i].kind == QUO_KIND_CAS)
-            strcpy(c.map->namespaces[i].name, QUO_CLUSTER_NAMESPACE);
+            snprintf(c.map->namespaces[i].name, sizeof c.map->namespaces[i].name, "%s",
+                     QUO_CLUSTER_NAMESPACE);
     }
     cluster_open(&c);
     delete_keys(1, 2, 1);
