@@ -51,13 +51,13 @@ static bool are_map_entries_equivalent(const struct quo_entry *a, const struct q
 }
 
 /* A new replica may hold records that only one old replica has listed, and a tail would miss them
- * without that one [Y12]. */
+ * without that one [Y12]. In a growth it is read, so it counts only beside all old ones. */
 static bool may_count(const struct quo_read_set_row *row, const struct quo_read_set_row *own)
 {
     const struct quo_entry *entry = &row->entry;
-    const uint8_t old = entry->growth.from != 0 ? entry->growth.from : entry->n;
+    const uint8_t old = entry->growth.from;
 
-    return entry->n_next == 0 || count_voters(own, entry->replicas, old) > 0 ||
+    return entry->n_next == 0 || old == 0 || count_voters(own, entry->replicas, old) > 0 ||
            count_voters(row, entry->replicas, old) == old;
 }
 
@@ -76,4 +76,23 @@ void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
     if ((!quo_read_set_has_quorums(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)) &&
         may_count(row, own))
         row->counted |= own->counted;
+}
+
+void quo_read_set_keep_old_replicas(struct quo_read_set_row *row, quo_quorums quorums)
+{
+    struct quo_read_set_row old = *row;
+    bool is_proven = true;
+
+    if (row->entry.n_next == 0 || row->entry.growth.from != 0)
+        return;
+    old.entry.state = QUO_ENTRY_NORMAL;
+    old.entry.n_next = 0;
+    old.counted &= (uint16_t)((1u << old.entry.n) - 1);
+    /* Without a quorum of the new list, the move may have ended, and the old list be behind. */
+    for (quorums |= quo_quorums_of_growth(&row->entry.growth); quorums != 0; quorums &= quorums - 1)
+        is_proven &= quo_read_set_has_quorums(row, quorums & -quorums) ||
+                     !quo_read_set_has_quorums(&old, quorums & -quorums);
+    row->counted = old.counted;
+    if (is_proven)
+        row->entry = old.entry;
 }

@@ -138,6 +138,8 @@ static void choose_read_set(const struct quo_map *map, const struct quo_survey_a
                 add_node_to_read_set(map, &answers[i], all, rows);
         }
     }
+    for (uint32_t i = 0; i < map->partition_count; i++)
+        quo_read_set_keep_old_replicas(&rows[i], all);
 }
 
 /* An entry names the last growth for good, which must not hold up snapshots of other namespaces. */

@@ -46,24 +46,50 @@ TEST(only_the_newest_entry_counts_and_a_move_needs_both_quorums)
     assert_false(report_replica(moving, 3, 3));
     assert_false(report_replica(settled, 2, 1));
     assert_false(report_replica(moving, 3, 4));
-    assert_false(report_replica(moving, 3, 2));
-    assert_true(report_replica(moving, 3, 1));
+    assert_true(report_replica(moving, 3, 2));
     assert_false(report_replica(moving, 4, 1));
     assert_false(report_replica(moving, 4, 3));
 }
 
-TEST(a_new_replica_counts_only_beside_all_old_ones)
+TEST(a_move_is_read_from_the_old_list_although_a_staying_replica_is_down)
 {
-    const quo_quorums one = quo_quorums_of_namespace(&(struct quo_namespace){.n = 1, .rs = 1});
-    struct quo_entry entry = moving;
+    const quo_quorums quorums = quo_quorums_of_namespace(&(struct quo_namespace){.n = 3, .rs = 2});
 
-    entry.next[0] = 4;
-    entry.next[2] = 3;
     row = (struct quo_read_set_row){.counted = 0};
-    for (const char *replica = "\4\1\2\4\3\4"; *replica != 0; replica++) {
-        const struct quo_read_set_row own = {entry,
-                                             quo_read_set_replica_bit(&entry, (uint64_t)*replica)};
-        quo_read_set_merge_partition_row(&row, &own, one);
-        assert_int_equal(quo_read_set_has_quorums(&row, one), replica[1] == 0);
-    }
+    assert_false(report_replica(moving, 3, 4));
+    assert_false(report_replica(moving, 3, 2));
+    assert_true(report_replica(moving, 3, 3));
+    quo_read_set_keep_old_replicas(&row, quorums);
+    assert_true(quo_read_set_has_quorums(&row, quorums));
+    assert_int_equal(row.counted,
+                     quo_read_set_replica_bit(&moving, 2) | quo_read_set_replica_bit(&moving, 3));
+}
+
+TEST(the_old_list_is_not_enough_if_the_move_may_have_ended)
+{
+    const quo_quorums quorums = quo_quorums_of_namespace(&(struct quo_namespace){.n = 3, .rs = 2});
+
+    row = (struct quo_read_set_row){.counted = 0};
+    assert_false(report_replica(moving, 3, 2));
+    assert_false(report_replica(moving, 3, 3));
+    quo_read_set_keep_old_replicas(&row, quorums);
+    assert_false(quo_read_set_has_quorums(&row, quorums));
+}
+
+TEST(a_new_replica_of_a_growth_counts_only_beside_all_old_ones)
+{
+    const struct quo_entry growing = {.state = QUO_ENTRY_JOINT,
+                                      .n = 5,
+                                      .n_next = 5,
+                                      .replicas = {1, 2, 3, 4, 5},
+                                      .next = {1, 2, 3, 4, 5},
+                                      .growth = {.ns = 1, .from = 3, .to = 5}};
+
+    row = (struct quo_read_set_row){.counted = 0};
+    report_replica(growing, 3, 1);
+    report_replica(growing, 3, 2);
+    report_replica(growing, 3, 4);
+    assert_false(quo_read_set_has_quorums(&row, quo_quorums_of_growth(&growing.growth)));
+    report_replica(growing, 3, 3);
+    assert_true(quo_read_set_has_quorums(&row, quo_quorums_of_growth(&growing.growth)));
 }
