@@ -226,7 +226,10 @@ static void on_page_received(struct quo_server *server, struct quo_question *que
     if (answer->reply != NULL)
         server->background->exchanges->peers[lane->peer].is_older = true;
     if (answer->type != QUO_MESSAGE_MISSING ||
-        quo_msg_missing_decode(answer->body, &page) != QUO_OK || !is_valid_page(lane, &page))
+        quo_msg_missing_decode(answer->body, &page) != QUO_OK)
+        return;
+    lane->is_put_off |= page.status == QUO_BUSY && page.wait_ms != 0;
+    if (!is_valid_page(lane, &page))
         return;
     if (page.items.len > 0) {
         if ((lane->page = malloc(page.items.len)) == NULL)
@@ -321,8 +324,10 @@ static void switch_to_next_replica(struct quo_server *server, struct quo_missed_
         lane->wake_us = lane->asked > others ? quo_mono_us(server->env) + FILL_RETRY_US : 0;
         return;
     }
-    /* A new replica that has been cut off starts again when it reaches an old one. */
-    if (is_new_replica(lane) && can_fetch_partition(server, lane->partition))
+    /* A new replica that has been cut off starts again when it reaches an old one. So does one that
+     * was put off: comparisons need the same trees, and their copies would all be listed [Y12]. */
+    if (is_new_replica(lane) && can_fetch_partition(server, lane->partition) &&
+        (lane->is_served || !lane->is_put_off))
         quo_arrivals_mark_filled(server, lane->partition);
     end_partition_fetch(server, lane);
 }
@@ -335,7 +340,7 @@ static void start_partition_fetch(struct quo_server *server, struct quo_missed_l
     lane->entry = server->partitions[partition].entry;
     lane->asked = 0;
     lane->expected_size = QUO_MISSED_WINDOW_BYTES / 16;
-    lane->is_served = false;
+    lane->is_served = lane->is_put_off = false;
     switch_to_next_replica(server, lane);
 }
 

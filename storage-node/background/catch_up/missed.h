@@ -46,6 +46,7 @@ struct quo_missed_lane {
     bool differs;                 /* Its tree's root differs from ours. */
     bool more;                    /* The replica has more pages. */
     bool is_served;               /* A replica has sent its last page. */
+    bool is_put_off;              /* A replica will answer once it has rebuilt its trees. */
     uint64_t wake_us;             /* The earliest time for the next request. */
     struct quo_question question; /* MISSED */
     uint8_t after[QUO_STORAGE_KEY_MAX];

@@ -321,6 +321,10 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
         quo_key_is_valid_cursor(asked.partition, asked.after) &&
         quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried))
         answer.status = (uint8_t)check_partition_may_answer(server, asked.partition, &carried);
+    /* A refusal with a time tells a new replica that the trees are only being rebuilt. */
+    if (answer.status == QUO_BUSY && !quo_trees_are_ready(server, asked.partition) &&
+        !quo_holes_has_any_in_partition(server, asked.partition))
+        answer.wait_ms = READING_MS;
     if (answer.status == QUO_OK)
         answer.more = asked.root != quo_trees_root_hash(server, asked.partition, asked.replicas);
     if (answer.more != 0 && asked.leaves.len == 0 &&

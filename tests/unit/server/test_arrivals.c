@@ -217,6 +217,20 @@ TEST(test_its_fill_makes_no_lines_even_across_a_restart)
     cluster_stop(&c);
 }
 
+/* A new namespace makes nodes rebuild their trees, and the first plan of a cluster adds one. */
+TEST(test_its_fill_waits_for_old_ones_that_rebuild_their_trees)
+{
+    struct cluster c;
+    begin_move_with_lists(&c, 20, false);
+    const uint64_t gaps = c.nodes[COMER].server->last_line;
+    for (uint32_t node = 0; node < COMER; node++)
+        quo_trees_invalidate_on_failure(c.nodes[node].server, MOVED);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 20);
+    assert_int_equal(c.nodes[COMER].server->last_line, gaps + c.map->namespace_count);
+    cluster_stop(&c);
+}
+
 TEST(test_its_fill_is_listed_if_no_witness_stays)
 {
     struct cluster c;
