@@ -11,7 +11,9 @@
 
 enum { SELF = 11, SECOND = 22, THIRD = 33, STRANGER = 44 };
 enum { NS_LWW = 1, NS_CAS = 2, NS_MIXED = 3, NS_CRDT = 4 };
+#ifndef PARTITIONS
 #define PARTITIONS 8u
+#endif
 #define VALUE_MAX_OF_LWW 4096u
 #define START_MS UINT64_C(1700000000000)
 #define HLC(n) ((START_MS << 16) + (n))

@@ -291,21 +291,6 @@ TEST(what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy)
     cluster_stop(&c);
 }
 
-/* The first node is ahead of the others in most partitions, however often they are mended. */
-TEST(partitions_that_always_differ_leave_the_others_their_turn)
-{
-    start_filled(0, 0);
-    client_put(&c, 0, PARTITIONS - 1, NS_LWW, "quiet", 1, quo_slice_of("v"));
-    for (uint32_t step = 0; step < 300; step++) {
-        for (uint16_t partition = 0; partition < PARTITIONS - 1; partition++)
-            client_put(&c, 0, partition, NS_LWW, "busy", c.mono_us / 1000 << 16, quo_slice_of("v"));
-        cluster_run(&c, SECOND_US / 4);
-    }
-    for (uint32_t node = 1; node < NODES; node++)
-        assert_int_equal(contents_of(&c.nodes[node]).records, PARTITIONS);
-    cluster_stop(&c);
-}
-
 /* A proxy with a queue, which settles a few keys each millisecond. */
 static struct {
     uint32_t count;

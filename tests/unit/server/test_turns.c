@@ -1,0 +1,25 @@
+/* Every partition gets its turn, even if more pairs differ than can be compared at once. */
+#define PARTITIONS 64u
+
+#include "tests/unit/server/cluster.h"
+
+/* The first node is ahead of the others in most partitions, however often they are mended. */
+TEST(partitions_that_always_differ_leave_the_others_their_turn)
+{
+    static struct cluster c;
+    cluster_prepare(&c, 1);
+    c.options.exchange_every_ms = 500;
+    cluster_open(&c);
+    links_set(&c, true);
+    cluster_run(&c, 1000000);
+    for (uint32_t step = 1; step <= 12000; step++) {
+        for (uint16_t partition = 0; partition < PARTITIONS - 1; partition++)
+            client_put(&c, 0, partition, NS_LWW, "busy", step, quo_slice_of("v"));
+        if (step == 2000)
+            client_put(&c, 0, PARTITIONS - 1, NS_LWW, "quiet", 1, quo_slice_of("v"));
+        cluster_run(&c, 1000);
+    }
+    for (uint32_t node = 1; node < NODES; node++)
+        assert_int_equal(contents_of(&c.nodes[node]).records, PARTITIONS);
+    cluster_stop(&c);
+}
