@@ -1,5 +1,7 @@
 /* The entry in force of every partition: stored under META, taken from the map at start and from
  * requests that carry a newer one. */
+#include <stdlib.h>
+
 #include "storage-node/server/internal.h"
 
 static void put_entry(struct quo_group *group, uint16_t partition, const struct quo_entry *entry)
@@ -35,6 +37,13 @@ bool quo_epochs_read_former(const struct quo_server *server, const struct quo_da
            quo_entry_has_replica(former, server->replica);
 }
 
+static void begin_serving(struct quo_server *server)
+{
+    free(server->replaced);
+    server->replaced = NULL;
+    server->serving = true;
+}
+
 enum quo_status quo_epochs_start(struct quo_server *server)
 {
     struct quo_group *group = NULL;
@@ -47,7 +56,7 @@ enum quo_status quo_epochs_start(struct quo_server *server)
         QUO_TASKS_CALL(server, start_entry, group, i);
     }
     if (group == NULL)
-        server->serving = true;
+        begin_serving(server);
     else
         group->starts = true;
     return QUO_OK;
@@ -101,7 +110,7 @@ void quo_epochs_settle(struct quo_group *group)
         return;
     for (uint32_t i = 0; i < server->partition_count; i++)
         server->partitions[i].unstored = false;
-    server->serving = true;
+    begin_serving(server);
 }
 
 void quo_epochs_revert(struct quo_group *group)

@@ -248,7 +248,7 @@ struct quo_server {
 
     const struct quo_node_tasks *tasks;
     struct quo_background *background; /* what the tasks know */
-    /* At the start: by partition, the entry on disk where the map has a newer one. NULL later. */
+    /* By partition, the entry on disk where the map has a newer one. NULL once the node serves. */
     struct quo_entry *replaced;
     struct quo_doubts doubts;
     struct quo_lost *holes;

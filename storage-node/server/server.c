@@ -138,8 +138,6 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
         status = open_tasks(server, options, why, why_size);
     if (status == QUO_OK)
         status = quo_epochs_start(server);
-    free(server->replaced);
-    server->replaced = NULL;
     if (status != QUO_OK) {
         quo_server_free(server);
         return status;
