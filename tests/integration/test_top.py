@@ -129,7 +129,9 @@ class Overload(ClusterTest):
         with contextlib.ExitStack() as stack, self.cluster.paused():
             with beat.standing():
                 stack.enter_context(Threads(upload, uploads))
-                wait_until(lambda: received() == uploads * len(value), 10, "all have arrived")
+                # The request for the metrics is itself waiting for its response.
+                wait_until(lambda: read()["quo_http_requests_waiting"][""] == uploads + 1, 10,
+                           "all have arrived")
             self.assertEqual(self.client.put("late", value, "timeout=250ms").slug, "overloaded")
         metrics = read()
         delayed, overloaded = (
@@ -137,7 +139,7 @@ class Overload(ClusterTest):
             for result in ("delayed", "overloaded"))
         self.assertEqual((delayed + 1, overloaded), (metrics["quo_http_queued_total"][""], 1))
         self.assertGreater(delayed, 0)
-        self.assertEqual(received(), (uploads + 1) * len(value))
+        self.assertEqual(received(), uploads * len(value), "the refused body is never read")
 
 
 class Rights(AccessTest):

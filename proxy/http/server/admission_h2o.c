@@ -163,7 +163,9 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
     if (is_line)
         admission->batch->admission.has_queued_line = true;
     http->server->queue.windows->has_news = true;
-    quo_count(&http->stats.queued, 1);
+    /* If its body had to wait, it was counted then. */
+    if (is_line || admission->queued_us == 0)
+        quo_count(&http->stats.queued, 1);
     quo_http_exchange_suspend(exchange);
 }
 
