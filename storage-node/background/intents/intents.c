@@ -116,12 +116,18 @@ static void untrack_released_keys(struct quo_group *group)
     }
 }
 
+/* After a growth was taken back, a node votes in the partition, but not on that namespace. */
 static bool votes_on_key(const struct quo_server *server, const struct quo_intent_note *note)
 {
     const uint16_t partition = quo_get_u16(note->bytes);
+    const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(note->bytes + 2));
 
-    return partition < server->partition_count &&
-           quo_entry_is_voter(&server->partitions[partition].entry, server->replica);
+    if (partition >= server->partition_count)
+        return false;
+    const struct quo_entry *entry = &server->partitions[partition].entry;
+    return quo_entry_is_voter(entry, server->replica) &&
+           (ns == NULL || quo_entry_has_replica_in_first_n(entry, server->replica,
+                                                           quo_entry_count_holders(entry, ns)));
 }
 
 bool quo_intents_has_any_before(const struct quo_server *server, uint64_t mono_us)
