@@ -23,10 +23,10 @@ def plan(*zones: str) -> Dict[str, Any]:
 class Description(unittest.TestCase):
     def test_a_node_that_is_alone_in_its_zone_is_named(self) -> None:
         self.assertIn("node-0 gets a replica of every key, as the only node of zone a.",
-                      _describe(plan("a")))
+                      _describe(plan("a"), False))
 
     def test_with_as_many_replicas_as_nodes_nobody_is_alone(self) -> None:
-        self.assertNotIn("only node", _describe(plan("a", "b", "a", "b")))
+        self.assertNotIn("only node", _describe(plan("a", "b", "a", "b"), False))
 
 
 if __name__ == "__main__":
