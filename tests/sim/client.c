@@ -266,7 +266,7 @@ static void judge_asked(struct sim_process *p, const struct sim_op *op,
     const uint16_t partition = quo_map_partition(p->map, request->ns->id, request->key);
     const struct quo_entry *entry = quo_service_get_map_entry(p->service, partition);
     bool has_current = false, asks_behind = false;
-    if (op->type != QUO_REQUEST_GET || op->wait_ms > 0 || op->consistency.r != 1 ||
+    if (op->type != QUO_REQUEST_GET || op->consistency.r != 1 ||
         op->consistency.level != QUO_LEVEL_EVENTUAL || entry->state != QUO_ENTRY_NORMAL ||
         quo_entry_count_holders(entry, request->ns) != op->consistency.n || p->is_held_up)
         return;
@@ -280,6 +280,24 @@ static void judge_asked(struct sim_process *p, const struct sim_op *op,
     if (has_current && asks_behind)
         sim_accuse(sim_world, op->seen.key, "operation %llu asks a node that has not caught up",
                    (unsigned long long)op->seen.id);
+}
+
+void sim_op_judge_asked(struct sim_process *p)
+{
+    if (p->begun == NULL)
+        return;
+    const struct quo_request request = request_of(sim_world, p->begun, p->map);
+    judge_asked(p, p->begun, &request);
+    p->begun = NULL;
+}
+
+void sim_op_note_query(struct sim_process *p, uint64_t id, uint64_t node)
+{
+    uint16_t round;
+
+    if (p->begun != NULL && quo_ops_find(&p->service->ops, id, &round) ==
+                                quo_ops_find(&p->service->ops, p->begun->ticket, &round))
+        p->queried |= 1u << node;
 }
 
 void sim_op_submit(struct sim_process *p, struct sim_op *op)
@@ -302,7 +320,7 @@ void sim_op_submit(struct sim_process *p, struct sim_op *op)
         status = op->wait_ms > 0
                      ? sim_wait_submit(p, op, &request, answered)
                      : quo_service_submit(p->service, &request, answered, op, &op->ticket);
-    judge_asked(p, op, &request);
+    p->begun = status == QUO_OK && op->wait_ms == 0 ? op : NULL;
     if (status == QUO_OK)
         return;
     QUO_REQUIRE(!op->answered);

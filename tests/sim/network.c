@@ -411,7 +411,7 @@ static void seal(struct quo_transport *t, uint64_t peer, uint8_t type, uint64_t 
     sim_mix(sim_world, XXH3_64bits_withSeed(frame->body, frame->len, id << 8 | type));
     uint64_t conn = conn_to(p, t, peer);
     if (type == QUO_MESSAGE_QUERY && t == &p->transport && peer < SIM_NODES_MAX)
-        p->queried |= 1u << peer;
+        sim_op_note_query(p, id, peer);
     judge_sent(p, conn, frame);
     struct sim_outbox *outbox = outbox_for(p, conn);
     *outbox->end = frame;

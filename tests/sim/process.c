@@ -125,6 +125,7 @@ void sim_process_init(struct sim_process *p, uint32_t index)
     p->outbox_count = 0;
     p->reserved = NULL;
     p->service = NULL;
+    p->begun = NULL;
     p->server = NULL;
     p->store = NULL;
     p->disk = p->is_node ? &sim->disks[p->number] : NULL;
@@ -474,8 +475,10 @@ void sim_process_end_turn(struct sim_process *p)
         quo_service_run_queued(p->service);
     if (p->is_node && sim_world->swarm.boots)
         sim_oracle_turned(p);
-    if (!p->is_node)
+    if (!p->is_node) {
         check_clock(sim_world, p);
+        sim_op_judge_asked(p);
+    }
     sim_network_flush(p);
     set_timer(p);
     set_mover_timer(p);

@@ -324,10 +324,11 @@ struct sim_process {
     struct quo_service *service;
     struct quo_server *server;
     struct sim_disk *disk;
-    struct quo_store *store; /* of a node that runs: its disk, or what remembers records of it */
-    struct quo_map *map;     /* its own, as it has followed it */
-    uint32_t queried;        /* of a proxy: nodes that it has sent QUERYs to... */
-    bool is_held_up;         /* ...and whether it could not send something, since judge_asked() */
+    struct quo_store *store;    /* of a node that runs: its disk, or what remembers records of it */
+    struct quo_map *map;        /* its own, as it has followed it */
+    const struct sim_op *begun; /* of a proxy: the last operation submitted in this turn, or NULL */
+    uint32_t queried;           /* the nodes that this operation has sent QUERYs to */
+    bool is_held_up; /* whether the proxy could not send something since it was submitted */
     struct quo_map_snapshot *newest; /* that `map` was made from */
     struct quo_map_sharing sharing;
     /* The rest is of a proxy. */
@@ -942,6 +943,9 @@ static inline bool sim_op_is_first(const struct sim_op *op)
 void sim_op_ask(struct sim *sim, struct sim_op *op, const struct quo_ask *ask);
 void sim_op_send(struct sim *sim, struct sim_op *op, uint32_t proxy);
 void sim_op_submit(struct sim_process *proxy, struct sim_op *op);
+void sim_op_note_query(struct sim_process *proxy, uint64_t id, uint64_t node);
+/* To be called at the end of a proxy's turn, because that is when operations begin. */
+void sim_op_judge_asked(struct sim_process *proxy);
 /* By when its answer is due, also of a proxy that stood still: a wait ends with another read. */
 uint64_t sim_op_due(const struct sim_op *op);
 void sim_op_abandon(struct sim_process *proxy, struct sim_op *op);
