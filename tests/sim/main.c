@@ -41,6 +41,7 @@ static const char *const probe_texts[QUO_PROBE_COUNT] = {
 enum {
     KEY_SEED = 1,
     KEY_SEEDS,
+    KEY_SCHEDULE,
     KEY_KIND,
     KEY_MUTANT,
     KEY_SECONDS,
@@ -62,7 +63,7 @@ enum {
 #define KIND_OF_SEED ((enum quo_kind)0)
 
 struct options {
-    uint64_t seed, seeds, seconds;
+    uint64_t seed, schedule, seeds, seconds;
     enum quo_kind kind; /* or KIND_OF_SEED */
     bool trace, rare, hashes, clients_only, followers_only, growth_only, accounts_only, audit_only;
     bool unsafe_disk, unsafe_amnesia;
@@ -179,6 +180,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_SEEDS:
         options.seeds = number(state, arg);
         return 0;
+    case KEY_SCHEDULE:
+        options.schedule = number(state, arg);
+        return 0;
     case KEY_SECONDS:
         options.seconds = number(state, arg);
         return 0;
@@ -239,6 +243,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static const struct argp_option known[] = {
     {"seed", KEY_SEED, "S", 0, "the first seed (1)", 0},
     {"seeds", KEY_SEEDS, "N", 0, "how many (1, or until --seconds)", 0},
+    {"schedule", KEY_SCHEDULE, "K", 0,
+     "keep the seed's world, but draw other events in it; --seeds then counts on from schedule K",
+     0},
     {"seconds", KEY_SECONDS, "T", 0, "stop after this time", 0},
     {"kind", KEY_KIND, "KIND", 0,
      "lww, cas, mixed or crdt; each (the default): the seed says which; shops: several features on "
@@ -278,13 +285,15 @@ static void run_seeds(void)
 {
     uint64_t undecided = 0;
     for (uint64_t i = 0; more(i) && !sim_failed(world); i++) {
-        if (options.accounts_only && sim_swarm_draw(options.seed + i, options.kind).accounts == 0)
+        const uint64_t seed = options.schedule != 0 ? options.seed : options.seed + i;
+        world->schedule = options.schedule != 0 ? options.schedule + i : 0;
+        if (options.accounts_only && sim_swarm_draw(seed, options.kind).accounts == 0)
             continue;
-        if (options.followers_only && sim_swarm_draw(options.seed + i, options.kind).follow_us == 0)
+        if (options.followers_only && sim_swarm_draw(seed, options.kind).follow_us == 0)
             continue;
-        if (options.growth_only && !sim_swarm_draw(options.seed + i, options.kind).grows)
+        if (options.growth_only && !sim_swarm_draw(seed, options.kind).grows)
             continue;
-        sim_run(world, options.seed + i, options.kind);
+        sim_run(world, seed, options.kind);
         totals.seeds++;
         totals.ops += world->op_count;
         totals.events += world->events;

@@ -4,11 +4,11 @@ the other and demands that something notices.
 
 For each rule of mutants.def, and for each way in which the simulated world can lie, it tries the
 seeds of mutant_seeds.txt: one with all checkers, and one judged by what clients saw alone. Any
-change to the order of events can make a seed stale, so it then searches from the first seed on,
-within a budget, and only a rule that nothing shows fails. --renew writes what it found into the
-file, and --search ignores the file's seeds as well. The budgets are some ten times what was
-measured, so that a change of the swarm does not make this a lottery. Further arguments go to the
-simulator.
+change to the order of events can make a seed stale. It then tries other schedules of that seed,
+written SEED/SCHEDULE, and after them all seeds from the first on, within a budget. Only a rule that
+nothing shows fails. --renew writes what it found into the file, and --search ignores the file's
+seeds as well. The budgets are some ten times what was measured, so that a change of the swarm does
+not make this a lottery. Further arguments go to the simulator.
 
 A rule needs no seeds if a unit test or a schedule switches it off, unless it is in SPECIAL. --tests
 prints an expression for `ctest -R` that matches those tests.
@@ -259,15 +259,18 @@ def run(program, arguments, budget):
         return None, ""
     found = [line for line in done.stdout.splitlines() if "violation:" in line]
     seed, what = found[-1].split(": ", 1)
-    return int(seed.split()[-1]), what
+    return seed.split()[-1], what
 
 
 def find(program, arguments, budget, known):
     """Returns (the seed that shows it or None, what was found). The known seed comes first."""
     if known is not None:
-        seed, found = run(program, arguments + ["--seed", str(known)], 1)
-        if seed is not None:
-            return known, found
+        first, _, schedule = known.partition("/")
+        # A world that has shown the rule once is far more likely to show it than any other.
+        for start, count in (schedule or "0", 1), ("1", min(int(first), budget // 4)):
+            seed, found = run(program, arguments + ["--seed", first, "--schedule", start], count)
+            if seed is not None:
+                return seed, found
     return run(program, arguments, budget)
 
 
@@ -278,7 +281,7 @@ def judge(program, name, arguments, budgets, known):
     clients = NONE
     if name not in HIDDEN_FROM_CLIENTS:
         clients, _ = find(program, arguments + ["--clients-only"], budgets[1], known[1])
-    texts = ["not shown" if seed is None else str(seed) for seed in (everyone, clients)]
+    texts = ["not shown" if seed is None else seed for seed in (everyone, clients)]
     print(f"{name:28} {texts[0]:>13} {texts[1]:>13}  {found}", flush=True)
     if None in (everyone, clients):
         return None
@@ -291,7 +294,7 @@ def read_seeds():
     for line in SEEDS.read_text(encoding="utf-8").splitlines():
         if line and not line.startswith("#"):
             name, *seeds = line.split()
-            known[name] = tuple(None if seed == NONE else int(seed) for seed in seeds)
+            known[name] = tuple(None if seed == NONE else seed for seed in seeds)
     return known
 
 

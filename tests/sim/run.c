@@ -226,7 +226,7 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     sim->version_count = sim->effect_count = 0;
     sim->violation = (struct sim_violation){.class = SIM_HELD, .key = SIM_KEYS_MAX};
     sim->events = 0;
-    sim_rng_seed(&sim->rng, seed);
+    sim_rng_seed(&sim->rng, seed + (sim->schedule << 32));
 }
 
 /* A mover waits for some two seconds before its first step. However fast its clock is, nodes must

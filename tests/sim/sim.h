@@ -653,6 +653,7 @@ struct sim_fault {
 
 struct sim {
     uint64_t seed;
+    uint64_t schedule;  /* If not 0, the world of the seed is played with other events. */
     enum quo_kind kind; /* as sim_run got it */
     uint64_t life;      /* worlds so far in this program */
     struct sim_rng rng;

@@ -76,11 +76,16 @@ void sim_report(FILE *out, struct sim *sim, const char *program, const char *arg
     const char *class = v->class == SIM_CONSISTENCY ? "consistency"
                         : v->class == SIM_LIVENESS  ? "liveness"
                                                     : "crash";
-    fprintf(out, "\nseed %" PRIu64 ": %s violation: %s\n", sim->seed, class, v->text);
+    fprintf(out, "\nseed %" PRIu64, sim->seed);
+    if (sim->schedule != 0)
+        fprintf(out, "/%" PRIu64, sim->schedule);
+    fprintf(out, ": %s violation: %s\n", class, v->text);
     struct sim_swarm swarm = sim_swarm_draw(sim->seed, sim->kind);
     sim_swarm_print(out, &swarm);
     if (v->key < SIM_KEYS_MAX)
         print_history(out, sim, v->key);
-    fprintf(out, "to see it again: %s --seed %" PRIu64 "%s --trace\n\n", program, sim->seed,
-            arguments);
+    fprintf(out, "to see it again: %s --seed %" PRIu64 "%s", program, sim->seed, arguments);
+    if (sim->schedule != 0)
+        fprintf(out, " --schedule %" PRIu64, sim->schedule);
+    fputs(" --trace\n\n", out);
 }
