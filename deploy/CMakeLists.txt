@@ -39,7 +39,7 @@ install(FILES alerts.yaml dashboard.json DESTINATION share/quorate COMPONENT quo
 # All pages, in their folders, so that links between them lead somewhere.
 file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} docs/* container/* ../api/docs/*
     ../api/protocol/*)
-foreach(page README.md MANUAL.md SECURITY.md LICENSE api/http/openapi.yaml ${pages})
+foreach(page README.md SECURITY.md LICENSE api/http/openapi.yaml ${pages})
     get_filename_component(folder ${page} DIRECTORY)
     install(FILES ../${page} DESTINATION share/doc/quorate/${folder} COMPONENT quorate)
 endforeach()

@@ -8,7 +8,7 @@ from links import LINK
 WORDS_MAX = 3000
 # Its tables of results are looked up, not read.
 BENCHMARK = "tests/bench/README.md"
-INDEXES = {"api/docs": "MANUAL.md", "deploy/docs": "MANUAL.md",
+INDEXES = {"api/docs": "api/docs/README.md", "deploy/docs": "api/docs/README.md",
            "api/protocol": "api/protocol/README.md"}
 
 
@@ -29,5 +29,6 @@ def check(tree):
 
 
 def _linked_from(tree, index):
-    return {posixpath.join(posixpath.dirname(index), target.partition("#")[0])
+    folder = posixpath.dirname(index)
+    return {posixpath.normpath(posixpath.join(folder, target.partition("#")[0]))
             for target in LINK.findall(tree.text(index))}

@@ -429,7 +429,7 @@ class CitationsTest(Planted):
 class PagesTest(Planted):
     def setUp(self):
         super().setUp()
-        self.plant("MANUAL.md", "# Q\n\nSee [keys](api/docs/keys.md#kinds).\n")
+        self.plant("api/docs/README.md", "# Q\n\nSee [keys](keys.md#kinds).\n")
         self.plant("api/docs/keys.md", "# Keys\n\n" + "word " * 2998)
 
     def test_clean(self):
@@ -437,7 +437,7 @@ class PagesTest(Planted):
         self.assert_clean(pages)
 
     def test_found(self):
-        self.assert_found(pages, "api/docs/sets.md", "# Sets\n\nText.\n", "MANUAL.md has no link")
+        self.assert_found(pages, "api/docs/sets.md", "# Sets\n\nText.\n", "README.md has no link")
         self.assert_found(pages, "tests/README.md", "# T\n\n## Sections\n", "begin with a title")
         self.assert_found(pages, "tests/README.md", "# T\n\nText.\n" + "| 1 |\n" * 1000,
                           "has 3003 words")
