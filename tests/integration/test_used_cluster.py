@@ -368,6 +368,7 @@ class Try(UsedTest):
         for words in (["add", "--kind", "lww"], ["remove", "--yes"]):
             subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "namespace", *words, "gone"],
                            check=True, stdout=subprocess.DEVNULL)
+        self.act("url", says=url)
         self.act("add", says="node-4")
         client.close()
         self.act("stop", says="stopped")
