@@ -10,7 +10,8 @@ CLOCK_ERROR_MAX = 60.0  # seconds
 
 
 class Backup(NamedTuple):
-    """`time` and `keep` are in seconds. `full` has the namespaces that it can restore alone."""
+    """Times are in seconds. `full` has the namespaces that it can restore alone. Its job may delete
+    it after `keep`, but this run waits for `spared` if that is longer."""
 
     name: str
     time: float
@@ -19,6 +20,7 @@ class Backup(NamedTuple):
     namespaces: Set[str]
     full: Set[str]
     follows: Optional[str]
+    spared: float = 0
 
 
 def find_unneeded(backups: List[Backup], now: float, clock_error: float) -> Dict[str, Set[str]]:
@@ -29,7 +31,7 @@ def find_unneeded(backups: List[Backup], now: float, clock_error: float) -> Dict
     backups = sorted(backups, key=lambda one: one.time, reverse=True)
     bases, unneeded = [one for one in backups if one.full], {}
     for one in backups:
-        later = [base for base in bases if one.time < base.time <= now - one.keep
+        later = [base for base in bases if one.time < base.time <= now - max(one.keep, one.spared)
                  and base.history == one.history and base.keep >= one.keep]
         stand_ins = {next((base.name for base in later if name in base.full), "")
                      for name in one.namespaces}

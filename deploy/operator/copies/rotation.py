@@ -86,13 +86,18 @@ class Rotation:
 
     def _describe(self) -> Dict[str, Backup]:
         histories = name_histories({name: one.manifest for name, one in self.archives.items()})
+        # Another job may have raised its --keep, which only its newest backup shows.
+        jobs = {name: one.manifest.get("job", {}) for name, one in sorted(self.archives.items())}
+        newest_keep = {str(job.get("namespaces")): job.get("keep", 0) for job in jobs.values()}
         return {name: Backup(
             name, time_of(name),
-            self.args.keep if self._is_own(one) else one.manifest.get("job", {}).get("keep", 1e99),
+            self.args.keep if self._is_own(one) else jobs[name].get("keep", 1e99),
             histories[name], {entry["name"] for entry in one.namespaces},
             {entry["name"] for entry in one.namespaces
              if entry.keys().isdisjoint(("changes", "missing_partitions"))},
-            os.path.basename(one.manifest.get("since", {}).get("directory", "")))
+            os.path.basename(one.manifest.get("since", {}).get("directory", "")),
+            0 if self._is_own(one)
+            else max(self.args.keep, newest_keep[str(jobs[name].get("namespaces"))]))
             for name, one in self.archives.items()}
 
     def find_earlier(self, cluster: str) -> Tuple[Optional[Archive], bool]:
