@@ -237,7 +237,7 @@ class Limits(unittest.TestCase):
         with Cluster(nodes=1, namespaces=namespaces,
                      proxy_settings="loops = 1; bodies_max = 32;") as cluster:
             proxy = cluster.proxies[0]
-            path = target("nowhere", "x")  # so that no node has to keep up with them
+            path = target("default", "x") + "?timeout=60s"
             begin = (f"PUT {path} HTTP/1.1\r\nHost: x\r\n"
                      f"Content-Length: {12 << 20}\r\n\r\n").encode()
             sockets = [connect(proxy.http_port) for _ in range(3)]
@@ -251,7 +251,7 @@ class Limits(unittest.TestCase):
             for s in sockets:
                 if s is not refused:
                     s.sendall(bytes(12 << 20) + begin + bytes(12 << 20))
-                    self.assertEqual([read_answer(s)[0], read_answer(s)[0]], [404, 404])
+                    self.assertEqual([read_answer(s)[0], read_answer(s)[0]], [204, 204])
                 s.close()
 
     def test_few_descriptors_leave_some_to_health_checks(self):
