@@ -26,9 +26,9 @@ struct quo_fill {
     uint8_t unlisted;      /* Bit n: such records of namespaces with n replicas await their line. */
     uint64_t stored_us;    /* When the last of them came to the disk. */
     uint32_t due_epoch;    /* The next group is to name the witnesses under this entry. */
-    uint8_t equal;         /* Those witnesses: a bit for each old replica. */
+    uint8_t equal;         /* Each old replica that is a witness has a bit set here. */
     uint32_t closed_epoch; /* The witnesses were named under this entry. */
-    bool is_closing;       /* That is not on disk yet. */
+    bool is_closing;       /* The line that names them is not on disk yet. */
     uint8_t was_unlisted;  /* `unlisted` before then, in case the commit fails. */
 };
 
