@@ -21,6 +21,8 @@ struct deferring {
     struct quo_deferred_value value;
     enum quo_deferred_type type; /* of the record that is being folded */
     bool may_have_effect, is_replayed;
+    /* The replica has refused the addition as a new one, but does not know of deferred ones. */
+    bool is_refused;
     uint8_t ws;        /* for the addition's n, because the namespace may have grown since */
     uint64_t first_us; /* what the first attempt took */
     uint8_t key[QUO_DEFERRED_KEY_MAX];
@@ -142,7 +144,7 @@ static void on_deferred_addition_stored(void *context, const struct quo_response
     struct deferring *d = context;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
-    if (response->verdict == QUO_VERDICT_WRITTEN)
+    if (response->verdict == QUO_VERDICT_WRITTEN || d->is_refused)
         finish_deferral_job(d, response);
     else
         submit_step(d, d->addition, finish_deferral_job);
@@ -156,7 +158,8 @@ static bool may_defer_addition(const struct deferring *d, const struct quo_sough
         quo_version_compare(sought->gate, sought->noted) < 0 ? sought->gate : sought->noted);
     struct quo_slot sum;
 
-    return sought->neighbours < QUO_DEFERRED_NEIGHBOURS_MAX &&
+    return !d->is_refused && !d->addition.write.only_replays &&
+           sought->neighbours < QUO_DEFERRED_NEIGHBOURS_MAX &&
            quo_slot_add(&sought->slot, d->value.by, &sum) &&
            quo_ring_complete_keyed(forgotten, quo_service_now_ms(d->job.service),
                                    d->addition.ns->retention_s);
@@ -178,6 +181,12 @@ static void on_addition_looked_up(void *context, const struct quo_sum_answer *fo
     struct deferring *d = context;
     const struct quo_sought *sought = found->sought;
 
+    if (!is_successful_read(found->response) && d->is_refused) {
+        struct quo_response failure = *found->response;
+        quo_job_fail(&failure, failure.verdict, QUO_NOT_APPLIED, failure.refusal);
+        finish_deferral_job(d, &failure);
+        return;
+    }
     if (!is_successful_read(found->response) || is_slot_owner_release_too_old(d)) {
         submit_step(d, d->addition, finish_deferral_job);
         return;
@@ -215,8 +224,8 @@ bool quo_request_is_deferrable_addition(const struct quo_request *request)
     const struct quo_write *write = &request->write;
 
     return request->collection == QUO_COLLECTION_COUNTER && request->type == QUO_REQUEST_ADD &&
-           write->has_opid && !write->only_replays && write->by >= -AMOUNT_MAX &&
-           write->by <= AMOUNT_MAX && !quo_period_has_any_bound(request->consistency.period) &&
+           write->has_opid && write->by >= -AMOUNT_MAX && write->by <= AMOUNT_MAX &&
+           !quo_period_has_any_bound(request->consistency.period) &&
            QUO_MAX(request->consistency.w, QUO_MAX(request->ns->rs, request->ns->ws)) <
                request->ns->n &&
            !QUO_MUTANT(NEVER_DEFERRED);
@@ -228,10 +237,13 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
 {
     const uint64_t spent_ms = first->elapsed_us / 1000 + QUO_TIMEOUT_MIN_MS;
     const uint32_t timeout_ms = request->consistency.timeout_ms;
-
+    const bool is_refused =
+        first->refusal == QUO_OUT_OF_BOUNDS && !QUO_MUTANT(DEFERRED_REFUSED_AGAIN);
     /* The receipt has a version once the replica has answered with its slot. */
-    if (!quo_version_is_none(first->receipt.version) || spent_ms >= timeout_ms ||
-        (first->verdict == QUO_VERDICT_REFUSED && first->refusal != QUO_BUSY))
+    const bool is_silent = quo_version_is_none(first->receipt.version) &&
+                           (first->verdict != QUO_VERDICT_REFUSED || first->refusal == QUO_BUSY);
+
+    if ((!is_silent && !is_refused) || spent_ms >= timeout_ms)
         return false;
     struct deferring *d =
         create_deferral_job(service, request, timeout_ms - (uint32_t)spent_ms, answer, context);
@@ -240,6 +252,7 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
     d->value =
         (struct quo_deferred_value){.by = request->write.by, .digest = request->write.digest};
     d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
+    d->is_refused = is_refused;
     d->first_us = first->elapsed_us;
     return quo_job_start(&d->job, look_up_addition, ret_job) == QUO_OK;
 }

@@ -9,9 +9,9 @@
  * with `may_be_deferred`, and passes the response to quo_service_try_defer_addition. */
 bool quo_request_is_deferrable_addition(const struct quo_request *request);
 
-/* If `first`, the response to `request`, says that the key's replica was silent or busy, starts a
- * job and returns true. `answer` then gets the response that replaces `first`, as from
- * quo_service_submit. The request is copied. */
+/* If `first`, the response to `request`, says that the key's replica was silent or busy, or has no
+ * room for what may be deferred already, starts a job and returns true. `answer` then gets the
+ * response that replaces `first`, as from quo_service_submit. The request is copied. */
 bool quo_service_try_defer_addition(struct quo_service *service, const struct quo_request *request,
                                     const struct quo_response *first, quo_answer_fn *answer,
                                     void *context, struct quo_job **ret_job);

@@ -22,7 +22,8 @@ class Quotas(ClusterTest):
         {"id": 5, "name": "news", "kind": "crdt", "timeout_ms": 10000, "ttl": 3600},
         {"id": 6, "name": "till", "kind": "cas", "timeout_ms": 10000, "bytes_max": 10000},
         {"id": 7, "name": "wall", "kind": "crdt", "timeout_ms": 10000, "bytes_max": 10000},
-        {"id": 8, "name": "pages", "kind": "lww", "timeout_ms": 10000, "bytes_max": 10000}]}
+        {"id": 8, "name": "pages", "kind": "lww", "timeout_ms": 10000, "bytes_max": 10000},
+        {"id": 9, "name": "likes", "kind": "crdt", "timeout_ms": 10000, "bytes_max": 10000}]}
 
     def quorate(self, *words):
         return run_command(self.cluster.proxies[0], *words, status=0).stdout
@@ -112,6 +113,26 @@ class Quotas(ClusterTest):
             self.await_space(name, 0, 9000)
         self.assertLess(max(answer.status for answer in send_all("late")), 300)
         self.assertEqual(counts(), [2] * 5)
+
+    def test_a_deferred_addition_gets_its_first_answer_at_the_quota(self):
+        def add_all():
+            return [self.client.request("POST", "/v1/counters/likes/post:add?level=quorum",
+                                        '{"by":1}', {**JSON, "Idempotency-Key": f"like-{number}"})
+                    for number in range(12)]
+
+        node = self.cluster.nodes[0]
+        node.kill()
+        try:
+            self.assertLess(max(answer.status for answer in add_all()), 300)
+            self.client.put("filler", bytes(20000), "level=quorum", "likes")
+            self.await_space("likes", 20000, 30000)
+            for answer in add_all():
+                self.assertEqual(answer.headers.get("Idempotent-Replayed"), "?1", answer)
+        finally:
+            node.start()
+            self.cluster.wait_for_links()
+        self.assertEqual(self.client.request("GET", "/v1/counters/likes/post?level=all").json,
+                         {"value": 12})
 
     def test_expired_values_stop_counting(self):
         client = self.cluster.client(namespace="pages")
