@@ -1,7 +1,8 @@
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "sim.h"
-#include "storage-node/engine/merge.h"
+#include "storage-node/engine/names.h"
 #include "storage-node/engine/range.h"
 #include "storage-node/gc/floors.h"
 #include "storage-node/server/horizon.h"
@@ -62,9 +63,12 @@ static struct quo_slice blob_slice(const struct sim_blob *blob)
 static const struct sim_cell *find(const struct sim_disk *disk, enum quo_family family,
                                    struct quo_slice key)
 {
+    const uint64_t hash = XXH3_64bits(key.data, key.len);
+
     for (uint32_t i = 0; i < disk->cell_count; i++) {
         const struct sim_cell *cell = &disk->cells[i];
-        if (cell->family == family && quo_slice_equal(blob_slice(cell->key), key))
+        if (cell->hash == hash && cell->family == family &&
+            quo_slice_equal(blob_slice(cell->key), key))
             return cell;
     }
     return NULL;
@@ -93,6 +97,7 @@ static struct sim_cell *make(struct sim_disk *disk, const struct sim_write *writ
     struct sim_cell *cell = fresh_cell(disk, write->family);
     *cell = (struct sim_cell){.family = write->family,
                               .index = sim_key_of_data(blob_slice(write->key)),
+                              .hash = XXH3_64bits(write->key->bytes, write->key->len),
                               .key = blob_ref(write->key)};
     return cell;
 }
@@ -210,9 +215,8 @@ static size_t collect(struct sim_cell *cells, uint32_t cell_count, enum quo_fami
 {
     size_t count = 0;
     for (struct sim_cell *cell = cells; cell < cells + cell_count; cell++) {
-        struct quo_slice key = blob_slice(cell->key);
-        if (cell->family == family && cell->visible != NULL && !key_below(key, lo) &&
-            key_below(key, hi))
+        if (cell->family == family && cell->visible != NULL &&
+            !key_below(blob_slice(cell->key), lo) && key_below(blob_slice(cell->key), hi))
             hits[count++] = cell;
     }
     qsort(hits, count, sizeof hits[0], by_key);
@@ -236,13 +240,58 @@ static bool find_visible(void *context, struct quo_slice key, struct quo_slice *
     return false;
 }
 
+/* These are the visible cells of one run, in order. */
+struct run {
+    struct sim_cell **hits;
+    size_t count, at;
+};
+
+static void seek_in_run(void *context, struct quo_slice key)
+{
+    struct run *run = context;
+    for (run->at = 0; run->at < run->count && key_below(blob_slice(run->hits[run->at]->key), key);)
+        run->at++;
+}
+
+static void step_in_run(void *context)
+{
+    ((struct run *)context)->at++;
+}
+
+static bool read_in_run(void *context, struct quo_slice *ret_key, struct quo_slice *ret_value)
+{
+    const struct run *run = context;
+    if (run->at >= run->count)
+        return false;
+    *ret_key = blob_slice(run->hits[run->at]->key);
+    *ret_value = blob_slice(run->hits[run->at]->visible);
+    return true;
+}
+
+static void fill_names(struct sim_cell *cells, uint32_t cell_count, struct quo_range *range)
+{
+    struct sim_cell *hits[SIM_CELLS_MAX];
+    struct quo_merge merge;
+    if (!quo_merge_begin(&merge, range))
+        return;
+    for (uint32_t i = 0; i < range->head_count; i++) {
+        const struct quo_slice head = quo_merge_run_prefix(&merge, i);
+        struct run run = {
+            hits, collect(cells, cell_count, QUO_FAMILY_DATA, head, quo_slice_of("\xff"), hits), 0};
+        while (run.count > 0 && memcmp(hits[run.count - 1]->key->bytes, head.data, head.len) != 0)
+            run.count--;
+        quo_names_merge_collection_names(
+            &merge, i, &(struct quo_cursor){&run, seek_in_run, step_in_run, read_in_run});
+    }
+    quo_merge_end(&merge);
+}
+
 /* Reads the runs of a sorted listing. */
 static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_range *range)
 {
     struct sim_cell *hits[SIM_CELLS_MAX];
     uint8_t from[QUO_STORAGE_KEY_MAX + 1];
     struct quo_merge merge;
-    QUO_REQUIRE(range->names == NULL);
     if (!quo_merge_begin(&merge, range))
         return;
     const bool needs_runs = quo_merge_look_up_listed_keys(
@@ -270,7 +319,9 @@ static void fill(struct sim_disk *disk, struct quo_range *range)
     const uint32_t cell_count = snapshot != NULL ? snapshot->count : disk->cell_count;
     const enum quo_family family = snapshot != NULL ? QUO_FAMILY_DATA : range->load.family;
     quo_range_begin(range);
-    if (range->heads != NULL) {
+    if (range->names != NULL) {
+        fill_names(cells, cell_count, range);
+    } else if (range->heads != NULL) {
         fill_merged(cells, cell_count, range);
     } else {
         const size_t count = collect(cells, cell_count, family, range->lo, range->hi, hits);

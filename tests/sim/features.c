@@ -6,6 +6,8 @@ static const char *const names[SIM_FEATURES] = {"convoys",
                                                 "locks",
                                                 "periods",
                                                 "deletion by prefix",
+                                                "quotas",
+                                                "deferred additions",
                                                 "reads",
                                                 "sessions",
                                                 "sorted listings",
@@ -19,8 +21,8 @@ static const char *const names[SIM_FEATURES] = {"convoys",
                                                 "days",
                                                 "removal"};
 
-static uint32_t used[SHOPS][SHOP_KEYS]; /* The features that have worked on each key. */
-static uint32_t met[SIM_FEATURES];      /* The features that each one has met, in all seeds. */
+static uint32_t used[SHOPS + 1][SHOP_KEYS]; /* The features that have worked on each key. */
+static uint32_t met[SIM_FEATURES];          /* The features that each one has met, in all seeds. */
 
 static uint32_t draw_features(struct sim_rng *rng, bool has_all)
 {
@@ -90,11 +92,23 @@ void sim_feature_used(enum sim_feature feature, uint32_t shop, uint32_t keys)
 
 void sim_features_count_pairs(void)
 {
-    for (uint32_t shop = 0; shop < SHOPS; shop++)
+    for (uint32_t shop = 0; shop <= SHOP_LIKES; shop++)
         for (uint32_t key = 0; key < SHOP_KEYS; key++)
             for (uint32_t i = 0; i < SIM_FEATURES; i++)
                 met[i] |= (used[shop][key] >> i & 1) != 0 ? used[shop][key] : 0;
     memset(used, 0, sizeof used);
+}
+
+/* Only the narrow shop grows, only the wide one is removed, and a counter is no key of either. */
+static bool can_meet(uint32_t earlier, uint32_t later)
+{
+    const uint32_t of_likes = 1u << SIM_PREFIXES | 1u << SIM_QUOTAS | 1u << SIM_READS |
+                              1u << SIM_NAMES | 1u << SIM_SNAPSHOTS | 1u << SIM_CHANGES |
+                              1u << SIM_PLANS | 1u << SIM_DAYS;
+
+    if (earlier == SIM_DEFERRED || later == SIM_DEFERRED)
+        return (of_likes >> (earlier == SIM_DEFERRED ? later : earlier) & 1) != 0;
+    return earlier != SIM_GROWTH || later != SIM_REMOVAL;
 }
 
 bool sim_features_report_unmet(FILE *out)
@@ -103,8 +117,7 @@ bool sim_features_report_unmet(FILE *out)
 
     for (uint32_t i = 0; i < SIM_FEATURES; i++) {
         for (uint32_t k = 0; k < i; k++) {
-            /* Only the narrow shop grows, and only the wide one is removed. */
-            if ((met[i] >> k & 1) != 0 || (i == SIM_REMOVAL && k == SIM_GROWTH))
+            if ((met[i] >> k & 1) != 0 || !can_meet(k, i))
                 continue;
             fprintf(out, "never met on one key: %s and %s\n", names[k], names[i]);
             any = true;

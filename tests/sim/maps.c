@@ -67,6 +67,11 @@ void sim_maps_make(struct sim *sim)
         make_namespace(wide, SIM_WIDE_ID, "wide", QUO_KIND_CAS, s);
         all->replicas = wide->n = SIM_WIDE_N;
         wide->rs = wide->ws = SIM_WIDE_N / 2 + 1;
+        struct quo_namespace *likes = &all->namespaces[all->namespace_count++];
+        *likes = *wide;
+        likes->id = SIM_LIKES_ID;
+        likes->kind = QUO_KIND_CRDT;
+        snprintf(likes->name, sizeof likes->name, "likes");
     }
     char why[256];
     enum quo_status status = quo_map_check(all, why, sizeof why);

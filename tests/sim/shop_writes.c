@@ -22,6 +22,7 @@ struct write {
     uint32_t first_line; /* The order's lines begin with this one, so that any may decide. */
     uint32_t ttl_ms, tries;
     struct quo_period period;
+    bool is_repeated;          /* It is sent once more when it is done. */
     bool may_be_applied;       /* An attempt has ended as unknown. */
     bool is_settled;           /* It is still OPEN, but cannot take effect later than it has. */
     uint64_t called, returned; /* stamps */
@@ -194,12 +195,30 @@ static void judge_lock(const struct write *w, bool was_free)
                     (long long)value_of(w), was_free ? "has two owners" : "is refused for nobody");
 }
 
+/* A write that has taken effect gets its first answer again, also if its namespace is full. */
+static void judge_repetition(const struct write *w, const struct quo_response *response)
+{
+    if (response->verdict == QUO_VERDICT_DECLINED &&
+        (response->change.code < QUO_CHANGE_STORED_COUNT ||
+         response->change.code == QUO_CHANGE_IS_NEW))
+        sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX,
+                    "write %lld was done, and is then refused with code %d", (long long)value_of(w),
+                    response->change.code);
+}
+
 static void take_outcome(struct write *w, const struct quo_response *response, bool is_done)
 {
     const bool is_refused = response->verdict == QUO_VERDICT_DECLINED &&
                             response->change.code < QUO_CHANGE_STORED_COUNT;
 
     w->call.proxy = NULL;
+    if (w->state == DONE) {
+        if (!is_done)
+            judge_repetition(w, response);
+        return;
+    }
+    if (response->verdict == QUO_VERDICT_DECLINED && response->change.code == QUO_CHANGE_IS_NEW)
+        sim_feature_used(SIM_QUOTAS, w->shop, w->items);
     w->may_be_applied |= !is_done && !is_refused && response->outcome != QUO_NOT_APPLIED;
     if (w->is_lock && (is_done || (is_refused && response->change.code == QUO_CHANGE_CONDITION)))
         judge_lock(w, is_done);
@@ -217,7 +236,7 @@ static void on_written(void *context, const struct quo_response *response)
     struct write *w = context;
 
     take_outcome(w, response, response->verdict == QUO_VERDICT_WRITTEN);
-    if (w->state == DONE)
+    if (response->verdict == QUO_VERDICT_WRITTEN)
         shop_session_learn(w->shop, first_item(w), response, value_of(w));
 }
 
@@ -253,16 +272,18 @@ static enum quo_status submit_order(struct write *w, const struct quo_request *i
                                        (uint64_t)value_of(w) << 8};
     const struct quo_namespace *ns =
         quo_map_namespace_by_id(w->call.proxy->map, w->account_shop == SHOP_WIDE ? SIM_WIDE_ID : 1);
+    const bool is_full = shop_seems_full(sim_world, w->tries > 1);
     struct quo_job *job;
 
     lines[w->first_line] = *item;
     for (uint32_t i = 0; i < 2; i++) {
         struct quo_request *line = &lines[(w->first_line + 1 + i) % 3];
-        *line = (struct quo_request){.type = QUO_REQUEST_ADD,
-                                     .ns = ns,
-                                     .key = shop_key(w->account + i),
-                                     .consistency = quo_strong_consistency(ns, SHOP_TIMEOUT_MS),
-                                     .write = {.by = 1, .has_max = w->is_overdrawn && i == 0}};
+        *line = (struct quo_request){
+            .type = QUO_REQUEST_ADD,
+            .ns = ns,
+            .key = shop_key(w->account + i),
+            .consistency = quo_strong_consistency(ns, SHOP_TIMEOUT_MS),
+            .write = {.by = 1, .has_max = w->is_overdrawn && i == 0, .only_replays = is_full}};
     }
     quo_opid_make_atomic(&order.opid);
     return quo_service_write_atomic(w->call.proxy->service, &order, on_ordered, w, &job);
@@ -282,8 +303,10 @@ static enum quo_status submit_write(struct write *w, const struct quo_namespace 
     quo_ticket ticket;
 
     snprintf(value, sizeof value, "%lld", (long long)value_of(w));
-    if (w->type == QUO_REQUEST_PUT)
+    if (w->type == QUO_REQUEST_PUT) {
         item.write.value = quo_slice_of(value);
+        item.write.only_replays = shop_seems_full(sim_world, w->tries > 1);
+    }
     if (w->is_order)
         return submit_order(w, &item);
     item.consistency.period = w->period;
@@ -303,7 +326,8 @@ static void send_write(struct write *w)
     struct sim_process *proxy = w->call.proxy;
 
     w->tries++;
-    if ((ns == NULL || !shop_send_call(&w->call, proxy, submit_write(w, ns))) && !w->may_be_applied)
+    if ((ns == NULL || !shop_send_call(&w->call, proxy, submit_write(w, ns))) &&
+        !w->may_be_applied && w->state == OPEN)
         end_write(w, FAILED);
 }
 
@@ -340,6 +364,7 @@ void shop_write_some(struct sim *sim, uint32_t shop)
     w->account_shop = draws_feature(sim, SIM_SPANNING, 500) ? SHOPS - 1 - shop : shop;
     w->account = SHOP_ITEMS + 2 * (uint32_t)sim_chance(rng, 300);
     w->first_line = (uint32_t)sim_below(rng, 3);
+    w->is_repeated = !w->is_by_prefix && draws_feature(sim, SIM_QUOTAS, 300);
     if (!w->is_order && draws_feature(sim, SIM_PERIODS, 500)) {
         const uint64_t ms = w->called_ms + sim_below(rng, sim_chance(rng, 700) ? 100 : 4500);
         *(sim_chance(rng, 500) ? &w->period.not_before_ms : &w->period.not_after_ms) = ms;
@@ -358,6 +383,11 @@ bool shop_writes_go_on(struct sim *sim)
     bool is_busy = false;
 
     for (struct write *w = writes; w < writes + write_count && !sim_failed(sim); w++) {
+        if (w->state == DONE && w->is_repeated && w->tries < TRIES_MAX) {
+            w->is_repeated = false;
+            send_write(w);
+        }
+        is_busy |= w->state == DONE && shop_awaits(&w->call);
         if (w->state != OPEN || w->is_settled)
             continue;
         w->may_be_applied |= w->call.proxy != NULL && !shop_awaits(&w->call);

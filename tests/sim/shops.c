@@ -40,6 +40,7 @@ uint64_t shop_true_ms(const struct sim *sim)
 
 const struct quo_namespace *shop_begin_call(struct shop_call *call, uint32_t shop)
 {
+    static const uint32_t ids[] = {1, SIM_WIDE_ID, SIM_LIKES_ID};
     struct sim *sim = sim_world;
     const uint32_t first = is_rush ? 0 : (uint32_t)sim_below(&sim->rng, sim->swarm.proxies);
 
@@ -49,7 +50,7 @@ const struct quo_namespace *shop_begin_call(struct shop_call *call, uint32_t sho
         if (!proxy->alive || proxy->frozen)
             continue;
         *call = (struct shop_call){proxy, proxy->incarnation};
-        return quo_map_namespace_by_id(proxy->map, shop == SHOP_WIDE ? SIM_WIDE_ID : 1);
+        return quo_map_namespace_by_id(proxy->map, ids[shop]);
     }
     return NULL;
 }
@@ -70,13 +71,18 @@ bool shop_awaits(struct shop_call *call)
     return call->proxy != NULL;
 }
 
+bool shop_seems_full(struct sim *sim, bool is_repeated)
+{
+    return sim_has_feature(sim, SIM_QUOTAS) && sim_chance(&sim->rng, is_repeated ? 500 : 100);
+}
+
 /* ---- clients ---- */
 
 static bool advance_clients(struct sim *sim)
 {
-    const bool writes = shop_writes_go_on(sim);
+    const bool writes = shop_writes_go_on(sim), likes = shop_likes_go_on(sim);
 
-    return shop_reads_go_on(sim) || writes;
+    return shop_reads_go_on(sim) || writes || likes;
 }
 
 /* Draws so many writes, but stops at once when `orders` have been answered in all. */
@@ -88,6 +94,8 @@ static void draw_writes(struct sim *sim, uint32_t writes, uint32_t orders)
         const uint64_t until = sim->now + sim_below(&sim->rng, pause_us);
 
         shop_write_some(sim, (uint32_t)sim_below(&sim->rng, SHOPS));
+        if (sim_chance(&sim->rng, 120))
+            shop_likes_write_some(sim);
         while (!sim_failed(sim) && sim_advance_one(sim, until)) {
             if (orders != UINT32_MAX && shop_orders_done() >= orders)
                 return;
@@ -142,8 +150,29 @@ static void demand_shop(struct sim *sim, uint32_t shop, bool is_healed)
                           (uint32_t)sim_below(&sim->rng, SHOP_KEYS), is_healed);
 }
 
+/* The counter has its quorum whenever this is called. */
+static void demand_likes(struct sim *sim)
+{
+    static const enum sim_feature ways[] = {SIM_READS, SIM_NAMES, SIM_SNAPSHOTS, SIM_CHANGES};
+
+    if (!sim_has_feature(sim, SIM_DEFERRED))
+        return;
+    for (uint32_t i = 0; i < 2; i++)
+        shop_likes_write_some(sim);
+    await_answers(sim);
+    for (const enum sim_feature *way = ways; way < ways + QUO_COUNT(ways); way++) {
+        uint32_t tries = 0;
+        while (sim_has_feature(sim, *way) && !sim_failed(sim) && !shop_likes_read_now(sim, *way)) {
+            if (++tries == TRIES)
+                sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "the likes fail in way %d", *way);
+            sim_advance(sim, sim->now + 500 * SIM_MS);
+        }
+    }
+}
+
 static void demand_all(struct sim *sim)
 {
+    demand_likes(sim);
     for (uint32_t shop = 0; shop < (is_removed ? SHOP_WIDE : SHOPS); shop++) {
         demand_shop(sim, shop, true);
         /* Only a snapshot shows the accounts of a pair at one moment. */
@@ -185,7 +214,7 @@ static void play_faults_and_plans(struct sim *sim)
     await_answers(sim);
     sim_advance(sim, sim->now + DEADLINES_US);
     sim_move_finish(sim);
-    for (uint32_t shop = 0; shop < SHOPS && sim->swarm.move; shop++)
+    for (uint32_t shop = 0; shop <= SHOP_LIKES && sim->swarm.move; shop++)
         sim_feature_used(SIM_PLANS, shop, SHOP_ALL_KEYS);
     demand_settled_time(sim);
     if (sim->swarm.n > 3)
@@ -229,6 +258,8 @@ static void let_days_pass(struct sim *sim)
     sim->skipped_ms += DAYS_MS;
     restart_processes(sim, true);
     sim_advance(sim, sim->now + SIM_S);
+    sim_feature_used(SIM_DAYS, SHOP_LIKES, 1);
+    demand_likes(sim);
     for (uint32_t shop = 0; shop < SHOPS; shop++) {
         sim_feature_used(SIM_DAYS, shop, SHOP_ALL_KEYS);
         for (uint32_t key = 0; key < SHOP_KEYS && !sim_failed(sim); key++)
@@ -292,7 +323,9 @@ static void play_outage(struct sim *sim)
     if (sim_chance(&sim->rng, 700))
         restart_processes(sim, false);
     shop_writes_give_up();
+    shop_likes_give_up();
     await_answers(sim);
+    demand_likes(sim);
     /* An order that spans both shops depends on both. */
     if (!sim_has_feature(sim, SIM_SPANNING)) {
         sim_advance(sim, sim->now + SETTLED_US);
@@ -315,6 +348,7 @@ void sim_shops_play(struct sim *sim)
     is_removed = false;
     shop_writes_reset();
     shop_reads_reset();
+    shop_likes_reset();
     play_faults_and_plans(sim);
     if (!sim_failed(sim))
         play_outage(sim);

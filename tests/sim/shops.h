@@ -6,6 +6,7 @@
  *   shops.c        the course of a seed: faults and plans, then an outage that may last for days
  *   shop_writes.c  writes, and what a key may show after them
  *   shop_reads.c   every way of reading
+ *   shop_likes.c   a counter of kind crdt beside the shops, whose additions may be deferred
  *
  * An item has one write at a time, and accounts only grow. So the writes alone say what a read may
  * show, and the oracle, which knows only the keys of other worlds, is off. */
@@ -15,6 +16,7 @@
 #include "sim.h"
 
 #define SIM_WIDE_ID 3u
+#define SIM_LIKES_ID 4u
 #define SIM_WIDE_N 5u
 
 enum sim_feature {
@@ -23,6 +25,8 @@ enum sim_feature {
     SIM_LOCKS,    /* Items expire, and are written only if they are absent. */
     SIM_PERIODS,
     SIM_PREFIXES, /* Groups of items are deleted by their prefix. */
+    SIM_QUOTAS,   /* Proxies find a namespace full now and then, and writes are repeated. */
+    SIM_DEFERRED, /* There is a counter of likes. */
     /* The ways of reading follow. */
     SIM_READS,
     SIM_SESSIONS,
@@ -40,7 +44,7 @@ enum sim_feature {
     SIM_FEATURES,
 };
 
-enum { SHOP_NARROW, SHOP_WIDE, SHOPS };
+enum { SHOP_NARROW, SHOP_WIDE, SHOPS, SHOP_LIKES = SHOPS };
 #define SHOP_ITEMS 6u /* They come first among the keys. */
 #define SHOP_GROUP 3u /* So many items share a prefix. */
 #define SHOP_KEYS (SHOP_ITEMS + 4u)
@@ -92,6 +96,17 @@ const struct quo_namespace *shop_begin_call(struct shop_call *call, uint32_t sho
 bool shop_send_call(struct shop_call *call, struct sim_process *proxy, enum quo_status status);
 /* Returns whether an answer is still to come; it is not if the proxy has died. */
 bool shop_awaits(struct shop_call *call);
+/* Draws whether a proxy takes a namespace for full. Each has its own estimate, which changes. */
+bool shop_seems_full(struct sim *sim, bool is_repeated);
+
+/* shop_likes.c */
+void shop_likes_reset(void);
+/* Begins an addition or a deletion, and perhaps a read. */
+void shop_likes_write_some(struct sim *sim);
+/* These three are like their namesakes for the shops. */
+bool shop_likes_go_on(struct sim *sim);
+void shop_likes_give_up(void);
+bool shop_likes_read_now(struct sim *sim, enum sim_feature way);
 
 /* shop_writes.c */
 void shop_writes_reset(void);

@@ -178,6 +178,7 @@ struct sim_writes {
 struct sim_cell {
     enum quo_family family;
     uint32_t index; /* of our keys; SIM_KEYS_MAX: none of them */
+    uint64_t hash;  /* It spares most comparisons of the key. */
     struct sim_blob *key;
     struct sim_blob *visible; /* NULL: not there */
     struct sim_blob *durable;
