@@ -26,6 +26,7 @@ struct quo_slot_search {
     struct quo_slot_search *next;
     struct quo_server *server;
     struct quo_parked *parked;
+    bool is_reading;
     bool equal; /* this replica lacked nothing when the search began */
     struct quo_range range;
     struct note_question {
@@ -247,6 +248,8 @@ static bool answer_if_in_counter_slot(struct quo_server *server,
 static void free_search(struct quo_slot_search *search)
 {
     struct quo_store *store = search->server->store;
+    for (size_t i = 0; i < QUO_REPLICAS_MAX; i++)
+        quo_ask_end_question(search->server, &search->asked[i].question);
     store->ops->range_release(store, &search->range);
     free(search->parked);
     free(search);
@@ -255,8 +258,6 @@ static void free_search(struct quo_slot_search *search)
 static void end_search(struct quo_slot_search *search)
 {
     struct quo_server *server = search->server;
-    for (size_t i = 0; i < QUO_REPLICAS_MAX; i++)
-        quo_ask_end_question(server, &search->asked[i].question);
     QUO_CHAIN_REMOVE(server->background->moves.searches, search);
     server->background->moves.search_count--;
     free_search(search);
@@ -338,6 +339,7 @@ static void on_counter_slots_read(struct quo_load *load)
     struct quo_data_request *request = &search->parked->request;
     struct quo_range_entry entry;
     bool has_notes = false;
+    search->is_reading = false;
     if (load->status != QUO_OK || search->range.more) {
         start_add_or_refuse(search, false);
         return;
@@ -378,6 +380,7 @@ static void begin_counter_slot_search(struct quo_server *server,
     memcpy(search->hi, key.data, len);
     memset(search->hi + len, 0xff, QUO_SLOT_KEY_SUFFIX);
     search->server = server;
+    search->is_reading = true;
     search->equal = has_former_slot_owners_data(server, request);
     search->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = on_counter_slots_read, .context = search},
@@ -405,6 +408,14 @@ bool quo_keyed_search_counter_slots_if_moved(struct quo_server *server,
         return false;
     begin_counter_slot_search(server, request);
     return true;
+}
+
+bool quo_keyed_is_reading(const struct quo_server *server)
+{
+    const struct quo_slot_search *search = server->background->moves.searches;
+    while (search != NULL && !search->is_reading)
+        search = search->next;
+    return search != NULL;
 }
 
 void quo_keyed_free(struct quo_server *server)

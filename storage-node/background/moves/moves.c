@@ -212,8 +212,7 @@ static uint64_t next_move_work_us(const struct quo_server *server)
 
 static bool has_no_read_running(const struct quo_server *server)
 {
-    return !server->background->moves.emptying.ranging &&
-           server->background->moves.searches == NULL;
+    return !server->background->moves.emptying.ranging && !quo_keyed_is_reading(server);
 }
 
 static const struct quo_message_handler messages[] = {

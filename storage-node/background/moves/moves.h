@@ -138,6 +138,7 @@ bool quo_keyed_has_moved_before(const struct quo_server *server, uint32_t partit
 bool quo_keyed_may_have_former_slot_owner(const struct quo_server *server, uint32_t partition,
                                           const struct quo_namespace *ns);
 /* Requires that no range is being read, or that its callback will never run. */
+bool quo_keyed_is_reading(const struct quo_server *server);
 void quo_keyed_free(struct quo_server *server);
 /* `follow` records the former replicas when the entry changes; `put` stores them with the group. */
 void quo_keyed_on_map_entry_changed(struct quo_server *server, uint32_t partition,
