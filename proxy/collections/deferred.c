@@ -21,7 +21,8 @@ struct deferring {
     struct quo_deferred_value value;
     enum quo_deferred_type type; /* of the record that is being folded */
     bool may_have_effect, is_replayed;
-    /* The replica has refused the addition as a new one, but does not know of deferred ones. */
+    /* The replica refuses what it takes for new, and it does not know of deferred additions. So it
+     * is asked again only if none is found. */
     bool is_refused;
     uint8_t ws;        /* for the addition's n, because the namespace may have grown since */
     uint64_t first_us; /* what the first attempt took */
@@ -158,8 +159,7 @@ static bool may_defer_addition(const struct deferring *d, const struct quo_sough
         quo_version_compare(sought->gate, sought->noted) < 0 ? sought->gate : sought->noted);
     struct quo_slot sum;
 
-    return !d->is_refused && !d->addition.write.only_replays &&
-           sought->neighbours < QUO_DEFERRED_NEIGHBOURS_MAX &&
+    return !d->is_refused && sought->neighbours < QUO_DEFERRED_NEIGHBOURS_MAX &&
            quo_slot_add(&sought->slot, d->value.by, &sum) &&
            quo_ring_complete_keyed(forgotten, quo_service_now_ms(d->job.service),
                                    d->addition.ns->retention_s);
@@ -252,7 +252,7 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
     d->value =
         (struct quo_deferred_value){.by = request->write.by, .digest = request->write.digest};
     d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
-    d->is_refused = is_refused;
+    d->is_refused = is_refused || request->write.only_replays;
     d->first_us = first->elapsed_us;
     return quo_job_start(&d->job, look_up_addition, ret_job) == QUO_OK;
 }
