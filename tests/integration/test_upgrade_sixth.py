@@ -5,7 +5,7 @@ import unittest
 
 import test_release
 import test_upgrade_fifth
-from cluster import wait_until
+from cluster import BIN, Cluster, wait_until
 from first_release import SIXTH, build
 from test_operators import quorate
 from test_status import await_trouble, look
@@ -57,6 +57,34 @@ class IntentsLeftBehind(test_release.Release):
         self.assertIn("took effect", said)
         self.assertEqual(self.client.add(payer, 1).json, {"value": 51})
         self.assertNotIn("1 key on node-1", str(look(self.cluster)["troubles"]))
+
+
+class DeferredAdditionsLeftBehind(unittest.TestCase):
+    def test_they_are_folded_and_count_once(self):
+        cluster = self.enterContext(Cluster(
+            programs=build(SIXTH),
+            namespaces=[{"id": 1, "name": "likes", "kind": "crdt", "timeout_ms": 10000}]))
+
+        def add_all():
+            client = cluster.client(namespace="likes", contract=None)
+            answers = [client.add("post", 1, "level=quorum", headers={"Idempotency-Key": f'"{n}"'})
+                       for n in range(30)]
+            self.assertLess(max(answer.status for answer in answers), 300, answers)
+            self.assertEqual(client.request("GET", "/v1/counters/likes/post").json, {"value": 30})
+
+        def is_deferring(node):
+            return b"\nquorate_node_partitions_deferring 0" not in node.get("/metrics")[2]
+
+        cluster.nodes[2].kill()
+        add_all()
+        self.assertTrue(is_deferring(cluster.nodes[0]))
+        for process in cluster.nodes[:2] + cluster.proxies:
+            process.kill()
+        for process in cluster.processes():
+            process.programs = BIN
+        cluster.start()
+        wait_until(lambda: not any(map(is_deferring, cluster.nodes)), 30, "all are folded")
+        add_all()
 
 
 if __name__ == "__main__":
