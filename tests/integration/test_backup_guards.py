@@ -89,6 +89,7 @@ class Backups(GuardTest):
         timer, node = ["backup", "all", "--keep=1ms", "--base-every=1ms"], self.source.nodes[0]
         self.q.put("bank", "ada", "1")
         self.said(*timer)
+        self.said(*timer[:-1])
         for process in self.source.processes():
             process.terminate()
         shutil.rmtree(node.data)
@@ -96,8 +97,13 @@ class Backups(GuardTest):
         self.source.write_map(nodes=[{"name": node.name, "replica": node.replica, "seat": seat,
                                       "host": "127.0.0.1", "port": node.port}])
         self.source.start()
-        self.assertIn("from before this one was installed again", self.said(*timer))
+        self.assertIn("from before this one was installed again", said := self.said(*timer))
         self.assertIn(("key", "ada", ""), read_backup(min(self.folder.glob("all/2*")))["bank"])
+        with self.subTest("the advice removes the old chain, and nothing else"):
+            *old, new = sorted(self.folder.glob("all/2*"))
+            self.begin(self.source, "sh", "-c", re.findall("cd .*", said)[0]).communicate()
+            self.assertEqual((len(old), list(self.folder.glob("all/2*"))), (2, [new]))
+            self.assertNotIn("rm -r", self.said(*timer))
 
     def test_a_timer_that_never_succeeds_is_noticed(self) -> None:
         self.source.proxies[0].terminate()

@@ -50,9 +50,9 @@ def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:
     for name, manifest in manifests.items():
         nodes = [(manifest.get("cluster"), replica) for entry in manifest["namespaces"]
                  for replica in find_replicas(entry.get("position", ""))]
-        # An increment continues its chain's history even if all nodes have been replaced.
+        # A chain has one history, even if all nodes have been replaced.
         earlier = os.path.basename(manifest.get("since", {}).get("directory", ""))
-        histories[name] = next((known[node] for node in nodes if node in known),
-                               histories.get(earlier, name))
+        histories[name] = histories.get(
+            earlier, next((known[node] for node in nodes if node in known), name))
         known.update(dict.fromkeys(nodes, histories[name]))
     return histories

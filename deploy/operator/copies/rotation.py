@@ -8,6 +8,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import time
 from itertools import takewhile
@@ -123,7 +124,10 @@ class Rotation:
             warn(f"{latest} is out of date, and cannot be replaced by a link; move it away")
         self._now = max(time.time(), time_of(self.name))
         self.delete_old()
-        tell_last_copies(self.archives, self.name)
+        # Only the operator knows whether new nodes have got the data of the old ones.
+        for names in tell_last_copies(self.archives, self.name):
+            print(f"Once you no longer need {names[-1]} and the backups before it:\n    cd "
+                  f"{shlex.quote(str(self.folder.resolve()))} && rm -r {' '.join(names)}")
 
     def delete_old(self) -> None:
         backups = self._describe()

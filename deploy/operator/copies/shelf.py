@@ -53,8 +53,9 @@ def is_unfinished(folder: pathlib.Path) -> bool:
     return False
 
 
-def tell_last_copies(archives: Dict[str, Archive], newest: str) -> None:
-    """Names the backups that have something which the newest one cannot stand in for."""
+def tell_last_copies(archives: Dict[str, Archive], newest: str) -> List[List[str]]:
+    """Names the backups that have something which the newest one cannot stand in for. Returns the
+    backups of each other history."""
     histories = name_histories({name: one.manifest for name, one in archives.items()})
     last = {(histories[name], entry["name"]): name for name in [*archives, newest]
             for entry in archives[name].namespaces}
@@ -62,7 +63,10 @@ def tell_last_copies(archives: Dict[str, Archive], newest: str) -> None:
         print(f"{archives[name].folder} is the last backup of "
               + ", ".join(namespace for (_, namespace), one in last.items() if one == name)
               + ("." if histories[name] == histories[newest] else
-                 " from another cluster, or from before this one was installed again."))
+                 " from another cluster, or from before this one was installed again or had all "
+                 "its nodes replaced."))
+    return [[name for name in archives if histories[name] == history]
+            for history in sorted(set(histories.values()) - {histories[newest]})]
 
 
 class Opened(NamedTuple):

@@ -100,6 +100,13 @@ class Histories(unittest.TestCase):
             "b": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}},
             "c": {"namespaces": [{"position": position(2)}]}}), dict.fromkeys("abc", "a"))
 
+    def test_a_chain_has_one_history_although_another_job_has_met_the_new_nodes_first(self):
+        self.assertEqual(name_histories({
+            "a": {"namespaces": [{"position": position(1)}]},
+            "b": {"namespaces": [{"position": position(2)}]},
+            "c": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}}}),
+            {"a": "a", "b": "b", "c": "a"})
+
     def test_a_position_ends_although_an_earlier_proxy_takes_it(self):
         def check(today):
             client = types.SimpleNamespace(get=lambda _: {"position": position(*today)})
