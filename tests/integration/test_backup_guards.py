@@ -171,17 +171,19 @@ class Backups(GuardTest):
 
     def test_collections_are_copied_in_batches(self) -> None:
         def count_requests(cluster: Any, *words: str) -> int:
-            relay, paths = self.relay(cluster), []
-            relay.hold = lambda request: paths.append(request[1])
+            requests.clear()
+            relay = self.relay(cluster)
+            relay.hold = requests.append
             self.said(*words, "--namespace=social", relay.option)
-            self.assertNotIn("%00", str(paths), "nginx refuses that")
-            return len(paths)
+            self.assertNotIn("%00", str([one[1] for one in requests]), "nginx refuses that")
+            return len(requests)
 
         def write(number: int) -> None:
             ops: Any = {"add": {"by": number}, "append": {"value": "x"},
                         "add-elements": {"elements": [str(number)]}}
             self.q.batch({"op": op, "ns": "social", "key": str(key), **ops[op]}
                          for key in range(150) for op in ops)
+        requests: list[Any] = []
         # These do not fit on a first page.
         self.q.batch({"op": "append", "ns": "social", "key": "long", "value": "x" * 60000}
                      for _ in range(20))
@@ -194,7 +196,14 @@ class Backups(GuardTest):
         self.q.add_elements("social", "many", ["999"])
         self.assertLess(count_requests(self.source, "backup", "tuesday", "--since=monday"), 100)
         self.assertLess(count_requests(self.target, "restore", "tuesday"), 100)
+        self.assertNotIn('"op":"counter"', str(requests), "new counters need no read")
         self.assertEqual(read_cluster(self.copy, ["social"]), read_cluster(self.q, ["social"]))
+
+        with self.subTest("again, after all counters were deleted"):
+            self.copy.batch({"op": "delete-counter", "ns": "social", "key": str(key)}
+                            for key in range(150))
+            self.said("restore", "tuesday", cluster=self.target)
+            self.assertEqual(read_cluster(self.copy, ["social"]), read_cluster(self.q, ["social"]))
 
         with self.subTest("through a proxy whose batches cannot read them"):
             old = self.relay(self.target)

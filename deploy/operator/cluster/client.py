@@ -1,6 +1,7 @@
 """The HTTP client of the commands: connection options, credentials, and errors with remedies."""
 import argparse
 import codecs
+import contextlib
 import http.client
 import json
 import math
@@ -10,7 +11,7 @@ import shlex
 import socket
 import ssl
 import urllib.parse
-from typing import Any, Dict, Iterable, List, Mapping, NoReturn, Optional, Union
+from typing import Any, Dict, Iterable, Iterator, List, Mapping, NoReturn, Optional, Union
 
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
@@ -83,6 +84,18 @@ class Refused(Failure):
             if problem.get("do"):
                 text += f"\n  What to do: {problem['do']}"
         super().__init__("\n".join(printable(line) for line in text.split("\n")))
+
+
+@contextlib.contextmanager
+def until_refused(*kinds: str, then: Optional[Failure] = None) -> Iterator[None]:
+    """A refusal of one of these kinds ends the block quietly, or raises `then` in its place."""
+    try:
+        yield
+    except Refused as refused:
+        if refused.kind not in kinds:
+            raise
+        if then:
+            raise then from None
 
 
 def printable(text: str) -> str:

@@ -1,5 +1,6 @@
 """quorate backup and quorate export: copy the cluster's data to files or to standard output."""
 import argparse
+import contextlib
 import math
 import os
 import re
@@ -10,7 +11,7 @@ from itertools import chain
 from itertools import count as count_from
 from typing import Dict, List, Optional, Tuple
 
-from cluster.client import Client, Failure, Misuse
+from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections, SnapshotLost, connect
 from cluster.namespaces import add_choice, choose, list_namespaces
 from cluster.wire import Document
@@ -119,7 +120,7 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
     """Makes a backup and returns its manifest, which gets `more` members. With `is_base`, it needs
     no earlier one even if it continues at one's positions."""
     whole = find_whole(earlier, args.namespace) if earlier and not is_base else []
-    is_chain, attempts = args.chain or earlier, count_from()
+    is_chain, attempts = bool(args.chain or earlier), count_from()
 
     def attempt(connections: Connections) -> Tuple[Document, Progress]:
         archive.start_again()
@@ -135,19 +136,17 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         for one in namespaces if args.skip_unavailable else []:
             one["missing"] = find_missing(connections, one)
         with Progress() as progress:
-            trackers = {one["name"]: Tracker(connections, one["name"], progress)
-                        for one in namespaces if is_chain}
-            if is_chain:
-                drafts.resume(trackers)
+            trackers = {one["name"]: Tracker(connections, one["name"], progress, is_chain)
+                        for one in namespaces if is_chain or is_again and not one.get("missing")}
+            drafts.resume(trackers)
             if earlier:
                 resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
                            earlier, whole, database)
-            settle_all(trackers.values())
-            if is_again and is_chain:
+            # A backup outside a chain needs no list of changes, and starts over if there is none.
+            with contextlib.nullcontext() if is_chain else contextlib.suppress(Refused):
+                settle_all(trackers.values())
+            if is_again:
                 drafts.begin(namespaces, trackers)
-            elif is_again:
-                drafts.track(connections, [one for one in namespaces if not one.get("missing")],
-                             progress)
             manifest = copy_all(connections, namespaces, trackers, archive, progress,
                                 not args.namespace, not args.no_snapshot, drafts)
         if is_chain:

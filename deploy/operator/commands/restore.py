@@ -92,10 +92,9 @@ def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: b
     reader = Reader(connections, namespace, prefix=prefix)
     with Progress() as progress:
         progress.begin(f"{namespace['name']}, comparing")
-        for piece in reader.keys(progress.reach):
+        for piece in reader.pieces(progress.reach):
             if piece.is_stable or namespace["kind"] not in CONDITIONAL:
                 yield from piece.data.splitlines()
-        yield from reader.collections()
 
 
 def plan_restore(connections: Connections, there: List[Dict[str, Any]], chains: List[Chain],

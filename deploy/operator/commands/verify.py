@@ -20,9 +20,9 @@ from copies.differing import find_differences
 from copies.history import find_replicas, is_repeat
 from copies.increments import ChainBroken, Tracker, read_tail
 from copies.index import Index, Subject, temporary_database
-from copies.records import Reader, in_pieces
+from copies.records import Reader
 from copies.shelf import open_backup
-from copies.taking import one_moment, tell, with_attempts
+from copies.taking import counted, one_moment, tell, with_attempts
 from copies.verdict import Evidence, Finding, conclude, judge_entries
 from mirror import second_cluster
 from mirror.folder import check_source, check_target, is_mirror
@@ -58,10 +58,8 @@ def register(subparsers) -> None:
 
 def read_blocks(connections: Connections, namespace: Document, snapshot: Document,
                 progress: Progress) -> Iterator[bytes]:
-    reader = Reader(connections, namespace, snapshot.get("id"))
-    for piece in chain(reader.keys(progress.reach), in_pieces(reader.collections())):
-        progress.add(piece.size, piece.lines)
-        yield piece.data
+    return counted(Reader(connections, namespace, snapshot.get("id")).pieces(progress.reach),
+                   progress)
 
 
 def compare(source: Connections, copies: List[Copy], noun: str,

@@ -3,27 +3,23 @@ import http.client
 import json
 import urllib.parse
 from concurrent.futures import Future
-from typing import Callable, Dict, List, Optional, Tuple, TypeVar
+from typing import Dict, List, Optional, Tuple
 
-from cluster.client import Client, Refused
+from cluster.client import Client, Refused, until_refused
 from cluster.connections import Connections
-from cluster.wire import Document, dump
+from cluster.wire import Document
 from tables.lines import key_of
 
-T = TypeVar("T")
 NDJSON = {"Content-Type": "application/x-ndjson"}
 PATHS = {"counter": "counters", "entries": "timelines", "elements": "sets"}
 
 
 def find(client: Client, target: str) -> Optional[Tuple[http.client.HTTPMessage, bytes]]:
     """Returns the headers and the body of a single read, or None if it has found nothing."""
-    try:
+    with until_refused("key-not-found"):
         answer = client.open("GET", target)
-    except Refused as refused:
-        if refused.kind != "key-not-found":
-            raise
-        return None
-    return answer.headers, answer.read()
+        return answer.headers, answer.read()
+    return None
 
 
 def post_lines(client: Client, lines: List[bytes], target: str = "/v1/batch") -> List[bytes]:
@@ -33,6 +29,11 @@ def post_lines(client: Client, lines: List[bytes], target: str = "/v1/batch") ->
     if len(answers) != len(lines) + 1 or not answers[-1].startswith(b'{"summary"'):
         raise ConnectionError("the response to a batch was truncated")
     return answers
+
+
+def parse_all(lines: List[bytes]) -> List[Document]:
+    """One call of the parser takes half the time of one for each line."""
+    return list(json.loads(b"[%s]" % b",".join(lines)))
 
 
 def take_answer(client: Client, line: Document, answer: Document) -> Optional[Document]:
@@ -50,24 +51,22 @@ def take_answer(client: Client, line: Document, answer: Document) -> Optional[Do
     return None
 
 
-def submit_reads(connections: Connections, lines: List[Document],
-                 finish: Callable[[Client, int, Optional[Document]], T]) -> "Future[List[T]]":
-    """The result has what `finish` makes of each line's place and answer. A retry asks only for the
-    rest, or an identity with a rate would never get through."""
-    done: Dict[int, T] = {}
+def submit_reads(connections: Connections, lines: List[bytes]) \
+        -> "Future[List[Optional[Document]]]":
+    """The result has what take_answer() makes of each line. A retry asks only for the rest, or an
+    identity with a rate would never get through."""
+    done: Dict[bytes, Optional[Document]] = {}
 
-    def step(client: Client) -> List[T]:
-        before = len(done)
-        left = {place: dump(line).encode() for place, line in enumerate(lines) if place not in done}
-        asked = list(dict.fromkeys(left.values()))
-        answers = dict(zip(asked, map(json.loads, post_lines(client, asked))))
+    def step(client: Client) -> List[Optional[Document]]:
+        before, left = len(done), [line for line in dict.fromkeys(lines) if line not in done]
+        answers = dict(zip(left, parse_all(post_lines(client, left))))
+        done.update((line, answer) for line, answer in answers.items() if answer["status"] < 400)
         try:
             # Refusals come last, so that no answer behind one is wasted.
-            for place in sorted(left, key=lambda one: answers[left[one]]["status"] > 404):
-                done[place] = finish(client, place,
-                                     take_answer(client, lines[place], answers[left[place]]))
+            for line in sorted(answers.keys() - done, key=lambda one: answers[one]["status"]):
+                done[line] = take_answer(client, json.loads(line), answers[line])
         except Refused as refused:
             refused.has_progressed = len(done) > before
             raise
-        return [done[place] for place in range(len(lines))]
+        return [done[line] for line in lines]
     return connections.submit(step)

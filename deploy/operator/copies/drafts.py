@@ -13,12 +13,11 @@ import urllib.parse
 from itertools import groupby
 from typing import BinaryIO, Dict, Iterable, List, Tuple
 
-from cluster.client import Refused
 from cluster.connections import Connections
 from cluster.wire import Document, moment, now
 from copies.archive import Archive, NewArchive, pack, write_file, writing_to
 from copies.contents import Contents
-from copies.increments import SETTLED, ChainBroken, ChangeReader, Tracker, settle_all
+from copies.increments import SETTLED, ChainBroken, ChangeReader, Tracker
 from copies.index import NOUNS, Index, subjects_of
 from copies.ranges import Piece
 from copies.records import Reader, in_pieces
@@ -87,7 +86,6 @@ class Drafts:
     def __init__(self, archive: NewArchive, database: sqlite3.Connection) -> None:
         self._folder, self._database = archive.folder, database
         self.of: Dict[str, Draft] = {}
-        self.trackers: Dict[str, Tracker] = {}
 
     def __enter__(self) -> "Drafts":
         return self
@@ -116,17 +114,5 @@ class Drafts:
                     namespace.get("partitions"):
                 draft = self.of[tracker.name] = Draft(self._folder, tracker.name, self._database)
                 tracker.changed = draft.changed
-        self.trackers = {name: trackers[name] for name in self.of}
-        for name, tracker in self.trackers.items():
-            self.of[name].link["position"] = tracker.position
-
-    def track(self, connections: Connections, namespaces: List[Document],
-              progress: Progress) -> None:
-        """Does both for a backup that is no part of a chain. That needs no list of changes, so it
-        simply starts over if there is none."""
-        trackers = {one["name"]: Tracker(connections, one["name"], progress, lambda *_: None)
-                    for one in namespaces}
-        self.resume(trackers)
-        with contextlib.suppress(Refused):
-            settle_all(trackers.values())
-        self.begin(namespaces, trackers)
+        for name, draft in self.of.items():
+            draft.link["position"] = trackers[name].position

@@ -10,23 +10,21 @@ the manifest has a `stage`, and each backup copies it in full.
 """
 import datetime
 import json
-import threading
 import time
 import urllib.parse
-from functools import partial
-from itertools import filterfalse, groupby
+from collections import deque
+from itertools import filterfalse, groupby, starmap
 from typing import Callable, Dict, Iterable, Iterator, List, Optional, Tuple
 
-from cluster.client import Client, Failure, Refused, printable
+from cluster.client import Client, Failure, Refused, printable, until_refused
 from cluster.connections import Connections, SnapshotLost
 from cluster.library import is_passing
 from cluster.wire import LOST, Document, dump, moment, parse_moment
 from copies.archive import Archive, NewArchive, pack
-from copies.batches import find, submit_reads
+from copies.batches import find
 from copies.history import check_descent
 from copies.index import COUNTER, KEY, SET, TIMELINE, Index, Subject, deletion
-from copies.records import (AHEAD_BYTES, ANY_TYPE, BATCH_BYTES, BATCH_LINES, BATCHES_AHEAD,
-                            PAGE_VALUE, Coming, Reader, in_groups, in_pieces)
+from copies.records import PAGE_VALUE, Coming, Reader, describe_value, in_order, in_pieces
 from tables.lines import body_of
 from terminal.progress import Progress, quantity, warn
 
@@ -76,32 +74,31 @@ def read_pages(connections: Connections, name: str, position: str, query: str,
         yield page
 
 
-def warn_of_full_copies(name: str, why: str) -> None:
-    warn(f"{name} is copied in full each time, until all nodes answer and agree. {printable(why)}")
-
-
 class Tracker:
     """Follows the feed of one namespace. `changed` has what has changed since the earlier backup,
-    if that is known. The namespace is copied in full if `is_full` is set. `warn` is told why the
-    position does not settle. Items for which `is_ignored` is true do not count as changes."""
+    if that is known. The namespace is copied in full if `is_full` is set. Items for which
+    `is_ignored` is true do not count as changes. Only a chain is warned if it does not settle."""
 
     def __init__(self, connections: Connections, name: str, progress: Progress,
-                 warn: Callable[[str, str], None] = warn_of_full_copies) -> None:
-        self.connections, self.name, self.progress, self._warn = connections, name, progress, warn
+                 is_chain: bool = True) -> None:
+        self.connections, self.name, self.progress = connections, name, progress
+        self.is_chain = is_chain
         self.position, self.stage, self.is_full = "now", OPEN, True
         self.changed: Optional[Index] = None
         self.is_ignored: Callable[[Document], bool] = lambda item: False
 
     def _pages(self, query: str, patience: Optional[float] = None) -> Iterator[Document]:
-        try:
+        with until_refused("not-found", then=Failure(
+                "the proxy is of an earlier release, which cannot tell what has changed\n"
+                "  What to do: upgrade it.")):
             for page in read_pages(self.connections, self.name, self.position, query, patience):
                 self.progress.add(0, 0)
                 yield {**page, "changes": list(filterfalse(self.is_ignored, page["changes"]))}
-        except Refused as refused:
-            if refused.kind != "not-found":
-                raise
-            raise Failure("the proxy is of an earlier release, which cannot tell what has "
-                          "changed\n  What to do: upgrade it.") from None
+
+    def _warn(self, why: str) -> None:
+        if self.is_chain:
+            warn(f"{self.name} is copied in full each time, until all nodes answer and agree. "
+                 + printable(why))
 
     def probe(self, patience: Optional[float] = None) -> str:
         """Returns the position of this moment, or fails because the namespace lacks a quorum."""
@@ -151,7 +148,7 @@ class Tracker:
             if not is_passing(refused.status, refused.kind):
                 raise
             self.position = self.probe()
-            self._warn(self.name, refused.problem.get("detail", str(refused)))
+            self._warn(refused.problem.get("detail", str(refused)))
 
     def settle(self, end: float) -> None:
         """Waits until the writes from before begin() can no longer change what a snapshot shows,
@@ -172,22 +169,22 @@ class Tracker:
                 raise
             why = refused.problem.get("detail", str(refused))
         if seconds and self.stage != SETTLED:
-            self._warn(self.name, why)
+            self._warn(why)
 
     def tail(self, snapshot: str) -> Iterator[Document]:
         """Yields the items of the tail, and adds them to `changed`."""
-        try:
+        with until_refused(*LOST, then=SnapshotLost(f"{self.name} was removed and added again")):
             for page in self._pages(f"limit=1000&snapshot={snapshot}&timeout=20s"):
                 if self.changed:
                     self.changed.add(map(subject_of, page["changes"]))
                 yield from page["changes"]
-        except Refused as refused:
-            if refused.kind not in LOST:
-                raise
-            raise SnapshotLost(f"{self.name} was removed and added again") from None
 
     def save(self, snapshot: str, archive: NewArchive) -> Document:
-        """Writes the tail, and returns the members for the manifest that resume() needs."""
+        """Writes the tail, and returns the members for the manifest that resume() needs. Outside a
+        chain, only a draft needs the tail, and nothing is written."""
+        if not self.is_chain:
+            deque(self.tail(snapshot) if self.changed else [], 0)
+            return {}
         pieces = in_pieces((dump(item).encode() + b"\n" for item in self.tail(snapshot)), pack)
         return {"position": self.position, **({} if self.stage == SETTLED else
                                               {"stage": self.stage}),
@@ -218,80 +215,57 @@ class ChangeReader(Reader):
     def __init__(self, connections: Connections, namespace: Document, snapshot: Document) -> None:
         super().__init__(connections, namespace, snapshot.get("id"))
         self._snapshot = snapshot
-        self._value_max = max(namespace["value_max"], 1)
-        self._lock = threading.Lock()
-
-    def _note_size(self, size: int) -> None:
-        with self._lock:
-            self.largest = max(self.largest, size)
+        self._sizes = {KEY: max(namespace["value_max"], 1), COUNTER: 1}
+        self._questions = {kind: self._question(*one) for kind, one in QUESTIONS.items()}
 
     def changes(self, subjects: Iterable[Subject]) -> Iterator[bytes]:
-        return self._in_order(self._batches(subjects))
+        for kind, group in groupby(subjects, lambda subject: subject.kind):
+            yield from in_order(starmap(self._change, self._ask_each(
+                group, self._ask_for, self._sizes.get(kind, 4 * PAGE_VALUE))))
 
     def items(self, items: List[Document]) -> Iterator[bytes]:
         """Like changes(), for items of the feed. Those of keys have their values."""
-        def keys() -> Iterator[Tuple[int, Coming]]:
-            for item in (item for item in items if "key" in item):
-                gone = deletion(self.name, subject_of(item))
-                if "value" in item or item.get("deleted"):
-                    yield 0, gone if item.get("deleted") else \
-                        self._line("put", subject_of(item).name, self._value(item))
-                else:
-                    yield item["size"], self.connections.submit(partial(read_long, item, gone))
-
-        def read_long(item: Document, gone: bytes, client: Client) -> bytes:
-            return self._long_key(client, item) or gone
-        yield from self._in_order(keys())
+        keys = ((item, deletion(self.name, subject_of(item))) for item in items if "key" in item)
+        yield from in_order((0, gone) if item.get("deleted") else self._key(item, gone)
+                            for item, gone in keys)
         yield from self.changes(sorted(subject_of(item) for item in items if "key" not in item))
 
-    def _batches(self, subjects: Iterable[Subject]) -> Iterator[Tuple[int, Coming]]:
-        for kind, group in groupby(subjects, lambda subject: subject.kind):
-            size = 1 if kind == COUNTER else self._value_max if kind == KEY else 4 * PAGE_VALUE
-            for some in in_groups(group, min(BATCH_LINES, BATCH_BYTES // size)):
-                yield AHEAD_BYTES // BATCHES_AHEAD, submit_reads(
-                    self.connections, list(map(self._ask_for, some)), partial(self._finish, some))
-
-    def _ask_for(self, subject: Subject) -> Document:
+    def _ask_for(self, subject: Subject) -> bytes:
         if subject.kind != TIMELINE:
-            op, members = QUESTIONS[subject.kind]
-            return self._question(op, subject.name, members)
+            return self._questions[subject.kind](subject.name)
         # A read by id may answer with the entry of another attempt at the same append.
         version = int(subject.member[:32], 16)
-        return self._question("entries", subject.name, {
-            "values": "bytes", "after": f"{version - 1:032x}", "before": f"{version + 1:032x}"})
+        return self._question("entries", {"values": "bytes", "after": f"{version - 1:032x}",
+                                          "before": f"{version + 1:032x}"})(subject.name)
 
-    def _finish(self, subjects: List[Subject], client: Client, place: int,
-                answer: Optional[Document]) -> Optional[bytes]:
-        subject = subjects[place]
-        return answer and self._write(client, subject, answer) or deletion(self.name, subject)
+    def _change(self, subject: Subject, answer: Optional[Document]) -> Coming:
+        if answer and subject.kind == KEY:
+            return self._put(subject.name, answer)
+        if answer and subject.kind == COUNTER:
+            return 0, self._counter(subject.name, answer["document"])
+        gone = deletion(self.name, subject)
+        if answer and subject.kind == SET:
+            return self._element(subject, answer["document"], gone)
+        for entry in answer["document"]["entries"] if answer else []:
+            if entry["id"] == subject.member:
+                return self._entry(subject.name, entry, gone)
+        return 0, gone
 
-    def _has_element(self, client: Client, subject: Subject, page: Document) -> bool:
+    def _element(self, subject: Subject, page: Document, gone: bytes) -> Coming:
         """Batches cannot ask for one element, but most sets fit on their first page."""
+        line = self._line("add-elements", subject.name, {"elements": [subject.member]})
         if subject.member in page["elements"] or not page["cursor"]:
-            return subject.member in page["elements"]
-        name, element = (urllib.parse.quote(one, safe="")
-                         for one in (subject.name, subject.member.encode()))
-        return bool(find(client, f"/v1/sets/{self.name}/{name}/elements/{element}?{self._ask}"))
+            return 0, line if subject.member in page["elements"] else gone
+        target = f"{self._path('sets', subject.name)}/elements/" \
+            f"{urllib.parse.quote(subject.member, safe='')}?{self._ask}"
+        return 0, self.connections.submit(lambda client: line if find(client, target) else gone)
 
-    def _write(self, client: Client, subject: Subject, answer: Document) -> Optional[bytes]:
-        """Returns the line that writes what the answer shows, or None if there is nothing."""
-        if subject.kind == COUNTER:
-            return self._counter(subject.name, answer["document"])
-        if subject.kind == SET:
-            return self._line("add-elements", subject.name, {"elements": [subject.member]}) \
-                if self._has_element(client, subject, answer["document"]) else None
-        if subject.kind == TIMELINE:
-            for entry in answer["document"]["entries"]:
-                if entry["id"] == subject.member:
-                    self._note_size(entry["size"])
-                    return self._append(subject.name, entry, self._value(entry)) \
-                        if "value" in entry else self._long_entry(subject.name, entry, client)
-            return None
-        members = {name: answer[name] for name in ("value", "base64") if name in answer}
-        if answer.get("content-type", ANY_TYPE) != ANY_TYPE:
-            members["content-type"] = answer["content-type"]
+    def _put(self, key: bytes, answer: Document) -> Coming:
+        expires = None
         if "quorate-ttl" in answer:  # the ttl counts from the snapshot's time
             left = datetime.timedelta(seconds=float(answer["quorate-ttl"]))
-            members["expires"] = moment(parse_moment(self._snapshot["time"]) + left)
-        self._note_size(len(body_of(members)))
-        return self._line("put", subject.name, members)
+            expires = moment(parse_moment(self._snapshot["time"]) + left)
+        value = {name: answer[name] for name in ("value", "base64") if name in answer}
+        self.largest = max(self.largest, size := len(body_of(value)))
+        return size, self._line("put", key,
+                                {**describe_value(answer.get("content-type"), expires), **value})

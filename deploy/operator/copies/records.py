@@ -14,10 +14,10 @@ from collections import deque
 from concurrent.futures import Future
 from functools import partial
 from itertools import chain, islice
-from typing import (Any, Callable, Container, Deque, Dict, Iterable, Iterator, List, Optional,
-                    Tuple, TypeVar, Union)
+from typing import (IO, Callable, Container, Deque, Dict, Iterable, Iterator, Optional, Tuple,
+                    TypeVar, Union)
 
-from cluster.client import Client, Failure, Refused
+from cluster.client import Client, Failure, until_refused
 from cluster.connections import Connections
 from cluster.wire import Document, dump, moment, now, text_or_base64
 from copies.batches import find, submit_reads
@@ -28,7 +28,7 @@ PAGE_VALUE = 64 << 10  # a page does not include values that are longer than thi
 # Nodes look into all partitions for each page in the order of keys. Values longer than this would
 # make for many short pages, and are cheaper to read one by one.
 ALONE = 8 << 10
-AHEAD_BYTES, AHEAD_ITEMS, AHEAD_NAMES = 64 << 20, 256, 16
+AHEAD_BYTES, AHEAD_ITEMS = 64 << 20, 256
 # The limit in bytes assumes that every value is as long as it can be.
 BATCH_LINES, BATCH_BYTES, BATCHES_AHEAD = 256, 32 << 20, 4
 FIRST_ENTRIES = 16  # a batch has this many entries of each timeline
@@ -36,28 +36,35 @@ SPOOL_BYTES, PIECE_BYTES = 8 << 20, 1 << 20
 ELEMENTS_MAX = 256  # a batch line holds at most this many elements of a set
 ANY_TYPE = "application/octet-stream"
 
-Page = Dict[str, Any]
-# This is a line, or the future of a request that fetches some. A deleted record has None.
-Coming = Union[bytes, "Future[Optional[bytes]]", "Future[List[Optional[bytes]]]"]
+# This is a line, or the future of a request that fetches it, with its size. A record that has been
+# deleted meanwhile may have an empty line.
+Coming = Tuple[int, Union[bytes, "Future[bytes]"]]
 T = TypeVar("T")
 
 
-def short_hash(*texts: object) -> str:
-    return hashlib.sha256(dump(texts).encode()).hexdigest()[:32]
-
-
-def in_groups(items: Iterable[T], count: int) -> Iterator[List[T]]:
-    rest = iter(items)
-    return iter(lambda: list(islice(rest, count)), [])
-
-
-def read_ahead(items: Iterable[T], count: int) -> Iterator[T]:
-    coming: Deque[T] = deque()
+def read_ahead(items: Iterable[Tuple[int, T]]) -> Iterator[T]:
+    """Takes items before they are needed, so that their requests run side by side. Each comes with
+    its size, which limits how far that goes."""
+    waiting: Deque[Tuple[int, T]] = deque()
+    held = 0
     for item in items:
-        coming.append(item)
-        if len(coming) > count:
-            yield coming.popleft()
-    yield from coming
+        waiting.append(item)
+        held += item[0]
+        while held > AHEAD_BYTES or len(waiting) > AHEAD_ITEMS:
+            held -= waiting[0][0]
+            yield waiting.popleft()[1]
+    yield from (item for _, item in waiting)
+
+
+def in_order(lines: Iterable[Coming]) -> Iterator[bytes]:
+    return filter(None, (one if isinstance(one, bytes) else one.result()
+                         for one in read_ahead(lines)))
+
+
+def describe_value(content_type: Optional[str], expires: Optional[str]) -> Document:
+    """Returns the members of a line that come before its value."""
+    return {**({} if content_type in (None, ANY_TYPE) else {"content-type": content_type}),
+            **({"expires": expires} if expires else {})}
 
 
 def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) -> Iterator[Piece]:
@@ -75,7 +82,7 @@ class Reader:
     it to the keys and collections whose names begin with that. `left_out` has the partitions whose
     keys are not read, and `is_wanted` chooses the collections by their kind and encoded name."""
 
-    def __init__(self, connections: Connections, namespace: Dict[str, Any],
+    def __init__(self, connections: Connections, namespace: Document,
                  snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
         self._prefix = f"&prefix={urllib.parse.quote(prefix, safe='')}" if prefix else ""
         self._level = {**({"snapshot": snapshot} if snapshot else {"level": "quorum"}),
@@ -93,7 +100,8 @@ class Reader:
         self._run = secrets.token_hex(8)
 
     def sorted_keys(self) -> Iterator[bytes]:
-        return self._in_order(self._keys())
+        pages = self._pages(f"/v1/kv/{self.name}", "limit={limit}&{values}" + self._prefix, "keys")
+        return in_order(self._key(item) for page in pages for item in page["keys"])
 
     def keys(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
             -> Iterator[Piece]:
@@ -106,45 +114,58 @@ class Reader:
             self.largest = max(self.largest, piece.largest)
             yield piece
 
+    def pieces(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
+            -> Iterator[Piece]:
+        """Like keys(), for the whole namespace."""
+        return chain(self.keys(reach, pack), in_pieces(self.collections(), pack))
+
     def collections(self) -> Iterator[bytes]:
-        if self.is_crdt:
-            self.counts.update(timelines=0, entries=0, sets=0, elements=0, counters=0)
-            last = None
+        if not self.is_crdt:
+            return
+        self.counts.update(timelines=0, entries=0, sets=0, elements=0, counters=0)
+        with tempfile.SpooledTemporaryFile(SPOOL_BYTES) as spool:
             for name, pages in self._collections("timelines", "entries", "before", {
                     "limit": FIRST_ENTRIES, "values": "bytes"}, "limit={limit}&values=bytes"):
-                yield from self._timeline(name, pages)
-            for name, pages in self._collections("sets", "elements", "cursor", {
-                    "limit": ELEMENTS_MAX}, f"limit={ELEMENTS_MAX}"):
-                for elements in (page["elements"] for page in pages if page["elements"]):
-                    yield self._line("add-elements", name, {"elements": elements})
-                    self.counts["elements"] += len(elements)
-                    self.counts["sets"] += name != last
-                    last = name
-            for name, sum_ in self._ask_each("counters", "counter", {"numbers": "text"}, 1):
+                before = self.counts["entries"]
+                for line in self._timeline(name, pages, spool):
+                    self.counts["entries"] += 1
+                    yield line
+                self.counts["timelines"] += self.counts["entries"] > before
+        for name, pages in self._collections("sets", "elements", "cursor", {
+                "limit": ELEMENTS_MAX}, f"limit={ELEMENTS_MAX}"):
+            before = self.counts["elements"]
+            for elements in (page["elements"] for page in pages if page["elements"]):
+                self.counts["elements"] += len(elements)
+                yield self._line("add-elements", name, {"elements": elements})
+            self.counts["sets"] += self.counts["elements"] > before
+        for name, answer in self._ask_each(self._names("counters"),
+                                           self._question("counter", {"numbers": "text"}), 1):
+            if answer:
                 self.counts["counters"] += 1
-                yield self._counter(name, sum_)
+                yield self._counter(name, answer["document"])
 
-    def _question(self, op: str, key: bytes, members: Document) -> Document:
-        return {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"),
-                **self._level, **members}
-
-    def _line(self, op: str, key: bytes, members: Dict[str, Any]) -> bytes:
+    def _line(self, op: str, key: bytes, members: Document) -> bytes:
         line = {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"), **members}
         return dump(line).encode() + b"\n"
+
+    def _question(self, op: str, members: Document) -> Callable[[bytes], bytes]:
+        """Returns a function that makes the line for a name. The rest is encoded only once."""
+        head = dump({"op": op, "ns": self.name, **self._level, **members})[:-1].encode()
+        return lambda name: b'%s,"key-base64":"%s"}' % (head, base64.b64encode(name))
 
     # Paging and reading ahead
 
     def _pages(self, path: str, query: str, list_name: str, next_name: str = "cursor",
-               start: Optional[str] = None) -> Iterator[Page]:
+               start: Optional[str] = None) -> Iterator[Document]:
         """Iterates over a listing's pages, and reads one ahead. The first is requested at once."""
         limit, values = 100, "order=key"
 
-        def ask(place: Optional[str]) -> "Future[Page]":
+        def ask(place: Optional[str]) -> "Future[Document]":
             where = f"&{next_name}={place}" if place else ""
             target = f"{path}?{self._ask}&{query.format(limit=limit, values=values)}{where}"
             return self.connections.submit(lambda client: client.get(target))
 
-        def follow(coming: Optional["Future[Page]"]) -> Iterator[Page]:
+        def follow(coming: Optional["Future[Document]"]) -> Iterator[Document]:
             nonlocal limit, values
             while coming:
                 page = coming.result()
@@ -160,139 +181,100 @@ class Reader:
 
         return follow(ask(start))
 
-    def _names(self, kind: str) -> Iterator[str]:
-        """Yields the names of all timelines, sets or counters, percent-encoded."""
-        try:
+    def _names(self, kind: str) -> Iterator[bytes]:
+        """Yields the names of all timelines, sets or counters."""
+        with until_refused("not-found", then=Failure(
+                f"the proxy cannot list the {kind} of {self.name}, as earlier releases could not\n"
+                "  What to do: upgrade it, or name other namespaces with --namespace.")):
             for page in self._pages(f"/v1/{kind}/{self.name}", self.names_query, kind):
-                yield from filter(partial(self.is_wanted, kind),
-                                  (item["name"] for item in page[kind]))
-        except Refused as refused:
-            if refused.kind != "not-found":
-                raise
-            raise Failure(f"the proxy cannot list the {kind} of {self.name}, as earlier releases "
-                          "could not\n  What to do: upgrade it, or name other namespaces with "
-                          "--namespace.") from None
+                yield from (urllib.parse.unquote_to_bytes(item["name"]) for item in page[kind]
+                            if self.is_wanted(kind, item["name"]))
 
-    def _ask_each(self, kind: str, op: str, members: Document, size: int) \
-            -> Iterator[Tuple[bytes, Page]]:
-        """Yields each name of this kind with its answer, which has at most `size` bytes."""
-        def submit(names: List[bytes]) -> "Future[List[Any]]":
-            lines = [self._question(op, name, members) for name in names]
-            return submit_reads(self.connections, lines,
-                                lambda _, at, answer: answer and (names[at], answer["document"]))
-        for batch in read_ahead(map(submit, in_groups(
-                map(urllib.parse.unquote_to_bytes, self._names(kind)),
-                min(BATCH_LINES, BATCH_BYTES // size))), BATCHES_AHEAD):
-            yield from filter(None, batch.result())
+    def _ask_each(self, subjects: Iterator[T], ask: Callable[[T], bytes], size: int) \
+            -> Iterator[Tuple[T, Optional[Document]]]:
+        """Yields each subject with the answer to its line, which has at most `size` bytes."""
+        groups = iter(lambda: list(islice(subjects, min(BATCH_LINES, BATCH_BYTES // size))), [])
+        for some, answers in read_ahead((AHEAD_BYTES // BATCHES_AHEAD, (some, submit_reads(
+                self.connections, list(map(ask, some))))) for some in groups):
+            yield from zip(some, answers.result())
 
     def _collections(self, kind: str, op: str, next_name: str, first: Document, query: str) \
-            -> Iterator[Tuple[bytes, Iterator[Page]]]:
+            -> Iterator[Tuple[bytes, Iterable[Document]]]:
         """The first pages come in batches, and most collections have no other."""
-        return read_ahead(((name, chain([page], self._pages(
-            f"/v1/{kind}/{self.name}/{urllib.parse.quote(name, safe='')}", query, op, next_name,
-            page[next_name]) if page[next_name] else []))
-            for name, page in self._ask_each(kind, op, first, FIRST_ENTRIES * PAGE_VALUE)),
-            AHEAD_NAMES)
+        def follow(name: bytes, page: Document) -> Iterable[Document]:
+            return chain([page], self._pages(self._path(kind, name), query, op, next_name,
+                                             page[next_name])) if page[next_name] else [page]
+        answers = self._ask_each(self._names(kind), self._question(op, first),
+                                 FIRST_ENTRIES * PAGE_VALUE)
+        return read_ahead((PAGE_BYTES, (name, follow(name, answer["document"])))
+                          for name, answer in answers if answer)
 
-    def _in_order(self, items: Iterator[Tuple[int, Coming]]) -> Iterator[bytes]:
-        """Yields the items' lines in order. Each item comes with its size, which limits how far
-        requests may run ahead."""
-        waiting: Deque[Tuple[int, Coming]] = deque()
-        held = 0
-        for size, item in items:
-            if isinstance(item, bytes) and not waiting:
-                yield item
-                continue
-            waiting.append((size, item))
-            held += size
-            while waiting and (held > AHEAD_BYTES or len(waiting) > AHEAD_ITEMS
-                               or isinstance(waiting[0][1], bytes) or waiting[0][1].done()):
-                held -= waiting[0][0]
-                yield from self._taken(waiting.popleft()[1])
-        for _, item in waiting:
-            yield from self._taken(item)
+    def _path(self, kind: str, name: bytes) -> str:
+        return f"/v1/{kind}/{self.name}/{urllib.parse.quote(name, safe='')}"
 
-    @staticmethod
-    def _taken(item: Coming) -> Iterator[bytes]:
-        lines = item if isinstance(item, bytes) else item.result()
-        return filter(None, lines if isinstance(lines, list) else [lines])
+    # Values. If a long one is deleted before it is fetched, `gone` takes the place of its line.
 
-    # Values
-
-    def _value(self, item: Dict[str, Any]) -> Dict[str, str]:
+    def _value(self, item: Document) -> Document:
         """Converts the value of a listed item into the members of a batch line."""
-        members = {}
-        if item["content-type"] != ANY_TYPE:
-            members["content-type"] = item["content-type"]
-        if "expires" in item:
-            members["expires"] = item["expires"]
-        members["value" if item["encoding"] == "text" else "base64"] = item["value"]
-        return members
+        return {**describe_value(item["content-type"], item.get("expires")),
+                "value" if item["encoding"] == "text" else "base64": item["value"]}
 
-    def _long_value(self, client: Client, path: str, item: Dict[str, Any]) \
-            -> Optional[Dict[str, str]]:
+    def _long_value(self, client: Client, path: str, item: Document) -> Optional[Document]:
         """Fetches a value that was too long for its page, and returns it as _value() does. Returns
         None if it has been deleted."""
         start = now()
         if not (found := find(client, f"{path}?{self._ask}")):
             return None
-        (headers, raw), members = found, {}
-        if headers.get("Content-Type", ANY_TYPE) != ANY_TYPE:
-            members["content-type"] = headers["Content-Type"]
+        (headers, raw), expires = found, None
         if left := headers.get("Quorate-Ttl"):
             # The value may have been replaced since it was listed.
             is_listed = item.get("etag") in (None, headers["ETag"])
-            members["expires"] = (is_listed and item.get("expires")) or moment(
+            expires = (is_listed and item.get("expires")) or moment(
                 start + datetime.timedelta(seconds=float(left)))
-        return {**members, **text_or_base64(raw, "value", "base64")}
+        return {**describe_value(headers["Content-Type"], expires),
+                **text_or_base64(raw, "value", "base64")}
 
-    def _keys(self) -> Iterator[Tuple[int, Coming]]:
-        query = "limit={limit}&{values}" + self._prefix
-        for page in self._pages(f"/v1/kv/{self.name}", query, "keys"):
-            for item in page["keys"]:
-                self.largest = max(self.largest, item["size"])
-                if "value" in item:
-                    key = base64.b64decode(item["key-base64"])
-                    yield item["size"], self._line("put", key, self._value(item))
-                else:
-                    yield item["size"], self.connections.submit(partial(self._long_key, item=item))
-
-    def _long_key(self, client: Client, item: Dict[str, Any]) -> Optional[bytes]:
+    def _long_key(self, client: Client, item: Document, gone: bytes = b"") -> bytes:
         members = self._long_value(client, f"/v1/kv/{self.name}/{item['key']}", item)
+        return self._line("put", base64.b64decode(item["key-base64"]), members) if members else gone
+
+    def _key(self, item: Document, gone: bytes = b"") -> Coming:
+        self.largest = max(self.largest, item["size"])
+        if "value" not in item:
+            return item["size"], self.connections.submit(
+                partial(self._long_key, item=item, gone=gone))
         key = base64.b64decode(item["key-base64"])
-        return None if members is None else self._line("put", key, members)
+        return item["size"], self._line("put", key, self._value(item))
+
+    def _entry(self, name: bytes, entry: Document, gone: bytes = b"") -> Coming:
+        def append(members: Optional[Document]) -> bytes:
+            return self._line("append", name, {"idempotency-key": entry["id"], **members}) \
+                if members else gone
+        self.largest = max(self.largest, entry["size"])
+        if "value" in entry:
+            return entry["size"], append(self._value(entry))
+        path = f"{self._path('timelines', name)}/entries/{entry['id']}"
+        return entry["size"], self.connections.submit(
+            lambda client: append(self._long_value(client, path, entry)))
 
     # Timelines and counters
 
-    def _timeline(self, name: bytes, pages: Iterator[Page]) -> Iterator[bytes]:
-        """Yields the entries oldest first. Pages arrive newest first, so they are spooled."""
-        places: List[Tuple[int, int]] = []
-        with tempfile.SpooledTemporaryFile(SPOOL_BYTES) as spool:
-            for page in pages:
-                begin = spool.tell()
-                for line in self._in_order(self._entries(name, page["entries"])):
-                    spool.write(line)
-                    self.counts["entries"] += 1
-                places.append((begin, spool.tell() - begin))
-            self.counts["timelines"] += any(length for _, length in places)
-            for begin, length in reversed(places):
-                spool.seek(begin)
-                yield from spool.read(length).splitlines(keepends=True)
-
-    def _entries(self, name: bytes, entries: List[Document]) -> Iterator[Tuple[int, Coming]]:
-        for entry in reversed(entries):
-            self.largest = max(self.largest, entry["size"])
-            yield entry["size"], self._append(name, entry, self._value(entry)) if "value" in entry \
-                else self.connections.submit(partial(self._long_entry, name, entry))
-
-    def _append(self, name: bytes, entry: Document, members: Dict[str, str]) -> bytes:
-        return self._line("append", name, {"idempotency-key": entry["id"], **members})
-
-    def _long_entry(self, name: bytes, entry: Document, client: Client) -> Optional[bytes]:
-        path = f"/v1/timelines/{self.name}/{urllib.parse.quote(name, safe='')}"
-        members = self._long_value(client, f"{path}/entries/{entry['id']}", entry)
-        return None if members is None else self._append(name, entry, members)
+    def _timeline(self, name: bytes, pages: Iterable[Document], spool: IO[bytes]) \
+            -> Iterator[bytes]:
+        """Yields the entries oldest first. Pages arrive newest first, so all but the last one are
+        spooled."""
+        ends = [0]
+        for page in pages:
+            lines = in_order(self._entry(name, entry) for entry in reversed(page["entries"]))
+            if page["before"]:
+                spool.seek(ends[-1])
+                ends.append(ends[-1] + sum(map(spool.write, lines)))
+            else:
+                yield from lines
+        while (end := ends.pop()) > 0:
+            spool.seek(ends[-1])
+            yield from spool.read(end - ends[-1]).splitlines(keepends=True)
 
     def _counter(self, name: bytes, document: Document) -> bytes:
         return self._line("add", name, {"by": int(document["value"]), "idempotency-key":
-                                        f"{self._run}-{short_hash(name.hex())}"})
+                                        f"{self._run}-{hashlib.sha256(name).hexdigest()[:32]}"})

@@ -4,6 +4,9 @@ Most lines go in batches, several at once, but lines for the same key are applie
 entries that get new ids are sent one by one, in one session, so that they keep their order. Every
 request is safe to retry, and fence.py keeps one that arrives late from doing harm.
 """
+import contextlib
+import functools
+import hashlib
 import http.client
 import itertools
 import json
@@ -13,15 +16,15 @@ import threading
 import urllib.parse
 from collections import deque
 from concurrent.futures import Future
-from typing import Any, Callable, Deque, Dict, Generator, Iterable, List, Optional, Set, Tuple
+from typing import Any, Deque, Dict, Generator, Iterable, List, Optional, Set, Tuple
 
-from cluster.client import Client, Failure, Refused, printable
+from cluster.client import Client, Failure, Refused, printable, until_refused
 from cluster.connections import Connections
 from cluster.library import is_passing
 from cluster.wire import Document, dump, moment, now, text_or_base64
-from copies.batches import NDJSON, find, post_lines, take_answer
+from copies.batches import NDJSON, find, parse_all, post_lines, take_answer
 from copies.fence import SKEW_SECONDS, Fence
-from copies.records import ANY_TYPE, short_hash
+from copies.records import ANY_TYPE
 from tables.lines import DELETIONS, Item, body_of, is_over, key_of
 from tables.rules import AMOUNT_MAX, KEY_MAX
 from terminal.progress import Progress, warn
@@ -37,6 +40,10 @@ HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-k
 MEMBERS = {"op", "ns", "key", "key-base64", "value", "base64", "session-token", *HEADERS}
 NO_ETAG = f'"{1:016x}{1:016x}"'  # this ETag is from 1970, so it never matches
 ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
+
+
+def short_hash(*texts: object) -> str:
+    return hashlib.sha256(dump(texts).encode()).hexdigest()[:32]
 
 
 class Timeline:
@@ -61,14 +68,20 @@ class Parcel:
     def is_full(self) -> bool:
         return not self.group and (self.size >= PARCEL_BYTES or len(self.items) >= PARCEL_LINES)
 
-    def add(self, item: Item, key: bytes) -> None:
+    def add(self, item: Item, key: bytes) -> "Parcel":
         self.items.append(item)
         self.size += item.size
         self.changes[key] = change_of(item)
+        return self
 
     def must_precede(self, item: Item, key: bytes) -> bool:
         change = self.changes.get(key)
         return change is not None and (not change or change != change_of(item))
+
+
+def is_alone(item: Item) -> bool:
+    """Returns whether the line is too long to share a batch, or does what no batch can."""
+    return item.size > LINE_MAX // 2 or item["op"] == "delete-entry"
 
 
 def change_of(item: Item) -> str:
@@ -112,7 +125,7 @@ class Sender:
             # A backup has each key once, before all other lines, so order is no concern.
             if item.rest:
                 if parcel.is_full():
-                    self._send_parcel(parcel)
+                    self._submit(parcel)
                     parcel = Parcel()
                 parcel.items.append(item)
                 parcel.size += item.size
@@ -126,21 +139,19 @@ class Sender:
             if item["op"] == "append" and self._may_keep_id(item):
                 item["id"] = item["idempotency-key"]
             timeline = self._timeline_of(item, key)
-            is_alone = timeline is None and not item.group and \
-                (item.size > LINE_MAX // 2 or item["op"] == "delete-entry")
             if parcel.is_full() or parcel.timeline is not timeline or parcel.group != item.group \
                     or (timeline is None and parcel.must_precede(item, key)):
-                self._send_parcel(parcel)
+                self._submit(parcel)
                 parcel = Parcel(timeline, item.group)
             self._wait_for_others(item, key, timeline)
-            if is_alone:
-                self._send_alone(item, key)
+            if self.sets_counters and item["op"] == "add":
+                item.steps = self._set_counter(item)
+                item = self._follow(item, None) or item
+            if is_alone(item) and not (timeline or item.group):
+                self._submit(Parcel().add(item, key))
             else:
                 parcel.add(item, key)
-                if self.sets_counters and item["op"] == "add":
-                    item.steps = self._set_counter(item)
-                    parcel.items[-1] = self._follow(item, None) or item
-        self._send_parcel(parcel)
+        self._submit(parcel)
         while self._under_way:
             self._take_first()
 
@@ -148,12 +159,10 @@ class Sender:
         """Returns whether the cluster lets entries keep their ids. The first entry tests that."""
         if self._keeps_ids is None:
             first = Item({**item, "id": item["idempotency-key"]})
-            try:
-                self.connections.call(lambda client: self._send_body(client, "timelines", first))
+            with until_refused("bad-query", "release-too-old"):
+                self.connections.call(lambda client: self._send_body(client, first))
                 self._keeps_ids = True
-            except Refused as refused:
-                if refused.kind not in ("bad-query", "release-too-old"):
-                    raise
+            if not self._keeps_ids:
                 self._keeps_ids = False
                 warn(f"the entries of {self.name} get new ids and times, because a proxy or node "
                      "is of an older release")
@@ -188,15 +197,19 @@ class Sender:
                               ) from None
             raise Failure(f"{at}: {refused}") from None
 
-    def _submit(self, parcel: Parcel, step: Callable[[Client], Any]) -> None:
-        lines, size = len(parcel.items), parcel.size
+    def _submit(self, parcel: Parcel) -> None:
+        lines, size, timeline = len(parcel.items), parcel.size, parcel.timeline
+        if not lines:
+            return
 
         def count(future: "Future[None]") -> None:
             is_done = not future.cancelled() and future.exception() is None
             left = [] if is_done else parcel.items
             self.progress.add(size - sum(item.size for item in left), lines - len(left))
-        timeline = parcel.timeline
-        future = self.connections.submit(step, timeline.last if timeline else None)
+        send = self._append if timeline else self._send_together if parcel.group else \
+            self._send_alone if is_alone(parcel.items[0]) else self._send_batch
+        future = self.connections.submit(lambda client: send(client, parcel),
+                                         timeline.last if timeline else None)
         future.add_done_callback(count)
         if timeline:
             timeline.last = future
@@ -204,25 +217,6 @@ class Sender:
         while self._under_way and (len(self._under_way) > 2 * self.connections.count
                                    or self._under_way[0][1].done()):
             self._take_first()
-
-    def _send_parcel(self, parcel: Parcel) -> None:
-        if parcel.items:
-            send = self._append if parcel.timeline else \
-                self._send_together if parcel.group else self._send_batch
-            self._submit(parcel, lambda client: send(client, parcel))
-
-    def _send_alone(self, item: Item, key: bytes) -> None:
-        parcel = Parcel()
-        parcel.add(item, key)
-        if item["op"] == "delete-entry":
-            path = self._path("timelines", key, f"/entries/{item['id']}")
-            self._submit(parcel, lambda client: self._write(client, "DELETE", path))
-        elif item["op"] == "put":
-            self._submit(parcel, lambda client: self._put(client, item))
-        elif item["op"] == "append":
-            self._submit(parcel, lambda client: self._send_body(client, "timelines", item))
-        else:
-            self._submit(parcel, lambda client: self._send_batch(client, parcel))
 
     def _prepared(self, item: Item) -> bytes:
         item["ns"] = self.name
@@ -267,7 +261,7 @@ class Sender:
             if is_done and not (has_steps or any(item["op"] in DELETIONS for item in parcel.items)):
                 return
             refusals, taken = [], []
-            for item, answer in zip(parcel.items, map(json.loads, answers)):
+            for item, answer in zip(parcel.items, parse_all(answers)):
                 try:
                     if not self._finds_existing(answer["status"]):
                         taken.append((item, take_answer(client, item, answer)))
@@ -350,8 +344,9 @@ class Sender:
 
     # Single requests
 
-    def _path(self, kind: str, key: bytes, action: str = "") -> str:
-        return f"/v1/{kind}/{self.name}/{urllib.parse.quote(key, safe='')}{action}?{ASK}"
+    def _path(self, item: Item, rest: str) -> str:
+        return f"/v1/{'kv' if item['op'] == 'put' else 'timelines'}/{self.name}/" + \
+            urllib.parse.quote(key_of(item), safe="") + rest
 
     def _write(self, client: Client, method: str, target: str, body: Optional[bytes] = None,
                headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
@@ -360,7 +355,7 @@ class Sender:
             answer.read()
         return answer
 
-    def _send_body(self, client: Client, kind: str, item: Item,
+    def _send_body(self, client: Client, item: Item,
                    headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
         """Sends a line with a value as a request of its own, as POST /v1/batch would."""
         self._prepared(item)
@@ -370,16 +365,31 @@ class Sender:
         if "idempotency-key" in said:
             said["idempotency-key"] = json.dumps(said["idempotency-key"])
         return self._write(client, "PUT" if item["op"] == "put" else "POST",
-                           f"/v1/{kind}/{self.name}/{urllib.parse.quote(key_of(item), safe='')}"
-                           f"?{urllib.parse.urlencode(query)}", body_of(item),
+                           self._path(item, f"?{urllib.parse.urlencode(query)}"), body_of(item),
                            {"content-type": ANY_TYPE, **said, **(headers or {})})
 
-    def _put(self, client: Client, item: Item) -> None:
+    def _send_alone(self, client: Client, parcel: Parcel) -> None:
+        item, = parcel.items
         try:
-            self._send_body(client, "kv", item)
+            if item["op"] == "delete-entry":
+                self._write(client, "DELETE", self._path(item, f"/entries/{item['id']}?{ASK}"))
+            elif item["op"] in ("put", "append"):
+                self._send_body(client, item)
+            else:
+                self._send_batch(client, parcel)
         except Refused as refused:
             if not self._finds_existing(refused.status):
                 raise
+
+    @functools.cached_property
+    def _had_no_counters(self) -> bool:
+        """This is asked before the first counter is written. If so, none needs to be read first."""
+        self._fence.wait(SKEW_SECONDS)
+        with contextlib.suppress(Failure):
+            page = self.connections.call(
+                lambda client: client.get(f"/v1/counters/{self.name}?limit=1&{ASK}"), patience=0)
+            return not (page["counters"] or page["cursor"])
+        return False
 
     def _set_counter(self, item: Item) -> Generator[Optional[Document], Any, None]:
         """Adds the difference between the wanted and the current sum. The Idempotency-Key is
@@ -387,8 +397,9 @@ class Sender:
         run. If it is replayed although the sum is wrong, the counter has changed since, and a new
         key is used."""
         name, may_add_zero = item["idempotency-key"], True
+        is_new = not self.only_missing and self._had_no_counters
         while True:
-            answer = yield {"op": "counter", "numbers": "text"}
+            answer, is_new = None if is_new else (yield {"op": "counter", "numbers": "text"}), False
             there = answer and int(answer["document"]["value"])  # missing is not the same as 0
             if there == item["by"] or (self.only_missing and there is not None):
                 break
@@ -414,7 +425,7 @@ class Sender:
             return found
         first = min(named)
         before: Optional[str] = f"{int(max(named)[:32], 16) + 1:032x}"
-        path = self._path("timelines", key_of(items[0])) + "&limit=1000&before="
+        path = self._path(items[0], f"?{ASK}&limit=1000&before=")
         while before and before > first[:32]:
             page = client.get(path + before)
             found.update(entry["id"] for entry in page["entries"])
@@ -431,8 +442,7 @@ class Sender:
             line = dump({"op": "get", "ns": self.name, "key": "-", "level": "session"}).encode()
             timeline.token = json.loads(post_lines(client, [line])[0])["session-token"]
         while left:
-            answer = self._send_body(client, "timelines", left[0],
-                                     {"session-token": timeline.token})
+            answer = self._send_body(client, left[0], {"session-token": timeline.token})
             timeline.token = answer.headers["Session-Token"]
             name = left[0]["idempotency-key"]
             if answer.headers["Idempotent-Replayed"] and ENTRY_ID.match(name) and \

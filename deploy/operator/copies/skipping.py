@@ -5,7 +5,7 @@ A snapshot needs every partition, so a namespace that lacks some is read without
 from functools import partial
 from typing import List
 
-from cluster.client import Client, Refused
+from cluster.client import Client, until_refused
 from cluster.connections import Connections
 from cluster.wire import Document
 from copies.batches import find
@@ -15,13 +15,10 @@ ASK = "level=quorum&timeout=5s"
 
 
 def is_readable(target: str, client: Client) -> bool:
-    try:
+    with until_refused("quorum-unavailable"):
         find(client, target)
-    except Refused as refused:
-        if refused.kind != "quorum-unavailable":
-            raise
-        return False
-    return True
+        return True
+    return False
 
 
 def find_missing(connections: Connections, namespace: Document) -> List[int]:

@@ -3,8 +3,6 @@ import contextlib
 import secrets
 import sys
 import time
-from collections import deque
-from itertools import chain
 from typing import Any, Callable, Dict, Iterable, Iterator, List, Optional, TypeVar
 
 from cluster.client import Failure, Refused
@@ -121,17 +119,18 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
     whole = [one["name"] for one in namespaces if not one.get("missing")]
     with one_moment(connections, None if is_all and whole == names else whole,
                     has_snapshot and bool(whole or not names)) as snapshot:
-        if trackers and not snapshot:
+        if not snapshot and any(tracker.is_chain for tracker in trackers.values()):
             raise Failure("a chain needs snapshots\n  What to do: upgrade all proxies and nodes.")
         check_namespaces(connections, namespaces, is_all)
         # The tails are saved first, because nodes may drop old changes during a long copy.
-        links = {name: tracker.save(snapshot["id"], archive) for name, tracker in trackers.items()}
-        for tracker in drafts.trackers.values() if drafts and snapshot and not trackers else []:
-            deque(tracker.tail(snapshot["id"]), 0)
+        links = {name: tracker.save(snapshot["id"], archive)
+                 for name, tracker in trackers.items() if snapshot}
         entries = []
         for namespace, name in zip(namespaces, names):
-            changed = trackers[name].changed if trackers and not trackers[name].is_full else None
-            draft = drafts.of.get(name) if drafts and snapshot else None
+            progress.begin(name)
+            tracker, draft = trackers.get(name), drafts and snapshot and drafts.of.get(name)
+            changed = tracker.changed if tracker and tracker.is_chain and not tracker.is_full \
+                else None
             entries.append({**(
                 copy_draft(connections, namespace, snapshot, draft, archive, progress) if draft else
                 copy_namespace(connections, namespace, snapshot if name in whole else {}, changed,
@@ -158,7 +157,6 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
                    changed: Optional[Index], archive: NewArchive, progress: Progress) \
         -> Dict[str, Any]:
     """Copies what has changed, or else everything. Returns the entry for the manifest."""
-    progress.begin(namespace["name"])
     before = progress.lines
     reader: Reader
     file: Dict[str, Any] = {}
@@ -170,7 +168,7 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
         if missing := namespace.get("missing"):
             skip_missing(reader, missing)
             file = {"missing_partitions": missing}
-        pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
+        pieces = reader.pieces(progress.reach, pack)
     file |= archive.write(f"{namespace['name']}.ndjson.gz", counted(pieces, progress))
     lines = progress.lines - before
     return {**describe(namespace), "largest_value": reader.largest, "lines": lines,
@@ -180,7 +178,6 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
 def copy_draft(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],
                draft: Draft, archive: NewArchive, progress: Progress) -> Dict[str, Any]:
     """Like copy_namespace(), for a namespace of which earlier attempts may have copied a part."""
-    progress.begin(namespace["name"])
     contents = draft.finish(connections, namespace, snapshot, progress)
     file = archive.write(f"{namespace['name']}.ndjson.gz",
                          counted(in_pieces(contents.lines(), pack), progress))

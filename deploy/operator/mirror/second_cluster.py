@@ -7,7 +7,7 @@ import time
 from functools import partial
 from typing import Callable, Dict, List, Optional
 
-from cluster.client import Client, Failure, Misuse, Refused
+from cluster.client import Client, Failure, Misuse, until_refused
 from cluster.connections import Connections, connect, read_clock
 from cluster.namespaces import list_namespaces
 from cluster.wire import LOST, NO_FEED, Document, format_seconds
@@ -106,35 +106,27 @@ class SecondCluster:
                       position: Optional[str]) -> Optional[str]:
         """Returns the new position, or None if the changes are not known."""
         reader = ChangeReader(connections, namespace, {})
-        try:
+        with until_refused(*LOST, *NO_FEED):
             for page in read_pages(connections, namespace["name"], position,
                                    "limit=1000&values=bytes&timeout=20s") if position else []:
-                for lines in reader.items(page["changes"]):
-                    self.ledger.add_found(namespace, lines.splitlines(), is_sure=True)
+                self.ledger.add_found(namespace, reader.items(page["changes"]), is_sure=True)
                 position = page["position"]
-        except Refused as refused:
-            if refused.kind not in LOST + NO_FEED:
-                raise
-            self.ledger.forget_found(namespace["name"])
-            return None
-        return position
+            return position
+        self.ledger.forget_found(namespace["name"])
+        return None
 
     def _read_all(self, connections: Connections, namespace: Document) -> Optional[str]:
         """Returns the position from before the reading, if the cluster keeps its changes."""
         position = None
-        try:
+        with until_refused(*NO_FEED):
             position = next(read_pages(connections, namespace["name"], "now",
                                        "timeout=20s"))["position"]
-        except Refused as refused:
-            if refused.kind not in NO_FEED:
-                raise
+        if not position:
             warn("the second cluster keeps no list of changes, so each round has to read all of it")
-        reader = Reader(connections, namespace)
         with Progress() as progress:
             progress.begin(f"{namespace['name']}, checking the copy")
-            for piece in reader.keys(progress.reach):
+            for piece in Reader(connections, namespace).pieces(progress.reach):
                 self.ledger.add_found(namespace, piece.data.splitlines(), piece.is_stable)
-            self.ledger.add_found(namespace, reader.collections(), is_sure=False)
         return position
 
     def apply(self, namespace: Document, entry: Document) -> Optional[str]:
@@ -164,15 +156,12 @@ class SecondCluster:
             sender.sends_expired = True  # they replace older values
             deletions = (deletion(name, subject) for subject in ledger.due_deletions(name))
             writes = select(archive.lines(entry), partial(ledger.is_write_due, name))
-            try:
+            with until_refused("quota-exceeded",
+                               then=refuse_for_quota(self.client, namespace, "more")):
                 if count:
                     connections.yield_to_clients(name)
                     for lines in deletions, (line for _, line in writes):
                         sender.send(read_missing(lines, entry, Present(), progress))
-            except Refused as refused:
-                if refused.kind != "quota-exceeded":
-                    raise
-                raise refuse_for_quota(self.client, namespace, "more") from None
 
     def outlast_writes(self, name: str) -> None:
         """Waits until no write that the mirror has given up could replace one of a client."""
