@@ -8,6 +8,8 @@
 #include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 
+#define ROW "held"
+#define NO_PLACE UINT32_MAX
 #define PREFIX "intent"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define ASKS_PER_TURN 16u
@@ -18,10 +20,12 @@
 struct quo_intent_note {
     struct quo_overlay_entry entry; /* its key is the storage key, in `bytes` */
     struct quo_intent_note *previous, *next;
-    uint64_t ask_us;    /* when to ask a proxy to settle it, by the monotonic clock */
-    uint64_t stored_us; /* when its newest record reached the disk; 0 if that is unknown */
-    uint64_t held_ms;   /* the time of its first record with an intent; 0 if that is unknown */
-    uint32_t asks;      /* how often it has asked */
+    uint64_t ask_us;      /* when to ask a proxy to settle it, by the monotonic clock */
+    uint64_t stored_us;   /* when its newest record reached the disk; 0 if that is unknown */
+    uint64_t held_ms;     /* the time of its first record with an intent; 0 if that is unknown */
+    uint32_t asks;        /* how often it has asked */
+    uint32_t place;       /* its index in `in_row`, or NO_PLACE if it has a marker */
+    uint64_t released_by; /* the sequence number of the last group that tried to release it */
     uint8_t bytes[];
 };
 
@@ -41,8 +45,10 @@ static void queue_intent_for_settling(struct quo_intents *intents, struct quo_in
     QUO_QUEUE_APPEND(intents->oldest, intents->newest, note);
 }
 
-/* If there is no room, the key is left to other replicas, or to a proxy that needs it. */
-static void track_held_key(struct quo_server *server, struct quo_slice key, uint64_t held_ms)
+/* Returns NULL if there is no room. The key is then left to other replicas, or to a proxy that
+ * needs it. */
+static struct quo_intent_note *track_held_key(struct quo_server *server, struct quo_slice key,
+                                              uint64_t held_ms, bool may_join_row)
 {
     struct quo_intents *intents = &server->background->intents;
     const uint64_t ask_us = quo_mono_us(server->env) + ASK_AFTER_US;
@@ -50,25 +56,32 @@ static void track_held_key(struct quo_server *server, struct quo_slice key, uint
     if (note != NULL) {
         QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
         queue_intent_for_settling(intents, note, ask_us);
-        return;
+        return note;
     }
-    if (intents->table.count >= QUO_NODE_INTENTS_MAX)
-        return;
-    note = malloc(sizeof *note + key.len);
+    note = intents->table.count < QUO_NODE_INTENTS_MAX ? malloc(sizeof *note + key.len) : NULL;
     if (note == NULL)
-        return;
+        return NULL;
+    *note = (struct quo_intent_note){.held_ms = held_ms, .place = NO_PLACE};
     memcpy(note->bytes, key.data, key.len);
-    note->stored_us = 0;
-    note->held_ms = held_ms;
-    note->asks = 0;
     note->entry = (struct quo_overlay_entry){.key = quo_slice(note->bytes, key.len)};
     quo_overlay_insert(&intents->table, &note->entry);
     queue_intent_for_settling(intents, note, ask_us);
+    if (may_join_row && intents->row_bytes + 2 + key.len <= QUO_INTENTS_ROW_MAX) {
+        intents->row_bytes += 2 + (uint32_t)key.len;
+        note->place = intents->row_count++;
+        intents->in_row[note->place] = note;
+    }
+    return note;
 }
 
 static void untrack_key(struct quo_server *server, struct quo_intent_note *note)
 {
     struct quo_intents *intents = &server->background->intents;
+    if (note->place != NO_PLACE) {
+        intents->row_bytes -= 2 + (uint32_t)note->entry.key.len;
+        intents->in_row[note->place] = intents->in_row[--intents->row_count];
+        intents->in_row[note->place]->place = note->place;
+    }
     quo_overlay_remove(&intents->table, &note->entry);
     QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
     free(note);
@@ -84,23 +97,60 @@ static struct quo_slice intent_meta_key(struct quo_slice key,
     return quo_slice(out, PREFIX_LEN + key.len);
 }
 
-/* Records in the same group which of its keys gain or lose an intent. */
-static void save_intent_markers(struct quo_group *group)
+static void save_row(struct quo_group *group)
 {
-    struct quo_server *server = group->server;
-    uint8_t name[PREFIX_LEN + QUO_STORAGE_KEY_MAX];
-    for (struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        /* If the key has been written again since, only that later write counts. */
-        if (!at->brings_record || !at->newest)
+    struct quo_intents *intents = &group->server->background->intents;
+    uint8_t row[QUO_INTENTS_ROW_MAX], *at = row;
+
+    for (uint32_t i = 0; i < intents->row_count; i++) {
+        const struct quo_intent_note *note = intents->in_row[i];
+        if (note->released_by == group->sequence)
             continue;
-        if (at->has_intent) {
-            track_held_key(server, at->entry.key, quo_version_ms(at->view.version));
-            quo_group_put(group, QUO_FAMILY_META, intent_meta_key(at->entry.key, name),
-                          quo_slice(NULL, 0));
-        } else if (find_tracked_key(&server->background->intents, at->entry.key) != NULL) {
-            quo_group_delete(group, QUO_FAMILY_META, intent_meta_key(at->entry.key, name));
+        quo_put_u16(at, (uint16_t)note->entry.key.len);
+        at += 2;
+        quo_slice_put(&at, note->entry.key);
+    }
+    quo_group_put(group, QUO_FAMILY_META, quo_slice_of(ROW), quo_slice(row, (size_t)(at - row)));
+    intents->has_row_changed = false;
+}
+
+/* Returns whether the record brings an intent to the disk. A later write of the key prevents that
+ * only if it is in the same group, since the node may crash between two groups. */
+static bool stores_intent(const struct quo_unsynced *record)
+{
+    if (!record->has_intent || record->newest)
+        return record->has_intent;
+    struct quo_overlay_entry *newest =
+        quo_overlay_find(&record->group->server->overlay, record->entry.key);
+    return QUO_CONTAINER_OF(newest, struct quo_unsynced, entry)->group != record->group;
+}
+
+/* Records in the same group which of its keys gain or lose an intent. */
+static void save_held_keys(struct quo_group *group)
+{
+    struct quo_intents *intents = &group->server->background->intents;
+    uint8_t name[PREFIX_LEN + QUO_STORAGE_KEY_MAX];
+
+    for (struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
+        const struct quo_slice key = at->entry.key;
+        const bool is_held = stores_intent(at);
+        struct quo_intent_note *note = NULL;
+
+        if (is_held)
+            note = track_held_key(group->server, key, quo_version_ms(at->view.version), true);
+        else if (at->brings_record && at->newest)
+            note = find_tracked_key(intents, key);
+        if (note != NULL && note->place != NO_PLACE) {
+            note->released_by = is_held ? 0 : group->sequence;
+            intents->has_row_changed |= !(is_held && QUO_MUTANT(HELD_KEY_UNSAVED));
+        } else if (is_held) {
+            quo_group_put(group, QUO_FAMILY_META, intent_meta_key(key, name), quo_slice(NULL, 0));
+        } else if (note != NULL) {
+            quo_group_delete(group, QUO_FAMILY_META, intent_meta_key(key, name));
         }
     }
+    if (intents->has_row_changed)
+        save_row(group);
 }
 
 /* Keys are forgotten only once the group is on disk: if it fails, they still have their intents. */
@@ -178,9 +228,26 @@ static bool load_intent_marker(void *context, struct quo_slice name, struct quo_
     if (name.len < PREFIX_LEN + QUO_STORAGE_KEY_PREFIX ||
         name.len > PREFIX_LEN + QUO_STORAGE_KEY_MAX)
         return false;
-    track_held_key(opening->server, quo_slice(name.data + PREFIX_LEN, name.len - PREFIX_LEN), 0);
+    track_held_key(opening->server, quo_slice(name.data + PREFIX_LEN, name.len - PREFIX_LEN), 0,
+                   false);
     opening->status = QUO_OK;
     return true;
+}
+
+static bool load_row(void *context, struct quo_slice name, struct quo_slice row)
+{
+    struct intents_load *opening = context;
+    (void)name;
+    for (size_t at = 0, len; at < row.len; at += 2 + len) {
+        len = at + 2 <= row.len ? quo_get_u16(row.data + at) : 0;
+        if (len < QUO_STORAGE_KEY_PREFIX || at + 2 + len > QUO_MIN(row.len, QUO_INTENTS_ROW_MAX)) {
+            opening->status = QUO_CORRUPT;
+            break;
+        }
+        if (track_held_key(opening->server, quo_slice(row.data + at + 2, len), 0, true) == NULL)
+            opening->status = QUO_NO_MEMORY;
+    }
+    return false;
 }
 
 static enum quo_status load_held_keys(struct quo_server *server,
@@ -191,8 +258,10 @@ static enum quo_status load_held_keys(struct quo_server *server,
     (void)options;
     if (quo_overlay_init(&server->background->intents.table) != QUO_OK)
         return QUO_NO_MEMORY;
-    enum quo_status status =
-        quo_tasks_scan_meta_prefix(server, PREFIX, load_intent_marker, &opening);
+    /* The row comes first, because it would lose a key for which the table has no room. */
+    enum quo_status status = quo_tasks_scan_meta_prefix(server, ROW, load_row, &opening);
+    if (status == QUO_OK && opening.status == QUO_OK)
+        status = quo_tasks_scan_meta_prefix(server, PREFIX, load_intent_marker, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status != QUO_OK)
@@ -217,7 +286,9 @@ static bool is_intent_gone(struct quo_server *server, const struct quo_intent_no
     struct quo_version version;
     struct quo_found found;
     uint8_t flags = 0;
-    if (quo_read_now(server, note->entry.key, false, &found) != QUO_OK)
+    /* A slow disk may still be writing the intent. */
+    if (quo_overlay_find(&server->overlay, note->entry.key) != NULL ||
+        quo_read_now(server, note->entry.key, false, &found) != QUO_OK)
         return false;
     if (found.record.bytes.len > 0 &&
         quo_record_peek(found.record.bytes, &version, &flags) != QUO_OK)
@@ -234,6 +305,7 @@ static bool delete_intent_marker(struct quo_server *server, struct quo_intent_no
     if (group == NULL)
         return false;
     quo_group_delete(group, QUO_FAMILY_META, intent_meta_key(note->entry.key, name));
+    server->background->intents.has_row_changed |= note->place != NO_PLACE;
     untrack_key(server, note);
     return true;
 }
@@ -277,7 +349,7 @@ static uint64_t next_settle_intent_request_us(const struct quo_server *server)
 const struct quo_node_task quo_intents_task = {
     .open = load_held_keys,
     .free = free_intents,
-    .commit = save_intent_markers,
+    .commit = save_held_keys,
     .on_disk = untrack_released_keys,
     .turn = ask_to_settle_overdue_intents,
     .deadline = next_settle_intent_request_us,

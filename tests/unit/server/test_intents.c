@@ -246,6 +246,108 @@ ASKING_TEST(are_remembered_up_to_a_limit)
     assert_true(quo_intents_has_any_before(h->server, 0));
 }
 
+static size_t count_tracked(const struct harness *h)
+{
+    return h->server->background->intents.table.count;
+}
+
+static void write_keys(struct harness *h, uint32_t from, uint32_t to, uint64_t n, bool has_intent)
+{
+    char key[16];
+
+    for (uint32_t i = from; i < to; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        hold_key(h, key, n, has_intent);
+    }
+}
+
+static bool count_row(void *context, struct quo_slice key, struct quo_slice value)
+{
+    (void)key;
+    (void)value;
+    ++*(uint32_t *)context;
+    return true;
+}
+
+static uint32_t count_markers(const struct harness *h)
+{
+    uint32_t count = 0;
+
+    assert_int_equal(quo_tasks_scan_meta_prefix(h->server, "intent", count_row, &count), QUO_OK);
+    return count;
+}
+
+ASKING_TEST(share_one_row_and_get_markers_only_when_that_is_full)
+{
+    struct harness *h = *state;
+
+    write_keys(h, 0, 100, 5, true);
+    settle(h);
+    assert_int_equal(count_markers(h), 0);
+    write_keys(h, 100, 1000, 5, true);
+    restart_node(h);
+    assert_in_range(count_markers(h), 500, 900);
+    assert_int_equal(count_tracked(h), 1000);
+    write_keys(h, 50, 950, 6, false);
+    restart_node(h);
+    assert_int_equal(count_tracked(h), 100);
+    write_keys(h, 0, 1000, 7, false);
+    restart_node(h);
+    assert_int_equal(count_tracked(h) + count_markers(h), 0);
+}
+
+ASKING_TEST(whose_release_failed_are_saved_again_with_the_next_one)
+{
+    struct harness *h = *state;
+
+    hears(h, hold_key(h, "k", 5, true), QUO_OK);
+    fail_next_commit(h);
+    hears(h, hold_key(h, "k", 6, false), QUO_DISK_FULL);
+    pass_time(h, QUO_PROBE_PAUSE_US / 1000 + 1);
+    hears(h, hold_key(h, "other", 5, true), QUO_OK);
+    restart_node(h);
+    assert_int_equal(count_tracked(h), 2);
+}
+
+/* The first group is full, so the release is in the second one before the first is committed. */
+ASKING_TEST(are_saved_although_a_later_group_releases_them)
+{
+    struct harness *h = *state;
+
+    hold_key(h, "k", 5, true);
+    write_keys(h, 0, QUO_BATCH_COUNT_MAX, 5, false);
+    hold_key(h, "k", 6, false);
+    *quo_store_memory_faults(h->store) =
+        (struct quo_store_faults){.commit_in = 2, .commit_status = QUO_DISK_FULL};
+    restart_node(h);
+    assert_int_equal(count_tracked(h), 1);
+}
+
+ASKING_TEST(outlast_a_commit_that_takes_longer_than_their_wait)
+{
+    struct harness *h = *state;
+
+    hold_key(h, "k", 5, true);
+    turn(h);
+    h->mono_us += QUO_INTENT_ASK_MS * UINT64_C(1000);
+    quo_intents_task.turn(h->server);
+    restart_node(h);
+    assert_int_equal(count_tracked(h), 1);
+}
+
+ASKING_TEST(whose_row_is_damaged_keep_the_node_from_starting)
+{
+    struct harness *h = *state;
+    char why[200] = "";
+
+    quo_group_put(quo_group_gather(h->server, 0), QUO_FAMILY_META, quo_slice_of("held"),
+                  quo_slice("\0\7short", 7));
+    settle(h);
+    quo_server_free(h->server);
+    h->server = NULL;
+    assert_int_equal(server_open(h, why, sizeof why), QUO_CORRUPT);
+}
+
 ASKING_TEST(whose_list_is_damaged_keep_the_node_from_starting)
 {
     struct harness *h = *state;
