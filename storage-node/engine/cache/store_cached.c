@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "quorate/collection.h"
 #include "quorate/testpoints.h"
 
 /* The stamp of buckets that have keys of the batch under way. Otherwise a stamp is the number of
@@ -53,9 +54,12 @@ static struct cached_store *self(const struct quo_store *store)
     return (struct cached_store *)(uintptr_t)store;
 }
 
-/* What a request reads, and what is many and small. */
-static bool is_kept(enum quo_family family)
+/* Returns whether requests are likely to read the key again. A note is hardly ever read. */
+static bool is_kept(enum quo_family family, struct quo_slice key)
 {
+    if (key.len >= QUO_STORAGE_KEY_PREFIX &&
+        quo_collection_of(quo_get_u32(key.data + 2)) == QUO_COLLECTION_NOTES)
+        return false;
     return family == QUO_FAMILY_DATA || family == QUO_FAMILY_PROMISE;
 }
 
@@ -116,7 +120,7 @@ static enum quo_status cached_get(struct quo_store *store, enum quo_family famil
     struct quo_cached *cached;
     enum quo_status status;
 
-    if (!is_kept(family))
+    if (!is_kept(family, key))
         return s->below->ops->get(s->below, family, key, ret);
     name = quo_cache_name((uint8_t)family, key);
     if (s->any_under_way || *quo_cache_stamp(s->cache, name.hash) == UNDER_WAY) {
@@ -181,7 +185,7 @@ static struct loading *take_loading(struct cached_store *s)
 static void cached_load(struct quo_store *store, struct quo_load *load)
 {
     struct cached_store *s = self(store);
-    struct loading *loading = is_kept(load->family) ? take_loading(s) : NULL;
+    struct loading *loading = is_kept(load->family, load->key) ? take_loading(s) : NULL;
 
     if (loading == NULL) {
         s->below->ops->load(s->below, load);
@@ -334,7 +338,7 @@ static void note(struct cached_store *s, struct quo_batch *batch, enum quo_famil
 {
     struct quo_cache_name name;
 
-    if (!is_kept(family))
+    if (!is_kept(family, key))
         return;
     if (batch->count == batch->capacity) {
         size_t capacity = QUO_MAX(64, batch->capacity * 2);

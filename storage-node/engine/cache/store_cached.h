@@ -8,7 +8,7 @@
  *   a moment before it says so; then it shows the whole of it.
  * - After a commit that failed nothing is remembered of its keys.
  * - What a load brings is kept only if nothing was committed to its key since it began.
- * `range` and `scan` go below. So do keys and values that are longer than the table takes.
+ * `range` and `scan` go below. So do notes, and keys and values that are too long for the table.
  *
  * Threads: as the port says; all of it runs in the loop thread.
  */

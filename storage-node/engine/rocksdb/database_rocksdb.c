@@ -114,8 +114,7 @@ static void set_db_options(rocksdb_options_t *options, const struct quo_engine_o
     rocksdb_options_set_keep_log_file_num(options, INFO_LOGS);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
-    /* These were measured and do not pay off here: pipelined writes; a bloom filter for memtables
-     * (records are cached above the engine, see store_cached.h); and an insertion hint for each
+    /* These were measured and do not pay off here: pipelined writes; and an insertion hint for each
      * partition, which halves the comparisons but saves no time, and costs 250 bytes per partition
      * in each memtable. */
 }
@@ -131,6 +130,16 @@ static void configure_promise_memtable(struct quo_database *database, uint64_t t
 
     rocksdb_options_set_prefix_extractor(options, rocksdb_slicetransform_create_noop());
     rocksdb_options_set_hash_link_list_rep(options, table_bytes / PROMISE_BUCKET_BYTES);
+}
+
+/* Records are cached above the engine, so most lookups here are for keys that do not exist, such as
+ * notes. This filter has about eight bits for each of the smallest records. */
+#define MEMTABLE_FILTER_SHARE 0.01
+
+static void filter_memtable(rocksdb_options_t *options)
+{
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_FILTER_SHARE);
+    rocksdb_options_set_memtable_whole_key_filtering(options, 1);
 }
 
 /* The last level has nine tenths of the records, and is rewritten least often. */
@@ -183,6 +192,7 @@ enum quo_status quo_database_build_options(struct quo_database *database,
         rocksdb_options_set_write_buffer_size(database->family_options[i],
                                               wanted->write_buffer_bytes / family_share[i]);
     }
+    filter_memtable(database->family_options[QUO_FAMILY_DATA]);
     if (wanted->saves_space)
         compress_last_level(database->family_options[QUO_FAMILY_DATA]);
     /* Only tables below level 0 can be trimmed (trim_rocksdb.h). */

@@ -37,7 +37,8 @@ static uint32_t draw(uint32_t below)
 
 /* Keys and values. */
 
-static const char *const names[KEYS] = {"", "a", "b", "c", "longer", "k5", "k6", "k7", "k8"};
+/* The third byte of the last one makes it the key of a note. */
+static const char *const names[KEYS] = {"", "a", "b", "c", "longer", "k5", "k6", "k7", "pp\4note"};
 
 static struct quo_slice key_of(uint32_t key)
 {
@@ -482,6 +483,19 @@ TEST(shows_what_is_below)
             fail_msg("history %llu", (unsigned long long)number);
     assert_true(quo_probe_counts[QUO_PROBE_CACHE_PASSED] > 0);
     assert_true(quo_probe_counts[QUO_PROBE_LOAD_OVERTAKEN] > 0);
+}
+
+TEST(keeps_no_note)
+{
+    struct quo_pinned pinned;
+
+    begin(1);
+    slow.block_percent = 0;
+    for (uint32_t key = KEYS - 2; key < KEYS; key++)
+        assert_int_equal(h.store->ops->get(h.store, QUO_FAMILY_DATA, key_of(key), &pinned),
+                         QUO_NOT_FOUND);
+    assert_int_equal(quo_store_cached_figures(h.store).entries, 1);
+    end();
 }
 
 static void expect_caught(enum quo_mutant mutant, const char *name)
