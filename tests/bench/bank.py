@@ -6,6 +6,7 @@ import argparse
 import contextlib
 import dataclasses
 import pathlib
+import re
 import statistics
 import tempfile
 
@@ -122,9 +123,13 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="run --bank", description=__doc__)
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
     parser.add_argument("--rounds", type=int, default=3, help="of Quorate and PostgreSQL (3)")
+    parser.add_argument("--only", default="", metavar="REGEX", help="cases in whose name it is")
     parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
                         help="on the disk to measure, and open to PostgreSQL's user (/var/tmp)")
     arguments = parser.parse_args(words)
+    cases = [case for case in CASES if re.search(arguments.only, case.name)]
+    if not cases:
+        raise SystemExit(f"--only matches none of: {'; '.join(case.name for case in CASES)}")
     prepare()
     if not postgres.PROGRAMS or not program_of("etcd"):
         raise SystemExit("PostgreSQL or etcd is missing: apt install postgresql etcd-server")
@@ -136,13 +141,13 @@ def main(words: list[str]) -> int:
         stack.callback(etcd.remove)
         stack.enter_context(ours.cluster)
         theirs.start()
-        for number, case in enumerate(CASES):
+        for number, case in enumerate(cases):
             cells, fault = measure_case(ours, theirs, case, f"case{number}.", arguments)
             lines.append([case.name, *cells])
             faults += [f"{case.name}: {fault}"] if fault else []
         # It comes last, because it stays busy for a while after its conflicts.
         etcd.start()
-        for number, case in enumerate(CASES):
+        for number, case in enumerate(cases):
             lines[number].append("" if case.is_poor else "{per_second:,.0f}".format(
                 **generators.ycsb(etcd, "transfer", *case.options(f"case{number}."), "--seconds",
                                   arguments.seconds)))
