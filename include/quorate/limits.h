@@ -280,6 +280,8 @@
 
 /* A value this small rides in every replica's reply; for a larger one a single replica is asked. */
 #define QUO_INLINE_VALUE_MAX 4096u
+/* The first round of a read has this lower limit, since the replicas nearly always agree [R7]. */
+#define QUO_INLINE_READ_MAX 256u
 
 _Static_assert(QUO_RING_BYTES_MAX + 128 + QUO_CONTENT_TYPE_MAX <= QUO_RECORD_OVERHEAD_MAX,
                "a full ring and the longest content type fit in the overhead");

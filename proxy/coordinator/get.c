@@ -150,13 +150,25 @@ static void fail(struct quo_get *get, const struct quo_tally *tally, struct quo_
     answer(get, verdict, effects);
 }
 
+/* [R7] Returns whether the first round takes the value from one replica. That costs a round trip if
+ * this replica is behind, and does not suit a read that may answer from any one reply. */
+static bool may_spare_values(const struct quo_get *get)
+{
+    return get->phase == 0 && get->plan.far_us == 0 && get->options.want.fallback == 0 &&
+           get->options.want.level >= QUO_LEVEL_QUORUM && !get->options.settle;
+}
+
 static void begin_query(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
 {
+    const bool spares = may_spare_values(get);
+    const uint32_t value_max =
+        quo_version_is_none(get->refused) ? QUO_INLINE_VALUE_MAX : UINT32_MAX;
+
     get->provable = is_bounded(get) && may_prove(get);
     struct quo_query_options options = {
         .need = need_replies(get),
         .value_max_first = UINT32_MAX,
-        .value_max = quo_version_is_none(get->refused) ? QUO_INLINE_VALUE_MAX : UINT32_MAX,
+        .value_max = spares ? QUO_INLINE_READ_MAX : value_max,
         .now_us = now_us,
         .deadline_us = get->deadline_us,
         .hedge_us = get->options.hedge_us,
@@ -171,6 +183,9 @@ static void begin_query(struct quo_get *get, uint64_t now_us, struct quo_effects
     receipt_of(get)->need = options.need;
     count_trip(get);
     quo_query_begin(&get->query, &get->plan, &options, effects);
+    get->sparing = spares ? get->query.asked & (quo_members)~get->query.in_full : 0;
+    /* Any replica that is asked later may stand in for the one that was to send the value. */
+    get->query.options.value_max = value_max;
     if (get->hurried)
         quo_query_rest(&get->query, &get->plan, effects);
     if (get->options.settle) {
@@ -191,6 +206,24 @@ static void restart(struct quo_get *get, uint64_t now_us, struct quo_effects *ef
     }
     get->outcome.restarts++;
     begin_query(get, now_us, effects);
+}
+
+/* [R7] If the newest value is missing because it was not asked for, this begins a new round with
+ * all replicas, and returns true. A fetch would depend on one replica, which may stall. */
+static bool ask_all_for_value(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
+{
+    const quo_members holders = quo_query_holders(&get->query, get->query.newest) & get->sparing;
+
+    if (holders == 0 || quo_fetch_is_done(&get->fetch, &get->query))
+        return false;
+    if (QUO_MUTANT(VERSION_WITHOUT_VALUE_IGNORED)) {
+        get->query.newest = get->fetch.kept;
+        return false;
+    }
+    quo_plan_prefer(&get->plan, quo_members_at(holders, 0));
+    begin_query(get, now_us, effects);
+    quo_query_rest(&get->query, &get->plan, effects);
+    return true;
 }
 
 /* Whether the record of the newest version is at hand. If not, it is on its way, or the read starts
@@ -408,6 +441,8 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         answer(get, QUO_VERDICT_ABSENT, effects);
         return;
     }
+    if (ask_all_for_value(get, now_us, effects))
+        return;
     bool done =
         !get->options.want.strong || quo_get_may_skip_write_back(get) || QUO_MUTANT(NO_WRITE_BACK);
     if (!done && may_yet_agree(get, now_us, effects))

@@ -93,6 +93,7 @@ struct quo_get {
     uint16_t round;
 
     struct quo_query query;
+    quo_members sparing; /* These were asked for no more than QUO_INLINE_READ_MAX bytes [R7]. */
     bool spread;
     uint64_t spread_until;
     bool is_patient; /* to settle: waits for all who may answer, though a quorum has */

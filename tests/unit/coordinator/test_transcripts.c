@@ -6,7 +6,7 @@
  * committing it.
  *
  *   get level=L [n= rs= ws= r= kind= set=abc joint=abc:abd up=ab slow=c timeout=MS hedge=US
- *       spread=US]
+ *       spread=US] [far]
  *       [settle] [look] [seed=N] [least=N low-firm=N low-weak=N] [else=L within=MS]
  *   put level=L [... w= dw= above=N else=]
  *   rmw level=L [... w= read settle first=N sent warm=N piggyback dated may-forward forward-first]
@@ -120,6 +120,7 @@ static void plan_of(const struct script *s, const struct words *w, uint32_t epoc
     const char *up = option(w, "up"), *slow = option(w, "slow");
 
     quo_plan_init(plan, &entry, &s->ns);
+    plan->far_us = flag(w, "far") ? 30000 : 0;
     if (up == NULL && slow == NULL)
         return;
     struct quo_health health[QUO_MEMBERS_MAX] = {{0}};
@@ -202,6 +203,7 @@ static void print_send(struct script *s, const struct quo_effect *e)
         put(s, " %s",
             e->value_max == UINT32_MAX             ? "whole"
             : e->value_max == QUO_INLINE_VALUE_MAX ? "if small"
+            : e->value_max == QUO_INLINE_READ_MAX  ? "if tiny"
                                                    : "no value");
     put(s, "%s%s\n", e->flags & QUO_STORE_SYNC ? " sync" : "",
         e->flags & QUO_STORE_WRITEBACK ? " writeback" : "");

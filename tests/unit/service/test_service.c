@@ -40,7 +40,7 @@ TEST(a_strong_read_takes_one_round_trip)
     assert_int_equal(quo_entry_decode(query.entry, &entry), QUO_OK);
     assert_true(quo_entry_equal(&entry, &f.map.entries[0]));
     assert_int_equal(quo_msg_query_decode(quo_slice(second.body, second.body_len), &query), QUO_OK);
-    assert_int_equal(query.value_max, QUO_INLINE_VALUE_MAX);
+    assert_int_equal(query.value_max, QUO_INLINE_READ_MAX);
 
     fake_reply_query(&f, &first, 5, "world");
     assert_int_equal(a.calls, 0);
