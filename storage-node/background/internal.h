@@ -73,8 +73,6 @@ enum quo_status quo_tasks_scan_meta_prefix(struct quo_server *server, const char
 
 /* usage.c */
 extern const struct quo_node_task quo_usage_task;
-/* Returns the bytes of live records in an average partition of this node. Requires a mesh. */
-uint64_t quo_usage_bytes_per_partition(const struct quo_server *server);
 /* Adds a record of DATA to its namespace's bytes, or with a `sign` of -1 subtracts it. That is done
  * for all writes of requests anyway. The entry needs QUO_RECORD_EXPIRY_HEAD bytes of its value. */
 void quo_usage_adjust_for_record(struct quo_server *server, const struct quo_range_entry *entry,

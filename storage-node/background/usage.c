@@ -312,19 +312,6 @@ static void count_held_partitions(const struct quo_server *server,
     }
 }
 
-uint64_t quo_usage_bytes_per_partition(const struct quo_server *server)
-{
-    const struct quo_usage *usage = server->background->usage;
-    uint32_t held = 0;
-    int64_t bytes = 0;
-
-    for (uint32_t i = 0; i < server->partition_count; i++)
-        held += quo_entry_has_replica(&server->partitions[i].entry, server->replica);
-    for (uint32_t at = 0; at < usage->count; at++)
-        bytes += usage->of[at].bytes;
-    return (uint64_t)QUO_MAX(bytes, 0) / QUO_MAX(held, 1u);
-}
-
 /* Counts the partitions in which this node is a new replica of a growing namespace. Their bytes
  * would otherwise be taken for the namespace's own, and fill its quota. */
 static uint32_t count_gained_partitions(const struct quo_server *server,

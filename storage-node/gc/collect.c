@@ -2,24 +2,6 @@
 
 #include "quorate/testpoints.h"
 
-#define GONE_BYTES 100.0    /* about what a tombstone or a note takes */
-#define READ_PER_DROPPED 16 /* bytes that may be read for each byte that is dropped */
-#define SMALL_BYTES 16384.0 /* Such a partition costs less than the messages of a collection. */
-#define SKIPPED_MIN 16u     /* So many collections may be skipped, however short the grace is. */
-
-bool quo_collect_is_drop_due(const struct quo_collect_backlog *backlog, uint64_t grace_ms,
-                             uint64_t every_ms)
-{
-    const double gone_bytes = (double)backlog->gone * GONE_BYTES;
-    const double read_bytes = (double)backlog->live_bytes + gone_bytes;
-    /* This assumes that the deletes have come evenly since the first one. */
-    const double due_bytes =
-        gone_bytes * (double)backlog->overdue_ms / (double)(backlog->overdue_ms + grace_ms);
-
-    return read_bytes <= SMALL_BYTES || read_bytes <= READ_PER_DROPPED * due_bytes ||
-           backlog->overdue_ms >= QUO_MAX(grace_ms, SKIPPED_MIN * every_ms);
-}
-
 void quo_collect_init(struct quo_collect *collect, const struct quo_collect_options *options)
 {
     QUO_REQUIRE(options->n >= 1 && options->n <= QUO_REPLICAS_MAX && options->self < options->n);
@@ -62,7 +44,7 @@ static enum quo_collect_effect start(struct quo_collect *collect,
     const struct quo_floors *floors = event->floors;
     collect->expires_us = event->now_us + collect->options.timeout_us;
     collect->sealed = floors->sealed;
-    if (quo_version_compare(floors->sealed, floors->cleared) <= 0 || collect->options.only_seals)
+    if (quo_version_compare(floors->sealed, floors->cleared) <= 0)
         return enter(collect, QUO_FLOOR_READY);
     collect->floor = floors->sealed;
     return enter(collect, QUO_FLOOR_SEAL);
@@ -96,7 +78,7 @@ static enum quo_collect_effect go_on(struct quo_collect *collect)
     case QUO_FLOOR_CONFIRM:
         return enter(collect, QUO_FLOOR_SEAL);
     case QUO_FLOOR_SEAL:
-        return collect->options.only_seals ? QUO_COLLECT_DONE : enter(collect, QUO_FLOOR_DROP);
+        return enter(collect, QUO_FLOOR_DROP);
     case QUO_FLOOR_DROP:
         return QUO_COLLECT_DONE;
     }

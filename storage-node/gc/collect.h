@@ -11,9 +11,6 @@
  * finds that it was left: the controller seals itself first, and clears itself last. Until then one
  * replica may have dropped what another has not, and the two cannot become equal by anything else.
  *
- * To drop anything, each replica reads the whole partition. So DROP is left out while that is not
- * worth it (quo_collect_is_drop_due).
- *
  * Pure: events in, effects out.
  */
 #ifndef QUORATE_NODE_GC_COLLECT_H
@@ -51,7 +48,6 @@ struct quo_collect_options {
     uint64_t grace_ms;   /* for which deletes are kept at least */
     uint64_t pause_us;   /* between two CONFIRMs to one that is not equal yet */
     uint64_t timeout_us; /* of it all */
-    bool only_seals;     /* It ends before DROP. Requires that no earlier DROP is unfinished. */
 };
 
 struct quo_collect {
@@ -67,18 +63,6 @@ struct quo_collect {
     uint8_t busy;    /* to be asked once more */
     uint8_t later;   /* to be asked when those who were asked first have answered */
 };
-
-/* What a replica knows of a partition without reading it. */
-struct quo_collect_backlog {
-    uint64_t live_bytes;
-    uint64_t gone;       /* Its tombstones and records with an expiry, due or not. */
-    uint64_t overdue_ms; /* For how long the first of them has been past the grace period. */
-};
-
-/* Returns whether enough can be dropped to pay for reading the partition, or has waited long
- * enough. `every_ms` is the time between two collections. */
-bool quo_collect_is_drop_due(const struct quo_collect_backlog *backlog, uint64_t grace_ms,
-                             uint64_t every_ms);
 
 void quo_collect_init(struct quo_collect *collect, const struct quo_collect_options *options);
 /* Requires START first and once, and nothing after the end. */

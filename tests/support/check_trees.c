@@ -1,4 +1,4 @@
-/* Whether the trees are what a scan of the store makes. */
+/* Whether the trees are what a scan of the store makes, and the expiry index lacks nothing. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
@@ -7,7 +7,42 @@
 struct check {
     struct quo_server *server;
     struct quo_trees *fresh;
+    bool lacks_entry;
 };
+
+struct search {
+    struct quo_expiry_entry wanted;
+    bool is_found;
+};
+
+static bool search_page(void *context, struct quo_slice key, struct quo_slice page)
+{
+    struct search *search = context;
+    struct quo_expiry_entry entry;
+    for (size_t at = 0; !search->is_found && quo_expiry_page_next(page, &at, &entry);)
+        search->is_found = quo_slice_equal(entry.key, search->wanted.key) &&
+                           quo_expiry_index_key_ms(key) <= entry.gone_ms &&
+                           entry.gone_ms <= search->wanted.gone_ms;
+    return !search->is_found;
+}
+
+static bool lacks_entry(struct quo_server *server, struct quo_slice key, struct quo_slice record)
+{
+    const uint32_t partition = quo_get_u16(key.data);
+    const struct quo_trees *trees = server->background->trees;
+    const struct quo_expiry_page *page = &trees->open_pages[partition];
+    struct search search = {.wanted = {quo_floors_gone_ms(record), key}};
+    uint8_t lo[QUO_EXPIRY_KEY_LEN], hi[QUO_EXPIRY_KEY_LEN];
+    if (search.wanted.gone_ms == UINT64_MAX ||
+        trees->partitions[partition].index != QUO_EXPIRY_INDEX_COMPLETE ||
+        quo_request_namespace(server, quo_get_u32(key.data + 2)) == NULL)
+        return false;
+    if (search_page(&search, quo_slice(NULL, 0), quo_slice(page->bytes, page->len)))
+        server->store->ops->scan(
+            server->store, QUO_FAMILY_META, quo_expiry_index_key(partition, 0, lo),
+            quo_expiry_index_key(partition, UINT64_MAX, hi), search_page, &search);
+    return !search.is_found;
+}
 
 static bool visit(void *context, struct quo_slice key, struct quo_slice record)
 {
@@ -15,6 +50,7 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice record)
     struct quo_trees *kept = check->server->background->trees;
     if (key.len < QUO_STORAGE_KEY_PREFIX || quo_get_u16(key.data) >= check->server->partition_count)
         return true;
+    check->lacks_entry |= lacks_entry(check->server, key, record);
     check->server->background->trees = check->fresh;
     quo_trees_update_key(check->server, key, QUO_SHARE_NONE,
                          quo_record_tree_and_usage_share(key, record));
@@ -79,5 +115,5 @@ bool quo_server_check_trees(struct quo_server *server, uint32_t *ret_ready)
         quo_trees_free_partition(&fresh, &fresh.partitions[i]);
     }
     free(fresh.partitions);
-    return status == QUO_OK && same;
+    return status == QUO_OK && same && !check.lacks_entry;
 }

@@ -27,9 +27,8 @@ static enum quo_status open_collector(struct quo_server *server,
     collector->confirming = calloc(server->partition_count, sizeof *collector->confirming);
     collector->collect_us = calloc(server->partition_count, sizeof *collector->collect_us);
     collector->sweep_us = calloc(server->partition_count, sizeof *collector->sweep_us);
-    collector->only_seals = calloc(server->partition_count, sizeof *collector->only_seals);
     return collector->confirming != NULL && collector->collect_us != NULL &&
-                   collector->sweep_us != NULL && collector->only_seals != NULL
+                   collector->sweep_us != NULL
                ? QUO_OK
                : QUO_NO_MEMORY;
 }
@@ -40,10 +39,11 @@ static void free_collector(struct quo_server *server)
     if (collector == NULL)
         return;
     server->store->ops->range_release(server->store, &collector->sweep.range);
+    for (size_t i = 0; i < QUO_SWEEP_LOADS_MAX; i++)
+        quo_pinned_release(server, &collector->sweep.loads[i].value);
     free(collector->confirming);
     free(collector->collect_us);
     free(collector->sweep_us);
-    free(collector->only_seals);
     free(collector);
     server->background->collector = NULL;
 }
@@ -82,9 +82,6 @@ static void end(struct quo_server *server, struct quo_collecting *c, bool done)
     struct quo_server_stats *stats = &server->stats;
     quo_count(done ? &stats->collections_done : &stats->collections_given_up, 1);
     c->active = false;
-    /* A replica that has caught up drops what all have sealed. If that is why the collection has
-     * failed, only DROP makes the replicas equal again. */
-    server->background->collector->only_seals[c->partition] &= done;
     for (uint8_t i = 0; i < c->entry.n; i++)
         quo_ask_end_question(server, &c->asked[i].question);
     server->background->collector->collect_us[c->partition] =
@@ -193,10 +190,9 @@ static void step(struct quo_server *server, struct quo_collecting *c,
 }
 
 static void start_collection(struct quo_server *server, struct quo_collecting *c,
-                             uint32_t partition, bool only_seals)
+                             uint32_t partition)
 {
-    struct quo_collector *collector = server->background->collector;
-    collector->only_seals[partition] = only_seals;
+    const struct quo_collector *collector = server->background->collector;
     *c = (struct quo_collecting){
         .active = true,
         .partition = partition,
@@ -208,7 +204,6 @@ static void start_collection(struct quo_server *server, struct quo_collecting *c
                                       .grace_ms = collector->grace_ms,
                                       .pause_us = QUO_COLLECT_PAUSE_MS * MS,
                                       .timeout_us = QUO_COLLECT_TIMEOUT_MS * MS,
-                                      .only_seals = only_seals,
                                   });
     struct quo_collect_event event = {
         .type = QUO_COLLECT_START,
@@ -231,42 +226,15 @@ static bool all_up(const struct quo_server *server, const struct quo_entry *entr
     return true;
 }
 
-enum collection_need { NEEDS_NOTHING, NEEDS_SEAL, NEEDS_DROP };
-
-/* A DROP may be due, or unfinished. Records that merge are sealed in any case, because their
- * readers ask up to where they have all of them. Then DROP follows if it has nothing to read. */
-static enum collection_need find_need(const struct quo_server *server, uint32_t partition,
-                                      uint64_t live_bytes, uint64_t now_ms)
+/* Returns whether something can be dropped, or a collection is unfinished. Records that merge are
+ * sealed in any case, because their readers ask up to where they have all of them. */
+static bool is_due(const struct quo_server *server, uint32_t partition, uint64_t now_ms)
 {
-    const struct quo_collector *collector = server->background->collector;
     const struct quo_floors *floors = &server->partitions[partition].floors;
     const struct quo_forest *forest = &server->background->trees->partitions[partition];
-    const uint64_t past_ms = now_ms - QUO_MIN(now_ms, collector->grace_ms);
-    const struct quo_collect_backlog backlog = {live_bytes, forest->gone,
-                                                past_ms - QUO_MIN(past_ms, forest->gone_ms)};
-    const bool is_unfinished = quo_version_compare(floors->sealed, floors->cleared) > 0 &&
-                               !collector->only_seals[partition];
-    if (is_unfinished ||
-        (backlog.overdue_ms > 0 &&
-         quo_collect_is_drop_due(&backlog, collector->grace_ms, collector->every_us / MS)))
-        return NEEDS_DROP;
-    if (forest->merging == 0 || quo_version_ms(floors->sealed) >= past_ms)
-        return NEEDS_NOTHING;
-    return backlog.overdue_ms > 0 ? NEEDS_SEAL : NEEDS_DROP;
-}
-
-/* The other nodes are asked for their intents only if something is due, so idle ones stay quiet. */
-static void start_if_worth_it(struct quo_server *server, struct quo_collecting *c,
-                              uint32_t partition, uint64_t live_bytes)
-{
-    const uint64_t now_ms = quo_wall_ms(server->env);
-    if (find_need(server, partition, live_bytes, now_ms) == NEEDS_NOTHING)
-        return;
-    const uint64_t latest_ms = latest_clock_ms(server);
-    const enum collection_need need =
-        find_need(server, partition, live_bytes, QUO_MIN(now_ms, latest_ms));
-    if (need != NEEDS_NOTHING)
-        start_collection(server, c, partition, need == NEEDS_SEAL);
+    const uint64_t past_ms = now_ms - QUO_MIN(now_ms, server->background->collector->grace_ms);
+    return quo_version_compare(floors->sealed, floors->cleared) > 0 || forest->gone_ms < past_ms ||
+           (forest->merging > 0 && quo_version_ms(floors->sealed) < past_ms);
 }
 
 static bool may_control(struct quo_server *server, uint32_t partition)
@@ -321,15 +289,18 @@ static void start_next_collections(struct quo_server *server, uint64_t now_us)
 {
     struct quo_collector *collector = server->background->collector;
     const uint32_t first = collector->next_collected;
-    const uint64_t live_bytes = quo_usage_bytes_per_partition(server);
     struct quo_collecting *slot;
     for (uint32_t i = 0; i < server->partition_count && (slot = free_slot(collector)) != NULL;
          i++) {
         const uint32_t partition = (first + i) % server->partition_count;
         collector->next_collected = partition + 1;
+        /* Other nodes are asked for their intents only if something is due, so idle ones stay
+         * quiet. */
         if (now_us >= collector->collect_us[partition] && may_control(server, partition) &&
-            !is_under_way(collector, partition))
-            start_if_worth_it(server, slot, partition, live_bytes);
+            !is_under_way(collector, partition) &&
+            is_due(server, partition, quo_wall_ms(server->env)) &&
+            is_due(server, partition, latest_clock_ms(server)))
+            start_collection(server, slot, partition);
     }
 }
 
@@ -396,7 +367,7 @@ static uint64_t next_deadline(const struct quo_server *server)
 
 static bool is_idle(const struct quo_server *server)
 {
-    return server->background->collector == NULL || !server->background->collector->sweep.ranging;
+    return server->background->collector == NULL || server->background->collector->sweep.reads == 0;
 }
 
 static const struct quo_message_handler messages[] = {

@@ -6,6 +6,7 @@
 #define QUORATE_NODE_BACKGROUND_FLOORS_H
 
 #include "storage-node/background/ask.h"
+#include "storage-node/background/gc/expiry_index.h"
 #include "storage-node/gc/collect.h"
 #include "storage-node/replica/replica.h"
 #include "storage-node/server/server.h"
@@ -15,6 +16,7 @@
 #define QUO_COLLECT_LOOK_MS 1000u
 #define QUO_SWEEP_ENTRIES_MAX 256u /* read at once, and dropped in one go */
 #define QUO_SWEEP_BYTES_MAX (256u * 1024)
+#define QUO_SWEEP_LOADS_MAX 32u  /* records looked up at once */
 #define QUO_SWEEP_PAUSE_US 2000u /* between two reads */
 
 /* A CONFIRM that a partition was asked for. */
@@ -41,30 +43,44 @@ struct quo_collecting {
     struct quo_collect_question asked[QUO_REPLICAS_MAX]; /* by member */
 };
 
-/* The partition being swept. */
+enum quo_sweep_phase {
+    QUO_SWEEP_OPEN_PAGE, /* It waits until the index on disk has all entries that are due. */
+    QUO_SWEEP_INDEX,     /* It looks up the records of those entries. */
+    QUO_SWEEP_OLD_INDEX, /* Instead of those two, it deletes an incomplete index, */
+    QUO_SWEEP_RECORDS,   /* and then reads all records. */
+};
+
+/* The partition being swept. It is read in parts, each of which is one `range`. */
 struct quo_sweep {
     bool active;
-    bool ranging;   /* `range` is under way */
-    bool abandoned; /* of no use any more, wait for the range only */
+    bool abandoned;   /* of no use any more, wait for the reads only */
+    bool has_part;    /* The part has been read, and is not finished. */
+    bool must_repeat; /* Something in the part is due, and was not dropped. */
+    enum quo_sweep_phase phase;
+    uint32_t reads; /* `range` and `loads` that are under way */
     uint32_t partition;
+    uint64_t due_ms;              /* Entries of the index up to this time are looked up. */
     uint64_t before_ms;           /* of the partition, at the start */
     uint64_t gone_ms;             /* of what has to stay, the earliest that is gone */
-    uint64_t page_ms;             /* of what is dropped now, likewise */
+    uint64_t part_ms;             /* of what is due in the part, likewise */
     struct quo_question dropping; /* what is dropped and not answered yet */
     uint64_t wake_us;
-    uint8_t lo[QUO_STORAGE_KEY_MAX + 1]; /* the next page is of keys from here on */
+    uint8_t lo[QUO_STORAGE_KEY_MAX + 1]; /* the next part is of keys from here on */
     uint8_t hi[QUO_STORAGE_KEY_MAX + 1]; /* past the partition */
     size_t lo_len, hi_len;               /* lo_len 0: that was the last */
     struct quo_range range;
+    struct quo_slice page;    /* The page of the index that is being looked up. */
+    size_t range_at, page_at; /* Where the next page and the next entry begin. */
+    struct quo_load loads[QUO_SWEEP_LOADS_MAX];
+    struct quo_expiry_page kept; /* The new entries of what has to stay. */
 };
 
 struct quo_collector {
     uint64_t grace_ms, every_us;
-    bool alone;                        /* partitions have one replica: there are no peers */
-    struct quo_confirming *confirming; /* by partition */
-    uint64_t *collect_us;              /* by partition: no collection before */
-    uint64_t *sweep_us;                /* likewise, no sweep */
-    bool *only_seals;                  /* by partition: its last collection was to leave out DROP */
+    bool alone;                          /* partitions have one replica: there are no peers */
+    struct quo_confirming *confirming;   /* by partition */
+    uint64_t *collect_us;                /* by partition: no collection before */
+    uint64_t *sweep_us;                  /* likewise, no sweep */
     uint32_t next_collected, next_swept; /* The partitions whose turn is next. */
     uint64_t wake_us;                    /* the next look for something to do */
     struct quo_collecting collecting[QUO_COLLECTS_MAX];

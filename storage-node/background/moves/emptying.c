@@ -4,8 +4,8 @@
  * and serves its other namespaces meanwhile [K9]. */
 #include "storage-node/background/internal.h"
 
-/* The families whose keys begin with the partition number. */
-static const enum quo_family families[] = {QUO_FAMILY_DATA, QUO_FAMILY_PROMISE};
+/* The keys of the first two begin with the partition number. META has the expiry index. */
+static const enum quo_family families[] = {QUO_FAMILY_DATA, QUO_FAMILY_PROMISE, QUO_FAMILY_META};
 
 static bool keeps_partition(const struct quo_server *server, uint32_t partition)
 {
@@ -27,6 +27,11 @@ static void rewind_to_partition_start(struct quo_emptying *emptying)
 {
     quo_put_u16(emptying->lo, (uint16_t)emptying->partition);
     emptying->lo_len = 2;
+    emptying->hi_len = quo_partition_end_key(emptying->partition, emptying->hi);
+    if (emptying->family < QUO_COUNT(families) && families[emptying->family] == QUO_FAMILY_META) {
+        emptying->lo_len = quo_expiry_index_key(emptying->partition, 0, emptying->lo).len;
+        emptying->hi_len = quo_expiry_index_key(emptying->partition, UINT64_MAX, emptying->hi).len;
+    }
 }
 
 static void begin_emptying(struct quo_server *server, uint32_t partition)
@@ -37,7 +42,6 @@ static void begin_emptying(struct quo_server *server, uint32_t partition)
     emptying->partition = partition;
     emptying->family = 0;
     emptying->wake_us = 0;
-    emptying->hi_len = quo_partition_end_key(partition, emptying->hi);
     rewind_to_partition_start(emptying);
     if (server->background->trees != NULL)
         quo_trees_invalidate(server, partition);
@@ -78,7 +82,8 @@ static void delete_keys_of_page(struct quo_server *server)
     struct quo_range_entry entry;
     size_t at = 0;
     while (quo_range_next(&emptying->range, &at, &entry)) {
-        if (should_keep_key(server, entry.key.data)) {
+        if (families[emptying->family] != QUO_FAMILY_META &&
+            should_keep_key(server, entry.key.data)) {
             quo_put_u32(emptying->lo + 2, quo_get_u32(entry.key.data + 2) + 1);
             emptying->lo_len = QUO_STORAGE_KEY_PREFIX;
             return;

@@ -2,6 +2,7 @@
  *
  *   "journal" be64 number  ->  for each record: be16 partition | be16 leaf | u8 replicas | u8 flags
  *                              | be64 difference | with GONE_AFTER, be64 gone_ms
+ *                              | with INDEXED, be16 length | storage key
  *
  * An entry is committed with the group that it describes, so no crash leaves one without the other.
  */
@@ -11,12 +12,14 @@
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 8)
 #define STEP_LEN 14u
-#define STEP_LEN_MAX (STEP_LEN + 8u)
+#define GONE_STEP_LEN (STEP_LEN + 8u)
+#define STEP_LEN_MAX (STEP_LEN + QUO_EXPIRY_ENTRY_HEAD + QUO_STORAGE_KEY_MAX)
+/* Bytes of trees saved per byte of journal. This keeps the journal at a quarter of their size. Keys
+ * count only once, because they would make writes that expire much dearer. */
+#define JOURNAL_SHARE 4u
 #define DELETES_MAX 64u /* journal entries deleted per group */
 
-enum flag { GONE_BEFORE = 1, GONE_AFTER = 2, MERGING_BEFORE = 4, MERGING_AFTER = 8 };
-
-_Static_assert((QUO_BATCH_COUNT_MAX * STEP_LEN_MAX) <= QUO_TREES_SCRATCH, "an entry fits");
+enum flag { GONE_BEFORE = 1, GONE_AFTER = 2, MERGING_BEFORE = 4, MERGING_AFTER = 8, INDEXED = 16 };
 
 static struct quo_slice journal_entry_key(uint64_t number, uint8_t out[KEY_LEN])
 {
@@ -38,43 +41,85 @@ static void mark_partition_dirty(struct quo_server *server, uint32_t partition, 
         (uint16_t)partition;
 }
 
+/* Only the journal adds to an open page, so a replay fills it at the same entries as the writes
+ * did. A replay has no group: the full page is already in the store. */
+static void add_to_open_page(struct quo_server *server, struct quo_group *group,
+                             struct quo_expiry_entry entry)
+{
+    struct quo_expiry_page *page =
+        &server->background->trees->open_pages[quo_get_u16(entry.key.data)];
+    while (!quo_expiry_page_add(page, entry)) {
+        if (group != NULL)
+            quo_expiry_page_store(page, group);
+        page->len = 0;
+    }
+}
+
 /* Writing */
 
-static size_t encode_tree_change(const struct quo_tree_step *step, uint8_t *out)
+static size_t encode_tree_change(const struct quo_tree_step *step, struct quo_slice key,
+                                 uint8_t *out)
 {
     quo_put_u16(out, step->partition);
     quo_put_u16(out + 2, step->leaf);
     out[4] = step->replicas;
     out[5] = (uint8_t)(step->was_gone * GONE_BEFORE | (step->gone_ms != UINT64_MAX) * GONE_AFTER |
-                       step->was_merging * MERGING_BEFORE | step->is_merging * MERGING_AFTER);
+                       step->was_merging * MERGING_BEFORE | step->is_merging * MERGING_AFTER |
+                       step->needs_entry * INDEXED);
     quo_put_u64(out + 6, step->difference);
     if (step->gone_ms == UINT64_MAX)
         return STEP_LEN;
     quo_put_u64(out + STEP_LEN, step->gone_ms);
-    return STEP_LEN_MAX;
+    if (!step->needs_entry)
+        return GONE_STEP_LEN;
+    quo_put_u16(out + GONE_STEP_LEN, (uint16_t)key.len);
+    memcpy(out + GONE_STEP_LEN + 2, key.data, key.len);
+    return GONE_STEP_LEN + 2 + key.len;
 }
 
-size_t quo_journal_add_entry(struct quo_group *group)
+/* Stores `len` bytes of the scratch buffer as the next entry, and returns the entry's size. */
+static size_t store_entry(struct quo_group *group, size_t len)
 {
-    struct quo_server *server = group->server;
-    struct quo_trees *trees = server->background->trees;
-    struct quo_saved *saved = &trees->saved;
-    struct quo_tree_step step;
+    struct quo_saved *saved = &group->server->background->trees->saved;
     uint8_t key[KEY_LEN];
-    size_t len = 0;
-    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        if (!at->brings_record || !trees->partitions[quo_get_u16(at->entry.key.data)].is_saved ||
-            !quo_trees_compute_change(server, at->entry.key, at->before, at->after, &step))
-            continue;
-        QUO_INVARIANT(len + STEP_LEN_MAX <= QUO_TREES_SCRATCH);
-        len += encode_tree_change(&step, saved->scratch + len);
-        mark_partition_dirty(server, step.partition, saved->coming.next);
-    }
     if (len == 0 || QUO_MUTANT(TREES_WITHOUT_JOURNAL))
         return 0;
     quo_group_put(group, QUO_FAMILY_META, journal_entry_key(saved->coming.next++, key),
                   quo_slice(saved->scratch, len));
     return KEY_LEN + len;
+}
+
+size_t quo_journal_add_changes(struct quo_group *group)
+{
+    struct quo_server *server = group->server;
+    struct quo_trees *trees = server->background->trees;
+    struct quo_tree_step step;
+    size_t len = 0, stored = 0, key_bytes = 0;
+    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
+        const struct quo_slice key = at->entry.key;
+        struct quo_forest *forest = &trees->partitions[quo_get_u16(key.data)];
+        if (!at->brings_record ||
+            !quo_trees_compute_change(server, key, at->before, at->after, &step))
+            continue;
+        if (!forest->is_saved && step.needs_entry)
+            forest->index = QUO_EXPIRY_INDEX_INCOMPLETE;
+        if (!forest->is_saved)
+            continue;
+        if (len + STEP_LEN_MAX > QUO_TREES_SCRATCH) {
+            stored += store_entry(group, len);
+            len = 0;
+        }
+        if (step.needs_entry) {
+            step.gone_ms = quo_expiry_entry_ms(step.gone_ms, quo_version_ms(at->view.version), 0);
+            forest->gone_ms = QUO_MIN(forest->gone_ms, step.gone_ms);
+            add_to_open_page(server, group, (struct quo_expiry_entry){step.gone_ms, key});
+            key_bytes += key.len;
+        }
+        len += encode_tree_change(&step, key, trees->saved.scratch + len);
+        mark_partition_dirty(server, step.partition, trees->saved.coming.next);
+    }
+    stored += store_entry(group, len);
+    return JOURNAL_SHARE * (stored - QUO_MIN(stored, key_bytes)) + key_bytes;
 }
 
 void quo_journal_trim(struct quo_group *group)
@@ -98,12 +143,12 @@ struct replay {
 
 /* Returns false at the end of the entry, or if the bytes are malformed. */
 static bool decode_tree_change(const struct quo_server *server, struct quo_slice entry, size_t *at,
-                               struct quo_tree_step *ret)
+                               struct quo_tree_step *ret, struct quo_expiry_entry *ret_indexed)
 {
     const uint8_t *bytes = entry.data + *at;
     if (entry.len - *at < STEP_LEN)
         return false;
-    const size_t len = (bytes[5] & GONE_AFTER) != 0 ? STEP_LEN_MAX : STEP_LEN;
+    const size_t len = (bytes[5] & GONE_AFTER) != 0 ? GONE_STEP_LEN : STEP_LEN;
     if (entry.len - *at < len || quo_get_u16(bytes) >= server->partition_count ||
         quo_get_u16(bytes + 2) >= QUO_TREE_BRANCHES * QUO_TREE_LEAVES || bytes[4] < 1 ||
         bytes[4] > QUO_REPLICAS_MAX)
@@ -115,10 +160,15 @@ static bool decode_tree_change(const struct quo_server *server, struct quo_slice
         .was_gone = (bytes[5] & GONE_BEFORE) != 0,
         .was_merging = (bytes[5] & MERGING_BEFORE) != 0,
         .is_merging = (bytes[5] & MERGING_AFTER) != 0,
+        .needs_entry = (bytes[5] & INDEXED) != 0,
         .difference = quo_get_u64(bytes + 6),
         .gone_ms = len == STEP_LEN ? UINT64_MAX : quo_get_u64(bytes + STEP_LEN),
     };
-    *at += len;
+    size_t end = *at + (ret->needs_entry ? STEP_LEN : len);
+    if (ret->needs_entry && (!quo_expiry_page_next(entry, &end, ret_indexed) ||
+                             quo_get_u16(ret_indexed->key.data) != ret->partition))
+        return false;
+    *at = end;
     return true;
 }
 
@@ -128,18 +178,21 @@ static bool replay_entry(void *context, struct quo_slice key, struct quo_slice e
     struct quo_trees *trees = replay->server->background->trees;
     struct quo_journal_span *span = &trees->saved.stored;
     struct quo_tree_step step;
+    struct quo_expiry_entry indexed;
     size_t at = 0;
     if (key.len != KEY_LEN)
         return true;
     const uint64_t number = quo_get_u64(key.data + PREFIX_LEN);
     if (!replay->has_entries)
         span->first = span->next = number;
-    while (decode_tree_change(replay->server, entry, &at, &step)) {
+    while (decode_tree_change(replay->server, entry, &at, &step, &indexed)) {
         const struct quo_forest *forest = &trees->partitions[step.partition];
         if (!forest->is_saved || number < forest->since)
             continue;
         mark_partition_dirty(replay->server, step.partition, number);
         quo_trees_apply_change(replay->server, &step);
+        if (step.needs_entry && !QUO_MUTANT(EXPIRY_NOT_REPLAYED))
+            add_to_open_page(replay->server, NULL, indexed);
     }
     replay->has_entries = true;
     replay->is_broken |= number != span->next || at != entry.len;

@@ -2,15 +2,17 @@
  *
  *   "trees"                ->  be64 life | be64 digest of what trees depend on besides records
  *   "tree" be16 partition  ->  be64 life | be64 gone, gone_ms, merging, of struct quo_forest
- *                              | be64 the first entry of the journal that they do not include
+ *                              | be64 the first entry of the journal that they do not include,
+ *                                with the top bit set if the expiry index is complete
  *                              | for each tree: u8 replicas | be64 bit per page | pages
  *
  * Only trees with the life in the mark "trees" are valid. After every commit, they and the journal
  * (journal.c) together equal what a scan would build. Now and then a group also saves the trees of
  * one partition, so that the journal stays short.
  *
- * Earlier releases saved trees only when they stopped, without a journal or an entry number.
- * They ignore trees with another digest, and delete the mark with their first group.
+ * Release 0.3.0 kept no expiry index. Those before it saved trees only when they stopped, without a
+ * journal or an entry number. All ignore trees with another digest, and replace or delete the mark
+ * with their first group.
  */
 #include <stdlib.h>
 
@@ -25,11 +27,11 @@
 #define PAGE_LEN (QUO_TREE_LEAVES * 8u)
 #define TREE_LEN_MAX (1u + 8u + QUO_TREE_BRANCHES * PAGE_LEN)
 #define HEAD_LEN 40u /* the bytes before a partition's trees */
-#define FORMAT 4u
+#define INDEX_COMPLETE (UINT64_C(1) << 63)
+#define FORMAT 5u
+#define UNINDEXED_FORMAT 4u
 #define EARLIER_HEAD_LEN 32u
 #define EARLIER_FORMAT 3u
-/* Bytes of trees saved per byte of journal. This keeps the journal at a quarter of their size. */
-#define JOURNAL_SHARE 4
 #define UNSAVED_BYTES_MAX ((size_t)256 * 1024) /* bytes of unsaved trees written per group */
 
 _Static_assert(HEAD_LEN + QUO_REPLICAS_MAX * TREE_LEN_MAX <= QUO_TREES_SCRATCH, "all trees fit");
@@ -79,17 +81,26 @@ static size_t save_partition_trees(struct quo_group *group, uint32_t partition)
     struct quo_trees *trees = group->server->background->trees;
     struct quo_forest *forest = &trees->partitions[partition];
     uint8_t key[KEY_LEN], *scratch = trees->saved.scratch;
+    struct quo_expiry_page *page = &trees->open_pages[partition];
     size_t len = HEAD_LEN;
+    if (forest->gone == 0 && forest->index == QUO_EXPIRY_INDEX_INCOMPLETE)
+        forest->index = QUO_EXPIRY_INDEX_COMPLETE;
+    if (forest->gone == 0 && page->len > 0)
+        page->len = 0;
+    quo_expiry_page_store(page, group);
     quo_put_u64(scratch, trees->saved.life);
     quo_put_u64(scratch + 8, forest->gone);
     quo_put_u64(scratch + 16, quo_sweep_gone_ms(group->server, partition));
     quo_put_u64(scratch + 24, forest->merging);
-    quo_put_u64(scratch + 32, trees->saved.coming.next);
+    quo_put_u64(scratch + 32,
+                trees->saved.coming.next |
+                    (forest->index == QUO_EXPIRY_INDEX_COMPLETE ? INDEX_COMPLETE : 0));
     for (uint8_t i = 0; i < QUO_REPLICAS_MAX; i++)
         if (forest->trees[i] != NULL)
             len += encode_tree(forest->trees[i], i + 1, scratch + len);
     quo_group_put(group, QUO_FAMILY_META, saved_trees_key(partition, key), quo_slice(scratch, len));
     forest->is_saved = true;
+    forest->must_save = false;
     return len;
 }
 
@@ -118,7 +129,7 @@ static void drop_stale_and_save_unsaved(struct quo_group *group)
         if (forest->is_stale && !QUO_MUTANT(LOST_TREES_STAY))
             quo_group_delete(group, QUO_FAMILY_META, saved_trees_key(i, key));
         forest->is_stale = false;
-        if (forest->is_saved || forest->state != QUO_FOREST_READY)
+        if ((forest->is_saved && !forest->must_save) || forest->state != QUO_FOREST_READY)
             continue;
         if (bytes < UNSAVED_BYTES_MAX)
             bytes += save_partition_trees(group, i);
@@ -156,7 +167,7 @@ void quo_saved_trees_write_in_group(struct quo_group *group)
     if (saved->lags)
         drop_stale_and_save_unsaved(group);
     save_oldest_dirty_trees(group);
-    saved->credit += JOURNAL_SHARE * (int64_t)quo_journal_add_entry(group);
+    saved->credit += (int64_t)quo_journal_add_changes(group);
     quo_journal_trim(group);
 }
 
@@ -172,8 +183,10 @@ void quo_saved_trees_on_group_stored(struct quo_server *server)
 void quo_saved_trees_on_commit_failed(struct quo_server *server)
 {
     struct quo_trees *trees = server->background->trees;
-    for (uint32_t i = 0; i < server->partition_count; i++)
+    for (uint32_t i = 0; i < server->partition_count; i++) {
         trees->partitions[i].is_saved = trees->partitions[i].is_changed = false;
+        trees->partitions[i].index = QUO_EXPIRY_INDEX_INCOMPLETE;
+    }
     trees->saved.life = quo_random(server->env);
     trees->saved.is_marked = false;
     trees->saved.lags = true;
@@ -182,10 +195,17 @@ void quo_saved_trees_on_commit_failed(struct quo_server *server)
     trees->saved.coming = trees->saved.stored;
 }
 
+void quo_saved_trees_save_soon(struct quo_server *server, uint32_t partition)
+{
+    server->background->trees->partitions[partition].must_save = true;
+    server->background->trees->saved.lags = true;
+}
+
 void quo_saved_trees_drop_partition(struct quo_server *server, uint32_t partition)
 {
     struct quo_trees *trees = server->background->trees;
     struct quo_forest *forest = &trees->partitions[partition];
+    forest->index = QUO_EXPIRY_INDEX_INCOMPLETE;
     if (!forest->is_saved)
         return;
     forest->is_saved = false;
@@ -294,8 +314,10 @@ static bool load_partition_trees(void *context, struct quo_slice key, struct quo
     forest->gone_ms = quo_get_u64(value.data + 16);
     forest->merging = quo_get_u64(value.data + 24);
     forest->is_saved = finding->head_len == HEAD_LEN;
-    if (forest->is_saved)
-        forest->since = quo_get_u64(value.data + 32);
+    const uint64_t since = forest->is_saved ? quo_get_u64(value.data + 32) : 0;
+    forest->since = since & ~INDEX_COMPLETE;
+    if ((since & INDEX_COMPLETE) != 0)
+        forest->index = QUO_EXPIRY_INDEX_COMPLETE;
     return true;
 }
 
@@ -304,7 +326,10 @@ enum quo_status quo_saved_trees_load(struct quo_server *server)
     struct quo_trees *trees = server->background->trees;
     struct finding finding = {.server = server, .status = QUO_OK};
     enum quo_status status = quo_tasks_scan_meta_prefix(server, MARK, load_validity_mark, &finding);
-    const bool is_ours = finding.marked && finding.digest == namespaces_digest(server, FORMAT);
+    const bool is_current = finding.marked && finding.digest == namespaces_digest(server, FORMAT);
+    const bool is_ours =
+        is_current ||
+        (finding.marked && finding.digest == namespaces_digest(server, UNINDEXED_FORMAT));
     const bool is_earlier =
         finding.marked && finding.digest == namespaces_digest(server, EARLIER_FORMAT);
     finding.head_len = is_ours ? HEAD_LEN : EARLIER_HEAD_LEN;
@@ -314,7 +339,7 @@ enum quo_status quo_saved_trees_load(struct quo_server *server)
         status = finding.status;
     if (is_ours)
         trees->saved.life = finding.life;
-    trees->saved.is_marked = is_ours;
+    trees->saved.is_marked = is_current;
     trees->saved.lags = is_earlier;
     return status == QUO_OK ? quo_journal_replay(server) : status;
 }

@@ -49,7 +49,8 @@ static enum quo_status create_or_load_trees(struct quo_server *server,
     server->background->trees = trees;
     trees->partitions = calloc(server->partition_count, sizeof *trees->partitions);
     trees->saved.changed = calloc(server->partition_count, sizeof *trees->saved.changed);
-    if (trees->partitions == NULL || trees->saved.changed == NULL)
+    trees->open_pages = calloc(server->partition_count, sizeof *trees->open_pages);
+    if (trees->partitions == NULL || trees->saved.changed == NULL || trees->open_pages == NULL)
         return QUO_NO_MEMORY;
     enum quo_status status = quo_overlay_init(&trees->rebuild.table);
     if (status != QUO_OK)
@@ -82,6 +83,7 @@ static void free_trees(struct quo_server *server)
     quo_rebuild_forget(&trees->rebuild);
     quo_overlay_free(&trees->rebuild.table);
     free(trees->saved.changed);
+    free(trees->open_pages);
     free(trees->partitions);
     free(trees);
     server->background->trees = NULL;
@@ -166,6 +168,8 @@ bool quo_trees_compute_change(const struct quo_server *server, struct quo_slice 
         .was_gone = is_tombstone_or_expiring(before),
         .was_merging = ns->kind == QUO_KIND_CRDT && before.hash != 0,
         .is_merging = ns->kind == QUO_KIND_CRDT && after.hash != 0,
+        .needs_entry = is_tombstone_or_expiring(after) &&
+                       (!is_tombstone_or_expiring(before) || after.gone_ms < before.gone_ms),
         .difference = before.hash ^ after.hash,
         .gone_ms = is_tombstone_or_expiring(after) ? after.gone_ms : UINT64_MAX,
     };

@@ -12,6 +12,7 @@
 #define QUORATE_NODE_BACKGROUND_TREES_H
 
 #include "storage-node/antientropy/tree.h"
+#include "storage-node/background/gc/expiry_index.h"
 #include "storage-node/server/overlay.h"
 #include "storage-node/server/server.h"
 #include "storage-node/server/share.h"
@@ -33,9 +34,11 @@ struct quo_forest {
     uint64_t gone;    /* the number of tombstones and expiring records */
     uint64_t gone_ms; /* none is deleted or expired before this time; UINT64_MAX if none exist */
     uint64_t merging; /* records of kind crdt */
+    enum quo_expiry_index_state index;
     struct quo_tree *trees[QUO_REPLICAS_MAX]; /* indexed by number of replicas - 1; NULL if empty */
     /* The state in the store, including the group being committed: */
     bool is_saved;   /* the trees are saved, and the journal has their changes */
+    bool must_save;  /* the next group saves them again */
     bool is_stale;   /* the store has outdated trees of this partition */
     bool is_changed; /* the partition is among `changed` of struct quo_saved */
     uint64_t since;  /* if so, the first journal entry that it needs */
@@ -46,6 +49,7 @@ struct quo_tree_step {
     uint16_t partition, leaf;
     uint8_t replicas;
     bool was_gone, was_merging, is_merging;
+    bool needs_entry; /* The expiry index may have no entry that is early enough. */
     uint64_t difference;
     uint64_t gone_ms; /* when the new record is gone; UINT64_MAX if never, or there is none */
 };
@@ -96,6 +100,7 @@ struct quo_rebuild {
 
 struct quo_trees {
     struct quo_forest *partitions;
+    struct quo_expiry_page *open_pages; /* by partition */
     uint32_t pages;
     bool wanted;      /* some partition may have to be scanned */
     uint64_t wake_us; /* the earliest time for the next scan */
@@ -154,7 +159,9 @@ void quo_saved_trees_write_in_group(struct quo_group *group);
 /* `settle` is called when that group is on disk, and `revert` when it is lost. */
 void quo_saved_trees_on_group_stored(struct quo_server *server);
 void quo_saved_trees_on_commit_failed(struct quo_server *server);
-/* The next group deletes the partition's trees. */
+/* The next group saves the partition's trees, and with them its open page of the expiry index. */
+void quo_saved_trees_save_soon(struct quo_server *server, uint32_t partition);
+/* The next group deletes the partition's trees. Its expiry index becomes incomplete. */
 void quo_saved_trees_drop_partition(struct quo_server *server, uint32_t partition);
 /* Returns when trees need a commit of their own to be saved or deleted; UINT64_MAX for never. */
 uint64_t quo_saved_trees_deadline(const struct quo_server *server);
@@ -163,8 +170,9 @@ void quo_saved_trees_end_turn(struct quo_server *server);
 
 /* journal.c */
 
-/* Adds the group's journal entry, if it changes saved trees. Returns the entry's size in bytes. */
-size_t quo_journal_add_entry(struct quo_group *group);
+/* Adds what the group changes in saved trees to the journal and to the expiry index. Returns how
+ * many bytes of trees should be saved in return. */
+size_t quo_journal_add_changes(struct quo_group *group);
 /* Deletes some entries that no partition needs any more. */
 void quo_journal_trim(struct quo_group *group);
 /* Applies the journal to the loaded trees. Returns the same statuses as quo_saved_trees_load. */

@@ -155,21 +155,6 @@ TEST(test_there_may_be_nothing_to_do)
 
 /* Who finds that it has sealed and not cleared ends what was begun, without asking anybody to
  * confirm what may have been dropped here and not there by now. */
-static bool is_due(uint64_t live_bytes, uint64_t gone, uint64_t overdue_minutes)
-{
-    const struct quo_collect_backlog backlog = {live_bytes, gone, overdue_minutes * 60000};
-    return quo_collect_is_drop_due(&backlog, QUO_DELETE_GRACE_MS, QUO_COLLECT_EVERY_MS);
-}
-
-TEST(a_partition_is_read_for_many_deletes_soon_and_for_few_once_a_day)
-{
-    assert_true(is_due(10000, 1, 1));
-    assert_false(is_due(50000000, 400, 23 * 60));
-    assert_true(is_due(50000000, 400, 24 * 60));
-    assert_false(is_due(0, 100000, 10));
-    assert_true(is_due(0, 100000, 100));
-}
-
 TEST(test_what_was_confirmed_is_ended_later)
 {
     struct quo_floors floors = {.gate = {9, 0}, .sealed = {8, 0}, .cleared = {7, 0}};

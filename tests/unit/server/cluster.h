@@ -431,13 +431,11 @@ static inline void client_send(struct cluster *c, uint32_t node, uint8_t type,
 }
 
 /* A blind write at one node. */
-static inline void client_store(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,
-                                struct quo_slice key, uint64_t n, struct quo_slice value)
+static inline void client_store_record(struct cluster *c, uint32_t node, uint16_t partition,
+                                       uint32_t ns, struct quo_slice key, struct quo_record record)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     quo_entry_encode(&c->map->entries[partition], entry);
-    struct quo_record record = {
-        .flags = QUO_RECORD_BLIND, .version = version_of(n), .value = value};
     size_t len = quo_record_size(&record);
     uint8_t *bytes = malloc(len);
     quo_record_encode(&record, bytes);
@@ -454,6 +452,13 @@ static inline void client_store(struct cluster *c, uint32_t node, uint16_t parti
     quo_msg_store_encode(&message, packet->body);
     client_send(c, node, QUO_MESSAGE_STORE, packet);
     free(bytes);
+}
+static inline void client_store(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,
+                                struct quo_slice key, uint64_t n, struct quo_slice value)
+{
+    client_store_record(
+        c, node, partition, ns, key,
+        (struct quo_record){.flags = QUO_RECORD_BLIND, .version = version_of(n), .value = value});
 }
 static inline void client_put(struct cluster *c, uint32_t node, uint16_t partition, uint32_t ns,
                               const char *key, uint64_t n, struct quo_slice value)

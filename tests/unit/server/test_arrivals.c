@@ -359,13 +359,28 @@ TEST(test_it_is_ready_at_once_when_all_old_replicas_are_lost)
     cluster_stop(&c);
 }
 
-/* Makes STRANGER hold a record, a promise and a gate of an earlier membership. */
+static uint32_t count_index_pages(struct cluster *c)
+{
+    uint8_t lo[QUO_EXPIRY_KEY_LEN], hi[QUO_EXPIRY_KEY_LEN];
+    struct quo_store *store = c->nodes[COMER].store;
+    uint32_t count = 0;
+    store->ops->scan(store, QUO_FAMILY_META, quo_expiry_index_key(MOVED, 0, lo),
+                     quo_expiry_index_key(MOVED, UINT64_MAX, hi), visit, &count);
+    return count;
+}
+
+/* Makes STRANGER hold a tombstone, a promise and a gate of an earlier membership. */
 static void leave_something(struct cluster *c)
 {
     moves_set_normal(c, STRANGER);
     client_prep(c, COMER, MOVED, NS_CAS, "promised", 2);
     cluster_run(c, 2 * SECOND_US);
-    write_at(c, COMER, "deleted since", 1); /* takes the promise to the disk */
+    /* This write takes the promise to the disk. */
+    client_acc(c, COMER, MOVED, NS_CAS, "dropped since", 3, quo_slice(NULL, 0));
+    cluster_run(c, 10000);
+    quo_saved_trees_save_soon(c->nodes[COMER].server, MOVED);
+    cluster_run(c, 10000);
+    assert_int_equal(count_index_pages(c), 1);
     assert_int_equal(c->refusals, 0);
     quo_floors_take_gate(c->nodes[COMER].server, MOVED, version_of(3));
     moves_set_normal(c, THIRD);
@@ -423,6 +438,7 @@ TEST(test_it_begins_with_nothing)
     assert_int_equal(moves_report(&c, COMER).stage, QUO_MOVING_FILLING);
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 0);
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_PROMISE), 0);
+    assert_int_equal(count_index_pages(&c), 0);
     assert_true(quo_version_is_none(c.nodes[COMER].server->partitions[MOVED].floors.gate));
     write_at(&c, COMER, "new", 4);
     cluster_run(&c, SECOND_US);

@@ -143,48 +143,6 @@ TEST(records_that_merge_are_sealed_although_nothing_is_deleted)
     assert_true(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 3)));
 }
 
-static void delete_in_large_partition(void)
-{
-    static const uint8_t value[1000];
-    char key[16];
-
-    start_nodes();
-    for (uint32_t k = 0; k < 20 * PARTITIONS * NODES; k++) {
-        snprintf(key, sizeof key, "%u", k / NODES);
-        client_put(&c, k % NODES, 2, NS_CRDT, key, 1, quo_slice(value, sizeof value));
-    }
-    cluster_run(&c, 10000);
-    delete_keys(ALL_NODES, 2, 1);
-}
-
-TEST(a_large_partition_is_sealed_but_not_read_for_each_delete)
-{
-    delete_in_large_partition();
-    cluster_run(&c, 40 * SECOND_US);
-    assert_in_range(SUM(&c, collections_done), 5, 20);
-    assert_int_equal(SUM(&c, collected), 0);
-    cluster_run(&c, 40 * SECOND_US);
-    assert_int_equal(SUM(&c, collected), NODES);
-}
-
-/* The node starts without its mark, so it catches up, and then drops what all have sealed. */
-TEST(deletes_are_not_put_off_once_a_replica_has_dropped_them)
-{
-    static struct quo_mark mark;
-
-    c.options.mark = &mark;
-    c.options.forgotten_ms = 1;
-    c.options.collect_every_ms = 12000;
-    delete_in_large_partition();
-    cluster_run(&c, 30 * SECOND_US);
-    node_close(&c.nodes[2]);
-    node_open(&c.nodes[2]);
-    links_set(&c, true);
-    cluster_run(&c, 5 * SECOND_US);
-    assert_int_equal(SUM(&c, collected), 1);
-    RUN_UNTIL(SUM(&c, collected) == NODES);
-}
-
 /* Each sweep here ends with more to drop, and takes longer than a partition has to rest. */
 TEST(the_last_partition_is_swept_although_the_first_ones_never_rest)
 {
@@ -325,7 +283,7 @@ static void begin_sweep(uint32_t count)
 {
     start_nodes();
     delete_keys(ALL_NODES, 2, count);
-    RUN_UNTIL(collector_of(1)->sweep.ranging);
+    RUN_UNTIL(collector_of(1)->sweep.reads > 0);
 }
 
 static void expect_second_sweep(void)
@@ -351,6 +309,7 @@ TEST(a_sweep_whose_read_fails_is_repeated_after_a_pause)
 TEST(so_is_one_whose_drops_fail)
 {
     begin_sweep(1);
+    RUN_UNTIL(collector_of(1)->sweep.has_part);
     *quo_store_memory_faults(c.nodes[1].store) =
         (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
     expect_second_sweep();
@@ -358,13 +317,15 @@ TEST(so_is_one_whose_drops_fail)
 
 TEST(a_sweep_pauses_between_pages_and_yields_to_clients)
 {
-    begin_sweep(QUO_SWEEP_ENTRIES_MAX + 1);
+    begin_sweep(4 * QUO_SWEEP_ENTRIES_MAX);
     struct quo_server *server = c.nodes[1].server;
     RUN_UNTIL(NODE_STAT(&c, 1, collected) > 0);
     cluster_run(&c, QUO_SWEEP_PAUSE_US / 2);
+    const uint32_t left = count_records(1);
+    assert_true(left > 0);
     server->memory += server->memory_max / 4;
     cluster_run(&c, SECOND_US);
-    assert_int_equal(count_records(1), 1);
+    assert_int_equal(count_records(1), left);
     server->memory -= server->memory_max / 4;
     cluster_run(&c, 2 * (uint64_t)QUO_EXCHANGE_REST_US);
     assert_int_equal(count_records(1), 0);

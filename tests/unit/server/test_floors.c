@@ -306,15 +306,18 @@ TEST(test_a_sweep_that_a_stop_cuts_short_goes_on)
     take_floor(&h, QUO_FLOOR_GATE, FLOOR);
     take_floor(&h, QUO_FLOOR_SEAL, FLOOR);
     floor_to(&h, QUO_FLOOR_DROP, FLOOR);
-    for (int i = 0; i < 100 && !h.server->background->collector->sweep.ranging; i++)
+    for (int i = 0; i < 100 && h.server->background->collector->sweep.reads == 0; i++) {
+        h.mono_us += QUO_SWEEP_PAUSE_US;
         turn(&h);
-    /* The reading takes longer than the commit that was begun after it. */
+    }
     struct quo_task *reading = h.tasks;
     assert_non_null(reading);
-    h.tasks = reading->next;
+    assert_null(reading->next);
+    h.tasks = NULL;
+    h.tasks_end = &h.tasks;
     quo_server_drain(h.server);
     turn(&h);
-    assert_true(h.server->background->collector->sweep.ranging);
+    assert_true(h.server->background->collector->sweep.reads > 0);
     harness_post(&h.mailbox, reading);
     settle(&h);
     assert_int_equal(STAT(&h, collected), 0);
