@@ -7,6 +7,7 @@ import test_release
 import test_upgrade_fifth
 from cluster import BIN, Cluster, wait_until
 from first_release import SIXTH, build
+from test_deletes import metric
 from test_operators import quorate
 from test_status import await_trouble, look
 
@@ -85,6 +86,25 @@ class DeferredAdditionsLeftBehind(unittest.TestCase):
         cluster.start()
         wait_until(lambda: not any(map(is_deferring, cluster.nodes)), 30, "all are folded")
         add_all()
+
+
+class DeletesLeftBehind(unittest.TestCase):
+    """That release keeps no index of its deletes, also when a node has gone back to it."""
+
+    def test_the_deletes_of_both_releases_are_collected(self):
+        cluster = self.enterContext(Cluster(nodes=1, replicas=1, namespaces=[
+            {"id": 1, "name": "cache", "kind": "lww", "timeout_ms": 10000}]))
+        node, client = cluster.nodes[0], cluster.client(namespace="cache", contract=None)
+        for turn, programs in enumerate((build(SIXTH), BIN, build(SIXTH), BIN)):
+            node.kill()
+            node.programs = programs
+            node.start()
+            for key in (f"{turn}-{number}" for number in range(10)):
+                wait_until(lambda key=key: client.delete(key).status == 204, 30, "a delete")
+        node.kill()
+        node.environment.update(test_release.LATER)
+        node.start()
+        wait_until(lambda: metric(node, "collected_total") == 40, 60, "all deletes are dropped")
 
 
 if __name__ == "__main__":
