@@ -272,6 +272,15 @@ cases:
     - {delete: [bank, $k]}
     - {update: [bank, $k, !appends [g]], idempotency_key: $k, gives: ~}
 
+  a line is continued with its idempotency key:
+    in: *all
+    steps:
+    - repeat: 2
+      steps:
+        - batch: [[!line {put: [bank, once$k, x], only_new: true, idempotency_key: $k},
+                   !line {add: [bank, sum$k, 5], idempotency_key: $k}]]
+          gives: [{status: 204}, {status: 200, document: {value: 5}}]
+
   keys are paged:
     in: *all
     steps:

@@ -168,6 +168,12 @@ export interface Line {
     [member: string]: unknown;
 }
 
+/** Only a line of a batch can have an `idempotencyKey` of its own. */
+export interface LineGuards {
+    ifMatch?: string;
+    idempotencyKey?: string;
+}
+
 /** A line that was made with `Line`. A transaction returns a `Result` for it. */
 export interface TypedLine<Result = unknown> {
     readonly op: string;
@@ -182,13 +188,13 @@ export const Line: {
     /** Gives null if the key has no value. A transaction has only such lines, or none. */
     get(namespace: string, key: Key): TypedLine<Value | null>;
     put(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
-        options?: Pick<PutOptions, 'contentType' | 'ttl' | 'ifMatch' | 'onlyNew'>): TypedLine<string>;
-    delete(namespace: string, key: Key, options?: Pick<PutOptions, 'ifMatch'>): TypedLine<null>;
+        options?: LineGuards & Pick<PutOptions, 'contentType' | 'ttl' | 'onlyNew'>): TypedLine<string>;
+    delete(namespace: string, key: Key, options?: LineGuards): TypedLine<null>;
     patch(namespace: string, key: Key, document: unknown,
-        options?: Pick<PutOptions, 'ttl' | 'ifMatch' | 'onlyNew'>): TypedLine<string>;
+        options?: LineGuards & Pick<PutOptions, 'ttl' | 'onlyNew'>): TypedLine<string>;
     /** With `ifMatch: "*"`, a counter that does not exist is refused instead of created. */
     add(namespace: string, name: Key, by?: number | bigint,
-        options?: Pick<AddOptions & PutOptions, 'min' | 'max' | 'ifMatch'>): TypedLine<number>;
+        options?: LineGuards & Pick<AddOptions, 'min' | 'max'>): TypedLine<number>;
     /** Makes the transaction depend on a key that it does not write. */
     check(namespace: string, key: Key, options: { ifMatch: string } | { onlyNew: true }):
         TypedLine<null>;
@@ -223,8 +229,9 @@ export class Quorate {
     /** Replaces a value by what `change` makes of it, once, and returns the new Value. `change` is
      * called again if somebody else writes in between; after the timeout that throws
      * ConditionFailed. To write nothing, let it throw. The value keeps its content type and expiry,
-     * unless they are given. If an earlier call with this `idempotencyKey` took effect, the result
-     * is the current Value instead, or null if the key has since been deleted. */
+     * unless they are given; but each update can move the expiry by as much as a request takes. If
+     * an earlier call with this `idempotencyKey` took effect, the result is the
+     * current Value instead, or null if the key has since been deleted. */
     update(namespace: string, key: Key, change: (old: Value | null) =>
         string | Uint8Array | Promise<string | Uint8Array>, options?: UpdateOptions):
         Promise<Value | null>;
@@ -304,7 +311,7 @@ export class Quorate {
 
     /** Sends many operations in a few requests. Lines that fail for a moment are sent again, and
      * take effect once. A failed line throws nothing: its answer has `status`, `outcome` and
-     * `problem`. If the outcome is unknown, the same line as an object with the answer's
+     * `problem`. If the outcome is unknown, the same line with the answer's
      * `idempotency-key` continues it. Sums beyond 2^53 are bigints. */
     batch(lines: Iterable<Line | TypedLine>, options?: CallOptions): Promise<LineAnswer[]>;
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of each

@@ -152,6 +152,10 @@ export class Entry extends Value {
 
 // This maps each Line to all its members, in the spelling of the HTTP reference.
 const MEMBERS = new WeakMap();
+const LINE_GUARDS = ['ifMatch', 'idempotencyKey'];
+
+const guardsOf = (given) => ({ ...conditionOf(given),
+    ...(given.idempotencyKey === undefined ? {} : { 'idempotency-key': given.idempotencyKey }) });
 
 export class Line {
     op; namespace; key;
@@ -169,25 +173,25 @@ export class Line {
     }
 
     static put(namespace, key, value, options) {
-        const given = optionsOf(options, ['contentType', 'ttl', 'ifMatch', 'onlyNew']);
+        const given = optionsOf(options, ['contentType', 'ttl', 'onlyNew', ...LINE_GUARDS]);
         const { body, headers } = contentOf(value, given.contentType);
         return new Line('put', namespace, key,
-            { value: body, ...headers, ...ttlOf(given.ttl), ...conditionOf(given) });
+            { value: body, ...headers, ...ttlOf(given.ttl), ...guardsOf(given) });
     }
 
     static delete(namespace, key, options) {
-        return new Line('delete', namespace, key, conditionOf(optionsOf(options, ['ifMatch'])));
+        return new Line('delete', namespace, key, guardsOf(optionsOf(options, LINE_GUARDS)));
     }
 
     static patch(namespace, key, document, options) {
-        const given = optionsOf(options, ['ttl', 'ifMatch', 'onlyNew']);
+        const given = optionsOf(options, ['ttl', 'onlyNew', ...LINE_GUARDS]);
         return new Line('patch', namespace, key,
-            { value: patchOf(document), ...PATCH_TYPE, ...ttlOf(given.ttl), ...conditionOf(given) });
+            { value: patchOf(document), ...PATCH_TYPE, ...ttlOf(given.ttl), ...guardsOf(given) });
     }
 
     static add(namespace, name, by = 1, options = {}) {
-        const given = optionsOf(options, ['min', 'max', 'ifMatch']);
-        return new Line('add', namespace, name, { ...additionOf(by, given), ...conditionOf(given) });
+        const given = optionsOf(options, ['min', 'max', ...LINE_GUARDS]);
+        return new Line('add', namespace, name, { ...additionOf(by, given), ...guardsOf(given) });
     }
 
     static check(namespace, key, options) {

@@ -275,7 +275,8 @@ class Changes:
 @dataclasses.dataclass(frozen=True)
 class Line:
     """A line of a transaction or a batch. Its functions have the arguments of the client's methods
-    of the same names, and a transaction returns for each line what that method returns."""
+    of the same names, and a transaction returns for each line what that method returns. Only
+    a line of a batch can have an `idempotency_key` of its own."""
 
     op: str
     namespace: str
@@ -293,27 +294,31 @@ class Line:
     @classmethod
     def put(cls, namespace: str, key: Key, value: Union[bytes, str], *,
             content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
-            if_match: Optional[str] = None, only_new: bool = False) -> Line:
+            if_match: Optional[str] = None, only_new: bool = False,
+            idempotency_key: Optional[str] = None) -> Line:
         body, headers = _content(value, content_type)
-        return cls("put", namespace, key,
-                   {"value": body, **headers, **_ttl(ttl), **_condition(if_match, only_new)})
+        return cls("put", namespace, key, {"value": body, **headers, **_ttl(ttl),
+                                           **_line_guards(if_match, only_new, idempotency_key)})
 
     @classmethod
-    def delete(cls, namespace: str, key: Key, *, if_match: Optional[str] = None) -> Line:
-        return cls("delete", namespace, key, _condition(if_match, False))
+    def delete(cls, namespace: str, key: Key, *, if_match: Optional[str] = None,
+               idempotency_key: Optional[str] = None) -> Line:
+        return cls("delete", namespace, key, _line_guards(if_match, False, idempotency_key))
 
     @classmethod
     def patch(cls, namespace: str, key: Key, document: Any, *, ttl: Union[float, str, None] = None,
-              if_match: Optional[str] = None, only_new: bool = False) -> Line:
+              if_match: Optional[str] = None, only_new: bool = False,
+              idempotency_key: Optional[str] = None) -> Line:
         return cls("patch", namespace, key, {"value": _patch(document), **PATCH_TYPE, **_ttl(ttl),
-                                             **_condition(if_match, only_new)})
+                                             **_line_guards(if_match, only_new, idempotency_key)})
 
     @classmethod
     def add(cls, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
-            max: Optional[int] = None, if_match: Optional[str] = None) -> Line:
+            max: Optional[int] = None, if_match: Optional[str] = None,
+            idempotency_key: Optional[str] = None) -> Line:
         """With if_match="*", a counter that does not exist is refused instead of created."""
         return cls("add", namespace, name,
-                   {**_addition(by, min, max), **_condition(if_match, False)})
+                   {**_addition(by, min, max), **_line_guards(if_match, False, idempotency_key)})
 
     @classmethod
     def check(cls, namespace: str, key: Key, *, if_match: Optional[str] = None,
@@ -829,7 +834,8 @@ class Quorate:
         """Replaces a value by what `function` makes of it, once, and returns the new Value. The
         function gets the Value or None, and is called again if somebody else writes in between;
         after the timeout that raises ConditionFailed. To write nothing, let it raise an exception.
-        The value keeps its content type and expiry, unless they are given.
+        The value keeps its content type and expiry, unless they are given; but each update can move
+        the expiry by as much as a request takes.
 
         If an earlier call with this `idempotency_key` took effect, the result is the current Value
         instead, or None if the key has since been deleted."""
@@ -1309,8 +1315,8 @@ class Quorate:
         """Sends many operations in a few requests. A line is a Line, or a dict as in the HTTP
         reference, whose `value` may also be bytes. Answers are such dicts. Lines that fail for a
         moment are sent again, and take effect once. A failed line raises nothing: its answer has
-        `status`, `outcome` and `problem`. If the outcome is unknown, the same line as a dict with
-        the answer's `idempotency-key` continues it."""
+        `status`, `outcome` and `problem`. If the outcome is unknown, the same line with the
+        answer's `idempotency-key` continues it."""
         all_lines = [_Line(line) for line in _several("lines", lines)]
         call = self._begin(timeout, on_receipt)
         call.is_key_given = any(line.is_key_given for line in all_lines)
@@ -1879,6 +1885,10 @@ def _condition(if_match: Optional[str], only_new: object) -> Dict[str, str]:
         raise ValueError("if_match needs a value, and only_new that there is none: give only one")
     return {"If-Match": _matching("if_match", if_match, r' *(\*|(W/)?"[ -~]+") *',
                                   "an ETag with its quotes, or None for no condition")}
+
+
+def _line_guards(if_match: Optional[str], only_new: object, key: Optional[str]) -> Dict[str, str]:
+    return {**_condition(if_match, only_new), **({} if key is None else {"idempotency-key": key})}
 
 
 def _members_of(line: AnyLine) -> Mapping[str, Any]:
