@@ -123,6 +123,8 @@ class Proxies(StatusTest):
         self.assertIn(f"{socket.gethostname()}:{second.http_port} ", said.partition("proxies:")[2])
         self.assertEqual(self.cluster.client().request("GET", "/v1/kv/default").json["keys"], [])
         second.kill()
+        wait_until(lambda: "proxy-2" in look(self.cluster).get("why_not_stop", ""), 30,
+                   "the dead proxy is a reason to stop nothing")
         named = second.config.read_text()
         second.config.write_text(re.sub(r'name = "proxy-2";', "", named))
         second.start()

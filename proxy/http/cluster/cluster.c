@@ -87,9 +87,9 @@ static void fill_proxy_view(const struct quo_http *http, uint32_t index,
         return;
     ret->has_reported = monitor->has_reported[index];
     ret->silent_s = (now_us - QUO_MIN(now_us, QUO_MAX(seen_us, http->began_us))) / 1000000;
+    ret->is_unlinked = !quo_peers_up(http->options.proxies, index);
     /* On a busy machine one ping may be late, which does not mean that the proxy is dead. */
-    ret->is_silent = !quo_peers_up(http->options.proxies, index) &&
-                     ret->silent_s >= QUO_HTTP_CONNECT_US / 1000000;
+    ret->is_silent = ret->is_unlinked && ret->silent_s >= QUO_HTTP_CONNECT_US / 1000000;
 }
 
 /* Fills in what this proxy knows without asking any node, which is all but the repair backlog. */

@@ -134,9 +134,9 @@ static inline uint64_t quo_node_slow_commit_ms(const struct quo_node_view *node)
 
 /* A proxy that the map lists. If all is zero, it is this one or is up. */
 struct quo_listed_proxy {
-    bool is_silent;
-    bool has_reported; /* It is of a release that always leaves reports with the nodes. */
-    bool has_left;     /* The newest map no longer lists it. */
+    bool is_unlinked, is_silent; /* It is silent once it has been unlinked for a few seconds. */
+    bool has_reported;           /* It is of a release that always leaves reports with the nodes. */
+    bool has_left;               /* The newest map no longer lists it. */
     uint64_t silent_s;
 };
 

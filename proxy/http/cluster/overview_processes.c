@@ -265,6 +265,12 @@ void quo_troubles_await_started_processes(struct quo_troubles *troubles,
             overview->nodes[i].gauges[QUO_GAUGE_UPTIME_S] < STARTED_S)
             name = overview->map->nodes[i].name;
     }
+    for (uint32_t i = 0; i < overview->map->proxy_count; i++) {
+        if (overview->listed[i].is_unlinked && troubles->why_not_stop[0] == '\0')
+            snprintf(troubles->why_not_stop, sizeof troubles->why_not_stop,
+                     "Proxy %s is not connected. Check that it runs.",
+                     overview->map->proxies[i].name);
+    }
     if (name != NULL && troubles->why_not_stop[0] == '\0')
         snprintf(troubles->why_not_stop, sizeof troubles->why_not_stop,
                  "%s has just started. After %" PRIu64 " s it is known whether all its links work.",
