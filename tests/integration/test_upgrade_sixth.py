@@ -3,61 +3,31 @@
 """A cluster of release 0.3.0 is upgraded like one of release 0.2.0."""
 import unittest
 
-import test_release
 import test_upgrade_fifth
 from cluster import BIN, Cluster, wait_until
 from first_release import SIXTH, build
 from test_deletes import metric
 from test_operators import quorate
-from test_status import await_trouble, look
 
 
 class UpgradeSixth(test_upgrade_fifth.UpgradeFifth):
     release = SIXTH
 
 
-class IntentsLeftBehind(test_release.Release):
-    """The old programs were killed in the middle of a transfer."""
+class IntentsLeftBehind(test_upgrade_fifth.IntentsLeftBehind):
+    advice = "which adds -50"
 
     def first_programs(self):
         return build(SIXTH)
 
-    def forget(self, payee):
-        """Has the old programs write the deciding key, and forget that write two days later."""
-        running = self.cluster.nodes[1], self.cluster.proxies[0]
-        for day, environment in enumerate(({}, test_release.LATER)):
-            for process in running:
-                process.environment.update(environment)
-                process.start(wait=False)
-            client = self.cluster.client(namespace="bank", contract=None)
-            wait_until(lambda: running[1].get("/readyz")[0] is not None, 30, "the proxy runs")
-            wait_until(lambda: client.add(payee, 0, headers={"Idempotency-Key": f'"{day}"'}).status
-                       == 200, 30, "the deciding key is written")
-            for process in running:
-                process.kill()
-
-    def test_an_operator_states_the_outcome_that_was_forgotten(self):
-        payer, payee, _ = self.hold()
-        self.forget(payee)
-        self.start(test_release.LATER)
-        self.assertEqual(self.client.add(payer, 1, "timeout=500ms").status, 504)
+    def check_forgotten(self, payer):
         for answer in self.client.get(payer), self.client.request("GET", "/v1/kv/bank?order=key"):
             self.assertEqual(answer.status, 503, answer)
             self.assertEqual(answer.problem["type"], "/problems/batch-outcome-lost")
-        self.assertEqual(self.client.get(payer, "level=eventual").body, b"100")
-        self.assertIn("quorate release", quorate(self.cluster, "key", f"bank/{payer}")[1])
-        await_trouble(self.cluster, "still holds 1 key on node-1", serves=False, seconds=60)
-        status, said = quorate(self.cluster, "release", f"bank/{payer}")
-        self.assertEqual(status, 1, said)
-        self.assertIn("which adds -50", said)
         status, said = quorate(self.cluster, "release", "--as", "applied", "--batch", "0" * 32,
                                f"bank/{payer}")
         self.assertEqual((status, self.client.get(payer).status), (1, 503), said)
-        status, said = quorate(self.cluster, "release", "--as", "applied", f"bank/{payer}")
-        self.assertEqual(status, 0, said)
-        self.assertIn("took effect", said)
-        self.assertEqual(self.client.add(payer, 1).json, {"value": 51})
-        self.assertNotIn("1 key on node-1", str(look(self.cluster)["troubles"]))
+        return "--batch", self.look(payer)["held"]["operation"].rsplit("/")[-1][:32]
 
 
 class DeferredAdditionsLeftBehind(unittest.TestCase):
