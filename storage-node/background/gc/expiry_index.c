@@ -63,14 +63,25 @@ uint64_t quo_expiry_page_first_ms(const struct quo_expiry_page *page)
 void quo_expiry_page_store(struct quo_expiry_page *page, struct quo_group *group)
 {
     uint8_t bytes[QUO_EXPIRY_KEY_LEN];
-    if (page->len == 0)
-        return;
-    const struct quo_slice key = quo_expiry_index_key(
-        quo_get_u16(page->bytes + QUO_EXPIRY_ENTRY_HEAD), quo_expiry_page_first_ms(page), bytes);
-    quo_put_u64(bytes + TIME_AT + 8, quo_random(group->server->env));
-    quo_group_put(group, QUO_FAMILY_META, key, quo_slice(page->bytes, page->len));
-    page->sequence = group->sequence;
+    const uint64_t first_ms = quo_expiry_page_first_ms(page);
+    if (first_ms != UINT64_MAX) {
+        const struct quo_slice key =
+            quo_expiry_index_key(quo_get_u16(page->bytes + QUO_EXPIRY_ENTRY_HEAD), first_ms, bytes);
+        quo_put_u64(bytes + TIME_AT + 8, quo_random(group->server->env));
+        quo_group_put(group, QUO_FAMILY_META, key, quo_slice(page->bytes, page->len));
+        page->sequence = group->sequence;
+    }
     page->len = 0;
+}
+
+void quo_expiry_page_store_and_blank(struct quo_expiry_page *page, struct quo_group *group)
+{
+    const struct quo_slice bytes = quo_slice(page->bytes, page->len);
+    struct quo_expiry_entry entry;
+    quo_expiry_page_store(page, group);
+    page->len = bytes.len;
+    for (size_t at = 0, start = 0; quo_expiry_page_next(bytes, &at, &entry); start = at)
+        quo_put_u64(page->bytes + start, UINT64_MAX);
 }
 
 struct quo_slice quo_expiry_index_key(uint32_t partition, uint64_t first_ms,

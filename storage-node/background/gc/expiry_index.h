@@ -8,7 +8,8 @@
  * the moment when the record is gone. Entries may be outdated, so a sweep looks each record up.
  *
  * A write adds no row: its entry joins the partition's open page in memory, which the journal of
- * the trees restores after a crash. That page is stored when it is full, or the trees are saved.
+ * the trees restores after a crash. That page is stored when it is full or due, or the trees are
+ * saved.
  */
 #ifndef QUORATE_NODE_BACKGROUND_EXPIRY_INDEX_H
 #define QUORATE_NODE_BACKGROUND_EXPIRY_INDEX_H
@@ -52,6 +53,9 @@ bool quo_expiry_page_next(struct quo_slice page, size_t *at, struct quo_expiry_e
 uint64_t quo_expiry_page_first_ms(const struct quo_expiry_page *page);
 /* Adds the page to the group unless it is empty, and empties it. */
 void quo_expiry_page_store(struct quo_expiry_page *page, struct quo_group *group);
+/* Like quo_expiry_page_store, but the entries stay as blanks, with the time UINT64_MAX. So the page
+ * still fills at the same entry as in a replay of the journal. */
+void quo_expiry_page_store_and_blank(struct quo_expiry_page *page, struct quo_group *group);
 
 /* Returns the lowest key that a page of this partition and time can have. */
 struct quo_slice quo_expiry_index_key(uint32_t partition, uint64_t first_ms,

@@ -152,7 +152,8 @@ static bool next_due_entry(struct quo_server *server, struct quo_expiry_entry *r
         while (quo_expiry_page_next(sweep->page, &sweep->page_at, ret)) {
             if (ret->gone_ms <= sweep->due_ms)
                 return true;
-            keep_entry(server, *ret);
+            if (ret->gone_ms != UINT64_MAX)
+                keep_entry(server, *ret);
         }
         if (!quo_range_next(&sweep->range, &sweep->range_at, &page))
             return false;
@@ -339,7 +340,7 @@ static void store_open_page_if_due(struct quo_server *server)
     const struct quo_expiry_page *page = &server->background->trees->open_pages[sweep->partition];
     const uint64_t first_ms = quo_expiry_page_first_ms(page);
     if (first_ms <= sweep->due_ms) {
-        quo_saved_trees_save_soon(server, sweep->partition);
+        quo_saved_trees_store_page_soon(server, sweep->partition);
     } else if (page->sequence <= server->stored_sequence) {
         sweep->gone_ms = first_ms;
         sweep->phase = QUO_SWEEP_INDEX;

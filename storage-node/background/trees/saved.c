@@ -85,9 +85,10 @@ static size_t save_partition_trees(struct quo_group *group, uint32_t partition)
     size_t len = HEAD_LEN;
     if (forest->gone == 0 && forest->index == QUO_EXPIRY_INDEX_INCOMPLETE)
         forest->index = QUO_EXPIRY_INDEX_COMPLETE;
-    if (forest->gone == 0 && page->len > 0)
+    if (forest->gone > 0 && page->len > 0)
+        quo_expiry_page_store(page, group);
+    else if (page->len > 0)
         page->len = 0;
-    quo_expiry_page_store(page, group);
     quo_put_u64(scratch, trees->saved.life);
     quo_put_u64(scratch + 8, forest->gone);
     quo_put_u64(scratch + 16, quo_sweep_gone_ms(group->server, partition));
@@ -128,7 +129,9 @@ static void drop_stale_and_save_unsaved(struct quo_group *group)
         struct quo_forest *forest = &trees->partitions[i];
         if (forest->is_stale && !QUO_MUTANT(LOST_TREES_STAY))
             quo_group_delete(group, QUO_FAMILY_META, saved_trees_key(i, key));
-        forest->is_stale = false;
+        if (forest->is_page_due)
+            quo_expiry_page_store_and_blank(&trees->open_pages[i], group);
+        forest->is_stale = forest->is_page_due = false;
         if ((forest->is_saved && !forest->must_save) || forest->state != QUO_FOREST_READY)
             continue;
         if (bytes < UNSAVED_BYTES_MAX)
@@ -198,6 +201,12 @@ void quo_saved_trees_on_commit_failed(struct quo_server *server)
 void quo_saved_trees_save_soon(struct quo_server *server, uint32_t partition)
 {
     server->background->trees->partitions[partition].must_save = true;
+    server->background->trees->saved.lags = true;
+}
+
+void quo_saved_trees_store_page_soon(struct quo_server *server, uint32_t partition)
+{
+    server->background->trees->partitions[partition].is_page_due = true;
     server->background->trees->saved.lags = true;
 }
 

@@ -37,11 +37,12 @@ struct quo_forest {
     enum quo_expiry_index_state index;
     struct quo_tree *trees[QUO_REPLICAS_MAX]; /* indexed by number of replicas - 1; NULL if empty */
     /* The state in the store, including the group being committed: */
-    bool is_saved;   /* the trees are saved, and the journal has their changes */
-    bool must_save;  /* the next group saves them again */
-    bool is_stale;   /* the store has outdated trees of this partition */
-    bool is_changed; /* the partition is among `changed` of struct quo_saved */
-    uint64_t since;  /* if so, the first journal entry that it needs */
+    bool is_saved;    /* the trees are saved, and the journal has their changes */
+    bool must_save;   /* the next group saves them again */
+    bool is_page_due; /* the next group stores the open page of the expiry index */
+    bool is_stale;    /* the store has outdated trees of this partition */
+    bool is_changed;  /* the partition is among `changed` of struct quo_saved */
+    uint64_t since;   /* if so, the first journal entry that it needs */
 };
 
 /* The change that one write makes to a forest. */
@@ -161,6 +162,8 @@ void quo_saved_trees_on_group_stored(struct quo_server *server);
 void quo_saved_trees_on_commit_failed(struct quo_server *server);
 /* The next group saves the partition's trees, and with them its open page of the expiry index. */
 void quo_saved_trees_save_soon(struct quo_server *server, uint32_t partition);
+/* The next group stores only that page. */
+void quo_saved_trees_store_page_soon(struct quo_server *server, uint32_t partition);
 /* The next group deletes the partition's trees. Its expiry index becomes incomplete. */
 void quo_saved_trees_drop_partition(struct quo_server *server, uint32_t partition);
 /* Returns when trees need a commit of their own to be saved or deleted; UINT64_MAX for never. */
