@@ -3,6 +3,7 @@
 Each scenario runs once with each size, on a copy of its own of a filled cluster.
 """
 import argparse
+import functools
 import http.client
 import json
 import os
@@ -23,13 +24,17 @@ import urllib.parse
 import large_mending
 import machine
 from goals import Goal, judge
-from large_site import Site, key, proc_number, wait_for
+from large_site import Site, file_reads, key, proc_number, wait_for
 from systems import ROOT, prepare
 
 Figures = dict[str, float]
 SHORT_GRACE = "delete_grace_ms = 2000; allow_short_delete_grace = true; collect_every_ms = 2000;\n"
 SPACE_SECONDS = 300  # after the collection
 TYPES = {"values": ["put"], "counters": ["add"], "timelines": 3 * ["append"]}  # what makes one
+MISSED = 300000  # writes during an outage
+# These scenarios get a store in which a fifth of the records are counters, and a fifth are entries
+# of short timelines.
+MIXED = "increment", "trickle", "outage", "listing", "follower"
 NODE_MIB = 512  # as deploy/docs/sizing.md says
 
 
@@ -85,29 +90,56 @@ def measure_reads(site: Site) -> Figures:
             "reads, peak MiB of a node": peak_mib(site)}
 
 
-def shorten_grace(site: Site) -> None:
+def restart_nodes(site: Site, settings: str = "") -> None:
+    """Empties their caches, which would hide what a small store costs."""
     for node in site.nodes:
         node.terminate()
-        node.config.write_text(node.config.read_text() + SHORT_GRACE)
+        node.config.write_text(node.config.read_text() + settings)
     for node in site.nodes:
         node.start(wait=False)
     wait_for(lambda: all(node.is_ready() for node in site.nodes), "the nodes are ready")
     site.wait_for_links()
 
 
-def measure_trickle(site: Site) -> Figures:
-    """As on a store's second day, each collection finds a few deletes. They come in ten parts."""
-    shorten_grace(site)
+def come_to_rest(site: Site) -> None:
     large_mending.settle(site)
     wait_for_rest(site)
+    large_mending.wait_quiet(site)
+
+
+def measure_trickle(site: Site) -> Figures:
+    """As on a store's second day, few deletes are due, and their blocks are no longer cached."""
+    come_to_rest(site)
     doomed = random.Random(1).sample(range(site.keys), min(site.keys, 1000))
-    before = site.usage(site.nodes)
-    for part in range(10):
-        site.load("delete", doomed[part::10], streams=1)
-        time.sleep(1)
+    site.load("delete", doomed, "all", streams=1)
+    restart_nodes(site, SHORT_GRACE)
     wait_for(lambda: site.metric("quorate_node_collected_total") >= len(doomed) * len(site.nodes),
              "the deletes are collected")
-    return {"trickle of deletes, MB read": (site.usage(site.nodes) - before).read / 1e6}
+    return {"collecting deletes, MB read": file_reads(site.nodes) / 1e6}
+
+
+def measure_outage(site: Site) -> Figures:
+    """A node misses writes of new keys. Compactions count too."""
+    come_to_rest(site)
+    *others, away = site.nodes
+    away.terminate()
+    site.load("put", range(min(site.keys, MISSED)), prefix="job/")
+    wait_for_rest(site)
+    before, began = file_reads(others), time.monotonic()
+    away.start()
+    large_mending.settle(site)
+    return {"catching up, s": time.monotonic() - began,
+            "catching up, MB read": (file_reads(site.nodes) - before) / 1e6}
+
+
+def measure_listing(site: Site) -> Figures:
+    """The first sorted page after a start, of a prefix with one key."""
+    come_to_rest(site)
+    before, reads = file_reads(site.nodes), file_reads(site.nodes, "syscr")
+    page_ms(site, f"order=key&level=quorum&prefix={key(1)}")
+    return {"cold sorted page, reads": file_reads(site.nodes, "syscr") - reads,
+            "cold sorted page, MB read": (file_reads(site.nodes) - before) / 1e6,
+            "mixed store, MB of a node": disk_bytes(site) / 1e6}
 
 
 def measure_expiry(site: Site) -> Figures:
@@ -119,7 +151,7 @@ def measure_expiry(site: Site) -> Figures:
     taken = disk_bytes(site) - before
     figures = {"expired, first page, ms": page_ms(site, "prefix=session/"),
                "writes, peak MiB of a node": peak_mib(site)}
-    shorten_grace(site)
+    restart_nodes(site, SHORT_GRACE)
     wait_for(lambda: site.metric("quorate_node_collected_total") >= count * len(site.nodes),
              "expired keys are collected")
     collected = time.monotonic()
@@ -175,23 +207,41 @@ def measure_types(site: Site) -> Figures:
 
 
 def measure_follower(site: Site) -> Figures:
-    """A node is replaced, and 100 keys change. A follower should be told of nothing else."""
+    """A dead node is replaced, whose keys would fill its list of changes more than ten times. Then
+    100 keys change. A follower, a chain and a mirror of their namespace should get just these."""
     def page_since(position: str) -> typing.Any:
-        status, _, body = site.proxies[0].get(f"/v1/changes/default?since={position}&limit=1000")
+        status, _, body = site.proxies[0].get(f"/v1/changes/bank?since={position}&limit=1000")
         assert status == 200, f"the follower cannot go on: {body[:400]!r}"
         return json.loads(body)
 
+    def copy(*backup: object) -> str:
+        site.operate("mirror", site.folder / "mirror", "--to", second.url, "--namespace", "bank",
+                     "--once")
+        return site.operate("backup", *backup, "--namespace", "bank")
+
+    short_list = f"changes_bytes = {max(site.keys * 5, 65536)};\n"
+    restart_nodes(site, short_list)
+    site.load("put", range(100, 200), namespace="bank")
     large_mending.settle(site)
-    page, new = page_since("now"), site.start_waiting_node(len(site.nodes) + 1)
-    site.operate("replace", site.nodes[2].name, f"{new.name}=127.0.0.1:{new.port}", "--yes")
-    site.load("put", range(100))
+    with Site() as second:
+        copy(site.folder / "full", "--chain")
+        page, dead = page_since("now"), site.nodes[2]
+        new = site.start_waiting_node(len(site.nodes) + 1, short_list)
+        dead.kill()
+        began = time.monotonic()
+        site.operate("replace", dead.name, f"{new.name}=127.0.0.1:{new.port}", "--yes")
+        seconds = time.monotonic() - began
+        site.load("put", range(100), namespace="bank")
+        said = copy(site.folder / "increment", "--since", site.folder / "full")
+        assert " 100 changes" in said, f"the increment is not of 100 changes: {said}"
+        assert second.proxies[0].get(f"/v1/kv/bank/{key(99)}")[0] == 200, "the mirror lags"
     began, told = time.monotonic(), list[str]()
     while not told or not page["complete"]:
         page = page_since(page["position"])
         told += [urllib.parse.unquote(change["key"]) for change in page["changes"]]
         assert told or not page["complete"], "the follower is told of no change"
     assert set(told) >= set(map(key, range(100))), "the follower has missed changes"
-    return {"follower after replace, changes told": len(told),
+    return {"replace, s": seconds, "follower after replace, changes told": len(told),
             "follower after replace, s": time.monotonic() - began}
 
 
@@ -213,21 +263,24 @@ def measure_verify(site: Site) -> Figures:
 
 def measure_increment(site: Site) -> Figures:
     """After the full backup of a chain, 1,000 keys change, or all if there are fewer."""
-    site.operate("backup", site.folder / "full", "--chain")
+    site.operate("backup", site.folder / "full", "--chain", "--namespace", "default")
     count = min(site.keys, 1000)
     site.load("put", random.Random(1).sample(range(site.keys), count))
-    began, before = time.monotonic(), site.usage(site.nodes)
-    said = site.operate("backup", site.folder / "increment", "--since", site.folder / "full")
-    seconds, used = time.monotonic() - began, site.usage(site.nodes) - before
+    restart_nodes(site)
+    come_to_rest(site)
+    began, before = time.monotonic(), file_reads(site.nodes)
+    said = site.operate("backup", site.folder / "increment", "--since", site.folder / "full",
+                        "--namespace", "default")
+    seconds, read = time.monotonic() - began, file_reads(site.nodes) - before
     assert f" {count:,} changes" in said, f"the increment is not of {count} changes: {said}"
-    return {"increment, s": seconds, "increment, MB read": used.read / 1e6}
+    return {"increment, s": seconds, "increment, MB read": read / 1e6}
 
 
 SCENARIOS: dict[str, typing.Callable[[Site], Figures]] = {
     "reads": measure_reads, "expiry": measure_expiry, "backup": measure_backup,
     "restore": measure_restore, "verify": measure_verify, "increment": measure_increment,
-    "types": measure_types, "trickle": measure_trickle, "follower": measure_follower,
-    "mending": large_mending.measure}
+    "types": measure_types, "trickle": measure_trickle, "outage": measure_outage,
+    "listing": measure_listing, "follower": measure_follower, "mending": large_mending.measure}
 
 
 def of_large(name: str) -> typing.Callable[..., float]:
@@ -258,8 +311,8 @@ GOALS = [
     Goal("increment, read by the nodes", "<=", 50, of_large("increment, MB read"), " MB"),
     *(Goal(f"{work} of {kind}, processor time to that of values", "<=", 3, to_values(work, kind))
       for work in ("backup", "restore") for kind in ("counters", "timelines")),
-    Goal("trickle of deletes, read by the nodes, large to small", "<=", 1.5,
-         growth("trickle of deletes, MB read")),
+    *(Goal(f"{what}, read by the nodes, large to small", "<=", 1.5, growth(f"{what}, MB read"))
+      for what in ("collecting deletes", "catching up", "increment")),
     Goal("100 changes after a replacement, told to a follower", "<=", 200,
          of_large("follower after replace, changes told"), ""),
     *large_mending.GOALS,
@@ -298,15 +351,24 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     return arguments
 
 
-def provide(keys: int, folder: pathlib.Path) -> pathlib.Path:
-    """Returns the data of a cluster at rest with so many keys, in today's tables."""
-    kept = folder / str(keys)
-    with Site(keys, kept if kept.exists() else None) as site:
+def count_values(size: int, is_mixed: bool) -> int:
+    return size * 3 // 5 if is_mixed else size
+
+
+def provide(size: int, is_mixed: bool, folder: pathlib.Path) -> pathlib.Path:
+    """Returns the data of a cluster at rest with so many records, in today's tables."""
+    kept = folder / f"{size}{'-mixed' * is_mixed}"
+    with Site(count_values(size, is_mixed), kept if kept.exists() else None) as site:
         if kept.exists() and site.metric("quorate_node_old_tables") == 0:
             return kept
-        print(f"{keys:,} keys: {'rewriting tables' if kept.exists() else 'filling'}", flush=True)
+        print(f"{size:,} keys: {'rewriting tables' if kept.exists() else 'filling'}", flush=True)
         if not kept.exists():
-            site.load("put", range(keys))
+            site.load("put", range(site.keys), "quorum" if is_mixed else "strong")
+        if not kept.exists() and is_mixed:
+            site.load("add", range(size // 5), "quorum", namespace="social")
+            for _ in range(4):
+                site.load("append", range(size // 20), "quorum", namespace="social")
+        large_mending.settle(site)
         wait_for_rest(site)
         site.keep(kept)
     return kept
@@ -320,8 +382,8 @@ class Run:
         self.figures: dict[str, Figures] = (
             json.loads(path.read_text()) if path and path.exists() else {})
 
-    def measure(self, name: str, site: Site, scenario: typing.Callable[[Site], Figures]) -> None:
-        keys = site.keys  # a scenario may add some
+    def measure(self, name: str, keys: int, site: Site,
+                scenario: typing.Callable[[Site], Figures]) -> None:
         try:
             with site:
                 machine.settle([process.pid for process in site.processes()])
@@ -365,14 +427,16 @@ def main(words: list[str]) -> int:
     try:
         if arguments.earlier:
             programs, command, data = (path.resolve() for path in arguments.earlier)
-            run.measure("earlier", Site(run.sizes["small"], data, programs=programs,
-                                        command=command),
+            run.measure("earlier", run.sizes["small"],
+                        Site(run.sizes["small"], data, programs=programs, command=command),
                         lambda site: measure_backup(site, "earlier"))
+        source = functools.cache(provide)
         for size, keys in run.sizes.items():
-            if arguments.size in (None, size):
-                source = provide(keys, arguments.keep or folder)
-                for name in arguments.only:
-                    run.measure(name, Site(keys, source), SCENARIOS[name])
+            for name in arguments.only if arguments.size in (None, size) else ():
+                is_mixed = name in MIXED
+                site = Site(count_values(keys, is_mixed),
+                            source(keys, is_mixed, arguments.keep or folder))
+                run.measure(name, keys, site, SCENARIOS[name])
     finally:
         shutil.rmtree(folder, ignore_errors=True)
     run.show()

@@ -80,6 +80,13 @@ def proc_number(process: Process, file: str, name: str) -> int:
     return int(found[1])
 
 
+def file_reads(nodes: typing.Sequence[Process], what: str = "rchar") -> int:
+    """Returns the bytes, or with "syscr" the calls, that nodes have read from files. Their first
+    thread is left out: it reads the sockets, and once started no table."""
+    return sum(proc_number(node, "io", what) - proc_number(node, f"task/{node.pid}/io", what)
+               for node in nodes)
+
+
 def copy_file(source: str, target: str) -> None:
     """Tables never change, so a copy can share them."""
     if source.endswith(".sst") and os.stat(source).st_dev == os.stat(
