@@ -420,18 +420,19 @@ class Operator(BackupTest):
             side.copy_disks()
         self.on_disks = copy.deepcopy(self.data)
 
+    def put_first_back(self, is_emptied: bool) -> None:
+        self.first.put_back(is_emptied)
+        self.data.clear()
+        self.data.update({name: {} for name in FIRST} if is_emptied else
+                         copy.deepcopy(self.on_disks or {}))
+
     def put_back(self) -> None:
-        def step() -> None:
-            self.first.put_back(is_emptied)
-            self.data.clear()
-            self.data.update({name: {} for name in FIRST} if is_emptied else
-                             copy.deepcopy(self.on_disks or {}))
         is_emptied = self.chance.random() < 0.3
         if self.chance.random() < 0.4:
             self.second.put_back(is_emptied)
             self.spoil_copy()
         else:
-            self.lose(step)
+            self.lose(lambda: self.put_first_back(is_emptied))
 
     def switch_over(self) -> None:
         """The first cluster is out of reach. Afterwards a new mirror fills the second again."""
@@ -622,10 +623,20 @@ class Operator(BackupTest):
             "verify", f"mirror-{self.mirrors}", "--to", self.second.url))[0], (1, 3))
         self.mirror(is_stubborn=True)
 
+    def replace_after_a_loss(self) -> None:
+        """The node that has gone back in time is gone before a backup or the mirror can ask it."""
+        self.change(lambda: self.put_in_bank("newer"))
+        self.mirror(is_stubborn=True)
+        self.run_timer("1h")
+        self.lose(lambda: self.put_first_back(is_emptied=False))
+        self.first.replace_node()
+
     def end(self) -> None:
         # Copies of the disks fit only the old nodes, so this comes last.
         if self.has_all_whims or self.whim.random() < 0.25:
             self.verify_after_replacement()
+        elif self.whim.random() < 0.25:
+            self.replace_after_a_loss()
         self.deliver_late()
         self.assertEqual(self.first.read(), self.data)
         self.assertEqual(self.judge(self.start("backup", "backups", "--keep=1ms"))[0], 0)

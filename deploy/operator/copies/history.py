@@ -11,6 +11,7 @@ from cluster.client import Client, Refused
 from cluster.wire import Document
 
 SLOW_WRITE_MS = 60_000
+WRITE_QUORUM = 2  # of three replicas
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 
 
@@ -41,6 +42,13 @@ def check_descent(client: Client, name: str, before: str, after: str) -> None:
             client.get(f"/v1/changes/{name}?since=now&timeout=5s")["position"], with_seats=True)):
         raise Refused(name, 410, {"type": "/problems/position-too-old",
                                   "detail": "The cluster has none of the nodes that it had then."})
+
+
+def may_hide_loss(before: str, after: str) -> bool:
+    """Returns whether too few of a position's nodes are left to show that the cluster has gone back
+    in time. That takes a write quorum of them, but the feed goes on without."""
+    known = find_replicas(before)
+    return len(known & find_replicas(after)) < min(len(known), WRITE_QUORUM)
 
 
 def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:

@@ -22,7 +22,7 @@ from cluster.library import is_passing
 from cluster.wire import LOST, Document, dump, moment, parse_moment
 from copies.archive import Archive, NewArchive, pack
 from copies.batches import find
-from copies.history import check_descent
+from copies.history import check_descent, may_hide_loss
 from copies.index import COUNTER, KEY, SET, TIMELINE, Index, Subject, deletion
 from copies.records import PAGE_VALUE, Coming, Reader, describe_value, in_order, in_pieces
 from tables.lines import body_of
@@ -77,12 +77,13 @@ def read_pages(connections: Connections, name: str, position: str, query: str,
 class Tracker:
     """Follows the feed of one namespace. `changed` has what has changed since the earlier backup,
     if that is known. The namespace is copied in full if `is_full` is set. Items for which
-    `is_ignored` is true do not count as changes. Only a chain is warned if it does not settle."""
+    `is_ignored` is true do not count as changes. Only a chain is warned if it does not settle.
+    `may_have_lost` says that a loss of data since the earlier backup would have gone unnoticed."""
 
     def __init__(self, connections: Connections, name: str, progress: Progress,
                  is_chain: bool = True) -> None:
         self.connections, self.name, self.progress = connections, name, progress
-        self.is_chain = is_chain
+        self.is_chain, self.may_have_lost = is_chain, False
         self.position, self.stage, self.is_full = "now", OPEN, True
         self.changed: Optional[Index] = None
         self.is_ignored: Callable[[Document], bool] = lambda item: False
@@ -93,6 +94,9 @@ class Tracker:
                 "  What to do: upgrade it.")):
             for page in read_pages(self.connections, self.name, self.position, query, patience):
                 self.progress.add(0, 0)
+                if may_hide_loss(self.position, page["position"]):
+                    self.is_full = self.may_have_lost = True
+                    warn(f"nearly all nodes were replaced, so all of {self.name} is read again")
                 yield {**page, "changes": list(filterfalse(self.is_ignored, page["changes"]))}
 
     def _warn(self, why: str) -> None:
@@ -118,7 +122,7 @@ class Tracker:
             # A position that moved on would never settle, so it is only checked.
             for page in self._pages(f"limit={1 if self.is_full else 1000}&timeout=5s",
                                     FOLLOW_SECONDS):
-                if self.is_full:
+                if self.stage != SETTLED:
                     break
                 changed.add(map(subject_of, page["changes"]))
                 self.position = page["position"]

@@ -265,6 +265,8 @@ class Rounds:
             with self.ledger.transaction():
                 for entry in (one for one in archive.namespaces if one["name"] in group):
                     name = entry["name"]
+                    if trackers[name].may_have_lost:
+                        self._replaced.add(name)
                     self._stage(archive, entry, trackers[name].changed)
                 if self._replaced.intersection(group):
                     self.second.save(group)

@@ -18,7 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"
 
 from cluster.client import Refused
 from copies.archive import Archive, Damaged, NewArchive, pack
-from copies.history import check_descent, is_repeat, name_histories
+from copies.history import check_descent, is_repeat, may_hide_loss, name_histories
 from copies.retention import Backup, find_unneeded
 from copies.rotation import DAY, read_duration, read_keep
 from copies.verdict import Finding, conclude
@@ -114,6 +114,11 @@ class Histories(unittest.TestCase):
         check([2, 3])
         self.assertRaisesRegex(Refused, "410", check, [3, 4])
         check_descent(None, "n", "now", position(1))
+
+    def test_a_loss_may_hide_once_no_write_quorum_of_the_nodes_is_left(self):
+        self.assertEqual([may_hide_loss(position(*before), position(*after)) for before, after in (
+            ([1], [1, 2]), ([1], [2]), ([1, 2, 3], [2, 3, 4]), ([1, 2, 3], [3, 4, 5]), ([], [1]))],
+            [False, True, False, True, False])
 
     def test_a_key_that_is_named_again_explains_no_difference(self):
         passed = "OzdLe78lXfABAaLGON3mwSVPBVmk4ogAAAAAAAFB1bc9"  # at 0x01a2c638dde6 ms
