@@ -222,12 +222,14 @@ static void look_up_addition(struct quo_job *job)
 bool quo_request_is_deferrable_addition(const struct quo_request *request)
 {
     const struct quo_write *write = &request->write;
+    /* A repetition need not have the level and the period of the attempt that was deferred. */
+    const bool may_wait =
+        write->only_replays || (request->consistency.w < request->ns->n &&
+                                !quo_period_has_any_bound(request->consistency.period));
 
     return request->collection == QUO_COLLECTION_COUNTER && request->type == QUO_REQUEST_ADD &&
-           write->has_opid && write->by >= -AMOUNT_MAX && write->by <= AMOUNT_MAX &&
-           !quo_period_has_any_bound(request->consistency.period) &&
-           QUO_MAX(request->consistency.w, QUO_MAX(request->ns->rs, request->ns->ws)) <
-               request->ns->n &&
+           write->has_opid && write->by >= -AMOUNT_MAX && write->by <= AMOUNT_MAX && may_wait &&
+           QUO_MAX(request->ns->rs, request->ns->ws) < request->ns->n &&
            !QUO_MUTANT(NEVER_DEFERRED);
 }
 

@@ -115,8 +115,8 @@ class Quotas(ClusterTest):
         self.assertEqual(counts(), [2] * 5)
 
     def test_a_deferred_addition_gets_its_first_answer_at_the_quota(self):
-        def add_all():
-            return [self.client.request("POST", "/v1/counters/likes/post:add?level=quorum",
+        def add_all(query=""):
+            return [self.client.request("POST", f"/v1/counters/likes/post:add?level=quorum{query}",
                                         '{"by":1}', {**JSON, "Idempotency-Key": f"like-{number}"})
                     for number in range(12)]
 
@@ -126,7 +126,7 @@ class Quotas(ClusterTest):
             self.assertLess(max(answer.status for answer in add_all()), 300)
             self.client.put("filler", bytes(20000), "level=quorum", "likes")
             self.await_space("likes", 20000, 30000)
-            for answer in add_all():
+            for answer in add_all() + add_all("&not-before=2020-01-01T00:00:00Z"):
                 self.assertEqual(answer.headers.get("Idempotent-Replayed"), "?1", answer)
         finally:
             node.start()
