@@ -16,7 +16,8 @@
 #define QUO_COLLECT_LOOK_MS 1000u
 #define QUO_SWEEP_ENTRIES_MAX 256u /* read at once, and dropped in one go */
 #define QUO_SWEEP_BYTES_MAX (256u * 1024)
-#define QUO_SWEEP_LOADS_MAX 32u  /* records looked up at once */
+#define QUO_SWEEP_LOADS_MAX 32u /* records looked up at once */
+#define QUO_SWEEP_KEPT_PAGES 8u
 #define QUO_SWEEP_PAUSE_US 2000u /* between two reads */
 
 /* A CONFIRM that a partition was asked for. */
@@ -72,7 +73,10 @@ struct quo_sweep {
     struct quo_slice page;    /* The page of the index that is being looked up. */
     size_t range_at, page_at; /* Where the next page and the next entry begin. */
     struct quo_load loads[QUO_SWEEP_LOADS_MAX];
-    struct quo_expiry_page kept; /* The new entries of what has to stay. */
+    /* The new entries of what has to stay. Each page is for four times as distant a time as the one
+     * before, or one early entry would have all others copied again. */
+    struct quo_expiry_page kept[QUO_SWEEP_KEPT_PAGES];
+    uint64_t kept_sequence; /* The last group that stored one of them. */
 };
 
 struct quo_collector {

@@ -89,23 +89,32 @@ static struct quo_group *gather_sweep_write(struct quo_server *server, size_t by
     return group;
 }
 
-static void store_kept(struct quo_server *server)
+static void store_kept(struct quo_server *server, struct quo_expiry_page *page)
 {
     struct quo_sweep *sweep = &server->background->collector->sweep;
-    struct quo_group *group = sweep->kept.len > 0 && !sweep->must_repeat
-                                  ? gather_sweep_write(server, sweep->kept.len)
-                                  : NULL;
-    if (group != NULL)
-        quo_expiry_page_store(&sweep->kept, group);
-    sweep->kept.len = 0;
+    const bool is_wanted = page->len > 0 && !sweep->must_repeat &&
+                           server->background->trees->partitions[sweep->partition].index !=
+                               QUO_EXPIRY_INDEX_INCOMPLETE;
+    struct quo_group *group = is_wanted ? gather_sweep_write(server, page->len) : NULL;
+    if (group != NULL) {
+        quo_expiry_page_store(page, group);
+        sweep->kept_sequence = group->sequence;
+    }
+    page->len = 0;
 }
 
 static void keep_entry(struct quo_server *server, struct quo_expiry_entry entry)
 {
-    struct quo_sweep *sweep = &server->background->collector->sweep;
+    struct quo_collector *collector = server->background->collector;
+    struct quo_sweep *sweep = &collector->sweep;
+    const uint64_t cleared_ms = quo_version_ms(server->partitions[sweep->partition].floors.cleared);
+    size_t at = 0;
+    for (uint64_t ms = collector->every_us / 1000;
+         at + 1 < QUO_SWEEP_KEPT_PAGES && entry.gone_ms > cleared_ms + ms; ms *= 4)
+        at++;
     sweep->gone_ms = QUO_MIN(sweep->gone_ms, entry.gone_ms);
-    while (!quo_expiry_page_add(&sweep->kept, entry))
-        store_kept(server);
+    while (!quo_expiry_page_add(&sweep->kept[at], entry))
+        store_kept(server, &sweep->kept[at]);
 }
 
 static void delete_pages_of_part(struct quo_server *server)
@@ -211,18 +220,23 @@ static void on_part_read(struct quo_load *load)
     struct quo_server *server = load->context;
     struct quo_sweep *sweep = &server->background->collector->sweep;
     struct quo_range_entry entry = {.key = {.len = 0}};
-    sweep->abandoned |= load->status != QUO_OK;
+    /* A damaged index cannot be replaced, so the partition is read without building one. */
+    if (sweep->phase == QUO_SWEEP_OLD_INDEX && load->status == QUO_CORRUPT)
+        server->background->trees->partitions[sweep->partition].index = QUO_EXPIRY_INDEX_INCOMPLETE;
+    else
+        sweep->abandoned |= load->status != QUO_OK;
+    const bool is_read = load->status == QUO_OK && !sweep->abandoned;
     sweep->has_part = true;
     sweep->must_repeat = false;
     sweep->part_ms = UINT64_MAX;
     sweep->page = quo_slice(NULL, 0);
     sweep->range_at = sweep->page_at = sweep->lo_len = 0;
     quo_ask_begin_question(server, &sweep->dropping, QUO_MESH_SWEEP, on_dropped, UINT64_MAX);
-    for (size_t at = 0; !sweep->abandoned && quo_range_next(&sweep->range, &at, &entry);)
+    for (size_t at = 0; is_read && quo_range_next(&sweep->range, &at, &entry);)
         if (sweep->phase == QUO_SWEEP_RECORDS && entry.key.len >= QUO_STORAGE_KEY_PREFIX &&
             entry.key.len <= QUO_STORAGE_KEY_MAX)
             take_record(server, &entry);
-    if (!sweep->abandoned && sweep->range.more) {
+    if (is_read && sweep->range.more) {
         memcpy(sweep->lo, entry.key.data, entry.key.len);
         sweep->lo[entry.key.len] = 0;
         sweep->lo_len = entry.key.len + 1;
@@ -256,7 +270,8 @@ static void read_part(struct quo_server *server)
 static void finish_part(struct quo_server *server, struct quo_forest *forest)
 {
     struct quo_sweep *sweep = &server->background->collector->sweep;
-    store_kept(server);
+    for (size_t i = 0; i < QUO_SWEEP_KEPT_PAGES; i++)
+        store_kept(server, &sweep->kept[i]);
     if (sweep->phase == QUO_SWEEP_INDEX ||
         (sweep->phase == QUO_SWEEP_OLD_INDEX && forest->index == QUO_EXPIRY_INDEX_BUILDING))
         delete_pages_of_part(server);
@@ -356,7 +371,7 @@ static void take_next_step(struct quo_server *server, struct quo_forest *forest)
         store_open_page_if_due(server);
     /* A new index is complete only when its pages are on disk. */
     const bool awaits_pages = forest->index == QUO_EXPIRY_INDEX_BUILDING &&
-                              sweep->kept.sequence > server->stored_sequence;
+                              sweep->kept_sequence > server->stored_sequence;
     if (sweep->phase == QUO_SWEEP_OLD_INDEX && sweep->lo_len == 0) {
         sweep->phase = QUO_SWEEP_RECORDS;
         quo_put_u16(sweep->lo, (uint16_t)sweep->partition);

@@ -116,7 +116,10 @@ static void on_page_read(struct quo_load *load)
     emptying->ranging = false;
     if (load->status == QUO_IO_ERROR)
         quo_count(&server->stats.io_errors, 1);
-    if (load->status != QUO_OK)
+    /* A damaged index may stay, because its entries are allowed to be outdated. */
+    if (load->status == QUO_CORRUPT && load->family == QUO_FAMILY_META && !emptying->again)
+        emptying->family++;
+    else if (load->status != QUO_OK)
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else if (!emptying->again && !server->draining &&
              should_still_empty(server, emptying->partition)) {

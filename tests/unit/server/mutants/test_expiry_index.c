@@ -11,12 +11,17 @@ static struct cluster c;
 static struct quo_store_ops counting_ops;
 static const struct quo_store_ops *real_ops;
 static uint32_t scanned_parts, stored_pages;
+static size_t stored_bytes;
+static bool is_index_damaged;
+static struct quo_store_faults *faults;
 
 static void count_range(struct quo_store *store, struct quo_range *range)
 {
     const struct quo_server *server = c.nodes[0].server;
     scanned_parts += range == &server->background->collector->sweep.range &&
                      range->load.family == QUO_FAMILY_DATA;
+    if (is_index_damaged && range->load.family == QUO_FAMILY_META && range->lo.data[0] == 0xff)
+        *faults = (struct quo_store_faults){.load_in = 1, .load_status = QUO_CORRUPT};
     real_ops->range(store, range);
 }
 
@@ -24,6 +29,7 @@ static void count_put(struct quo_store *store, struct quo_batch *batch, enum quo
                       struct quo_slice key, struct quo_slice value)
 {
     stored_pages += family == QUO_FAMILY_META && key.data[0] == 0xff;
+    stored_bytes += family == QUO_FAMILY_META && key.data[0] == 0xff ? value.len : 0;
     real_ops->batch_put(store, batch, family, key, value);
 }
 
@@ -32,12 +38,14 @@ static void start_nodes(uint64_t seed)
     cluster_prepare(&c, seed);
     c.options.delete_grace_ms = GRACE_MS;
     c.options.collect_every_ms = EVERY_MS;
+    faults = quo_store_memory_faults(c.nodes[0].store);
     real_ops = c.nodes[0].store->ops;
     counting_ops = *real_ops;
     counting_ops.range = count_range;
     counting_ops.batch_put = count_put;
     c.nodes[0].store->ops = &counting_ops;
-    scanned_parts = stored_pages = 0;
+    stored_bytes = scanned_parts = stored_pages = 0;
+    is_index_damaged = false;
     cluster_open(&c);
     links_set(&c, true);
 }
@@ -192,6 +200,35 @@ TEST(the_partition_is_read_if_the_trees_count_records_that_the_index_has_lost)
     cluster_run(&c, 10 * SECOND_US);
     assert_int_equal(contents_of(&c.nodes[0]).records, 0);
     assert_true(scanned_parts > 0);
+    cluster_stop(&c);
+}
+
+TEST(deletes_are_dropped_although_the_index_cannot_be_read)
+{
+    start_nodes(1);
+    write_keys(true, 0, 0);
+    write_keys(false, 600000, KEYS);
+    is_index_damaged = true;
+    cluster_run(&c, 10 * SECOND_US);
+    assert_int_equal(contents_of(&c.nodes[0]).records, KEYS);
+    stored_pages = 0;
+    write_key(0, true, 0);
+    cluster_run(&c, 10 * SECOND_US);
+    assert_int_equal(contents_of(&c.nodes[0]).records, KEYS);
+    assert_in_range(stored_pages, 0, 1);
+    cluster_stop(&c);
+}
+
+TEST(an_entry_is_copied_only_a_few_times_among_mixed_ttls)
+{
+    enum { COUNT = 150, ENTRY_BYTES = QUO_EXPIRY_ENTRY_HEAD + QUO_STORAGE_KEY_PREFIX + 5 };
+
+    start_nodes(1);
+    for (uint32_t i = 0; i < COUNT; i++)
+        write_key(i * KEYS, false, 1 + below(&c, 120000));
+    cluster_run(&c, 130 * SECOND_US);
+    assert_int_equal(contents_of(&c.nodes[0]).records, 0);
+    assert_in_range(stored_bytes / (COUNT * ENTRY_BYTES), 1, 12);
     cluster_stop(&c);
 }
 
