@@ -647,11 +647,28 @@ class Operator(BackupTest):
         self.assertIn("It is a point-in-time copy", self.log[-1])
 
 
+class LossInTheCopy(Operator):
+    """The copy's node has gone back in time, and is replaced before the mirror can ask it."""
+
+    def play(self) -> None:
+        self.change(lambda: self.put_in_bank("older"))
+        self.mirror(is_stubborn=True)
+        self.second.copy_disks()
+        self.change(lambda: self.put_in_bank("newer"))
+        self.mirror(is_stubborn=True)
+        self.second.put_back(is_emptied=False)
+        self.is_meddled = True
+        self.second.replace_node()
+        self.mirror(is_stubborn=True)
+        self.assertEqual(self.second.read(), self.data)
+
+
 def load_tests(*_: object) -> unittest.TestSuite:
     count = int(os.environ.get("QUORATE_SEEDS", "1"))
     is_gate = {"QUORATE_SEED", "QUORATE_SEEDS"}.isdisjoint(os.environ)
     return unittest.TestSuite([*(Operator(first_seed() + number) for number in range(count)),
-                               *([Operator(2, has_all_whims=True)] if is_gate else [])])
+                               *([Operator(2, has_all_whims=True), LossInTheCopy(3)] if is_gate else
+                                 [])])
 
 
 if __name__ == "__main__":

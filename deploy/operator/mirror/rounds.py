@@ -242,7 +242,7 @@ class Rounds:
         if not is_followed:
             tracker.probe(PATIENCE if self._is_hurried else None)
         tracker.is_full |= self.args.repair or name in self._replaced or not state.is_known
-        return is_followed and tracker.stage != OPEN
+        return is_followed and tracker.stage != OPEN and not tracker.may_have_lost
 
     def _hold_up(self, group: List[str]) -> bool:
         cause = next((name for name in group if name in self.troubles

@@ -14,6 +14,7 @@ from cluster.wire import LOST, NO_FEED, Document, format_seconds
 from copies.archive import Archive, NewArchive
 from copies.fence import SKEW_SECONDS, Fence
 from copies.fitting import check_fit, refuse_for_quota
+from copies.history import may_hide_loss
 from copies.increments import ChangeReader, read_pages, read_tail
 from copies.index import deletion, select
 from copies.present import Present, read_missing
@@ -109,9 +110,12 @@ class SecondCluster:
         with until_refused(*LOST, *NO_FEED):
             for page in read_pages(connections, namespace["name"], position,
                                    "limit=1000&values=bytes&timeout=20s") if position else []:
+                if may_hide_loss(str(position), page["position"]):
+                    break
                 self.ledger.add_found(namespace, reader.items(page["changes"]), is_sure=True)
                 position = page["position"]
-            return position
+            else:
+                return position
         self.ledger.forget_found(namespace["name"])
         return None
 
