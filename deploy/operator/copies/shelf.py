@@ -55,7 +55,7 @@ def is_unfinished(folder: pathlib.Path) -> bool:
 
 def tell_last_copies(archives: Dict[str, Archive], newest: str) -> List[List[str]]:
     """Names the backups that have something which the newest one cannot stand in for. Returns the
-    backups of each other history."""
+    backups of each history that ended before its own began."""
     histories = name_histories({name: one.manifest for name, one in archives.items()})
     last = {(histories[name], entry["name"]): name for name in [*archives, newest]
             for entry in archives[name].namespaces}
@@ -65,8 +65,10 @@ def tell_last_copies(archives: Dict[str, Archive], newest: str) -> List[List[str
               + ("." if histories[name] == histories[newest] else
                  " from another cluster, or from before this one was installed again or had all "
                  "its nodes replaced."))
-    return [[name for name in archives if histories[name] == history]
-            for history in sorted(set(histories.values()) - {histories[newest]})]
+    # Another cluster may share the directory, and its history has not ended.
+    others = ([name for name in archives if histories[name] == history]
+              for history in sorted(set(histories.values()) - {histories[newest]}))
+    return [names for names in others if max(names) < histories[newest]]
 
 
 class Opened(NamedTuple):

@@ -128,7 +128,9 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
         entries = []
         for namespace, name in zip(namespaces, names):
             progress.begin(name)
-            tracker, draft = trackers.get(name), drafts and snapshot and drafts.of.get(name)
+            tracker = trackers.get(name)
+            draft = drafts.of.get(name) \
+                if drafts and snapshot and not (tracker and tracker.may_have_lost) else None
             changed = tracker.changed if tracker and tracker.is_chain and not tracker.is_full \
                 else None
             entries.append({**(
