@@ -106,7 +106,7 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
           if "of_one_moment" in manifest else
           "It is not a point-in-time copy: it may contain only part of an atomic batch.")
     if earlier:
-        print(f"To restore it, keep {args.since or earlier.folder} and the backups that it needs."
+        print(f"To restore it, keep {earlier.folder} and the backups that it needs."
               if "since" in manifest else "It is a full backup, and needs no earlier one.")
     if kept:
         kept.finish()
