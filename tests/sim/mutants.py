@@ -36,7 +36,7 @@ LWW, CAS, MIXED, CRDT, SHOPS = (["--kind", kind]
 BANK = CAS + ["--accounts"]
 OLDER_BANK = BANK + ["--older"]
 SPECIAL = {
-    "DEFERRED_REFUSED_AGAIN": (SHOPS, 1000, 0),
+    "DEFERRED_REFUSED_AGAIN": (SHOPS, 300, 300),
     "SUPERSEDED_NOT_RESTARTED": (LWW, 10000, 40000),
     "FALLBACK_RETAGS": (LWW, 3000, 10000),
     "FALLBACK_AFTER_ACC": (MIXED, 3000, 10000),
@@ -187,6 +187,7 @@ SPECIAL = {
 # crash at the same moment; what nodes do among themselves they may do at any time.
 HIDDEN_FROM_CLIENTS = {
     "BEHIND_IS_NEAR",
+    "HELD_KEY_UNSAVED",
     "GROWTH_UNFILLED",
     "GROWTH_OLD_QUORUM_ONLY",
     "ANSWER_BEFORE_ADOPTED",
