@@ -3,6 +3,7 @@
 """A cluster of release 0.3.0 is upgraded like one of release 0.2.0."""
 import unittest
 
+import test_release
 import test_upgrade_fifth
 from cluster import BIN, Cluster, wait_until
 from first_release import SIXTH, build
