@@ -237,7 +237,7 @@ static void on_part_read(struct quo_load *load)
             entry.key.len <= QUO_STORAGE_KEY_MAX)
             take_record(server, &entry);
     if (is_read && sweep->range.more) {
-        memcpy(sweep->lo, entry.key.data, entry.key.len);
+        quo_slice_copy(sweep->lo, entry.key);
         sweep->lo[entry.key.len] = 0;
         sweep->lo_len = entry.key.len + 1;
     }

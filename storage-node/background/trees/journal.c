@@ -178,7 +178,7 @@ static bool replay_entry(void *context, struct quo_slice key, struct quo_slice e
     struct quo_trees *trees = replay->server->background->trees;
     struct quo_journal_span *span = &trees->saved.stored;
     struct quo_tree_step step;
-    struct quo_expiry_entry indexed;
+    struct quo_expiry_entry indexed = {.key = entry};
     size_t at = 0;
     if (key.len != KEY_LEN)
         return true;
