@@ -337,6 +337,8 @@ static uint64_t conn_to(const struct sim_process *p, const struct quo_transport 
         return accepted_conn(p, peer - SIM_SEAT_GUEST);
     uint32_t index;
     if (seats) {
+        /* A real loop has no lane to itself, and would abort. */
+        QUO_REQUIRE(peer != p->number % sim->swarm.loops);
         uint32_t target = sim_seats_target(sim, p->number, peer);
         if (target == SIM_SEAT_NONE)
             return 0;

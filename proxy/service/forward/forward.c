@@ -97,7 +97,8 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
     uint32_t seat = to_owner ? quo_proposer_owner_loop_seat(service, op)
                              : quo_proposer_preferred_seat(service, op);
 
-    if (seat == UINT32_MAX || deadline_us < now_us + 1000)
+    /* Since the route was chosen, contention may have made this loop the key's owner. */
+    if (seat == UINT32_MAX || seat == service->seats.loop || deadline_us < now_us + 1000)
         return QUO_UNAVAILABLE;
     backdate(op);
     enum quo_status status =

@@ -193,6 +193,25 @@ TEST(a_full_owner_refuses)
     assert_int_equal(a.response.refusal, QUO_BUSY);
 }
 
+TEST(a_write_whose_key_changes_loops_before_it_starts_is_not_sent_to_its_own_loop)
+{
+    world_init(&w, 1, 2);
+    struct quo_service *service = w.services[0].service;
+    const char *key = world_key_of_loop(&w, 0, 1, 0);
+    struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
+    quo_ticket ticket;
+
+    a = (struct kept_answer){0};
+    assert_int_equal(quo_service_submit(service, &put, keep_answer, &a, &ticket), QUO_OK);
+    /* Keys that convoys compete for belong to loop 0. */
+    quo_convoys_mark_key_contended(
+        service, quo_name_of(service->name_seed, put.ns->id, put.key).hash, QUO_RIVAL_LOOP);
+    quo_service_run_queued(service);
+    world_run(&w);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(WORLD_COUNTED(&w, 0, forwards), 0);
+}
+
 TEST(without_its_owner_a_write_runs_here)
 {
     world_init(&w, 1, 2);

@@ -113,6 +113,7 @@ static inline int world_behind(struct world_service *s, uint64_t seat, uint64_t 
     int me = world_index(s), loops = (int)w->loops, proxy = me / loops;
 
     if (seat < w->loops) {
+        assert_int_not_equal(seat, me % loops); /* A real loop has no lane to itself. */
         *ret_from = (uint64_t)(me % loops);
         return proxy * loops + (int)seat;
     }
