@@ -59,6 +59,8 @@ static void check_clock(struct sim *sim, struct sim_process *proxy)
 {
     const uint64_t ms = quo_service_now_ms(proxy->service);
 
+    if (sim_zone_of_proxy(sim, proxy->number) != NULL && ms > sim_fastest_clock_ms(sim))
+        sim->ballot_lead_ms = QUO_MAX(sim->ballot_lead_ms, ms - sim_fastest_clock_ms(sim));
     if (ms > sim_fastest_clock_ms(sim) + CLOCK_SLACK_MS)
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                     "the clock of %s is %llu ms ahead of the fastest real one",

@@ -78,31 +78,45 @@ static bool may_be_seen(const struct write *w, const struct shop_look *look)
     return w->state != FAILED || (!look->is_strong && !w->is_overdrawn);
 }
 
+/* Expiry is as exact as the proxies' clocks, which a ballot from afar puts ahead [P12]. */
+static uint64_t clock_error_ms(void)
+{
+    return CLOCKS_MS + sim_world->ballot_lead_ms;
+}
+
+static bool may_seem_expired(const struct write *w, uint64_t true_ms)
+{
+    return w->ttl_ms != 0 && true_ms + clock_error_ms() >= w->called_ms + w->ttl_ms;
+}
+
 static bool may_leave(const struct write *w, const struct shop_look *look, int64_t value)
 {
-    const bool expires = w->ttl_ms != 0;
-
     if (value == 0)
-        return w->type == QUO_REQUEST_DELETE ||
-               (expires && shop_true_ms(sim_world) + CLOCKS_MS >= w->called_ms + w->ttl_ms);
-    if (expires && w->state == DONE && !look->is_copy &&
-        look->asked_ms > w->returned_ms + w->ttl_ms + CLOCKS_MS)
+        return w->type == QUO_REQUEST_DELETE || may_seem_expired(w, shop_true_ms(sim_world));
+    if (w->ttl_ms != 0 && w->state == DONE && !look->is_copy &&
+        look->asked_ms > w->returned_ms + w->ttl_ms + clock_error_ms())
         return false;
     return w->type == QUO_REQUEST_PUT && (value == SHOP_PRESENT || value == value_of(w));
 }
 
-/* Considers the writes before `end`, back to the last one that was answered before the read. */
+/* Considers the writes before `end`, back to the last one that was answered before the read. A
+ * deletion by prefix skips what has expired by its clock, and a slower clock still shows that. */
 static bool may_item_show(const struct shop_look *look, uint32_t shop, uint32_t key, int64_t value,
                           uint32_t end)
 {
+    uint64_t deleted_ms = UINT64_MAX;
+
     for (uint32_t i = end; i-- > 0;) {
         const struct write *w = &writes[i];
         if (!writes_item(w, shop, key) || !may_be_seen(w, look))
             continue;
-        if (may_leave(w, look, value))
+        if (may_leave(w, look, value) &&
+            (deleted_ms == UINT64_MAX || may_seem_expired(w, deleted_ms)))
             return true;
-        if (was_done(w, look))
+        if (was_done(w, look) && !w->is_by_prefix)
             return false;
+        if (was_done(w, look))
+            deleted_ms = w->returned_ms;
     }
     return value == 0;
 }

@@ -298,10 +298,14 @@ static bool has_entry_of_days_ago(const struct sim *sim, uint32_t key)
            quo_version_ms(quo_ring_at(record.ring, 0).at) + DAYS_MS < shop_true_ms(sim);
 }
 
-/* Once no intent is left, the entries of days ago must leave the rings after all. */
+/* Once no intent is left, the entries of days ago must leave the rings after all. A proxy that has
+ * asked the nodes in vain waits ten seconds, which is four tries. Then its next write asks again,
+ * and the one after that shortens the ring. A last try looks at the result. */
 static void demand_short_ring(struct sim *sim)
 {
-    for (uint32_t try = 0; try < TRIES && !sim_failed(sim); try++) {
+    const uint32_t tries = 4 + sim->swarm.proxies + 2;
+
+    for (uint32_t try = 0; try < tries && !sim_failed(sim); try++) {
         if (!has_entry_of_days_ago(sim, SHOP_ITEMS))
             return;
         (void)shop_touch(sim, SHOP_NARROW, SHOP_ITEMS, false);

@@ -184,7 +184,7 @@ struct sim_cell {
     struct sim_blob *durable;
 };
 
-#define SIM_CELLS_MAX 2048u
+#define SIM_CELLS_MAX 4096u
 #define SIM_UNSYNCED_MAX 64u
 #define SIM_LOADS_MAX 1024u /* a healed partition lets hundreds of queries in at once */
 
@@ -737,6 +737,7 @@ struct sim {
     bool clients_only;                /* judge by what clients saw and by nothing else */
     bool is_oracle_off;               /* likewise, for the rest of this seed */
     int64_t clock_lead_ms;            /* The most that any wall clock was ahead of the true time. */
+    uint64_t ballot_lead_ms;          /* The most that far ballots put a proxy ahead of that. */
     bool audit_only;                  /* likewise, by what proxies find in their own answers */
 };
 
