@@ -118,7 +118,12 @@ static void advance_namespace_drop(struct quo_server *server)
     d->wake_us = now_us + QUO_EXCHANGE_REST_US;
     if (quo_tasks_should_delay_writes(server))
         return;
-    d->is_settled = d->is_settled || are_batches_settled(server, d);
+    if (!d->is_settled && are_batches_settled(server, d)) {
+        /* The pass begins again, because it may have skipped a cas namespace already. */
+        d->is_settled = true;
+        d->next = 0;
+        d->lo_len = 0;
+    }
     for (; d->next < server->namespace_count * QUO_COLLECTIONS; d->next++, d->lo_len = 0) {
         const struct quo_namespace *ns = &server->namespaces_known[d->next / QUO_COLLECTIONS];
         const uint32_t id = quo_collection_ns(ns->id, d->next % QUO_COLLECTIONS);

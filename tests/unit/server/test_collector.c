@@ -404,6 +404,20 @@ TEST(a_removed_cas_namespace_is_kept_while_it_may_decide_a_batch)
     assert_int_equal(count_records(0), 0);
 }
 
+TEST(a_removed_cas_namespace_is_dropped_at_once_if_batches_turn_out_settled_during_a_pass)
+{
+    const uint32_t last = c.map->namespace_count++;
+
+    c.map->namespaces[last] = (struct quo_namespace){
+        .id = 9, .name = "last", .kind = QUO_KIND_LWW, .n = 3, .value_max = 100};
+    start_nodes();
+    put_keys(NS_CAS, 3);
+    remove_namespace(3);
+    remove_namespace(last);
+    cluster_run(&c, QUO_FORGOTTEN_MS * UINT64_C(1000) + SECOND_US);
+    assert_int_equal(count_records(0), 0);
+}
+
 TEST(dropping_is_repeated_less_and_less_often_and_begins_again_after_a_restart)
 {
     cluster_open(&c);
