@@ -107,11 +107,21 @@ def come_to_rest(site: Site) -> None:
     large_mending.wait_quiet(site)
 
 
+def compact_recent_writes(site: Site) -> None:
+    """Each start makes a table of the recent writes, and four such tables start a compaction. Else
+    chance would decide whether they are read from one small table, or a compaction is counted."""
+    for _ in range(4):
+        site.load("put", range(64), "all", namespace="bank")
+        restart_nodes(site)
+    come_to_rest(site)
+
+
 def measure_trickle(site: Site) -> Figures:
     """As on a store's second day, few deletes are due, and their blocks are no longer cached."""
     come_to_rest(site)
     doomed = random.Random(1).sample(range(site.keys), min(site.keys, 1000))
     site.load("delete", doomed, "all", streams=1)
+    compact_recent_writes(site)
     restart_nodes(site, SHORT_GRACE)
     wait_for(lambda: site.metric("quorate_node_collected_total") >= len(doomed) * len(site.nodes),
              "the deletes are collected")
@@ -266,6 +276,7 @@ def measure_increment(site: Site) -> Figures:
     site.operate("backup", site.folder / "full", "--chain", "--namespace", "default")
     count = min(site.keys, 1000)
     site.load("put", random.Random(1).sample(range(site.keys), count))
+    compact_recent_writes(site)
     restart_nodes(site)
     come_to_rest(site)
     began, before = time.monotonic(), file_reads(site.nodes)
