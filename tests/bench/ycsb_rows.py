@@ -85,6 +85,9 @@ def ycsb_rows(keys: int) -> Iterator[Row]:
     for workload in WORKLOADS:
         yield Row("quorate", f"YCSB {workload}, strong, HTTP/2", "ycsb",
                   load(workload, "strong", keys, "--system", "quorate-http2"), data)
+    # The slowest writes of F compete for one key, so their time depends on how many clients do.
+    yield Row("quorate", "YCSB F, strong, 16 clients", "ycsb",
+              load("F", "strong", keys, "--clients", 16), data)
     for workload, name in (("C", "read"), ("put", "write")):
         for system in LEVELS:
             yield Row(system, f"one client, strong {name}", "alone",
