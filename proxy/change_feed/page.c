@@ -115,17 +115,6 @@ static uint32_t find_missing_required_node(const struct quo_changes_page *page, 
     return node;
 }
 
-/* Adds up the epochs of all partitions. The sum grows whenever this loop learns of a newer replica
- * set, so a round can tell whether one has changed since it began. */
-static uint64_t sum_partition_epochs(const struct quo_job *job)
-{
-    uint64_t sum = 0;
-
-    for (uint32_t p = 0; p < job->map->partition_count; p++)
-        sum += quo_service_get_map_entry(job->service, (uint16_t)p)->epoch;
-    return sum;
-}
-
 /* [Y5] Returns whether these nodes hold a read quorum of every partition, or are all the nodes that
  * the request needs. A quorum counts only if no replica set has changed since the nodes were
  * asked. */
@@ -137,7 +126,7 @@ static bool are_nodes_enough(const struct quo_changes_page *page, const bool *no
         return false;
     if (needs_all_nodes(page) && quo_changes_is_snapshot_tail(page))
         return true;
-    return page->epochs == sum_partition_epochs(&page->job) &&
+    return page->epochs == quo_cover_sum_epochs(page->job.service) &&
            quo_cover_min_partition_replicas(page->job.service, ns,
                                             QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs, nodes) > 0;
 }
@@ -576,7 +565,7 @@ static enum quo_status ask_for_change_lines_or_fail(struct quo_changes_page *pag
         if (!is_asked[i])
             page->sources[i].status = QUO_UNSUPPORTED;
     }
-    page->epochs = sum_partition_epochs(&page->job);
+    page->epochs = quo_cover_sum_epochs(page->job.service);
     page->lacking = 0;
     if (are_nodes_enough(page, is_asked))
         return ask_nodes_for_change_lines(page, is_asked);

@@ -47,7 +47,7 @@ struct quo_changes_page {
     bool will_answer[QUO_NODES_MAX]; /* Or else it only has to learn of newer entries. */
     bool has_called_witness;
     uint32_t lacking;                   /* Partitions left out [Y10]. */
-    uint64_t epochs;                    /* sum_partition_epochs() as a round began. */
+    uint64_t epochs;                    /* quo_cover_sum_epochs() as a round began. */
     uint64_t now_ms;                    /* The earliest of the nodes' clocks. */
     uint8_t *lines;                     /* Holds the changes that the nodes sent. */
     size_t held_bytes;                  /* The largest size of `lines` so far. */

@@ -187,6 +187,7 @@ static enum quo_status begin_round(struct quo_sorted_list *l, bool is_first)
         if (is_asked[i])
             nodes[count++] = i;
     }
+    l->epochs = quo_cover_sum_epochs(l->job.service);
     return quo_sorted_request_pages(l, nodes, count, round_timeout_ms(l), on_node_pages);
 }
 
@@ -432,6 +433,14 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
     }
     for (uint32_t i = 0; i < count; i++)
         quo_sorted_store_node_page(l, &answers[i]);
+    /* A node that is a replica now may have answered before it had the partition's keys. */
+    if (!quo_sorted_is_snapshot_read(l) && l->epochs != quo_cover_sum_epochs(l->job.service) &&
+        !QUO_MUTANT(LIST_OUTLIVES_ENTRIES)) {
+        l->has_new_entries = true;
+        quo_receipt_count(&l->now.receipt.round_trips, 1);
+        retry_round(l, nodes);
+        return;
+    }
     bool is_enough = tally_round_answers(l, answers, count, nodes);
     if (!is_enough && (l->is_wide || ms_until_eventual_fallback(l) == 0) &&
         fall_back_to_eventual(l)) {

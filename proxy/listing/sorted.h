@@ -43,6 +43,7 @@ struct quo_sorted_list {
     enum quo_collection collection;
     struct quo_consistency want;
     uint32_t limit, value_max, rounds;
+    uint64_t epochs;                        /* quo_cover_sum_epochs() when the nodes were asked. */
     uint8_t acks;                           /* As in struct quo_list_request. */
     bool is_first_try;                      /* With `acks`, only this round shows deletes. */
     struct quo_sorted_progress now, before; /* the progress now, and before the current round */

@@ -185,6 +185,15 @@ uint32_t quo_cover_max_keys_per_node(const struct quo_service *service,
     return QUO_MIN(count, mean + 3 * deviation + 1);
 }
 
+uint64_t quo_cover_sum_epochs(const struct quo_service *service)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t p = 0; p < service->map->partition_count; p++)
+        sum += quo_routes_entry(&service->routes, (uint16_t)p)->epoch;
+    return sum;
+}
+
 void quo_cover_digest_map_entries(const struct quo_service *service, const struct quo_namespace *ns,
                                   uint64_t ret[QUO_NODES_MAX])
 {

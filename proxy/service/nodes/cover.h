@@ -50,4 +50,8 @@ void quo_cover_digest_map_entries(const struct quo_service *service, const struc
 void quo_cover_reconcile_map_entries(struct quo_service *service, const struct quo_namespace *ns,
                                      uint32_t node, struct quo_slice entries);
 
+/* Adds up the epochs of all partitions. The sum grows whenever this loop learns of a newer replica
+ * set, and answers from before that may no longer be a quorum. */
+uint64_t quo_cover_sum_epochs(const struct quo_service *service);
+
 #endif

@@ -5,6 +5,7 @@
 #include "tests/unit/xorshift.h"
 
 #include "proxy/listing/list.h"
+#include "proxy/service/state.h"
 #include "quorate/scan.h"
 #include "quorate/testpoints.h"
 
@@ -294,8 +295,7 @@ static void take(void *context, const struct quo_list_answer *list)
         memcpy(got.after, list->after.data, list->after.len);
 }
 
-/* Returns how many nodes were asked. */
-static int list_page(const char *prefix, uint32_t limit, enum quo_level level)
+static void submit_page(const char *prefix, uint32_t limit, enum quo_level level)
 {
     const struct quo_ask ask = {.has_level = true, .level = level, .r = -1, .w = -1, .dw = -1};
     struct quo_list_request request = {
@@ -310,6 +310,12 @@ static int list_page(const char *prefix, uint32_t limit, enum quo_level level)
     assert_int_equal(quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0), QUO_OK);
     assert_int_equal(quo_service_list_sorted(f.service, &request, 0, take, NULL, &job), QUO_OK);
     quo_service_run_queued(f.service);
+}
+
+/* Returns how many nodes were asked. */
+static int list_page(const char *prefix, uint32_t limit, enum quo_level level)
+{
+    submit_page(prefix, limit, level);
     return serve();
 }
 
@@ -686,6 +692,38 @@ TEST(a_listing_waits_for_the_nodes_that_are_storing_a_newer_entry)
     serve();
     assert_int_equal(got.calls, 1);
     assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
+}
+
+/* The nodes answer under the old entry, and refuse the new one. */
+static bool is_answered_although_an_entry_changes(void)
+{
+    struct quo_entry newer = f.map.entries[0];
+    uint8_t bytes[QUO_ENTRY_SIZE_MAX];
+
+    newer.epoch = 2;
+    memset(&got, 0, sizeof got);
+    submit_page("", 10, QUO_LEVEL_QUORUM);
+    quo_routes_learn(&f.service->routes, &f.service->liveness, 0,
+                     quo_entry_encode_to_slice(&newer, bytes));
+    serve();
+    return got.calls > 0;
+}
+
+TEST(pages_do_not_count_under_an_entry_that_is_newer_than_they_are)
+{
+    assert_false(is_answered_although_an_entry_changes());
+    for (int i = 0; i < NODES; i++)
+        epochs[i] = 2;
+    f.mono_us = quo_service_deadline(f.service);
+    quo_service_expire(f.service, f.mono_us);
+    serve();
+    assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
+}
+
+TEST(without_that_rule_old_pages_pass_for_a_quorum)
+{
+    quo_mutant_planted = QUO_MUTANT_LIST_OUTLIVES_ENTRIES;
+    assert_true(is_answered_although_an_entry_changes());
 }
 
 TEST(newer_entries_are_learnt)
