@@ -169,3 +169,4 @@ class Machines(list):
     def switch_off(self):
         for machine in self:
             machine.switch_off()
+        call("ip", "link", "delete", "switch")

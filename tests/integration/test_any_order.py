@@ -86,6 +86,8 @@ class Side:
             process.start(wait=False)
         for process in self.cluster.processes():
             process.wait_ready()
+        # A position that is taken without some node may be refused once that node answers.
+        self.cluster.wait_for_links()
 
     def copy_disks(self) -> None:
         shutil.rmtree(self.disks, ignore_errors=True)
@@ -596,6 +598,7 @@ class Operator(BackupTest):
         if "feed" not in self.data:
             self.toggle_original("feed")
         self.mirror(is_stubborn=True)
+        self.second.change(set_namespace={"name": "bank", "bytes_max": 1 << 30})
         metrics = self.folder / "mirror.prom"
         for is_first in True, False:
             process = self.start_mirror("--overwrite", "--every=0.05", f"--metrics={metrics}")
