@@ -86,16 +86,26 @@ static void clear_loss(struct sim *sim, uint32_t key, struct quo_version version
 }
 
 /* A write quorum has a newer record than a change that the session saw, and lacks that change. So
- * it never took effect, and binds the session no longer. claims.c has checked the quorum. */
+ * it never took effect, and binds the session no longer. claims.c has checked the quorum. If the
+ * key did not exist before the change, that record is a delete, which all replicas may have
+ * dropped. */
 static void note_undone(struct sim *sim, const struct sim_op *read,
                         const struct quo_response *response)
 {
-    if (may_forget(sim) || read->type != QUO_REQUEST_GET || !response->receipt.stable)
+    if (may_forget(sim) || read->type != QUO_REQUEST_GET)
         return;
-    for (struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
+    const bool is_collected = sim->swarm.grace_ms != 0 && response->verdict == QUO_VERDICT_ABSENT &&
+                              quo_version_is_none(response->record.version) &&
+                              response->receipt.replies == response->receipt.n;
+    for (struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++) {
+        const bool is_passed =
+            response->receipt.stable &&
+            quo_version_compare(op->seen.version, response->record.changed) > 0 &&
+            quo_version_compare(op->seen.version, response->record.version) < 0;
         op->was_undone |= op->client == read->client && op->seen.key == read->seen.key &&
-                          quo_version_compare(op->seen.version, response->record.changed) > 0 &&
-                          quo_version_compare(op->seen.version, response->record.version) < 0;
+                          (is_passed || (is_collected && op->type == QUO_REQUEST_GET &&
+                                         !quo_version_is_none(op->seen.version)));
+    }
 }
 
 void sim_session_learn(struct sim *sim, const struct sim_op *op,
