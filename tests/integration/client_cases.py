@@ -291,6 +291,8 @@ class Play:
             for node in self.cluster.nodes:
                 node.environment = setting
             self.do_start([node.name for node in self.cluster.nodes])
+        # A new position that lacks a node would meet the gap in that node's list, too.
+        self.cluster.wait_for_links()
 
     def do_relay(self, faults: list[str | None]) -> None:
         assert self.relay
