@@ -85,6 +85,17 @@ static void clear_loss(struct sim *sim, uint32_t key, struct quo_version version
         sim_oracle_know(sim, key, version)->superseder = QUO_VERSION_NONE;
 }
 
+static bool saw_unacknowledged_write(const struct sim *sim, const struct sim_op *read)
+{
+    if (read->type != QUO_REQUEST_GET || quo_version_is_none(read->seen.version))
+        return false;
+    for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
+        if (quo_history_is_write(&op->seen) && op->seen.outcome == QUO_HISTORY_OK &&
+            op->seen.key == read->seen.key && op->seen.value == read->seen.value)
+            return false;
+    return true;
+}
+
 /* A write quorum has a newer record than a change that the session saw, and lacks that change. So
  * it never took effect, and binds the session no longer. claims.c has checked the quorum. If the
  * key did not exist before the change, that record is a delete, which all replicas may have
@@ -103,8 +114,7 @@ static void note_undone(struct sim *sim, const struct sim_op *read,
             quo_version_compare(op->seen.version, response->record.changed) > 0 &&
             quo_version_compare(op->seen.version, response->record.version) < 0;
         op->was_undone |= op->client == read->client && op->seen.key == read->seen.key &&
-                          (is_passed || (is_collected && op->type == QUO_REQUEST_GET &&
-                                         !quo_version_is_none(op->seen.version)));
+                          (is_passed || (is_collected && saw_unacknowledged_write(sim, op)));
     }
 }
 
