@@ -414,6 +414,19 @@ static void retry_round(struct quo_sorted_list *l, const bool *nodes)
     }
 }
 
+/* The nodes have answered, so there is nothing to wait for, and any time that is left may do. */
+static void repeat_round_under_new_entries(struct quo_sorted_list *l, const bool *nodes)
+{
+    l->more = l->is_wide = l->has_new_entries = true;
+    quo_receipt_count(&l->now.receipt.round_trips, 1);
+    if (ms_until_eventual_fallback(l) == 0)
+        (void)fall_back_to_eventual(l);
+    if (l->job.is_wanted && quo_job_elapsed_us(&l->job) < l->want.timeout_ms * UINT64_C(1000))
+        begin_next_round(&l->job);
+    else
+        fail_listing(l, nodes, true);
+}
+
 static void on_node_pages(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_sorted_list *l = context;
@@ -436,9 +449,7 @@ static void on_node_pages(void *context, const struct quo_survey_answer *answers
     /* A node that is a replica now may have answered before it had the partition's keys. */
     if (!quo_sorted_is_snapshot_read(l) && l->epochs != quo_cover_sum_epochs(l->job.service) &&
         !QUO_MUTANT(LIST_OUTLIVES_ENTRIES)) {
-        l->has_new_entries = true;
-        quo_receipt_count(&l->now.receipt.round_trips, 1);
-        retry_round(l, nodes);
+        repeat_round_under_new_entries(l, nodes);
         return;
     }
     bool is_enough = tally_round_answers(l, answers, count, nodes);

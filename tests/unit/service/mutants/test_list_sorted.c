@@ -720,6 +720,46 @@ TEST(pages_do_not_count_under_an_entry_that_is_newer_than_they_are)
     assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
 }
 
+/* Each round takes a fifth of the timeout, and an entry changes during `changes` of them. */
+static void list_while_entries_change(int changes)
+{
+    struct quo_entry newer = f.map.entries[0];
+    uint8_t bytes[QUO_ENTRY_SIZE_MAX];
+
+    memset(&got, 0, sizeof got);
+    submit_page("", 10, QUO_LEVEL_ALL);
+    for (int round = 0; got.calls == 0 && f.first < f.count; round++) {
+        const int end = f.count;
+        if (round < changes) {
+            newer.epoch++;
+            quo_routes_learn(&f.service->routes, &f.service->liveness, 0,
+                             quo_entry_encode_to_slice(&newer, bytes));
+        }
+        f.mono_us += f.map.namespaces[0].timeout_ms * UINT64_C(200);
+        while (f.first < end) {
+            const struct fake_frame frame = f.frames[f.first++];
+            if (frame.type == QUO_MESSAGE_LIST) {
+                epochs[frame.peer] = newer.epoch;
+                answer_list(&frame);
+            }
+        }
+    }
+}
+
+TEST(rounds_are_repeated_for_as_long_as_the_timeout_allows)
+{
+    list_while_entries_change(3);
+    assert_int_equal(got.calls, 1);
+    assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
+}
+
+TEST(entries_that_keep_changing_end_in_a_timeout)
+{
+    list_while_entries_change(100);
+    assert_int_equal(got.calls, 1);
+    assert_int_equal(got.verdict, QUO_VERDICT_TIMEOUT);
+}
+
 TEST(without_that_rule_old_pages_pass_for_a_quorum)
 {
     quo_mutant_planted = QUO_MUTANT_LIST_OUTLIVES_ENTRIES;
