@@ -98,20 +98,6 @@ static struct quo_consistency choose_consistency_for_lookup(const struct entry *
     return want;
 }
 
-/* The id names a moment that is still to come, and a delete would have to be above it. That there
- * is such an entry is possible only if clocks disagree; as a rule somebody has made the id up. */
-static void on_future_dated_entry_read(void *context, const struct quo_response *response)
-{
-    struct quo_response ret = *response;
-
-    if (response->verdict == QUO_VERDICT_FOUND) {
-        ret.verdict = QUO_VERDICT_REFUSED;
-        ret.refusal = QUO_SKEW;
-    }
-    ret.record = (struct quo_record){0};
-    answer_and_end_job(context, &ret);
-}
-
 static enum quo_status look_up_timeline_entry(struct entry *e, quo_answer_fn *answer)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
@@ -124,7 +110,7 @@ static enum quo_status look_up_timeline_entry(struct entry *e, quo_answer_fn *an
     return submit_timeline_request(e, &request, answer);
 }
 
-static enum quo_status read_or_delete_entry(struct entry *e)
+static enum quo_status submit_read_or_delete(struct entry *e)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request request = {
@@ -136,10 +122,7 @@ static enum quo_status read_or_delete_entry(struct entry *e)
 
     /* A tombstone that is older than what it deletes would not. */
     request.consistency.awaited_hlc = QUO_MAX(e->want.awaited_hlc, e->id.version.hlc);
-    const enum quo_status status = submit_timeline_request(e, &request, close_claim_or_answer);
-    return status == QUO_SKEW && e->is_delete
-               ? look_up_timeline_entry(e, on_future_dated_entry_read)
-               : status;
+    return submit_timeline_request(e, &request, close_claim_or_answer);
 }
 
 static void refuse_request(struct entry *e, enum quo_status status)
@@ -148,6 +131,31 @@ static void refuse_request(struct entry *e, enum quo_status status)
 
     quo_job_fail(&response, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, status);
     answer_and_end_job(e, &response);
+}
+
+/* The id names a moment that is still to come, and a delete would have to be above it. As a rule
+ * somebody has made the id up. But if the entry exists, a proxy with a faster clock has written it,
+ * and reading it has moved our clock that far. */
+static void on_future_dated_entry_read(void *context, const struct quo_response *response)
+{
+    if (response->verdict != QUO_VERDICT_FOUND) {
+        struct quo_response ret = *response;
+        ret.record = (struct quo_record){0};
+        answer_and_end_job(context, &ret);
+        return;
+    }
+    const enum quo_status status = submit_read_or_delete(context);
+    if (status != QUO_OK)
+        refuse_request(context, status);
+}
+
+static enum quo_status read_or_delete_entry(struct entry *e)
+{
+    const enum quo_status status = submit_read_or_delete(e);
+
+    return status == QUO_SKEW && e->is_delete
+               ? look_up_timeline_entry(e, on_future_dated_entry_read)
+               : status;
 }
 
 /* Returns false, having answered, if the step went wrong. */

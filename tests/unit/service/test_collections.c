@@ -260,6 +260,30 @@ TEST(a_deleted_entry_does_not_come_back)
     assert_int_equal(ignored.verdict, QUO_VERDICT_ABSENT);
 }
 
+TEST(an_entry_from_a_proxy_with_a_faster_clock_can_be_deleted)
+{
+    struct cw_appended a, deleted = {0};
+    struct quo_entry_request request = {
+        .is_delete = true,
+        .ns = &w.map.namespaces[0],
+        .name = quo_slice_of("t"),
+        .consistency = cw_want(&w, QUO_LEVEL_QUORUM, true),
+    };
+    struct quo_job *job = NULL;
+
+    w.services[0].skew_ms = 4000;
+    request.consistency.timeout_ms = 1000;
+    append("a", 0, QUO_LEVEL_QUORUM, &a);
+    request.id = a.id;
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[1].service, &request, on_response,
+                                                     &deleted, &job),
+                     QUO_OK);
+    world_run(&w);
+    assert_int_equal(deleted.verdict, QUO_VERDICT_WRITTEN);
+    read_page(QUO_VERSION_NONE, 10, QUO_LEVEL_QUORUM);
+    assert_string_equal(shown(), "");
+}
+
 /* Its tombstone is collected, and a floor keeps everything that old out. */
 TEST(an_entry_deleted_long_ago_does_not_come_back)
 {
