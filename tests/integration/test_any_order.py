@@ -529,9 +529,16 @@ class Operator(BackupTest):
         self.run_timer("1h")
         wanted, others = self.backups[self.newest()]["bank"], list[Any]()
         self.first.change(add_namespace={"name": "scratch", "kind": "cas"})
-        self.interpose("/v1/namespaces", run_timer)
-        status = self.judge(self.start("restore", self.whim.choice(["backups", "backups/latest"]),
-                                       "--namespace=bank", "--into=scratch"))[0]
+        is_ambiguous = any(self.jobs[one][0] != self.installs for one in self.backups
+                           if one.exists() and "bank" in self.backups[one])
+        for path in self.whim.choice(["backups", "backups/latest"]), self.newest():
+            self.interpose("/v1/namespaces", run_timer)
+            status, said = self.judge(self.start("restore", path, "--namespace=bank",
+                                                 "--into=scratch"))
+            if "name the backup that you want" not in said:
+                break
+            is_ambiguous = False
+        self.assertFalse(is_ambiguous, "restore has chosen between two installations")
         self.assertEqual((status, others[0].returncode), (0, 0))
         self.assertEqual(self.first.read()["scratch"], wanted)
         self.first.toggle("scratch")

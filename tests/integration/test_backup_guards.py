@@ -99,11 +99,33 @@ class Backups(GuardTest):
         self.source.start()
         self.assertIn("from before this one was installed again", said := self.said(*timer))
         self.assertIn(("key", "ada", ""), read_backup(min(self.folder.glob("all/2*")))["bank"])
+        with self.subTest("restore does not take the empty backup for the wanted one"):
+            for words in ["all"], ["all/latest"], ["all", "--namespace=bank"]:
+                *_, wanted, _ = self.said("restore", *words, status=1).split()
+                self.assertEqual(wanted, str(sorted(self.folder.resolve().glob("all/2*"))[1]))
+            self.said("restore", wanted)
+            self.assertEqual(self.q.get("bank", "ada").text, "1")
         with self.subTest("the advice removes the old chain, and nothing else"):
             *old, new = sorted(self.folder.glob("all/2*"))
             self.begin(self.source, "sh", "-c", re.findall("cd .*", said)[0]).communicate()
             self.assertEqual((len(old), list(self.folder.glob("all/2*"))), (2, [new]))
             self.assertNotIn("rm -r", self.said(*timer))
+
+    def test_the_job_of_another_cluster_deletes_nothing_early(self) -> None:
+        for _ in range(3):
+            self.said("backup", "all", "--keep=30d", "--base-every=1ms")
+        before = set(self.folder.glob("all/2*"))
+        self.said("backup", "all", "--keep=1ms", cluster=self.target)
+        self.assertLess(before, set(self.folder.glob("all/2*")))
+
+    def test_a_restore_says_that_the_newest_backup_was_damaged(self) -> None:
+        for day in "monday", "tuesday":
+            self.q.put("bank", "day", day)
+            self.said("backup", "all", "--keep=1d", "--base-every=1ms")
+        (self.folder / "all/latest/bank.ndjson.gz").write_bytes(b"")
+        self.assertIn("an earlier backup was restored",
+                      self.said("restore", "all", cluster=self.target, status=3))
+        self.assertEqual(self.copy.get("bank", "day").text, "monday")
 
     def test_a_timer_that_never_succeeds_is_noticed(self) -> None:
         self.source.proxies[0].terminate()

@@ -88,11 +88,11 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     clock_error, kept, is_base = warn_of_clocks(source), None, False
     if args.keep:
         listed = list_namespaces(source)
-        kept = rotation.Rotation(args, clock_error, min((
+        kept = rotation.Rotation(args, listed.get("cluster", ""), clock_error, min((
             read_time(Tracker(source, one["name"], Progress(False)).probe()) for one in
             choose(listed["namespaces"], args.namespace, "the cluster")[:1]), default=0))
         kept.delete_old()  # this may make the room that the backup needs
-        earlier, is_base = kept.find_earlier(listed.get("cluster", ""))
+        earlier, is_base = kept.find_earlier()
         args.chain, args.directory = True, kept.folder / kept.name
     manifest, progress = back_up(source, args, earlier, is_base, {"job": kept.job} if kept else {})
     entries = manifest["namespaces"]

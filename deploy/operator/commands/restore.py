@@ -21,7 +21,7 @@ from copies.records import Reader
 from copies.sending import CONDITIONAL, Sender
 from copies.shelf import open_backup
 from copies.taking import tell
-from copies.verdict import conclude, judge_entries
+from copies.verdict import Finding, conclude, judge_entries
 from tables.lines import Item, is_over, read_lines
 from terminal.progress import Progress, amount, quantity
 
@@ -37,7 +37,7 @@ def register(subparsers) -> None:
         "restore", help="restore a backup",
         description="Restores a backup into a cluster of any size that has the backup's "
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
-                    "is restored, 3 if the backup is incomplete, else 1.")
+                    "is restored, 3 if the backup is incomplete or a later one is damaged, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="a backup, or the directory of --keep for its newest whole one; an "
                              "increment is restored with the backups that it needs")
@@ -137,7 +137,8 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
         raise Misuse("--prefix is empty; to restore everything, leave it out")
     if args.into == "":
         raise Misuse("--into is empty; it should be the name of a namespace")
-    (archive, entries, chains, _), expired = open_backup(args.directory, args.namespace), 0
+    archive, entries, chains, passed_over = open_backup(args.directory, args.namespace, True)
+    expired = 0
     if args.into and len(entries) != 1:
         raise Misuse("--into restores one namespace of the backup; name it with --namespace")
     # By then, the name that was given may stand for a later backup.
@@ -170,4 +171,5 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
         print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
     for namespace, contents, _ in plan if not args.prefix else []:
         tell_quota(client, namespace, contents.entry)
-    return conclude([], judge_entries(entries))
+    return conclude([], {**judge_entries(entries), **dict.fromkeys(
+        passed_over, (Finding.INCOMPLETE, "it is damaged, so an earlier backup was restored"))})

@@ -16,6 +16,7 @@ import json
 import math
 import os
 import pathlib
+import random
 import zlib
 from collections import deque
 from functools import lru_cache
@@ -237,7 +238,8 @@ class Archive:
 
     def chains(self, entries: List[Document], is_quick: bool = False) -> List[Chain]:
         """Returns the files of each of these namespaces, from its last full copy up to this backup,
-        after checking them. A quick check reads only a part, which moves on as the chain grows."""
+        after checking them. A quick check reads only a part, which moves on as the chain grows.
+        It draws the part of this backup, since many increments may follow the same one."""
         chains = [[(self, entry)] for entry in entries]
         archive, seen = self, set()
         while partial := [files for files in chains if "changes" in files[-1][1]]:
@@ -252,7 +254,7 @@ class Archive:
             count = sum(entry["bytes"] for _, entry in files) // PART_BYTES if is_quick else 0
             parts = min(1 << count.bit_length(), PARTS_MAX)
             for age, (archive, entry) in enumerate(files):
-                archive.check([entry], age % parts, parts)
+                archive.check([entry], age % parts if age else random.randrange(parts), parts)
         return [files[::-1] for files in chains]
 
     def earlier(self) -> "Archive":

@@ -1,7 +1,7 @@
 """quorate backup --keep: extends the chains of a directory (shelf.py), and deletes old ones.
 
-Several jobs may share the directory. A job is known by the namespaces that it names, and each
-backup records its job's --keep, so that no other job deletes it earlier.
+Several jobs may share the directory. A job is known by its cluster and the namespaces that it
+names, and each backup records its job's --keep, so that no other job deletes it earlier.
 """
 import argparse
 import contextlib
@@ -59,8 +59,9 @@ class Rotation:
     `clock_error` seconds ahead of this machine's, and dates the backup if that is much. The
     proxy that says so may run on this machine, so `nodes_time` has to agree as well."""
 
-    def __init__(self, args: argparse.Namespace, clock_error: float, nodes_time: float) -> None:
-        self.args, self.folder = args, pathlib.Path(args.directory)
+    def __init__(self, args: argparse.Namespace, cluster: str, clock_error: float,
+                 nodes_time: float) -> None:
+        self.args, self.folder, self._cluster = args, pathlib.Path(args.directory), cluster
         self._clock_error = max(abs(clock_error), time.time() - nodes_time)
         self.job = {"namespaces": sorted(set(args.namespace or [])), "keep": args.keep}
         names = claim_folder(self.folder, "another backup is being written to")[1]
@@ -82,6 +83,8 @@ class Rotation:
     def _is_own(self, archive: Archive) -> bool:
         """Releases up to 0.3.0 recorded no job."""
         own = self.job["namespaces"]
+        if archive.manifest.get("cluster") != self._cluster:
+            return False
         return bool(archive.manifest["job"]["namespaces"] == own) if "job" in archive.manifest \
             else not own or all(entry["name"] in own for entry in archive.namespaces)
 
@@ -89,7 +92,9 @@ class Rotation:
         histories = name_histories({name: one.manifest for name, one in self.archives.items()})
         # Another job may have raised its --keep, which only its newest backup shows.
         jobs = {name: one.manifest.get("job", {}) for name, one in sorted(self.archives.items())}
-        newest_keep = {str(job.get("namespaces")): job.get("keep", 0) for job in jobs.values()}
+        owners = {name: (one.manifest.get("cluster"), str(jobs[name].get("namespaces")))
+                  for name, one in self.archives.items()}
+        newest_keep = {owners[name]: job.get("keep", 0) for name, job in jobs.items()}
         return {name: Backup(
             name, time_of(name),
             self.args.keep if self._is_own(one) else jobs[name].get("keep", 1e99),
@@ -97,14 +102,13 @@ class Rotation:
             {entry["name"] for entry in one.namespaces
              if entry.keys().isdisjoint(("changes", "missing_partitions"))},
             os.path.basename(one.manifest.get("since", {}).get("directory", "")),
-            0 if self._is_own(one)
-            else max(self.args.keep, newest_keep[str(jobs[name].get("namespaces"))]))
+            0 if self._is_own(one) else max(self.args.keep, newest_keep[owners[name]]))
             for name, one in self.archives.items()}
 
-    def find_earlier(self, cluster: str) -> Tuple[Optional[Archive], bool]:
+    def find_earlier(self) -> Tuple[Optional[Archive], bool]:
         """Returns the backup to continue from, and whether a new chain is due."""
-        own = [name for name in self._past if name in self.archives and self._is_own(
-            self.archives[name]) and self.archives[name].manifest.get("cluster") == cluster]
+        own = [name for name in self._past
+               if name in self.archives and self._is_own(self.archives[name])]
         base = max(["", *(name for name in own if "since" not in self.archives[name].manifest)])
         return (self.archives[own[-1]] if own else None,
                 base <= name_of(self._now - (self.args.base_every or 7 * DAY)))

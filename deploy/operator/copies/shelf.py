@@ -71,6 +71,17 @@ def tell_last_copies(archives: Dict[str, Archive], newest: str) -> List[List[str
     return [names for names in others if max(names) < histories[newest]]
 
 
+def check_one_history(archives: Dict[str, Archive], fitting: List[str]) -> None:
+    """After a disaster, the timer may have reached the new, empty cluster before the operator."""
+    histories = name_histories({name: one.manifest for name, one in archives.items()})
+    last = {histories[name]: name for name in fitting}
+    if len(last) > 1:
+        raise Failure("there are backups of several clusters, or of one that was installed again "
+                      "or had all its nodes replaced\n  What to do: name the backup that you want. "
+                      "These are the last ones of each:" + "".join(
+                          f"\n    {archives[name].folder}" for name in sorted(last.values())))
+
+
 class Opened(NamedTuple):
     """A backup whose files were checked, and that no rotation deletes while the process runs.
     `passed_over` names the later backups of its directory that are not whole."""
@@ -81,13 +92,12 @@ class Opened(NamedTuple):
     passed_over: List[str]
 
 
-def open_backup(directory: str, names: Optional[List[str]]) -> Opened:
+def open_backup(directory: str, names: Optional[List[str]], is_restore: bool = False) -> Opened:
     def check(archive: Archive) -> Opened:
         entries = choose(archive.hold().namespaces, names, directory)
         return Opened(archive, entries, archive.chains(entries), [])
-    folder = pathlib.Path(directory)
-    if folder.name == LATEST and not folder.is_dir():
-        folder = folder.parent
+    given = pathlib.Path(directory)
+    folder = given.parent if given.name == LATEST else given
     if not any(NAME.fullmatch(one.name) for one in folder.glob("*Z")) or \
             (folder / MANIFEST).exists():
         return check(Archive(directory))
@@ -95,6 +105,10 @@ def open_backup(directory: str, names: Optional[List[str]]) -> Opened:
     future = name_of(time.time() + FUTURE_SECONDS)
     fitting = [name for name, one in archives.items()
                if {entry["name"] for entry in one.namespaces}.issuperset(names or [])]
+    if is_restore:
+        check_one_history(archives, fitting)
+    if given != folder and given.is_dir():
+        return check(Archive(directory))
     if fitting and fitting[0] < future < fitting[-1]:
         warn(f"{folder / fitting[-1]} is dated in the future, so it does not count as the newest")
     for name in sorted(fitting, key=lambda one: (one < future, one), reverse=True):

@@ -177,14 +177,16 @@ class Damage(unittest.TestCase):
         chance = random.Random(1)
         blocks = [chance.randbytes(5000).hex().encode() + b"\n" for _ in range(50)]
         chain = [self.write("0", blocks),
-                 *(self.write(str(number), [b"x\n"], str(number - 1)) for number in range(1, 8))]
+                 *(self.write(str(number), [b"x\n"], str(number - 1)) for number in range(1, 9))]
         self.assertFalse(any(map(finds_damage, chain)))
         file = self.folder / "0/n.gz"
         whole = file.read_bytes()
         headers = list(itertools.accumulate(len(pack(block)) for block in blocks))
         for place in [0, len(whole) - 5, *headers, *chance.sample(range(len(whole)), 20)]:
             file.write_bytes(whole[:place] + bytes([whole[place] ^ 4]) + whole[place + 1:])
-            self.assertIn(sum(map(finds_damage, chain)), (1, 2), place)
+            self.assertIn(sum(map(finds_damage, chain[1:])), (1, 2), place)
+        with mock.patch("copies.archive.random", chance):
+            self.assertIn(sum(finds_damage(chain[0]) for _ in range(80)), range(1, 40))
 
     def test_a_file_that_is_replaced_after_its_check_is_noticed(self):
         archive = self.write("a", [b"x\n"])
