@@ -696,7 +696,7 @@ void sim_disk_init(struct sim_disk *disk, uint32_t node)
     disk->copy = NULL;
     disk->hole_count = 0;
     disk->watcher = NULL;
-    disk->forgot = disk->is_behind = disk->is_marked = disk->is_trimmed = false;
+    disk->forgot = disk->is_behind = disk->is_marked = disk->is_trimmed = disk->was_full = false;
     disk->passed = disk->emptied = 0;
     disk->map = 1;
 }

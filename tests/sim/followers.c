@@ -340,9 +340,10 @@ static bool may_witnesses_be_lost(const struct sim *sim)
 {
     const struct sim_swarm *s = &sim->swarm;
     uint32_t unfit = sim_map_newest(sim)->removed_count;
-    bool is_one_enough = s->grows || s->weight_fault[SIM_FAULT_DISK_FULL] > 0;
+    bool is_one_enough = s->grows;
     for (uint32_t n = 0; n < s->nodes; n++) {
         unfit += sim->disks[n].forgot;
+        is_one_enough |= sim->disks[n].was_full;
         is_one_enough |= sim->disks[n].forgot && sim->disks[n].copy != NULL;
     }
     return s->move && unfit >= (is_one_enough ? 1 : s->n);

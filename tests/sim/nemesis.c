@@ -142,6 +142,7 @@ static void fault_disk(struct sim *sim, enum sim_fault_kind kind)
             continue;
         struct sim_disk *disk = &sim->disks[n];
         disk->full |= kind == SIM_FAULT_DISK_FULL;
+        disk->was_full |= disk->full;
         disk->has_reserve = sim->seed % 2 == 0;
         disk->slow |= kind == SIM_FAULT_DISK_SLOW;
         if (kind == SIM_FAULT_DISK_ERROR)

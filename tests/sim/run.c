@@ -200,7 +200,7 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     sim->swarm = *swarm;
     sim->now = 1;
     sim->stamp = sim->skipped_ms = sim->forward_failed_at = 0;
-    sim->clock_lead_ms = 0;
+    sim->clock_lead_ms = sim->ballot_lead_ms = 0;
     sim->heap.count = 0;
     sim->trace_hash = seed;
     sim->held = NULL;

@@ -235,6 +235,7 @@ struct sim_disk {
     uint64_t last_hole;
     struct quo_hole_watcher *watcher; /* of the server that runs */
     bool forgot;                      /* something, at some time */
+    bool was_full;                    /* at some time during the faults */
     bool is_trimmed;                  /* its list of changes has lost its oldest entry */
     bool is_behind;                   /* does not vote before it has caught up */
     uint32_t passed;                  /* keys written meanwhile: no votes for them */
