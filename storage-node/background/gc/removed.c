@@ -17,6 +17,7 @@ struct quo_dropping {
     uint32_t removed; /* the number of removed namespaces */
     uint32_t next;    /* index in `namespaces_known` * QUO_COLLECTIONS + collection */
     uint64_t wake_us, pause_us;
+    uint64_t pass_us;    /* when the next pass over the removed namespaces is due */
     uint64_t settled_us; /* until then, a cas key may still decide an atomic batch */
     uint64_t settled_ms; /* the same moment by the wall clock */
     bool is_settled;     /* all batches up to then are settled */
@@ -109,12 +110,29 @@ static bool are_batches_settled(struct quo_server *server, const struct quo_drop
             QUO_MUTANT(REMOVAL_OUTRUNS_INTENT));
 }
 
+/* Returns false if the pass is over. */
+static bool read_next_page(struct quo_server *server, struct quo_dropping *d)
+{
+    for (; d->next < server->namespace_count * QUO_COLLECTIONS; d->next++, d->lo_len = 0) {
+        const struct quo_namespace *ns = &server->namespaces_known[d->next / QUO_COLLECTIONS];
+        const uint32_t id = quo_collection_ns(ns->id, d->next % QUO_COLLECTIONS);
+        if (quo_namespace_is_removed(ns) && quo_collection_fits(id, ns->kind) &&
+            (ns->kind != QUO_KIND_CAS || d->is_settled)) {
+            start_page_read(server, d, id);
+            return true;
+        }
+    }
+    d->next = 0;
+    return false;
+}
+
 static void advance_namespace_drop(struct quo_server *server)
 {
     struct quo_dropping *d = server->background->dropping;
     if (d == NULL || quo_mono_us(server->env) < next_drop_us(server))
         return;
     const uint64_t now_us = quo_mono_us(server->env);
+    const bool is_early = now_us < d->settled_us;
     d->wake_us = now_us + QUO_EXCHANGE_REST_US;
     if (quo_tasks_should_delay_writes(server))
         return;
@@ -123,21 +141,18 @@ static void advance_namespace_drop(struct quo_server *server)
         d->is_settled = true;
         d->next = 0;
         d->lo_len = 0;
-    }
-    for (; d->next < server->namespace_count * QUO_COLLECTIONS; d->next++, d->lo_len = 0) {
-        const struct quo_namespace *ns = &server->namespaces_known[d->next / QUO_COLLECTIONS];
-        const uint32_t id = quo_collection_ns(ns->id, d->next % QUO_COLLECTIONS);
-        if (quo_namespace_is_removed(ns) && quo_collection_fits(id, ns->kind) &&
-            (ns->kind != QUO_KIND_CAS || d->is_settled)) {
-            start_page_read(server, d, id);
-            return;
-        }
-    }
-    d->next = 0;
-    if (now_us >= d->settled_us && !d->is_settled)
+        d->pass_us = 0;
         d->pause_us = PAUSE_FIRST_US;
-    d->wake_us = QUO_MIN(now_us + d->pause_us, now_us < d->settled_us ? d->settled_us : UINT64_MAX);
-    d->pause_us = QUO_MIN(2 * d->pause_us, PAUSE_MAX_US);
+    }
+    if (now_us >= d->pass_us) {
+        if (read_next_page(server, d))
+            return;
+        d->pass_us = QUO_MIN(now_us + d->pause_us, is_early ? d->settled_us : UINT64_MAX);
+        d->pause_us = QUO_MIN(2 * d->pause_us, PAUSE_MAX_US);
+    }
+    /* Asking whether batches are settled reads nothing, so it is done more often than a pass. */
+    d->wake_us =
+        is_early || d->is_settled ? d->pass_us : QUO_MIN(d->pass_us, now_us + PAUSE_FIRST_US);
 }
 
 /* If memory runs out, the records stay until the next map or restart. */
@@ -153,7 +168,7 @@ static void schedule_drop_if_removed(struct quo_server *server)
     if (d == NULL || d->removed == removed)
         return;
     d->removed = removed;
-    d->wake_us = 0;
+    d->wake_us = d->pass_us = 0;
     d->pause_us = PAUSE_FIRST_US;
     d->is_settled = false;
     d->settled_ms = quo_wall_ms(server->env) + QUO_FORGOTTEN_MS;

@@ -404,6 +404,20 @@ TEST(a_removed_cas_namespace_is_kept_while_it_may_decide_a_batch)
     assert_int_equal(count_records(0), 0);
 }
 
+TEST(waiting_for_a_node_does_not_make_passes_more_frequent)
+{
+    struct quo_store_faults *faults;
+
+    start_nodes();
+    remove_namespace(1);
+    link_set(&c, 0, 2, false);
+    cluster_run(&c, 2 * QUO_FORGOTTEN_MS * UINT64_C(1000));
+    faults = quo_store_memory_faults(c.nodes[0].store);
+    faults->load_in = 1000; /* It counts the reads down. */
+    cluster_run(&c, 60 * SECOND_US);
+    assert_in_range(1000 - faults->load_in, 0, 20);
+}
+
 TEST(a_removed_cas_namespace_is_dropped_at_once_if_batches_turn_out_settled_during_a_pass)
 {
     const uint32_t last = c.map->namespace_count++;
