@@ -11,7 +11,7 @@ from cluster.client import Client, Refused
 from cluster.wire import Document
 
 SLOW_WRITE_MS = 60_000
-WRITE_QUORUM = 2  # of three replicas
+NODES_SPARE = 1  # three or more replicas have a write quorum without this many
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 
 
@@ -46,9 +46,9 @@ def check_descent(client: Client, name: str, before: str, after: str) -> None:
 
 def may_hide_loss(before: str, after: str) -> bool:
     """Returns whether too few of a position's nodes are left to show that the cluster has gone back
-    in time. That takes a write quorum of them, but the feed goes on without."""
+    in time. That takes a write quorum of each partition, but the feed goes on without."""
     known = find_replicas(before)
-    return len(known & find_replicas(after)) < min(len(known), WRITE_QUORUM)
+    return len(known - find_replicas(after)) > (NODES_SPARE if len(known) > 2 else 0)
 
 
 def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:

@@ -96,7 +96,7 @@ class Tracker:
                 self.progress.add(0, 0)
                 if may_hide_loss(self.position, page["position"]):
                     self.is_full = self.may_have_lost = True
-                    warn(f"nearly all nodes were replaced, so all of {self.name} is read again")
+                    warn(f"too many nodes have left, so all of {self.name} is read again")
                 yield {**page, "changes": list(filterfalse(self.is_ignored, page["changes"]))}
 
     def _warn(self, why: str) -> None:

@@ -117,8 +117,9 @@ class Histories(unittest.TestCase):
 
     def test_a_loss_may_hide_once_no_write_quorum_of_the_nodes_is_left(self):
         self.assertEqual([may_hide_loss(position(*before), position(*after)) for before, after in (
-            ([1], [1, 2]), ([1], [2]), ([1, 2, 3], [2, 3, 4]), ([1, 2, 3], [3, 4, 5]), ([], [1]))],
-            [False, True, False, True, False])
+            ([1], [1, 2]), ([1], [2]), ([1, 2, 3], [2, 3, 4]), ([1, 2, 3], [3, 4, 5]), ([], [1]),
+            ([1, 2], [2, 3]), ([1, 2, 3, 4, 5], [3, 4, 5, 6, 7]))],
+            [False, True, False, True, False, True, True])
 
     def test_a_key_that_is_named_again_explains_no_difference(self):
         passed = "OzdLe78lXfABAaLGON3mwSVPBVmk4ogAAAAAAAFB1bc9"  # at 0x01a2c638dde6 ms
