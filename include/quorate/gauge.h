@@ -23,7 +23,7 @@ enum quo_gauge {
     QUO_GAUGE_UNREACHED,
     QUO_GAUGE_UNREACHED_FIRST,
     QUO_GAUGE_COPIED,  /* a count that grows while it copies records or builds hash trees */
-    QUO_GAUGE_DAMAGED, /* the ranges of keys that it has lost to damaged blocks, and still lacks */
+    QUO_GAUGE_DAMAGED, /* its holes, plus one if it has damage that it cannot repair */
     QUO_GAUGE_STUCK,   /* the keys whose intents no proxy has settled, though it has often asked */
     QUO_GAUGE_BUILD,   /* its release and commit, eight characters in each gauge, padded with 0 */
     QUO_GAUGE_BUILD_LAST = QUO_GAUGE_BUILD + 3,

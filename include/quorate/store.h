@@ -224,6 +224,9 @@ struct quo_store_ops {
     void (*watch_holes)(struct quo_store *s, struct quo_hole_watcher *watcher);
     /* What was missing has been written anew: the hole is forgotten, durably. */
     void (*close_hole)(struct quo_store *s, uint64_t id);
+    /* Returns whether the store has damage that is no hole, and that only an operator can remove.
+     * NULL: it never has. */
+    bool (*is_unrepairable)(struct quo_store *s);
     /* Returns false, and nothing else, if that is not known. Takes microseconds. NULL: it never is.
      */
     bool (*space)(struct quo_store *s, struct quo_store_space *ret);

@@ -156,7 +156,8 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_commit_ms_if_slow(server);
     ret[QUO_GAUGE_COPIED] =
         server->stats.mends_pushed + server->stats.mends_pulled + server->stats.trees_rebuilt;
-    ret[QUO_GAUGE_DAMAGED] = 0;
+    ret[QUO_GAUGE_DAMAGED] =
+        store->is_unrepairable != NULL && store->is_unrepairable(server->store);
     for (const struct quo_lost *hole = server->holes; hole != NULL; hole = hole->next)
         ret[QUO_GAUGE_DAMAGED]++;
     ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);

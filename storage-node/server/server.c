@@ -87,6 +87,8 @@ static enum quo_status allocate(struct quo_server *server, const struct quo_map 
 }
 
 /* The last task first: those before it may need what it has read. */
+#define NO_MEMORY "out of memory"
+
 static enum quo_status open_tasks(struct quo_server *server,
                                   const struct quo_server_options *options, char *why,
                                   size_t why_size)
@@ -99,6 +101,9 @@ static enum quo_status open_tasks(struct quo_server *server,
     while (status == QUO_OK && count-- > 0)
         if (all[count]->open != NULL)
             status = all[count]->open(server, options, why, why_size);
+    /* Not every task says what it could not read. */
+    if (status != QUO_OK && status != QUO_NO_MEMORY && strcmp(why, NO_MEMORY) == 0)
+        snprintf(why, why_size, "the store cannot be read: %s", quo_status_text(status));
     return status;
 }
 
@@ -106,7 +111,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
                                char *why, size_t why_size)
 {
     QUO_REQUIRE(options->replica != 0 && options->tasks != NULL);
-    snprintf(why, why_size, "out of memory");
+    snprintf(why, why_size, NO_MEMORY);
     struct quo_server *server = calloc(1, sizeof *server);
     if (server == NULL)
         return QUO_NO_MEMORY;

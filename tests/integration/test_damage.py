@@ -2,10 +2,11 @@
 # labels: integration long
 """A changed byte on one disk: readers do not notice, the node says so and takes from the others
 what it lost."""
+import json
 import random
 import unittest
 
-from cluster import ClusterTest, wait_until
+from cluster import Cluster, ClusterTest, wait_until
 
 KEYS = 400
 # The longest deadline that an operation can have, and what healing takes besides.
@@ -90,6 +91,48 @@ class Damage(ClusterTest):
         wait_until(lambda: not self.unreadable(), HEALING_SECONDS, "all replicas read all keys")
         self.assertEqual(self.metric(node, "quorate_node_damaged_ranges"), 0)
         self.assertGreater(self.metric(node, "quorate_node_records_healed_total"), 0)
+
+
+class LastingDamage(unittest.TestCase):
+    """More than one bit is damaged, in what only this node has."""
+
+    def damage(self, keys, **changes):
+        cluster = Cluster(nodes=1, replicas=1)
+        cluster.write_map(**changes)
+        self.enterContext(cluster)
+        node, client = cluster.nodes[0], cluster.client()
+        for first in range(0, keys, 400):
+            lines = (json.dumps({"op": "put", "ns": "default", "key": value_of(number)[:40].hex(),
+                                 "ttl": "1h"}) for number in range(first, first + 400))
+            client.request("POST", "/v1/batch", body="\n".join(lines).encode(),
+                           headers={"Content-Type": "application/x-ndjson"})
+        node.terminate()
+        node.start()
+        node.terminate()
+        table = max((path for path in (node.data / "store").glob("*.sst")
+                     if b"namemeta" in path.read_bytes()), key=lambda path: path.stat().st_size)
+        with open(table, "r+b") as file:
+            file.seek(table.stat().st_size * 7 // 10)
+            file.write(bytes(16))
+        return node.start(wait=False), client
+
+    def test_the_cluster_reports_damage_in_the_expiry_index(self):
+        def is_reported():
+            """A compaction finds it, and each start adds a table to those that it merges."""
+            node.wait_ready()
+            if "cannot be mended in place" not in node.last_log():
+                client.put("key", b"x", "ttl=1h")
+                node.terminate()
+                node.start()
+            return "node-1 has lost keys to a damaged block" in str(
+                client.request("GET", "/v1/cluster").json["troubles"])
+        node, client = self.damage(12000, partitions=4)
+        wait_until(is_reported, 60, "it is reported")
+
+    def test_a_node_that_cannot_start_blames_its_store(self):
+        node, _ = self.damage(400)
+        self.assertEqual(node.process.wait(), 1)
+        self.assertRegex(node.last_log(), "(?s)remove the directory store/.*cannot be read: stored")
 
 
 if __name__ == "__main__":

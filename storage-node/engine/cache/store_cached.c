@@ -262,6 +262,12 @@ static void cached_snapshot_free(struct quo_store *store, struct quo_store_snaps
     under->ops->snapshot_free(under, snapshot);
 }
 
+static bool cached_is_unrepairable(struct quo_store *store)
+{
+    struct quo_store *under = self(store)->below;
+    return under->ops->is_unrepairable != NULL && under->ops->is_unrepairable(under);
+}
+
 static bool cached_space(struct quo_store *store, struct quo_store_space *ret)
 {
     struct quo_store *under = self(store)->below;
@@ -457,6 +463,7 @@ static const struct quo_store_ops cached_ops = {
     .scan = cached_scan,
     .watch_holes = cached_watch_holes,
     .close_hole = cached_close_hole,
+    .is_unrepairable = cached_is_unrepairable,
     .space = cached_space,
     .outdate = cached_outdate,
     .end_turn = cached_end_turn,

@@ -140,6 +140,11 @@ static uint64_t estimate_live_bytes(const struct rocks_store *s)
     return quo_database_sum_property(&s->database, "rocksdb.estimate-live-data-size");
 }
 
+static bool rocks_is_unrepairable(struct quo_store *store)
+{
+    return quo_damage_is_unrepairable(&rocks_of(store)->damage);
+}
+
 static bool rocks_measure_space(struct quo_store *store, struct quo_store_space *ret)
 {
     struct rocks_store *s = rocks_of(store);
@@ -239,6 +244,7 @@ static const struct quo_store_ops rocks_ops = {
     .scan = quo_rocks_scan,
     .watch_holes = rocks_set_hole_watcher,
     .close_hole = rocks_forget_healed_hole,
+    .is_unrepairable = rocks_is_unrepairable,
     .space = rocks_measure_space,
     .outdate = rocks_add_garbage_bytes,
     .end_turn = quo_rocks_end_turn,
