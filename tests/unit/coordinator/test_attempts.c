@@ -104,6 +104,27 @@ TEST(a_read_that_always_meets_a_newer_epoch)
     check_timeout(&c, QUO_NOT_APPLIED);
 }
 
+TEST(a_read_with_a_fallback_uses_it_after_its_last_attempt)
+{
+    struct quo_get_options options = {.want = strong, .hedge_us = UINT64_MAX, .spread_us = 10};
+    struct quo_coordinator c;
+    struct quo_plan plan;
+
+    options.want.fallback = QUO_LEVEL_EVENTUAL;
+    options.want.within_ms = 500;
+    plan_at(1, &plan);
+    quo_coordinator_get(&c, &plan, &options);
+    step(&c, (struct quo_event){.type = QUO_EVENT_START});
+    for (uint32_t i = 0; i <= QUO_ATTEMPTS_MAX; i++) {
+        plan_at(i + 2, &plan);
+        reply(&c, 1, QUO_WRONG_EPOCH, 0, &plan);
+    }
+    reply(&c, 0, QUO_OK, 5, NULL);
+    assert_true(quo_coordinator_answered(&c));
+    assert_int_equal(quo_coordinator_outcome(&c)->verdict, QUO_VERDICT_FOUND);
+    assert_int_equal(quo_coordinator_outcome(&c)->receipt.level, QUO_LEVEL_EVENTUAL);
+}
+
 TEST(a_write_that_always_meets_a_newer_epoch)
 {
     struct quo_coordinator c;

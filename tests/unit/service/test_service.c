@@ -1,6 +1,8 @@
 /* The driver over a fake transport: what it sends, and what it makes of what comes back. */
 #include "tests/unit/service/fake.h"
 
+#include "proxy/service/state.h"
+
 static struct fake f; /* the map alone is 8 MB */
 static struct kept_answer a, b;
 
@@ -160,9 +162,10 @@ TEST(a_malformed_reply_is_a_failure_of_its_peer)
     struct quo_frame garbage = {QUO_MESSAGE_REPLY, first.id, quo_slice("x", 1)};
     f.transport.events->on_frame(f.transport.receiver, first.peer, &garbage);
     struct fake_frame third = fake_next(&f, QUO_MESSAGE_QUERY);
-    /* A status that no replica may answer with. */
-    struct quo_msg_reply odd = {.status = QUO_NO_MEMORY};
+    /* No replica may answer with this status, so its clock is not believed either. */
+    struct quo_msg_reply odd = {.status = QUO_NO_MEMORY, .version.hlc = (f.wall_ms + 1000) << 16};
     fake_deliver(&f, third.peer, third.id, &odd);
+    assert_true(f.service->clock.last < odd.version.hlc);
     assert_int_equal(a.calls, 1);
     assert_int_equal(a.response.verdict, QUO_VERDICT_UNAVAILABLE);
     fake_reply_query(&f, &second, 0, NULL);

@@ -1,0 +1,41 @@
+/* A proxy learns from the nodes up to when their batches are settled. */
+#include "tests/unit/service/fake.h"
+
+#include "proxy/service/state.h"
+#include "quorate/gauge.h"
+#include "quorate/ring.h"
+
+static struct fake f;
+
+static void answer_gauges(uint64_t settled_ms)
+{
+    const struct fake_frame asked = fake_next(&f, QUO_MESSAGE_GAUGE);
+    uint8_t values[8 * QUO_GAUGE_COUNT] = {0}, body[sizeof values + 16];
+    const struct quo_msg_gauges says = {.values = quo_slice(values, sizeof values)};
+
+    quo_put_u64(values + 8 * (size_t)QUO_GAUGE_SETTLED_MS, settled_ms);
+    quo_msg_gauges_encode(&says, body);
+    const struct quo_frame frame = {QUO_MESSAGE_GAUGES, asked.id,
+                                    quo_slice(body, quo_msg_gauges_size(&says))};
+    f.transport.events->on_frame(f.transport.receiver, asked.peer, &frame);
+}
+
+TEST(the_earliest_time_counts_and_a_node_that_has_left_is_not_waited_for)
+{
+    static const uint8_t old_entry[QUO_RING_ENTRY_SIZE];
+    const struct quo_record record = {.ring = quo_slice(old_entry, sizeof old_entry)};
+
+    fake_init(&f);
+    f.wall_ms = UINT64_C(1) << 40;
+    for (uint16_t node = 0; node < 4; node++)
+        f.map.nodes[node].port = node < 3 ? 7101 : 0;
+    fake_start(&f, 0, 0);
+    quo_settled_refresh_for(f.service, &f.map.namespaces[1], &record);
+    quo_service_expire(f.service, f.mono_us);
+    answer_gauges(900);
+    answer_gauges(700);
+    assert_int_equal(f.service->settled.ms, 0);
+    answer_gauges(800);
+    assert_int_equal(f.service->settled.ms, 700);
+    fake_stop(&f);
+}
