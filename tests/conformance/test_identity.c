@@ -1,6 +1,8 @@
 #include "tests/conformance/engine_fixture.h"
 
 #include <fcntl.h>
+#include <signal.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "storage-node/engine/crc32c.h"
@@ -99,6 +101,23 @@ TEST(makes_none_in_a_place_that_is_none)
     snprintf(path, sizeof(path), "%s/missing/node", s->root);
     expect_refusal(quo_identity_create(path, CLUSTER, &made, why, sizeof(why)), QUO_IO_ERROR, why,
                    "No such file");
+}
+
+TEST(makes_none_that_the_disk_does_not_take)
+{
+    const struct scratch *s = *state;
+    struct quo_identity made;
+    struct rlimit before;
+    char why[512], path[128];
+
+    signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){10, before.rlim_max}), 0);
+    const enum quo_status status = quo_identity_create(s->store, CLUSTER, &made, why, sizeof(why));
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+    expect_refusal(status, QUO_IO_ERROR, why, "File too large");
+    snprintf(path, sizeof(path), "%s/IDENTITY", s->store);
+    assert_int_equal(access(path, F_OK), -1);
 }
 
 TEST(makes_a_new_one_each_time)

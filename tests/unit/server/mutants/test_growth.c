@@ -92,6 +92,21 @@ TEST(a_growth_holds_only_its_own_counters_and_longer_only_for_earlier_deferred_a
     cluster_stop(&c);
 }
 
+/* Otherwise it could count an addition that another replica has already counted. */
+TEST(a_node_that_was_down_during_a_move_notices_it_when_it_starts)
+{
+    struct cluster c;
+
+    start_cluster(&c, 1);
+    assert_false(may_have_moved(&c, 1, NS_CRDT));
+    node_close(&c.nodes[1]);
+    moves_set_normal(&c, STRANGER);
+    node_open(&c.nodes[1]);
+    cluster_run(&c, SECOND_US / 100);
+    assert_true(may_have_moved(&c, 1, NS_CRDT));
+    cluster_stop(&c);
+}
+
 /* Otherwise a proxy would have to rewrite every old key. */
 TEST(records_below_the_gate_and_the_horizon_are_copied)
 {
