@@ -20,6 +20,19 @@ void *rocksdb_create_iterator_cf(void *db, const void *options, void *family)
     return own(db, options, family);
 }
 
+/* While this is set, partition 1 seems to have promises without end. */
+static atomic_bool is_endless;
+
+const char *rocksdb_iter_key(const void *iterator, size_t *len);
+void rocksdb_iter_next(void *iterator);
+void rocksdb_iter_next(void *iterator)
+{
+    size_t len;
+
+    if (!atomic_load(&is_endless) || rocksdb_iter_key(iterator, &len)[1] != 1)
+        ((void (*)(void *))(uintptr_t)dlsym(RTLD_NEXT, __func__))(iterator);
+}
+
 /* Returns how many promises the partition has, and how many iterators it took to see that. */
 static uint32_t read_promises(struct pump *pump, struct quo_store *store, uint8_t partition,
                               int *ret_iterators)
@@ -74,6 +87,32 @@ TEST(test_keys_without_promises_are_known)
         }
         store->ops->close(store);
     }
+    scratch_remove(&scratch);
+}
+
+/* When it opens, a store reads only the first million promises. */
+TEST(test_promises_beyond_those_that_are_read_are_found)
+{
+    static const char *const keys[] = {"\0\1key", "\0\3key", "\0\3yek"};
+    struct scratch scratch;
+    struct pump pump;
+    int count;
+
+    scratch_make(&scratch);
+    pump_init(&pump);
+    struct quo_store *store = must_open_rocksdb(&pump, scratch.store, 1u << 20);
+    for (size_t i = 0; i < QUO_COUNT(keys); i++)
+        assert_int_equal(put_wait(&pump, store, QUO_FAMILY_PROMISE, quo_slice(keys[i], 5),
+                                  quo_slice_of("promise"), true),
+                         QUO_OK);
+    store->ops->close(store);
+
+    atomic_store(&is_endless, true);
+    store = must_open_rocksdb(&pump, scratch.store, 1u << 20);
+    assert_int_equal(read_promises(&pump, store, 3, &count), 2);
+    assert_false(lacks(store, keys[2]));
+    store->ops->close(store);
+    atomic_store(&is_endless, false);
     scratch_remove(&scratch);
 }
 
