@@ -260,7 +260,8 @@ TEST(a_deleted_entry_does_not_come_back)
     assert_int_equal(ignored.verdict, QUO_VERDICT_ABSENT);
 }
 
-TEST(an_entry_from_a_proxy_with_a_faster_clock_can_be_deleted)
+/* One proxy appends with a clock that is 4 s ahead, and the other deletes the entry. */
+static enum quo_verdict delete_entry_of_faster_clock(int64_t own_skew_ms)
 {
     struct cw_appended a, deleted = {0};
     struct quo_entry_request request = {
@@ -272,6 +273,7 @@ TEST(an_entry_from_a_proxy_with_a_faster_clock_can_be_deleted)
     struct quo_job *job = NULL;
 
     w.services[0].skew_ms = 4000;
+    w.services[1].skew_ms = own_skew_ms;
     request.consistency.timeout_ms = 1000;
     append("a", 0, QUO_LEVEL_QUORUM, &a);
     request.id = a.id;
@@ -279,9 +281,20 @@ TEST(an_entry_from_a_proxy_with_a_faster_clock_can_be_deleted)
                                                      &deleted, &job),
                      QUO_OK);
     world_run(&w);
-    assert_int_equal(deleted.verdict, QUO_VERDICT_WRITTEN);
     read_page(QUO_VERSION_NONE, 10, QUO_LEVEL_QUORUM);
+    return deleted.verdict;
+}
+
+TEST(an_entry_from_a_proxy_with_a_faster_clock_can_be_deleted)
+{
+    assert_int_equal(delete_entry_of_faster_clock(0), QUO_VERDICT_WRITTEN);
     assert_string_equal(shown(), "");
+}
+
+TEST(a_proxy_whose_clock_is_too_far_behind_an_entry_refuses_to_delete_it)
+{
+    assert_int_equal(delete_entry_of_faster_clock(-4000), QUO_VERDICT_REFUSED);
+    assert_string_equal(shown(), "a");
 }
 
 /* Its tombstone is collected, and a floor keeps everything that old out. */
