@@ -300,10 +300,11 @@ class Commands(UsedTest):
         self.assert_whole(self.cluster.client())
 
     def continue_the_chain(self) -> None:
-        """Two of the three nodes that began it have left since."""
+        """Two of the nodes that began it have left since, one before each increment."""
         folder = self.cluster.folder
         self.quorate("put", "bank/later", "1")
-        self.quorate("backup", folder / "later", "--since", folder / "backup", says="changes")
+        self.quorate("backup", folder / "full", "--since", folder / "backup", says="have left")
+        self.quorate("backup", folder / "later", "--since", folder / "between", says="it, keep")
         self.quorate("verify", folder / "later", "--cluster", says="0 differences")
         self.quorate("restore", folder / "later", "--merge", "--namespace", "bank", "--into=cache")
         self.assertEqual(self.quorate("get", "cache/later"), "1")
@@ -321,6 +322,8 @@ class Commands(UsedTest):
         self.quorate("replicas", "--yes", "3", says="Done")
         self.quorate("replace", "--yes", "node-1", self.new_node(), says="Done")
         self.switch_off(self.cluster.nodes[0])
+        self.quorate("backup", self.cluster.folder / "between", "--since",
+                     self.cluster.folder / "backup", says="it, keep")
         self.quorate("zones", "--yes", "a=node-2,node-5", "b=node-3", "c=node-4", says="Done")
         self.quorate("remove", "--yes", "node-2", says="Done")
         self.switch_off(self.cluster.nodes[0])
