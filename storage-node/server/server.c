@@ -86,9 +86,9 @@ static enum quo_status allocate(struct quo_server *server, const struct quo_map 
     return status == QUO_OK ? quo_promises_init(&server->horizon.promises) : status;
 }
 
-/* The last task first: those before it may need what it has read. */
 #define NO_MEMORY "out of memory"
 
+/* The last task first: those before it may need what it has read. */
 static enum quo_status open_tasks(struct quo_server *server,
                                   const struct quo_server_options *options, char *why,
                                   size_t why_size)
