@@ -1,4 +1,4 @@
-/* What a node of the first release cannot do is refused, and nothing is sent for it. */
+/* The proxy refuses requests that nodes of the first release cannot serve, and sends nothing. */
 #include "tests/unit/service/collection_world.h"
 
 #include "proxy/service/state.h"
