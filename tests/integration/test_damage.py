@@ -128,6 +128,8 @@ class LastingDamage(unittest.TestCase):
                 client.request("GET", "/v1/cluster").json["troubles"])
         node, client = self.damage(12000, partitions=4)
         wait_until(is_reported, 60, "it is reported")
+        self.assertIn('"cannot be mended in place", empty its store',
+                      " ".join(client.request("GET", "/v1/cluster").json["troubles"]))
 
     def test_a_node_that_cannot_start_blames_its_store(self):
         node, _ = self.damage(400)

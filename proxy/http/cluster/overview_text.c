@@ -103,8 +103,8 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_no
         node->gauges[QUO_GAUGE_DAMAGED] != QUO_GAUGE_UNKNOWN)
         quo_troubles_add(
             troubles,
-            "%s has lost keys to a damaged block. Stop no other node until it has them again; "
-            "see storage.damaged in its log.",
+            "%s has lost keys to a damaged block. Stop no other node until it has them again. If "
+            "storage.damaged in its log says \"cannot be mended in place\", empty its store.",
             name);
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
         quo_troubles_add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.",
