@@ -4,9 +4,11 @@
 what it lost."""
 import json
 import random
+import shutil
 import unittest
 
 from cluster import Cluster, ClusterTest, wait_until
+from test_operators import quorate
 
 KEYS = 400
 # The longest deadline that an operation can have, and what healing takes besides.
@@ -97,7 +99,7 @@ class LastingDamage(unittest.TestCase):
     """More than one bit is damaged, in what only this node has."""
 
     def damage(self, keys, **changes):
-        cluster = Cluster(nodes=1, replicas=1)
+        cluster = self.cluster = Cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
         cluster.write_map(**changes)
         self.enterContext(cluster)
         node, client = cluster.nodes[0], cluster.client()
@@ -128,8 +130,17 @@ class LastingDamage(unittest.TestCase):
                 client.request("GET", "/v1/cluster").json["troubles"])
         node, client = self.damage(12000, partitions=4)
         wait_until(is_reported, 60, "it is reported")
-        self.assertIn('"cannot be mended in place", empty its store',
-                      " ".join(client.request("GET", "/v1/cluster").json["troubles"]))
+        self.assertIn("empty its store. Back up the namespaces with only one replica first",
+                      str(client.request("GET", "/v1/cluster").json["troubles"]))
+        with self.subTest("the advice loses nothing"):
+            client.put("kept", b"x", namespace="bank")
+            backup = self.cluster.folder / "backup"
+            self.assertEqual(quorate(self.cluster, "backup", backup, "--namespace=bank")[0], 0)
+            node.terminate()
+            shutil.rmtree(node.data / "store")
+            node.start()
+            self.assertEqual(quorate(self.cluster, "restore", backup, "--only-missing")[0], 0)
+            self.assertEqual(client.get("kept", namespace="bank").body, b"x")
 
     def test_a_node_that_cannot_start_blames_its_store(self):
         node, _ = self.damage(400)

@@ -92,8 +92,16 @@ static void add_disk_trouble(struct quo_troubles *troubles, const struct quo_nod
                                       name, FREE_PERCENT_MIN);
 }
 
-static void add_node_troubles(struct quo_troubles *troubles, const struct quo_node_view *node,
-                              const char *name)
+static bool has_unreplicated_namespace(const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < map->namespace_count; i++)
+        if (map->namespaces[i].n == 1)
+            return true;
+    return false;
+}
+
+static void add_node_troubles(struct quo_troubles *troubles, const struct quo_map *map,
+                              const struct quo_node_view *node, const char *name)
 {
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     char text[QUO_AMOUNT_TEXT_MAX];
@@ -104,8 +112,11 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_no
         quo_troubles_add(
             troubles,
             "%s has lost keys to a damaged block. Stop no other node until it has them again. If "
-            "storage.damaged in its log says \"cannot be mended in place\", empty its store.",
-            name);
+            "storage.damaged in its log says \"cannot be mended in place\", empty its store.%s",
+            name,
+            has_unreplicated_namespace(map) ? " Back up the namespaces with only one replica "
+                                              "first, and restore them afterwards."
+                                            : "");
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
         quo_troubles_add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.",
                          name, quo_format_duration((uint64_t)llabs(node->ahead_ms) / 1000, text),
@@ -265,7 +276,8 @@ static void add_node_and_zone_troubles(struct quo_troubles *troubles,
         if (!quo_overview_has_node(overview, i))
             continue;
         if (!is_node_silent(overview, i))
-            add_node_troubles(troubles, &overview->nodes[i], overview->map->nodes[i].name);
+            add_node_troubles(troubles, overview->map, &overview->nodes[i],
+                              overview->map->nodes[i].name);
         else if (!is_whole_zone_silent(overview, i))
             add_silent_node_trouble(troubles, overview, i);
         else if (is_first_node_of_zone(overview, i))

@@ -11,7 +11,7 @@
 
 static const char remedy[] =
     "stop the node, remove the directory store/ in its data directory and start it again: it takes "
-    "its data from the other replicas";
+    "its data from the other replicas, so first back up any namespace that has none";
 
 /* Reporting */
 
