@@ -111,6 +111,32 @@ class Backups(GuardTest):
             self.assertEqual((len(old), list(self.folder.glob("all/2*"))), (2, [new]))
             self.assertNotIn("rm -r", self.said(*timer))
 
+    def test_a_cluster_that_was_emptied_replaces_no_backup(self) -> None:
+        def empty_the_store() -> None:
+            node.terminate()
+            shutil.rmtree(node.data / "store")
+            node.start()
+        self.source = self.cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
+        timer, node = ["backup", "all", "--keep=1ms"], self.source.nodes[0]
+        self.said(*timer)
+        for key in "ada", "grace", "hedy":  # the base is empty, so only an increment has them
+            self.said("put", f"bank/{key}", "1")
+        self.said(*timer)
+        wanted = max(self.folder.resolve().glob("all/2*"))
+        empty_the_store()
+        self.said("put", "bank/new", "1")
+        self.assertIn("may have lost its data", self.said(*timer))
+        for _ in range(2):  # these delete the backup that noticed the loss
+            self.assertIn(f"{wanted} is the last backup", self.said(*timer, "--base-every=1ms"))
+        self.assertIn(f"{wanted}\n", self.said("restore", "all", status=1))
+        self.said("restore", str(wanted), "--merge")
+        with self.subTest("it is no loss if the data is back before the timer runs"):
+            self.said("backup", "other", "--keep=1d")
+            empty_the_store()
+            self.said("restore", "other")
+            self.assertNotIn("lost", said := self.said("backup", "other", "--keep=1d"))
+            self.assertRegex(said, "(?s) 4 keys.*are not known")
+
     def test_the_job_of_another_cluster_deletes_nothing_early(self) -> None:
         for _ in range(3):
             self.said("backup", "all", "--keep=30d", "--base-every=1ms")

@@ -9,7 +9,7 @@ import stat
 import sys
 from itertools import chain
 from itertools import count as count_from
-from typing import Dict, List, Optional, Tuple
+from typing import Dict, List, Optional, Set, Tuple
 
 from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections, SnapshotLost, connect
@@ -89,7 +89,7 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     if args.keep:
         listed = list_namespaces(source)
         kept = rotation.Rotation(args, listed.get("cluster", ""), clock_error, min((
-            read_time(Tracker(source, one["name"], Progress(False)).probe()) for one in
+            read_time(Tracker(source, one, Progress(False)).probe()) for one in
             choose(listed["namespaces"], args.namespace, "the cluster")[:1]), default=0))
         kept.delete_old()  # this may make the room that the backup needs
         earlier, is_base = kept.find_earlier()
@@ -121,6 +121,7 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
     no earlier one even if it continues at one's positions."""
     whole = find_whole(earlier, args.namespace) if earlier and not is_base else []
     is_chain, attempts = bool(args.chain or earlier), count_from()
+    doubted: Set[str] = set()
 
     def attempt(connections: Connections) -> Tuple[Document, Progress]:
         archive.start_again()
@@ -136,12 +137,14 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         for one in namespaces if args.skip_unavailable else []:
             one["missing"] = find_missing(connections, one)
         with Progress() as progress:
-            trackers = {one["name"]: Tracker(connections, one["name"], progress, is_chain)
+            trackers = {one["name"]: Tracker(connections, one, progress, is_chain)
                         for one in namespaces if is_chain or is_again and not one.get("missing")}
             drafts.resume(trackers)
             if earlier:
                 resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
                            earlier, whole, database)
+            doubted.update(name for name, one in trackers.items()
+                           if one.was_too_old or one.may_have_lost)
             # A backup outside a chain needs no list of changes, and starts over if there is none.
             with contextlib.nullcontext() if is_chain else contextlib.suppress(Refused):
                 settle_all(trackers.values())
@@ -158,8 +161,27 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
     with NewArchive(args.directory) as archive, temporary_database() as database:
         with Drafts(archive, database) as drafts:
             manifest, progress = with_attempts(source, attempt, drafts.count_done)
+        if earlier and (losses := earlier.manifest.get("losses", 0) +
+                        shows_loss(manifest, earlier, doubted)):
+            manifest["losses"] = losses
         archive.finish({**manifest, **(more or {})})
     return manifest, progress
+
+
+def shows_loss(manifest: Document, earlier: Archive, doubted: Set[str]) -> bool:
+    """The `doubted` namespaces have changes that the feed cannot tell. That also happens when a
+    busy node trims its list, so it counts as a loss only if most of their records are gone."""
+    def count(one: Document) -> int:
+        return sum(entry["lines"] for entry in one["namespaces"] if entry["name"] in doubted)
+    before: Dict[str, int] = {}
+    with contextlib.suppress(Damaged):
+        while doubted and earlier.manifest["id"] not in before:
+            before[earlier.manifest["id"]] = count(earlier.manifest)
+            earlier = earlier.earlier() if "since" in earlier.manifest else earlier
+    is_loss = 2 * count(manifest) < max(before.values(), default=0)
+    if is_loss:
+        warn(f"most of {', '.join(sorted(doubted))} is gone: the cluster may have lost its data")
+    return is_loss
 
 
 def find_whole(earlier: Archive, names: Optional[List[str]]) -> List[str]:

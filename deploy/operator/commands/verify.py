@@ -73,7 +73,7 @@ def compare(source: Connections, copies: List[Copy], noun: str,
     report = [f"{name}: {reason}" for name, (_, reason) in evidence.items()]
     copies = [copy for copy in copies if copy.entry["name"] in there]
     with temporary_database() as database, Progress() as progress:
-        trackers = [Tracker(source, copy.entry["name"], progress) for copy in copies]
+        trackers = [Tracker(source, there[copy.entry["name"]], progress) for copy in copies]
         for copy, tracker in zip(copies, trackers):
             try:
                 if "position" in copy.entry and copy.entry["cluster"] == listed["cluster"]:

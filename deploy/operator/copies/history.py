@@ -2,6 +2,8 @@
 
 A position in the feed of changes names the replicas that it has read. So every chain and mirror
 knows them, whichever release wrote it, and no right beyond reading is needed to learn today's.
+
+Emptied nodes keep their ids, so a manifest also counts the `losses` that its job has noticed.
 """
 import base64
 import os
@@ -11,7 +13,6 @@ from cluster.client import Client, Refused
 from cluster.wire import Document
 
 SLOW_WRITE_MS = 60_000
-NODES_SPARE = 1  # three or more replicas have a write quorum without this many
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 
 
@@ -44,22 +45,26 @@ def check_descent(client: Client, name: str, before: str, after: str) -> None:
                                   "detail": "The cluster has none of the nodes that it had then."})
 
 
-def may_hide_loss(before: str, after: str) -> bool:
+def may_hide_loss(before: str, after: str, namespace: Document) -> bool:
     """Returns whether too few of a position's nodes are left to show that the cluster has gone back
     in time. That takes a write quorum of each partition, but the feed goes on without."""
     known = find_replicas(before)
-    return len(known - find_replicas(after)) > (NODES_SPARE if len(known) > 2 else 0)
+    spare = 1 if len(known) > 2 and namespace["n"] > 1 else 0
+    return len(known - find_replicas(after)) > spare
 
 
 def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:
     """Takes backups by name, the oldest first. Returns the first one of each one's history."""
-    known: Dict[Tuple[Optional[str], bytes], str] = {}
+    known: Dict[Tuple[Optional[str], int, bytes], str] = {}
     histories: Dict[str, str] = {}
     for name, manifest in manifests.items():
-        nodes = [(manifest.get("cluster"), replica) for entry in manifest["namespaces"]
+        losses = manifest.get("losses", 0)
+        nodes = [(manifest.get("cluster"), losses, replica) for entry in manifest["namespaces"]
                  for replica in find_replicas(entry.get("position", ""))]
-        # A chain has one history, even if all nodes have been replaced.
+        # A chain has one history, even if all nodes have been replaced, unless data was lost.
         earlier = os.path.basename(manifest.get("since", {}).get("directory", ""))
+        if manifests.get(earlier, {}).get("losses", 0) != losses:
+            earlier = ""
         histories[name] = histories.get(
             earlier, next((known[node] for node in nodes if node in known), name))
         known.update(dict.fromkeys(nodes, histories[name]))

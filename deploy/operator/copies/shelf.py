@@ -63,8 +63,8 @@ def tell_last_copies(archives: Dict[str, Archive], newest: str) -> List[List[str
         print(f"{archives[name].folder} is the last backup of "
               + ", ".join(namespace for (_, namespace), one in last.items() if one == name)
               + ("." if histories[name] == histories[newest] else
-                 " from another cluster, or from before this one was installed again or had all "
-                 "its nodes replaced."))
+                 " from another cluster, or from before this one was installed again, lost its "
+                 "data or had all its nodes replaced."))
     # Another cluster may share the directory, and its history has not ended.
     others = ([name for name in archives if histories[name] == history]
               for history in sorted(set(histories.values()) - {histories[newest]}))
@@ -76,9 +76,10 @@ def check_one_history(archives: Dict[str, Archive], fitting: List[str]) -> None:
     histories = name_histories({name: one.manifest for name, one in archives.items()})
     last = {histories[name]: name for name in fitting}
     if len(last) > 1:
-        raise Failure("there are backups of several clusters, or of one that was installed again "
-                      "or had all its nodes replaced\n  What to do: name the backup that you want. "
-                      "These are the last ones of each:" + "".join(
+        raise Failure("there are backups of several clusters, or of one that was installed again, "
+                      "lost its data or had all its nodes replaced\n  What to do: name the backup "
+                      "that you want; after a loss, the newest may be empty. These are the last "
+                      "ones of each:" + "".join(
                           f"\n    {archives[name].folder}" for name in sorted(last.values())))
 
 

@@ -157,7 +157,7 @@ class Rounds:
                     progress: Progress) -> None:
         listed = list_namespaces(source)
         wanted = self._choose(listed)
-        trackers = {one["name"]: Tracker(source, one["name"], progress) for one in wanted}
+        trackers = {one["name"]: Tracker(source, one, progress) for one in wanted}
         self._prepare_all(wanted, trackers, database)
         groups = [group for group in find_groups(wanted) if not self._hold_up(group)]
         trackers = {name: trackers[name] for group in groups for name in group}

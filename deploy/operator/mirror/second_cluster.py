@@ -110,7 +110,7 @@ class SecondCluster:
         with until_refused(*LOST, *NO_FEED):
             for page in read_pages(connections, namespace["name"], position,
                                    "limit=1000&values=bytes&timeout=20s") if position else []:
-                if may_hide_loss(str(position), page["position"]):
+                if may_hide_loss(str(position), page["position"], namespace):
                     break
                 self.ledger.add_found(namespace, reader.items(page["changes"]), is_sure=True)
                 position = page["position"]

@@ -107,6 +107,12 @@ class Histories(unittest.TestCase):
             "c": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}}}),
             {"a": "a", "b": "b", "c": "a"})
 
+    def test_a_loss_ends_a_history_although_the_nodes_and_the_chain_go_on(self):
+        same = {"namespaces": [{"position": position(1)}]}
+        self.assertEqual(name_histories({
+            "a": same, "b": {**same, "losses": 1, "since": {"directory": "../a"}},
+            "c": {**same, "losses": 1}}), {"a": "a", "b": "b", "c": "b"})
+
     def test_a_position_ends_although_an_earlier_proxy_takes_it(self):
         def check(today):
             client = types.SimpleNamespace(get=lambda _: {"position": position(*today)})
@@ -116,7 +122,10 @@ class Histories(unittest.TestCase):
         check_descent(None, "n", "now", position(1))
 
     def test_a_loss_may_hide_once_no_write_quorum_of_the_nodes_is_left(self):
-        self.assertEqual([may_hide_loss(position(*before), position(*after)) for before, after in (
+        def hides(before, after, replicas=3):
+            return may_hide_loss(position(*before), position(*after), {"n": replicas})
+        self.assertTrue(hides([1, 2, 3], [2, 3, 4], replicas=1))
+        self.assertEqual([hides(before, after) for before, after in (
             ([1], [1, 2]), ([1], [2]), ([1, 2, 3], [2, 3, 4]), ([1, 2, 3], [3, 4, 5]), ([], [1]),
             ([1, 2], [2, 3]), ([1, 2, 3, 4, 5], [3, 4, 5, 6, 7]))],
             [False, True, False, True, False, True, True])
