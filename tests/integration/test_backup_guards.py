@@ -116,6 +116,7 @@ class Backups(GuardTest):
             node.terminate()
             shutil.rmtree(node.data / "store")
             node.start()
+            self.source.wait_for_links()
         self.source = self.cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
         timer, node = ["backup", "all", "--keep=1ms"], self.source.nodes[0]
         self.said(*timer)

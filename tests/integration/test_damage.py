@@ -139,6 +139,7 @@ class LastingDamage(unittest.TestCase):
             node.terminate()
             shutil.rmtree(node.data / "store")
             node.start()
+            self.cluster.wait_for_links()
             self.assertEqual(quorate(self.cluster, "restore", backup, "--only-missing")[0], 0)
             self.assertEqual(client.get("kept", namespace="bank").body, b"x")
 
