@@ -35,6 +35,60 @@ class GuardTest(ChainTest):
         return said
 
 
+class Losses(GuardTest):
+    """An emptied node keeps its id, and the feed refuses positions as if its list was trimmed."""
+
+    timer = "backup", "all", "--keep=1ms"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.source = self.cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
+
+    def empty_the_store(self) -> None:
+        node = self.source.nodes[0]
+        node.terminate()
+        shutil.rmtree(node.data / "store")
+        node.start()
+        self.source.wait_for_links()
+
+    def test_no_later_backup_replaces_those_from_before(self) -> None:
+        self.said(*self.timer, "--namespace=default")
+        for key in "ada", "grace", "hedy":  # no single backup has more than is written afterwards
+            self.said("put", f"bank/{key}", "1")
+            self.said(*self.timer)
+        wanted = max(self.folder.resolve().glob("all/2*"))
+        self.empty_the_store()
+        self.said("put", "bank/new", "1")
+        self.assertIn("may have lost its data", self.said(*self.timer))
+        # These delete the backup that noticed the loss, and come from an old job and a new one.
+        for option in "--base-every=1ms", "--namespace=default", "--namespace=bank":
+            self.assertIn(f"{wanted} is the last backup", said := self.said(*self.timer, option))
+        self.assertIn(f"{wanted}\n", self.said("restore", "all", status=1))
+        self.said("restore", str(wanted), "--merge")
+        self.assertEqual(self.said("get", "bank/ada").strip(), "1")
+        with self.subTest("the advice removes only what is from before the loss"):
+            self.begin(self.source, "sh", "-c", re.findall("cd .*", said)[0]).communicate()
+            for name in "default", "bank":
+                self.said("restore", "all", f"--namespace={name}", "--merge")
+
+    def test_deleted_and_expired_keys_are_no_loss(self) -> None:
+        for key in "kept", "deleted", "gone":
+            self.said("put", f"bank/{key}", "1")
+        for key in "early", "late":
+            self.said("put", f"bank/{key}", "1", "--ttl=2s")
+        self.said(*self.timer)
+        for key in "deleted", "gone":
+            self.said("del", f"bank/{key}")
+        self.said(*self.timer)
+        client = self.source.client(namespace="bank")
+        wait_until(lambda: client.get("late").status == 404, 10, "the keys have expired")
+        self.empty_the_store()
+        self.said("put", "bank/kept", "1")
+        self.assertIn("are not known", said := self.said(*self.timer))
+        self.assertNotIn("lost", said)
+        self.assertEqual(len(list(self.folder.glob("all/2*"))), 1)
+
+
 class Backups(GuardTest):
     def test_a_timer_extends_chains_and_deletes_only_whole_ones(self) -> None:
         def run(keep: str, base_every: str) -> list[bool]:
@@ -110,33 +164,6 @@ class Backups(GuardTest):
             self.begin(self.source, "sh", "-c", re.findall("cd .*", said)[0]).communicate()
             self.assertEqual((len(old), list(self.folder.glob("all/2*"))), (2, [new]))
             self.assertNotIn("rm -r", self.said(*timer))
-
-    def test_a_cluster_that_was_emptied_replaces_no_backup(self) -> None:
-        def empty_the_store() -> None:
-            node.terminate()
-            shutil.rmtree(node.data / "store")
-            node.start()
-            self.source.wait_for_links()
-        self.source = self.cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
-        timer, node = ["backup", "all", "--keep=1ms"], self.source.nodes[0]
-        self.said(*timer)
-        for key in "ada", "grace", "hedy":  # the base is empty, so only an increment has them
-            self.said("put", f"bank/{key}", "1")
-        self.said(*timer)
-        wanted = max(self.folder.resolve().glob("all/2*"))
-        empty_the_store()
-        self.said("put", "bank/new", "1")
-        self.assertIn("may have lost its data", self.said(*timer))
-        for _ in range(2):  # these delete the backup that noticed the loss
-            self.assertIn(f"{wanted} is the last backup", self.said(*timer, "--base-every=1ms"))
-        self.assertIn(f"{wanted}\n", self.said("restore", "all", status=1))
-        self.said("restore", str(wanted), "--merge")
-        with self.subTest("it is no loss if the data is back before the timer runs"):
-            self.said("backup", "other", "--keep=1d")
-            empty_the_store()
-            self.said("restore", "other")
-            self.assertNotIn("lost", said := self.said("backup", "other", "--keep=1d"))
-            self.assertRegex(said, "(?s) 4 keys.*are not known")
 
     def test_the_job_of_another_cluster_deletes_nothing_early(self) -> None:
         for _ in range(3):

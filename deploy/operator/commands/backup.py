@@ -9,7 +9,7 @@ import stat
 import sys
 from itertools import chain
 from itertools import count as count_from
-from typing import Dict, List, Optional, Set, Tuple
+from typing import Dict, List, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections, SnapshotLost, connect
@@ -21,6 +21,7 @@ from copies.drafts import Drafts
 from copies.history import read_time
 from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
 from copies.index import Index, temporary_database
+from copies.losses import has_lost_most
 from copies.records import Reader, in_pieces
 from copies.skipping import find_missing
 from copies.taking import (check_rights, copy_all, counted, one_moment, tell, warn_of_clocks,
@@ -94,7 +95,7 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
         kept.delete_old()  # this may make the room that the backup needs
         earlier, is_base = kept.find_earlier()
         args.chain, args.directory = True, kept.folder / kept.name
-    manifest, progress = back_up(source, args, earlier, is_base, {"job": kept.job} if kept else {})
+    manifest, progress = back_up(source, args, earlier, is_base, kept)
     entries = manifest["namespaces"]
     print(f"{args.directory}: {tell(entries)}: {amount(progress.size)} as JSON lines, in "
           f"{progress.seconds():.1f} s")
@@ -116,12 +117,13 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
 
 
 def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Archive],
-            is_base: bool = False, more: Optional[Document] = None) -> Tuple[Document, Progress]:
-    """Makes a backup and returns its manifest, which gets `more` members. With `is_base`, it needs
-    no earlier one even if it continues at one's positions."""
+            is_base: bool = False, kept: Optional[rotation.Rotation] = None) \
+        -> Tuple[Document, Progress]:
+    """Makes a backup and returns its manifest. With `is_base`, it needs no earlier one even if it
+    continues at one's positions."""
     whole = find_whole(earlier, args.namespace) if earlier and not is_base else []
     is_chain, attempts = bool(args.chain or earlier), count_from()
-    doubted: Set[str] = set()
+    all_trackers: List[Tracker] = []  # a later attempt may not ask for the earlier positions again
 
     def attempt(connections: Connections) -> Tuple[Document, Progress]:
         archive.start_again()
@@ -143,8 +145,7 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
             if earlier:
                 resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
                            earlier, whole, database)
-            doubted.update(name for name, one in trackers.items()
-                           if one.was_too_old or one.may_have_lost)
+            all_trackers.extend(trackers.values())
             # A backup outside a chain needs no list of changes, and starts over if there is none.
             with contextlib.nullcontext() if is_chain else contextlib.suppress(Refused):
                 settle_all(trackers.values())
@@ -161,27 +162,16 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
     with NewArchive(args.directory) as archive, temporary_database() as database:
         with Drafts(archive, database) as drafts:
             manifest, progress = with_attempts(source, attempt, drafts.count_done)
-        if earlier and (losses := earlier.manifest.get("losses", 0) +
-                        shows_loss(manifest, earlier, doubted)):
+        losses = earlier.manifest.get("losses", 0) if earlier else 0
+        if earlier and "since" not in manifest and \
+                any(one.was_too_old or one.may_have_lost for one in all_trackers) and \
+                has_lost_most(manifest, earlier, database):
+            warn("most of the records are gone: the cluster may have lost its data")
+            losses += 1
+        if losses := max(losses, kept.losses if kept else 0):
             manifest["losses"] = losses
-        archive.finish({**manifest, **(more or {})})
+        archive.finish({**manifest, **({"job": kept.job} if kept else {})})
     return manifest, progress
-
-
-def shows_loss(manifest: Document, earlier: Archive, doubted: Set[str]) -> bool:
-    """The `doubted` namespaces have changes that the feed cannot tell. That also happens when a
-    busy node trims its list, so it counts as a loss only if most of their records are gone."""
-    def count(one: Document) -> int:
-        return sum(entry["lines"] for entry in one["namespaces"] if entry["name"] in doubted)
-    before: Dict[str, int] = {}
-    with contextlib.suppress(Damaged):
-        while doubted and earlier.manifest["id"] not in before:
-            before[earlier.manifest["id"]] = count(earlier.manifest)
-            earlier = earlier.earlier() if "since" in earlier.manifest else earlier
-    is_loss = 2 * count(manifest) < max(before.values(), default=0)
-    if is_loss:
-        warn(f"most of {', '.join(sorted(doubted))} is gone: the cluster may have lost its data")
-    return is_loss
 
 
 def find_whole(earlier: Archive, names: Optional[List[str]]) -> List[str]:

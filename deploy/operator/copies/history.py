@@ -3,7 +3,7 @@
 A position in the feed of changes names the replicas that it has read. So every chain and mirror
 knows them, whichever release wrote it, and no right beyond reading is needed to learn today's.
 
-Emptied nodes keep their ids, so a manifest also counts the `losses` that its job has noticed.
+Emptied nodes keep their ids, so a manifest also counts the `losses` of data (losses.py).
 """
 import base64
 import os
@@ -61,10 +61,8 @@ def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:
         losses = manifest.get("losses", 0)
         nodes = [(manifest.get("cluster"), losses, replica) for entry in manifest["namespaces"]
                  for replica in find_replicas(entry.get("position", ""))]
-        # A chain has one history, even if all nodes have been replaced, unless data was lost.
+        # A chain has one history, even if all nodes have been replaced.
         earlier = os.path.basename(manifest.get("since", {}).get("directory", ""))
-        if manifests.get(earlier, {}).get("losses", 0) != losses:
-            earlier = ""
         histories[name] = histories.get(
             earlier, next((known[node] for node in nodes if node in known), name))
         known.update(dict.fromkeys(nodes, histories[name]))

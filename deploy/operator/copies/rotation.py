@@ -73,6 +73,9 @@ class Rotation:
                     (name.endswith(".part") or is_unfinished(self.folder / name)):
                 shutil.rmtree(self.folder / name, ignore_errors=True)
         self.archives = read_shelf(self.folder)[0]
+        # A loss that any job has noticed ends the history for all jobs of this cluster.
+        self.losses: int = max([0, *(one.manifest.get("losses", 0) for one in self.archives.values()
+                                     if one.manifest.get("cluster") == cluster)])
         self._now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
         if self._clock_error > CLOCK_ERROR_MAX:
             warn("no old backup is deleted until the clocks agree; check them with quorate status")
@@ -109,7 +112,8 @@ class Rotation:
         """Returns the backup to continue from, and whether a new chain is due."""
         own = [name for name in self._past
                if name in self.archives and self._is_own(self.archives[name])]
-        base = max(["", *(name for name in own if "since" not in self.archives[name].manifest)])
+        base = max(["", *(name for name in own if "since" not in self.archives[name].manifest
+                          and self.archives[name].manifest.get("losses", 0) == self.losses)])
         return (self.archives[own[-1]] if own else None,
                 base <= name_of(self._now - (self.args.base_every or 7 * DAY)))
 

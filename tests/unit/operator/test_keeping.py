@@ -107,11 +107,11 @@ class Histories(unittest.TestCase):
             "c": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}}}),
             {"a": "a", "b": "b", "c": "a"})
 
-    def test_a_loss_ends_a_history_although_the_nodes_and_the_chain_go_on(self):
+    def test_a_loss_ends_a_history_although_the_nodes_stay(self):
         same = {"namespaces": [{"position": position(1)}]}
         self.assertEqual(name_histories({
-            "a": same, "b": {**same, "losses": 1, "since": {"directory": "../a"}},
-            "c": {**same, "losses": 1}}), {"a": "a", "b": "b", "c": "b"})
+            "a": same, "b": {**same, "losses": 1}, "c": {**same, "losses": 1}}),
+            {"a": "a", "b": "b", "c": "b"})
 
     def test_a_position_ends_although_an_earlier_proxy_takes_it(self):
         def check(today):
