@@ -25,15 +25,16 @@ uint64_t quo_awaited_hlc(const struct quo_service *service, const struct quo_req
 }
 
 /* Returns the later of our physical clock and that of the node last heard. Like quo_hlc_observe,
- * it ignores one that is far ahead. */
+ * it ignores one that is far ahead of the wall clock too: ours may have been corrected to that of a
+ * slow node. */
 static uint64_t real_time_ms(const struct quo_service *service)
 {
     const uint64_t own_ms = quo_physical_ms(service);
     const uint64_t node_ms =
         service->heard_ms + (quo_mono_us(service->env) - service->heard_us) / 1000;
+    const uint64_t latest_ms = QUO_MAX(own_ms, quo_wall_ms(service->env)) + QUO_SKEW_MAX_MS;
 
-    return service->heard_us != 0 && node_ms <= own_ms + QUO_SKEW_MAX_MS ? QUO_MAX(own_ms, node_ms)
-                                                                         : own_ms;
+    return service->heard_us != 0 && node_ms <= latest_ms ? QUO_MAX(own_ms, node_ms) : own_ms;
 }
 
 uint64_t quo_awaited_ms_left(const struct quo_service *service, uint64_t hlc)

@@ -323,6 +323,8 @@ void sim_op_submit(struct sim_process *p, struct sim_op *op)
     p->begun = status == QUO_OK && op->wait_ms == 0 ? op : NULL;
     if (status == QUO_OK)
         return;
+    sim_note(sim, "operation %llu (of %u) is not taken by proxy%u: %s",
+             (unsigned long long)op->seen.id, op->of, op->proxy, quo_status_text(status));
     QUO_REQUIRE(!op->answered);
     op->answered = true;
     op->verdict = QUO_VERDICT_UNAVAILABLE;
