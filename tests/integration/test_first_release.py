@@ -300,6 +300,13 @@ class SixthRelease(FifthRelease):
         super().go_on(client)
 
 
+class SeventhRelease(SixthRelease):
+    """From the same writes, release 0.4.0 also stores an index of deletes and expiring values, and
+    manifests with a checksum."""
+
+    archive = GOLDEN / "seventh_release.tar.xz"
+
+
 class FifthReleaseBackup(unittest.TestCase):
     release = FifthRelease
     namespaces = ["shop"]
@@ -325,6 +332,10 @@ class FifthReleaseBackup(unittest.TestCase):
 class SixthReleaseBackup(FifthReleaseBackup):
     release = SixthRelease
     namespaces = ["shop", "grown"]
+
+
+class SeventhReleaseBackup(SixthReleaseBackup):
+    release = SeventhRelease
 
 
 if __name__ == "__main__":

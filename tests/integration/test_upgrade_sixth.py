@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration long
+# labels: integration night
 """A cluster of release 0.3.0 is upgraded like one of release 0.2.0."""
 import unittest
 
@@ -32,9 +32,11 @@ class IntentsLeftBehind(test_upgrade_fifth.IntentsLeftBehind):
 
 
 class DeferredAdditionsLeftBehind(unittest.TestCase):
+    release = SIXTH
+
     def test_they_are_folded_and_count_once(self):
         cluster = self.enterContext(Cluster(
-            programs=build(SIXTH),
+            programs=build(self.release),
             namespaces=[{"id": 1, "name": "likes", "kind": "crdt", "timeout_ms": 10000}]))
 
         def add_all():
