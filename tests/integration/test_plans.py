@@ -22,8 +22,6 @@ GAP_SECONDS = 15  # without any success, on a machine that does much else
 class Plans(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(proxies=2)
-        self.cluster.__enter__()
-        self.addCleanup(self.cluster.__exit__, None, None, None)
         self.written = [{} for _ in range(3)]
         self.longest = 0
         self.numbers = 3  # of nodes that there ever were
@@ -107,6 +105,7 @@ class Plans(unittest.TestCase):
         cluster.nodes.remove(node)
 
     def test_nodes_come_and_go(self):
+        self.enterContext(self.cluster)
         self.load = Threads(self.write_and_read, 3)
         with self.load:
             wait_until(lambda: all(len(written) > 5 for written in self.written), 30, "writes")
@@ -123,7 +122,10 @@ class Plans(unittest.TestCase):
 
     def test_a_cancelled_replacement_can_be_repeated(self):
         """The new node has hints for the dead one, so it is still in the map after the cancel."""
-        cluster, client = self.cluster, self.cluster.client(1)
+        # A small partition could arrive before the cancel, and would then stay on the new node.
+        self.cluster.write_map(partitions=1)
+        cluster = self.enterContext(self.cluster)
+        client = cluster.client(1)
         for number in range(KEYS):
             put = client.put(f"large-{number}", os.urandom(400_000), "level=all")
             self.assertEqual(put.status, 204)
@@ -136,6 +138,7 @@ class Plans(unittest.TestCase):
                    "the new node has a hint")
         self.assert_done(self.operate("cancel", said.split("quorate cancel ")[1].split()[0]))
         wait_until(lambda: "plan" not in self.get("/v1/cluster/map"), 60, "the plan is cancelled")
+        self.assertIn("node-4", {node["name"] for node in self.get("/v1/cluster/map")["nodes"]})
         new.kill()
         new.config.write_text(new.config.read_text().replace(SLOW_COPY, ""))
         new.start()
