@@ -165,7 +165,8 @@ class Used(ClusterTest):
         self.assertEqual(set(visible("usage")), {"default", "bank", "social", "cache"})
         self.assertEqual(len(visible("proxies")), 1)
         self.assertFalse(tab.run("$('token').value = 'x'; $('token').checkValidity()"))
-        tab.run("""look = () => {}; ask('/v1/cluster').then(answer => answer.json()).then(cluster =>
+        tab.run("""look = async () => {};
+            ask('/v1/cluster').then(answer => answer.json()).then(cluster =>
             showCluster = showCluster.bind(null, {...cluster, troubles: [],
               nodes: Array.from({length: 48}, (_, i) => ({...cluster.nodes[1], name: `n${i}`,
                 remarks: [], state: i === 40 ? 'slow' : 'up'}))})).then(show => show())""")
