@@ -37,7 +37,8 @@ async def resolve_rest(load, workers=24):
         if decision:
             resolve.settle(load, wish, record, decision)
         elif not wish.key.full:  # else there may be no room for a fence
-            load.problems.append(f"after everything was healed, {link} cannot be resolved")
+            load.problems.append(f"after everything was healed, {link} cannot be resolved: "
+                                 f"{load.refusals.get(link)}")
 
     await _spread(work, workers, decide)
 

@@ -264,6 +264,7 @@ class Load:
         self.keys = {}  # name -> Key
         self.tallies = collections.defaultdict(collections.Counter)  # by workload
         self.unresolved = []  # (wish, record, link)
+        self.refusals = {}  # the last answer to each :resolve that has decided nothing
         self.disks_lost_us = []  # when: Membership
         self.timelines, self.merged = Timelines(self), MergedCounters(self)
         self.transfers, self.repeats = Transfers(self), Repeats(self)

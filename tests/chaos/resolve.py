@@ -65,6 +65,7 @@ async def _insist(load, link, proxy, until):
                 answer = None
             if answer and answer.status == 200:
                 return Decision(json.loads(answer.body), answer.time)
+            load.refusals[link] = answer and (answer.status, answer.body)
             # It is a write like any, so others may be in its way.
             lost = answer is not None and answer.status == 409 and \
                 answer.slug() == "contention"
