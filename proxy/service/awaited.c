@@ -25,8 +25,8 @@ uint64_t quo_awaited_hlc(const struct quo_service *service, const struct quo_req
 }
 
 /* Returns the later of our physical clock and that of the node last heard. Like quo_hlc_observe,
- * it ignores one that is far ahead of the wall clock too: ours may have been corrected to that of a
- * slow node. */
+ * it ignores a node that is far ahead. That is also measured from the wall clock, because ours may
+ * have been set back to follow a slow node. */
 static uint64_t real_time_ms(const struct quo_service *service)
 {
     const uint64_t own_ms = quo_physical_ms(service);

@@ -49,6 +49,7 @@ def may_hide_loss(before: str, after: str, namespace: Document) -> bool:
     """Returns whether too few of a position's nodes are left to show that the cluster has gone back
     in time. That takes a write quorum of each partition, but the feed goes on without."""
     known = find_replicas(before)
+    # With several replicas, a write quorum has a second node that would show the loss.
     spare = 1 if len(known) > 2 and namespace["n"] > 1 else 0
     return len(known - find_replicas(after)) > spare
 
