@@ -2,7 +2,7 @@
  * served:
  *
  *   NORMAL(old) ──▶ JOINT(old, next) ──▶ NORMAL(next)
- *         └──▶ GONE(old, next) ◀──┘ ────────┘           if a leaving replica is silent
+ *         └──▶ GONE(old, next) ◀──┘ ────────┘           if a node that leaves is silent
  *
  * The mover only publishes maps, each replacing the previous one, and asks nodes for their
  * progress; nodes act on the map's entries by themselves. So a mover has no state that its
@@ -73,7 +73,7 @@ bool quo_move_is_step_due(const struct quo_map *map, const struct quo_map *next,
 enum quo_move_cause {
     QUO_MOVE_FOR_NOTHING = 0, /* It is at its target, or the next step advances it. */
     QUO_MOVE_FOR_ITS_TURN,    /* Other partitions move first. */
-    QUO_MOVE_FOR_STAYING,     /* The staying `replica` does not answer. */
+    QUO_MOVE_FOR_STAYING,     /* `replica` stays in the cluster, and does not answer. */
     QUO_MOVE_FOR_COMING,      /* The new `replica` does not answer. */
     QUO_MOVE_FOR_LEAVING,     /* The leaving `replica` has just stopped answering. */
     QUO_MOVE_FOR_ADOPTION,    /* `replica` does not have the entry on disk. */

@@ -64,13 +64,22 @@ static struct quo_move_node report_of_node(const struct quo_map *map,
     return node >= 0 ? reports->nodes[node] : (struct quo_move_node){.silent = true};
 }
 
-/* Returns whether the replica has been unreachable for so long that moves go on without it. */
+/* Returns whether the replica has been unreachable for so long that no running move waits. */
 static bool is_replica_silent(const struct quo_map *map, const struct quo_move_reports *reports,
                               uint64_t replica)
 {
     const struct quo_move_node node = report_of_node(map, reports, replica);
 
     return !node.answers && node.silent;
+}
+
+/* Moves never go on without a node that stays in the cluster, even one that only gives partitions
+ * away. It may come back with eventual writes that no other node has. */
+static bool stays_in_cluster(const struct quo_map *map, uint64_t replica)
+{
+    const int node = quo_map_node(map, replica);
+
+    return node >= 0 && !map->nodes[node].leaving;
 }
 
 static bool set_wait_reason(struct quo_move_wait *ret, enum quo_move_cause cause, uint64_t replica,
@@ -207,7 +216,7 @@ static bool replace_silent_nodes(const struct quo_map *map, const struct quo_mov
                                  const struct quo_entry *target, struct quo_entry *ret)
 {
     for (uint8_t i = 0; i < ret->n; i++) {
-        if (target->replicas[i] == ret->replicas[i] ||
+        if (target->replicas[i] == ret->replicas[i] || stays_in_cluster(map, ret->replicas[i]) ||
             !is_replica_silent(map, reports, ret->replicas[i]))
             continue;
         ret->state = QUO_ENTRY_GONE;
@@ -396,7 +405,7 @@ static bool decide_next_step_of_running_move(const struct quo_map *map,
                                              struct quo_move_wait *wait)
 {
     const struct quo_move_heard *heard = quo_move_find_partition_reports(reports, partition);
-    bool leaver_is_silent = false;
+    uint64_t silent_leaver = 0;
 
     *ret = map->entries[partition];
     if (!is_move_still_wanted(map, partition)) {
@@ -421,14 +430,16 @@ static bool decide_next_step_of_running_move(const struct quo_map *map,
             commit_or_undo_move(ret, false);
             return true;
         }
-        leaver_is_silent |= i < ret->n && quo_move_has_new_replica_at(ret, i) &&
-                            is_replica_silent(map, reports, ret->replicas[i]);
+        if (i < ret->n && quo_move_has_new_replica_at(ret, i) &&
+            is_replica_silent(map, reports, ret->replicas[i]))
+            silent_leaver = ret->replicas[i];
     }
-    if (ret->state == QUO_ENTRY_GONE || !leaver_is_silent)
+    if (ret->state == QUO_ENTRY_GONE || silent_leaver == 0)
         return false;
     QUO_PROBE(MOVE_LEAVER_SILENT);
     ret->state = QUO_ENTRY_GONE;
-    if (!can_drop_old_replicas(map, NULL, quorums, ret, wait))
+    if (stays_in_cluster(map, silent_leaver) ||
+        !can_drop_old_replicas(map, NULL, quorums, ret, wait))
         commit_or_undo_move(ret, false);
     return true;
 }
@@ -438,7 +449,12 @@ bool quo_move_decide_next_entry(const struct quo_map *map, const struct quo_move
                                 struct quo_entry *ret, struct quo_move_wait *ret_wait)
 {
     *ret_wait = (struct quo_move_wait){.partition = partition};
-    return map->entries[partition].state == QUO_ENTRY_NORMAL
-               ? begin_move(map, reports, quorums, partition, ret, ret_wait)
-               : decide_next_step_of_running_move(map, reports, quorums, partition, ret, ret_wait);
+    const bool has_step =
+        map->entries[partition].state == QUO_ENTRY_NORMAL
+            ? begin_move(map, reports, quorums, partition, ret, ret_wait)
+            : decide_next_step_of_running_move(map, reports, quorums, partition, ret, ret_wait);
+
+    if (ret_wait->cause == QUO_MOVE_FOR_LEAVING && stays_in_cluster(map, ret_wait->replica))
+        ret_wait->cause = QUO_MOVE_FOR_STAYING;
+    return has_step;
 }

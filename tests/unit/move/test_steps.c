@@ -246,6 +246,25 @@ TEST(test_a_partition_does_not_wait_for_the_silent)
     publishes(QUO_ENTRY_JOINT, D);
 }
 
+/* It may come back with eventual writes that no other node has. */
+TEST(test_a_node_that_only_gives_a_partition_away_is_waited_for)
+{
+    plan(map, C, D);
+    node_named(map, C)->leaving = false;
+    all_answer();
+    set_node(C, false, true);
+    waits(QUO_MOVE_FOR_STAYING, C, 0);
+    set_node(C, true, false);
+    publishes(QUO_ENTRY_JOINT, D);
+    set_node(C, false, true);
+    publishes(QUO_ENTRY_NORMAL, C);
+    all_answer();
+    set_node(C, false, true);
+    waits(QUO_MOVE_FOR_STAYING, C, 0);
+    node_named(map, C)->leaving = true;
+    publishes(QUO_ENTRY_GONE, D);
+}
+
 TEST(test_too_few_would_be_left)
 {
     node_named(map, B)->leaving = true;
