@@ -7,6 +7,7 @@ import random
 import time
 
 from wire import Connections, Refused, now_us
+from world import CLOCK_WAS_AHEAD
 
 MORE = 2  # nodes than at the beginning, at most
 REST_SECONDS = 180  # from healing on until no partition moves
@@ -232,10 +233,9 @@ class Membership:
         lost = [f"waits for {node.name}," for node in self.world.nodes if node.lost]
         for node in self.staying():
             said = (await node.ask("/readyz"))[1].decode()
-            if "the clock was ahead" in said and any(wait in said for wait in lost):
+            if CLOCK_WAS_AHEAD in said and any(wait in said for wait in lost):
                 self.world.notes.append(f"{node.name} got --accept-loss: {said.strip()}")
                 node.accept_loss()
-                await self.world.wait_ready()
 
     # --- when
 

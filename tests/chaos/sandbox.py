@@ -76,7 +76,10 @@ def run(main):
         except Unavailable as error:
             print(f"chaos: not possible here: {error}", file=sys.stderr)
         except SystemExit as end:
-            status = end.code if isinstance(end.code, int) else 2
+            if isinstance(end.code, int):
+                status = end.code
+            else:
+                print(end.code, file=sys.stderr)
         except BaseException:  # the interpreter below this fork must not run on
             sys.excepthook(*sys.exc_info())
         sys.stdout.flush()

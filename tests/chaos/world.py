@@ -29,6 +29,8 @@ FS_IOC_SHUTDOWN, WITHOUT_FLUSHING = 0x8004587D, 2
 _CONSENSUS = re.compile(rb"^quo_consensus_(\w+)_total (\d+)$", re.MULTILINE)
 BAD_WORDS = re.compile(r"(Sanitizer|runtime error:|terminate called|[Aa]ssert|INVARIANT|REQUIRE)")
 READY_SECONDS = 60
+# A node that says this stops voting 70 s after its start, and for at least as long.
+CLOCK_WAS_AHEAD, VOTE_WAIT_SECONDS = "the clock was ahead", 70
 EMPTIED_SECONDS = 3
 STOP_SECONDS = 30
 
@@ -444,14 +446,17 @@ class World:
 
     async def wait_ready(self):
         """Seconds until everything says it is ready; a problem is noted if that takes too long."""
-        begin = time.monotonic()
+        begin, limit = time.monotonic(), READY_SECONDS
         waiting = self.machines
         while waiting:
-            if time.monotonic() - begin > READY_SECONDS:
+            if time.monotonic() - begin > limit:
                 for machine in waiting:
-                    self.problems.append(f"{machine.name} is not ready {READY_SECONDS} s after "
+                    self.problems.append(f"{machine.name} is not ready {limit} s after "
                                          f"everything was healed\n{machine.log_tail()}")
                 break
+            for machine in waiting:
+                if CLOCK_WAS_AHEAD in (await machine.ask("/readyz"))[1].decode():
+                    limit = READY_SECONDS + 2 * VOTE_WAIT_SECONDS
             waiting = [m for m in waiting if m.wanted and not await m.ready()]
             if waiting:
                 await asyncio.sleep(0.05)
