@@ -71,23 +71,31 @@ class Losses(GuardTest):
             for name in "default", "bank":
                 self.said("restore", "all", f"--namespace={name}", "--merge")
 
-    def test_the_first_backup_of_a_new_job_notices_a_loss(self) -> None:
-        self.said("put", "bank/ada", "1")
-        self.said(*self.timer)
-        wanted = max(self.folder.resolve().glob("all/2*"))
-        self.said(*self.timer, "--namespace=default")
-        self.empty_the_store()
-        said = self.said(*self.timer, "--namespace=default", "--namespace=bank")
-        self.assertIn("may have lost its data", said)
-        self.assertIn(f"{wanted} is the last backup", said)
+    def test_any_job_compares_with_the_newest_backup_of_each_namespace(self) -> None:
+        self.said(*self.timer)  # this job runs again only after the second loss
+        for job in ("--namespace=bank", "--namespace=default"), ():
+            self.said("put", "bank/ada", "1")
+            self.said(*self.timer, "--namespace=bank")
+            wanted = max(self.folder.resolve().glob("all/2*"))
+            self.said(*self.timer, "--namespace=default")
+            self.empty_the_store()
+            self.assertIn("may have lost its data", said := self.said(*self.timer, *job))
+            self.assertIn(f"{wanted} is the last backup", said)
 
-    def test_a_damaged_chain_is_judged_by_its_manifest(self) -> None:
+    def test_a_damaged_chain_hides_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")
         self.said(*self.timer)
-        file = self.folder / "all/latest/bank.ndjson.gz"
+        file = (self.folder / "all/latest/bank.ndjson.gz").resolve()
+        self.said(*self.timer)
         file.write_bytes(file.read_bytes()[:-1])
         self.empty_the_store()
         self.assertIn("may have lost its data", self.said(*self.timer))
+
+    def test_deletes_that_the_feed_knows_are_no_loss(self) -> None:
+        self.said("put", "bank/ada", "1")
+        self.said(*self.timer)
+        self.said("del", "bank/ada")
+        self.assertNotIn("lost", self.said(*self.timer, "--namespace=bank"))
 
     def test_deleted_and_expired_keys_are_no_loss(self) -> None:
         for key in "kept", "deleted", "gone":

@@ -21,7 +21,7 @@ from copies.drafts import Drafts
 from copies.history import read_time
 from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
 from copies.index import Index, temporary_database
-from copies.losses import has_lost_most
+from copies.losses import has_lost_data
 from copies.records import Reader, in_pieces
 from copies.skipping import find_missing
 from copies.taking import (check_rights, copy_all, counted, one_moment, tell, warn_of_clocks,
@@ -123,7 +123,6 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
     continues at one's positions."""
     whole = find_whole(earlier, args.namespace) if earlier and not is_base else []
     is_chain, attempts = bool(args.chain or earlier), count_from()
-    all_trackers: List[Tracker] = []  # a later attempt may not ask for the earlier positions again
 
     def attempt(connections: Connections) -> Tuple[Document, Progress]:
         archive.start_again()
@@ -145,7 +144,6 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
             if earlier:
                 resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
                            earlier, whole, database)
-            all_trackers.extend(trackers.values())
             # A backup outside a chain needs no list of changes, and starts over if there is none.
             with contextlib.nullcontext() if is_chain else contextlib.suppress(Refused):
                 settle_all(trackers.values())
@@ -158,18 +156,17 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):
             path = os.path.relpath(earlier.folder, archive.folder.resolve())
             manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
-        return manifest, progress
+        losses = kept.losses if kept else earlier.manifest.get("losses", 0) if earlier else 0
+        newest = kept.find_newest() if kept else \
+            {entry["name"]: earlier for entry in earlier.namespaces} if earlier else {}
+        if "since" not in manifest and \
+                has_lost_data(connections, namespaces, manifest, newest, database):
+            warn("most of the records are gone: the cluster may have lost its data")
+            losses += 1
+        return {**manifest, **({"losses": losses} if losses else {})}, progress
     with NewArchive(args.directory) as archive, temporary_database() as database:
         with Drafts(archive, database) as drafts:
             manifest, progress = with_attempts(source, attempt, drafts.count_done)
-        losses = earlier.manifest.get("losses", 0) if earlier else 0
-        if earlier and "since" not in manifest and \
-                any(one.was_too_old or one.may_have_lost for one in all_trackers) and \
-                has_lost_most(manifest, earlier, database):
-            warn("most of the records are gone: the cluster may have lost its data")
-            losses += 1
-        if losses := max(losses, kept.losses if kept else 0):
-            manifest["losses"] = losses
         archive.finish({**manifest, **({"job": kept.job} if kept else {})})
     return manifest, progress
 

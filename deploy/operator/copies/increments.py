@@ -78,14 +78,13 @@ class Tracker:
     """Follows the feed of one namespace. `changed` has what has changed since the earlier backup,
     if that is known. The namespace is copied in full if `is_full` is set. Items for which
     `is_ignored` is true do not count as changes. Only a chain is warned if it does not settle.
-    `may_have_lost` says that a loss of data since the earlier backup would have gone unnoticed, and
-    `was_too_old` that the feed has refused that backup's position, as it does after a loss."""
+    `may_have_lost` says that a loss of data since the earlier backup would have gone unnoticed."""
 
     def __init__(self, connections: Connections, namespace: Document, progress: Progress,
                  is_chain: bool = True) -> None:
         self.connections, self._namespace, self.progress = connections, namespace, progress
         self.name: str = namespace["name"]
-        self.is_chain, self.may_have_lost, self.was_too_old = is_chain, False, False
+        self.is_chain, self.may_have_lost = is_chain, False
         self.position, self.stage, self.is_full = "now", OPEN, True
         self.changed: Optional[Index] = None
         self.is_ignored: Callable[[Document], bool] = lambda item: False
@@ -137,7 +136,6 @@ class Tracker:
             was_open = self.stage == OPEN and refused.status == 410
             self.position, self.stage, self.is_full, self.changed = "now", OPEN, True, None
             if not (was_open and is_history_checked):
-                self.was_too_old = refused.status == 410
                 why = printable(refused.problem["detail"]) if refused.status == 410 else \
                     "It was removed and added again."
                 raise ChainBroken(f"the changes of {self.name} since "

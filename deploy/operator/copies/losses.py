@@ -6,12 +6,21 @@ list. So it counts as a loss only if most of the records are gone as well.
 import json
 import sqlite3
 from itertools import groupby
+from typing import Callable, Dict, List
 
+from cluster.client import Refused
+from cluster.connections import Connections
 from cluster.wire import Document
 from copies.archive import Archive, Chain, Damaged
 from copies.contents import Contents
+from copies.history import may_hide_loss
+from copies.increments import read_pages
 from copies.index import SET, subjects_of
 from tables.lines import is_over
+
+
+def count_lines(archive: Archive, entry: Document) -> int:
+    return sum(one["lines"] for _, one in archive.chains([entry], is_quick=True)[0])
 
 
 def count_records(chain: Chain, at: str, database: sqlite3.Connection) -> int:
@@ -22,15 +31,30 @@ def count_records(chain: Chain, at: str, database: sqlite3.Connection) -> int:
     return sum(1 for _ in groupby(subjects, lambda one: one[:2] if one.kind == SET else one))
 
 
-def has_lost_most(manifest: Document, earlier: Archive, database: sqlite3.Connection) -> bool:
-    """Compares a new full backup with the earlier one, in the namespaces that both have."""
-    lines = {entry["name"]: entry["lines"] for entry in manifest["namespaces"]}
-    entries = [entry for entry in earlier.namespaces if entry["name"] in lines]
-    limit = 2 * sum(lines[entry["name"]] for entry in entries)
+def are_changes_unknown(connections: Connections, namespace: Document, position: str) -> bool:
     try:
-        chains = earlier.chains(entries, is_quick=True)
-        # The manifests alone usually show that the chain is too small, and nothing has to be read.
-        return sum(entry["lines"] for chain in chains for _, entry in chain) > limit and \
-            sum(count_records(chain, manifest["ended"], database) for chain in chains) > limit
-    except Damaged:
-        return sum(entry["lines"] for entry in entries) > limit
+        return any(may_hide_loss(position, page["position"], namespace) for page in read_pages(
+            connections, namespace["name"], position, "limit=1000&timeout=5s"))
+    except Refused as refused:
+        # Any other refusal says that the namespace was removed, which is no accident.
+        return refused.status == 410 or refused.status >= 500
+
+
+def has_lost_data(connections: Connections, namespaces: List[Document], manifest: Document,
+                  newest: Dict[str, Archive], database: sqlite3.Connection) -> bool:
+    """Compares a new full backup with the `newest` earlier one of each of its namespaces."""
+    earlier = [(one, archive, entry) for one in namespaces if (archive := newest.get(one["name"]))
+               for entry in archive.namespaces if entry["name"] == one["name"]]
+    limit = 2 * sum(entry["lines"] for entry in manifest["namespaces"] if entry["name"] in newest)
+
+    def has_more(count: Callable[[Archive, Document], int]) -> bool:
+        try:
+            return sum(count(archive, entry) for _, archive, entry in earlier) > limit
+        except Damaged:
+            return True  # it may have had any number of records
+
+    # The manifests alone usually show that the chains are too small, and nothing has to be read.
+    return has_more(count_lines) and \
+        any(are_changes_unknown(connections, one, entry["position"]) for one, _, entry in earlier) \
+        and has_more(lambda archive, entry: count_records(
+            archive.chains([entry])[0], manifest["ended"], database))

@@ -108,21 +108,21 @@ class Rotation:
             0 if self._is_own(one) else max(self.args.keep, newest_keep[owners[name]]))
             for name, one in self.archives.items()}
 
-    def _count_shared(self, name: str) -> int:
-        own = self.job["namespaces"]
-        return sum(not own or entry["name"] in own for entry in self.archives[name].namespaces)
-
     def find_earlier(self) -> Tuple[Optional[Archive], bool]:
-        """Returns the backup to continue from, and whether a new chain is due. A new job compares
-        its first backup with that of another, because it would not notice a loss otherwise."""
-        past = [name for name in self._past if name in self.archives
-                and self.archives[name].manifest.get("cluster") == self._cluster]
-        own = [name for name in past if self._is_own(self.archives[name])]
+        """Returns the backup to continue from, and whether a new chain is due."""
+        own = [name for name in self._past
+               if name in self.archives and self._is_own(self.archives[name])]
         base = max(["", *(name for name in own if "since" not in self.archives[name].manifest
                           and self.archives[name].manifest.get("losses", 0) == self.losses)])
-        earlier = own[-1] if own else max(reversed(past), key=self._count_shared, default="")
-        return (self.archives.get(earlier),
+        return (self.archives[own[-1]] if own else None,
                 base <= name_of(self._now - (self.args.base_every or 7 * DAY)))
+
+    def find_newest(self) -> Dict[str, Archive]:
+        """Returns each namespace's newest backup since the last loss, whichever job made it."""
+        archives = (self.archives[name] for name in self._past if name in self.archives)
+        return {entry["name"]: one for one in archives for entry in one.namespaces
+                if one.manifest.get("cluster") == self._cluster
+                and one.manifest.get("losses", 0) == self.losses}
 
     def finish(self) -> None:
         self.archives[self.name] = Archive(self.folder / self.name)
