@@ -19,12 +19,11 @@ static void describe_catch_up(struct quo_text *text, const struct quo_server_vot
     quo_text_add(text, "does not vote in %" PRIu32 " partitions: %s; ", voting->partitions,
                  quo_data_loss_reason_text(voting->loss));
     if (voting->missing != 0)
-        quo_text_add(text, "it waits for %s, with which it has to compare its data%s",
-                     node_name(map, voting->missing),
-                     voting->loss == QUO_LOSS_CLOCK
-                         ? "; only if that node's disk is lost for good, run quorate-node "
-                           "--accept-loss here and restart this node"
-                         : "");
+        quo_text_add(
+            text,
+            "it waits for %s, with which it has to compare its data; only if that node's disk is "
+            "lost for good, run quorate-node --accept-loss here and restart this node",
+            node_name(map, voting->missing));
     else if (voting->wait_ms > 0)
         quo_text_add(text,
                      "it copies what it lacks from the other nodes, and votes in %" PRIu64

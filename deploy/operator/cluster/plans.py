@@ -91,13 +91,13 @@ def _describe_zones(plan: Dict[str, Any]) -> List[str]:
     return lines
 
 
-def _warn_of_silence(client: Client, plan: Dict[str, Any]) -> None:
+def _warn_of_silence(client: Client, plan: Dict[str, Any], accepts_loss: bool) -> None:
     """Warns of unreachable nodes that the plan will wait for. It does not wait for nodes that it
     removes, nor for any node if no data moves."""
     if not any(node["gets"] for node in plan["nodes"]):
         return
     leaving = [node["name"] for node in plan["nodes"] if node["leaves"]]
-    when = "before the plan" if "namespace" in plan else "now or during the plan"
+    when = "before the plan" if "namespace" in plan or accepts_loss else "now or during the plan"
     try:
         nodes = client.get("/v1/cluster")["nodes"]
     except Failure:  # the token may have the right `operate` without the right `watch`
@@ -129,7 +129,7 @@ def _agrees(args: argparse.Namespace) -> bool:
 def follow_plan(client: Client, args: argparse.Namespace, plan: Dict[str, Any], what: str) -> int:
     """Shows a proposed plan, begins it if the user agrees, and waits until it has done `what`."""
     print(_describe(plan, "sets_replicas" in args))
-    _warn_of_silence(client, plan)
+    _warn_of_silence(client, plan, getattr(args, "accept_loss", False))
     sys.stdout.flush()
     if not _agrees(args):
         return 1

@@ -73,13 +73,13 @@ static bool is_replica_silent(const struct quo_map *map, const struct quo_move_r
     return !node.answers && node.silent;
 }
 
-/* Moves never go on without a node that stays in the cluster, even one that only gives partitions
- * away. It may come back with eventual writes that no other node has. */
-static bool stays_in_cluster(const struct quo_map *map, uint64_t replica)
+/* A node that stays in the cluster may come back with eventual writes that no other node has. So
+ * its partitions do not move on without it, unless the operator has accepted a loss. */
+static bool is_always_awaited(const struct quo_map *map, uint64_t replica)
 {
     const int node = quo_map_node(map, replica);
 
-    return node >= 0 && !map->nodes[node].leaving;
+    return node >= 0 && !map->nodes[node].leaving && !map->plan.accept_loss;
 }
 
 static bool set_wait_reason(struct quo_move_wait *ret, enum quo_move_cause cause, uint64_t replica,
@@ -216,7 +216,7 @@ static bool replace_silent_nodes(const struct quo_map *map, const struct quo_mov
                                  const struct quo_entry *target, struct quo_entry *ret)
 {
     for (uint8_t i = 0; i < ret->n; i++) {
-        if (target->replicas[i] == ret->replicas[i] || stays_in_cluster(map, ret->replicas[i]) ||
+        if (target->replicas[i] == ret->replicas[i] || is_always_awaited(map, ret->replicas[i]) ||
             !is_replica_silent(map, reports, ret->replicas[i]))
             continue;
         ret->state = QUO_ENTRY_GONE;
@@ -438,7 +438,7 @@ static bool decide_next_step_of_running_move(const struct quo_map *map,
         return false;
     QUO_PROBE(MOVE_LEAVER_SILENT);
     ret->state = QUO_ENTRY_GONE;
-    if (stays_in_cluster(map, silent_leaver) ||
+    if (is_always_awaited(map, silent_leaver) ||
         !can_drop_old_replicas(map, NULL, quorums, ret, wait))
         commit_or_undo_move(ret, false);
     return true;
@@ -454,7 +454,7 @@ bool quo_move_decide_next_entry(const struct quo_map *map, const struct quo_move
             ? begin_move(map, reports, quorums, partition, ret, ret_wait)
             : decide_next_step_of_running_move(map, reports, quorums, partition, ret, ret_wait);
 
-    if (ret_wait->cause == QUO_MOVE_FOR_LEAVING && stays_in_cluster(map, ret_wait->replica))
+    if (ret_wait->cause == QUO_MOVE_FOR_LEAVING && is_always_awaited(map, ret_wait->replica))
         ret_wait->cause = QUO_MOVE_FOR_STAYING;
     return has_step;
 }

@@ -95,8 +95,9 @@ static const char *const causes[] = {
     [QUO_MOVE_FOR_HINTS] = "waits for %s to deliver its hints",
 };
 
-static const char growing[] = "waits for %s, which does not answer; start it, or if it is gone for "
-                              "good, cancel the plan, replace the node, and begin again";
+static const char unamendable[] =
+    "waits for %s, which does not answer; start it, or if it is gone for "
+    "good, cancel the plan, replace the node, and begin again";
 static const char starting[] = "waits for %s, which runs and does not serve; its log says why";
 static const char catching_up[] = "waits for %s, which may have forgotten writes and first catches "
                                   "up with the others; its /readyz says how far it is";
@@ -121,12 +122,12 @@ static bool waits_for_silent_node(const struct quo_map *map, const struct quo_mo
            !silences[node].catches_up;
 }
 
-/* A plan that grows a namespace cannot be amended. */
+/* A plan that grows a namespace or accepts a loss cannot be amended. */
 static const char *choose_wait_reason_template(const struct quo_map *map, enum quo_move_cause cause)
 {
     const bool is_silent = cause == QUO_MOVE_FOR_STAYING || cause == QUO_MOVE_FOR_COMING;
 
-    return is_silent && map->plan.ns != 0 ? growing : causes[cause];
+    return is_silent && (map->plan.ns != 0 || map->plan.accept_loss) ? unamendable : causes[cause];
 }
 
 static void describe_wait_reason(const struct quo_map *map, const struct quo_plan_silence *silences,

@@ -70,6 +70,10 @@ TEST(who_runs_and_does_not_serve_is_not_called_silent)
         reports.nodes[i].answers = true;
     silences[3].seconds = 12;
     quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
+    assert_says("cancel the plan, replace the node, and begin again");
+    teardown(NULL);
+    next.plan.accept_loss = false;
+    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
     assert_says("waits for the new node node-4, which does not answer");
     assert_says("\"silent_seconds\":12");
     assert_says("\"summary\":\"plan 4: 0 of 8 partitions are where they should be; partition ");

@@ -179,7 +179,7 @@ static void judge_entry(uint32_t partition, const struct quo_entry *before,
         return;
     assert_int_equal(after->epoch, w.map->epoch + 1);
     for (uint8_t i = 0; i < after->n && after->state == QUO_ENTRY_GONE; i++)
-        assert_true(after->next[i] == after->replicas[i] ||
+        assert_true(after->next[i] == after->replicas[i] || w.map->plan.accept_loss ||
                     node_named(w.map, after->replicas[i])->leaving);
     if (before->state == QUO_ENTRY_NORMAL) {
         assert_memory_equal(after->replicas, before->replicas, size);

@@ -261,7 +261,7 @@ TEST(test_a_node_that_only_gives_a_partition_away_is_waited_for)
     all_answer();
     set_node(C, false, true);
     waits(QUO_MOVE_FOR_STAYING, C, 0);
-    node_named(map, C)->leaving = true;
+    map->plan.accept_loss = true;
     publishes(QUO_ENTRY_GONE, D);
 }
 
