@@ -82,6 +82,15 @@ class Losses(GuardTest):
             self.assertIn("may have lost its data", said := self.said(*self.timer, *job))
             self.assertIn(f"{wanted} is the last backup", said)
 
+    def test_another_jobs_later_backup_hides_no_loss(self) -> None:
+        self.said("put", "bank/ada", "1")
+        self.said(*self.timer)
+        self.said(*(slower := ("backup", "all", "--keep=1h", "--namespace=bank")))
+        self.empty_the_store()
+        self.said("put", "default/new", "1")
+        self.assertNotIn("lost", self.said(*self.timer))  # it has as many records as before
+        self.assertIn("may have lost its data", self.said(*slower))
+
     def test_a_damaged_chain_hides_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")
         self.said(*self.timer)

@@ -156,11 +156,10 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):
             path = os.path.relpath(earlier.folder, archive.folder.resolve())
             manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
-        losses = kept.losses if kept else earlier.manifest.get("losses", 0) if earlier else 0
-        newest = kept.find_newest() if kept else \
-            {entry["name"]: earlier for entry in earlier.namespaces} if earlier else {}
-        if "since" not in manifest and \
-                has_lost_data(connections, namespaces, manifest, newest, database):
+        losses, comparisons = find_comparisons(earlier, kept)
+        if "since" not in manifest and any(
+                has_lost_data(connections, namespaces, manifest, backups, database)
+                for backups in comparisons):
             warn("most of the records are gone: the cluster may have lost its data")
             losses += 1
         return {**manifest, **({"losses": losses} if losses else {})}, progress
@@ -169,6 +168,18 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
             manifest, progress = with_attempts(source, attempt, drafts.count_done)
         archive.finish({**manifest, **({"job": kept.job} if kept else {})})
     return manifest, progress
+
+
+def find_comparisons(earlier: Optional[Archive], kept: Optional[rotation.Rotation]) \
+        -> Tuple[int, List[Dict[str, Archive]]]:
+    """Returns how many losses are known, and the backups, by namespace, that can show another. The
+    job's own may be old or missing, and the newest ones may be from after the loss."""
+    known = earlier.manifest.get("losses", 0) if earlier else 0
+    own = {entry["name"]: earlier for entry in earlier.namespaces} if earlier else {}
+    if not kept:
+        return known, [own]
+    newest = kept.find_newest()
+    return kept.losses, [newest, own] if known == kept.losses and own != newest else [newest]
 
 
 def find_whole(earlier: Archive, names: Optional[List[str]]) -> List[str]:

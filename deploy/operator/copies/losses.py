@@ -41,11 +41,11 @@ def are_changes_unknown(connections: Connections, namespace: Document, position:
 
 
 def has_lost_data(connections: Connections, namespaces: List[Document], manifest: Document,
-                  newest: Dict[str, Archive], database: sqlite3.Connection) -> bool:
-    """Compares a new full backup with the `newest` earlier one of each of its namespaces."""
-    earlier = [(one, archive, entry) for one in namespaces if (archive := newest.get(one["name"]))
+                  backups: Dict[str, Archive], database: sqlite3.Connection) -> bool:
+    """Compares a new full backup with these earlier ones, in the namespaces that both have."""
+    earlier = [(one, archive, entry) for one in namespaces if (archive := backups.get(one["name"]))
                for entry in archive.namespaces if entry["name"] == one["name"]]
-    limit = 2 * sum(entry["lines"] for entry in manifest["namespaces"] if entry["name"] in newest)
+    limit = 2 * sum(entry["lines"] for entry in manifest["namespaces"] if entry["name"] in backups)
 
     def has_more(count: Callable[[Archive, Document], int]) -> bool:
         try:
