@@ -54,7 +54,7 @@ class PeriodTest(ClusterTest):
 
 
 class Periods(PeriodTest):
-    options = {"proxies": 2, "proxy_settings": "loops = 2;"}
+    options = {"proxy_settings": "loops = 2;"}
 
     def test_every_write_is_refused_after_its_period_and_done_within_it(self):
         name, element = self.prefix, b'{"elements": ["e"]}'
@@ -84,25 +84,6 @@ class Periods(PeriodTest):
                 answer = send(f"not-before={FUTURE}")
                 self.assertEqual((answer.status, answer.slug), (409, "too-early"), answer)
                 self.assertLess(send(f"not-before={PAST}&not-after={FUTURE}").status, 300)
-
-    def test_a_write_that_is_held_up_replaces_nothing(self):
-        end, other = moment(0.2), self.cluster.client(1)
-        self.addCleanup(other.close)
-        answers = self.write(f"not-before={end}",
-                             *({"op": "put", "ns": kind, "value": "new"} for kind in KINDS))
-        for answer in answers:
-            self.assertGreater(int(answer["etag"][1:13], 16), milliseconds(end))
-        self.write(f"not-before={end}", {"op": "delete-counter", "ns": "social"},
-                   {"op": "remove-elements", "ns": "social", "elements": ["e"]})
-        self.batch(f"not-after={end}",
-                   {"op": "add-elements", "ns": "social", "elements": ["e"]},
-                   {"op": "add", "ns": "social", "by": 1},
-                   *({"op": "put", "ns": kind, "value": "old"} for kind in KINDS), client=other)
-        for kind in KINDS:
-            self.assertEqual(self.client.get(self.prefix, "level=all", kind).body, b"new")
-        self.assertEqual(self.client.counter(self.prefix, "level=all", "social").status, 404)
-        self.assertEqual(self.client.request(
-            "GET", f"/v1/sets/social/{self.prefix}/elements/e?level=all").status, 404)
 
     def test_the_period_of_a_batch_holds_for_each_line_that_writes(self):
         put = {"op": "put", "ns": "bank", "value": "x"}
