@@ -55,8 +55,9 @@ quo_add_test(sim.campaign COMMAND ${here}/test_campaign)
 quo_add_test(sim.smoke COMMAND ${here}/campaign ${simulator} 100 NEEDS quorate-sim
     LABELS quick sanitized PROPERTIES COST 300)
 # These follow the seeds of sim.smoke. With sanitizers each would take several times as long.
+# The kept seeds run again here: gcc's build found them, and clang's may play them differently.
 quo_add_test(sim.further COMMAND ${here}/campaign ${simulator} 600 NEEDS quorate-sim
-    ENVIRONMENT QUORATE_SEED=500100 KEPT_SEEDS=/dev/null PROPERTIES TIMEOUT 3600 COST 300)
+    ENVIRONMENT QUORATE_SEED=500100 PROPERTIES TIMEOUT 3600 COST 300)
 quo_add_test(sim.further.night COMMAND ${here}/campaign ${simulator} 800 NEEDS quorate-sim
     ENVIRONMENT QUORATE_SEED=500700 KEPT_SEEDS=/dev/null LABELS night)
 # With all checks, and each rare state has to be reached.
