@@ -71,7 +71,8 @@ class Run:
             return file.read()
 
     def kill(self) -> None:
-        signal.pidfd_send_signal(self._process, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            signal.pidfd_send_signal(self._process, signal.SIGKILL)
 
     def communicate(self, timeout: float | None = None) -> tuple[Any, Any]:
         try:

@@ -142,11 +142,12 @@ class Backups(GuardTest):
             file.write_bytes(file.read_bytes()[:-1] + b"?")
             self.assertRegex(self.said("backup", "a/all", "--keep=1h"), "is damaged.* in full")
             names = sorted(os.listdir(self.folder / "a/all"))
-            for number, name in enumerate(names[:3]):  # this makes them ten years old
+            for number, name in enumerate(names[:3]):  # this makes them twelve years old
+                old = f"{int(name[:4]) - 12}{name[4:]}"
                 for manifest in self.folder.glob("a/all/2*/manifest.json"):
                     write_manifest(manifest.parent, json.loads(
-                        manifest.read_text().replace(name, f"2016{name[4:]}")))
-                (self.folder / "a/all" / name).rename(self.folder / "a/all" / f"2016{name[4:]}")
+                        manifest.read_text().replace(name, old)))
+                (self.folder / "a/all" / name).rename(self.folder / "a/all" / old)
             self.assertEqual(run("1d", "9999d"), [True, False, True, False, False])
         self.assertEqual(run("1ms", "1ms"), [True])
         seconds = re.search(r'(?m)^quorate_backup_whole_timestamp_seconds{directory=".*/a/all"} '

@@ -7,7 +7,7 @@ import random
 import shutil
 import unittest
 
-from cluster import Cluster, ClusterTest, wait_until
+from cluster import PATIENCE, Cluster, ClusterTest, wait_until
 from test_operators import quorate
 
 KEYS = 400
@@ -145,7 +145,7 @@ class LastingDamage(unittest.TestCase):
 
     def test_a_node_that_cannot_start_blames_its_store(self):
         node, _ = self.damage(400)
-        self.assertEqual(node.process.wait(), 1)
+        self.assertEqual(node.process.wait(60 * PATIENCE), 1)
         self.assertRegex(node.last_log(), "(?s)remove the directory store/.*cannot be read: stored")
 
 
