@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-# labels: integration night
-"""A cluster of release 0.3.0 is upgraded like one of release 0.2.0."""
+# labels: integration long
+"""A cluster of release 0.3.0 is upgraded like one of release 0.2.0.
+
+This stays in the gate: no later release forgets a batch's outcome, which `release --as` needs.
+"""
 import unittest
 
 import test_release
