@@ -133,6 +133,18 @@ TEST(a_service_needs_no_namespace)
     assert_int_equal(done.result, QUO_UPDATE_DONE);
 }
 
+TEST(a_change_fails_if_the_map_with_the_states_namespace_never_comes_back)
+{
+    map->namespace_count = snapshot->map.namespace_count = 0;
+    quo_update_begin(&updates, raise_epoch, on_done, NULL);
+    for (int i = 0; i < 400; i++) {
+        world_pass(&w, 50);
+        quo_updates_retry_waiting(&updates, w.mono_us);
+    }
+    assert_int_equal(done.calls, 1);
+    assert_int_equal(done.result, QUO_UPDATE_AWAY);
+}
+
 static bool accept_loss(void *context, const struct quo_map *newest, struct quo_map *next)
 {
     if (newest->plan.id != 0 || !raise_epoch(context, newest, next))

@@ -67,6 +67,26 @@ TEST(test_it_gets_what_each_of_the_old_ones_has)
     cluster_stop(&c);
 }
 
+TEST(test_filling_goes_on_after_the_queue_of_comparisons_was_full)
+{
+    struct cluster c;
+    cluster_prepare(&c, 1);
+    cluster_open(&c);
+    write_at(&c, 0, "a", 1);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    moves_tell_all(&c);
+    struct quo_server *server = c.nodes[COMER].server;
+    server->background->exchanges->recheck_count += QUO_RECHECKS_MAX;
+    server->background->moves.arrive_us = 0;
+    quo_arrivals_advance_filling(server);
+    server->background->exchanges->recheck_count -= QUO_RECHECKS_MAX;
+    assert_int_not_equal(server->background->moves.arrive_us, UINT64_MAX);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 1);
+    cluster_stop(&c);
+}
+
 static bool tell_no_room(struct quo_store *store, struct quo_store_space *ret)
 {
     (void)store;
