@@ -129,9 +129,10 @@ RARE static enum quo_refusal identify_uncached_sender(struct quo_connection *con
     return QUO_REFUSAL_NONE;
 }
 
-static enum quo_refusal identify_sender(struct quo_connection *connection,
-                                        const struct quo_http_request *input,
-                                        const struct quo_access_identity **ret)
+/* Every request comes here, and the compiler would not inline it for two callers. */
+__attribute__((always_inline)) static inline enum quo_refusal
+identify_sender(struct quo_connection *connection, const struct quo_http_request *input,
+                const struct quo_access_identity **ret)
 {
     struct quo_credential *credential = connection->credential;
     size_t count;
