@@ -100,6 +100,32 @@ class Losses(GuardTest):
         self.empty_the_store()
         self.assertIn("may have lost its data", self.said(*self.timer))
 
+    def test_a_damaged_file_invents_no_loss(self) -> None:
+        self.said("put", "bank/ada", "1")
+        self.said(*self.timer)
+        (self.folder / "all/latest/cache.ndjson.gz").write_bytes(b"?")
+        self.empty_the_store()
+        self.said("put", "bank/ada", "1")
+        self.assertNotIn("lost", self.said(*self.timer))
+
+    def test_a_namespace_is_lost_with_the_map_but_not_by_its_removal(self) -> None:
+        for name in "removed", "shop":
+            self.said("namespace", "add", name, "--kind=cas")
+        self.said("put", "removed/ada", "1")
+        self.said(*self.timer)
+        self.said("namespace", "remove", "removed", "--yes")
+        self.assertNotIn("lost", self.said(*self.timer, "--base-every=1ms"))
+        self.said("put", "shop/ada", "1")
+        self.said(*self.timer)
+        for process in self.source.processes():
+            process.terminate()
+        data = self.source.nodes[0].data
+        old_disk = data.rename(data.with_name("old-disk"))
+        data.mkdir()
+        shutil.copy(old_disk / "IDENTITY", data)
+        self.source.start()
+        self.assertIn("may have lost its data", self.said(*self.timer))
+
     def test_deletes_that_the_feed_knows_are_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")
         self.said(*self.timer)

@@ -156,7 +156,7 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):
             path = os.path.relpath(earlier.folder, archive.folder.resolve())
             manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
-        losses, comparisons = find_comparisons(earlier, kept)
+        losses, comparisons = find_comparisons(earlier, kept, namespaces, not args.namespace)
         if "since" not in manifest and any(
                 has_lost_data(connections, namespaces, manifest, backups, database)
                 for backups in comparisons):
@@ -170,15 +170,19 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
     return manifest, progress
 
 
-def find_comparisons(earlier: Optional[Archive], kept: Optional[rotation.Rotation]) \
+def find_comparisons(earlier: Optional[Archive], kept: Optional[rotation.Rotation],
+                     namespaces: List[Document], copies_all: bool) \
         -> Tuple[int, List[Dict[str, Archive]]]:
     """Returns how many losses are known, and the backups, by namespace, that can show another. The
     job's own may be old or missing, and the newest ones may be from after the loss."""
     known = earlier.manifest.get("losses", 0) if earlier else 0
-    own = {entry["name"]: earlier for entry in earlier.namespaces} if earlier else {}
+    names = {one["name"] for one in namespaces}
+    # A cluster that starts again from its map file has lost the namespaces that were added later.
+    own = {entry["name"]: earlier for entry in earlier.namespaces
+           if copies_all or entry["name"] in names} if earlier else {}
     if not kept:
         return known, [own]
-    newest = kept.find_newest()
+    newest = {name: one for name, one in kept.find_newest().items() if name in names}
     return kept.losses, [newest, own] if known == kept.losses and own != newest else [newest]
 
 

@@ -236,10 +236,9 @@ class Archive:
                         deque(unpack(file, path, end=end), 0)
                         break
 
-    def chains(self, entries: List[Document], is_quick: bool = False) -> List[Chain]:
-        """Returns the files of each of these namespaces, from its last full copy up to this backup,
-        after checking them. A quick check reads only a part, which moves on as the chain grows.
-        It draws the part of this backup, since many increments may follow the same one."""
+    def find_chains(self, entries: List[Document]) -> List[Chain]:
+        """Returns the files of each of these namespaces, from its last full copy up to this backup.
+        It reads only manifests."""
         chains = [[(self, entry)] for entry in entries]
         archive, seen = self, set()
         while partial := [files for files in chains if "changes" in files[-1][1]]:
@@ -250,12 +249,19 @@ class Archive:
                 if files[0][1]["name"] not in known or archive.manifest["id"] in seen:
                     raise report_damage(archive.folder / MANIFEST, "does not fit into its chain")
                 files.append((archive, known[files[0][1]["name"]]))
+        return [files[::-1] for files in chains]
+
+    def chains(self, entries: List[Document], is_quick: bool = False) -> List[Chain]:
+        """Finds the chains and checks their files. A quick check reads only a part, which moves on
+        as the chain grows. It draws the part of this backup, since many increments may follow the
+        same one."""
+        chains = self.find_chains(entries)
         for files in chains:
             count = sum(entry["bytes"] for _, entry in files) // PART_BYTES if is_quick else 0
             parts = min(1 << count.bit_length(), PARTS_MAX)
-            for age, (archive, entry) in enumerate(files):
+            for age, (archive, entry) in enumerate(reversed(files)):
                 archive.check([entry], age % parts if age else random.randrange(parts), parts)
-        return [files[::-1] for files in chains]
+        return chains
 
     def earlier(self) -> "Archive":
         since = self.manifest["since"]

@@ -20,7 +20,7 @@ from tables.lines import is_over
 
 
 def count_lines(archive: Archive, entry: Document) -> int:
-    return sum(one["lines"] for _, one in archive.chains([entry], is_quick=True)[0])
+    return sum(one["lines"] for _, one in archive.find_chains([entry])[0])
 
 
 def count_records(chain: Chain, at: str, database: sqlite3.Connection) -> int:
@@ -42,19 +42,22 @@ def are_changes_unknown(connections: Connections, namespace: Document, position:
 
 def has_lost_data(connections: Connections, namespaces: List[Document], manifest: Document,
                   backups: Dict[str, Archive], database: sqlite3.Connection) -> bool:
-    """Compares a new full backup with these earlier ones, in the namespaces that both have."""
-    earlier = [(one, archive, entry) for one in namespaces if (archive := backups.get(one["name"]))
-               for entry in archive.namespaces if entry["name"] == one["name"]]
+    """Compares a new full backup with these earlier ones, by namespace. The records of a namespace
+    that it lacks count as gone."""
+    earlier = [(archive, entry) for name, archive in backups.items()
+               for entry in archive.namespaces if entry["name"] == name]
+    positions = {entry["name"]: entry["position"] for _, entry in earlier}
     limit = 2 * sum(entry["lines"] for entry in manifest["namespaces"] if entry["name"] in backups)
 
     def has_more(count: Callable[[Archive, Document], int]) -> bool:
         try:
-            return sum(count(archive, entry) for _, archive, entry in earlier) > limit
+            return sum(count(archive, entry) for archive, entry in earlier) > limit
         except Damaged:
             return True  # it may have had any number of records
 
     # The manifests alone usually show that the chains are too small, and nothing has to be read.
     return has_more(count_lines) and \
-        any(are_changes_unknown(connections, one, entry["position"]) for one, _, entry in earlier) \
+        any(are_changes_unknown(connections, one, positions[one["name"]])
+            for one in namespaces if one["name"] in positions) \
         and has_more(lambda archive, entry: count_records(
             archive.chains([entry])[0], manifest["ended"], database))
