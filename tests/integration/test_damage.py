@@ -95,6 +95,18 @@ class Damage(ClusterTest):
         self.assertGreater(self.metric(node, "quorate_node_records_healed_total"), 0)
 
 
+def damage_largest_table(node, containing=b""):
+    """Restarts the node, which turns its log into tables, and leaves it stopped."""
+    node.terminate()
+    node.start()
+    node.terminate()
+    table = max((path for path in (node.data / "store").glob("*.sst")
+                 if containing in path.read_bytes()), key=lambda path: path.stat().st_size)
+    with open(table, "r+b") as file:
+        file.seek(table.stat().st_size * 7 // 10)
+        file.write(bytes(16))
+
+
 class LastingDamage(unittest.TestCase):
     """More than one bit is damaged, in what only this node has."""
 
@@ -108,14 +120,7 @@ class LastingDamage(unittest.TestCase):
                                  "ttl": "1h"}) for number in range(first, first + 400))
             client.request("POST", "/v1/batch", body="\n".join(lines).encode(),
                            headers={"Content-Type": "application/x-ndjson"})
-        node.terminate()
-        node.start()
-        node.terminate()
-        table = max((path for path in (node.data / "store").glob("*.sst")
-                     if b"namemeta" in path.read_bytes()), key=lambda path: path.stat().st_size)
-        with open(table, "r+b") as file:
-            file.seek(table.stat().st_size * 7 // 10)
-            file.write(bytes(16))
+        damage_largest_table(node, containing=b"namemeta")
         return node.start(wait=False), client
 
     def test_the_cluster_reports_damage_in_the_expiry_index(self):
@@ -142,6 +147,31 @@ class LastingDamage(unittest.TestCase):
             self.cluster.wait_for_links()
             self.assertEqual(quorate(self.cluster, "restore", backup, "--only-missing")[0], 0)
             self.assertEqual(client.get("kept", namespace="bank").body, b"x")
+
+    def test_a_namespace_with_one_replica_comes_back_from_its_last_backup(self):
+        cluster = Cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
+        cluster.write_map(partitions=4)
+        self.enterContext(cluster)
+        node, client, backup = cluster.nodes[0], cluster.client(), cluster.folder / "backup"
+        values = {f"key-{number}": value_of(number) for number in range(KEYS)}
+        for key, value in values.items():
+            client.put(key, value)
+        self.assertEqual(quorate(cluster, "backup", backup)[0], 0)
+        damage_largest_table(node)
+        node.start()
+        cluster.wait_for_links()
+        self.assertEqual({client.get(key).status for key in values}, {200, 500})
+        wait_until(lambda: "it never heals" in str(
+            client.request("GET", "/v1/cluster").json["troubles"]), 60, "it is reported")
+        node.terminate()
+        (node.data / "store").rename(cluster.folder / "aside")
+        node.start()
+        cluster.wait_for_links()
+        for words in (("restore", backup, "--namespace=default", "--only-missing"),
+                      ("backup", cluster.folder / "next")):
+            status, said = quorate(cluster, *words)
+            self.assertEqual(status, 0, said)
+        self.assertEqual({key: client.get(key).body for key in values}, values)
 
     def test_a_node_that_cannot_start_blames_its_store(self):
         node, _ = self.damage(400)

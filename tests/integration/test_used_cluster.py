@@ -245,7 +245,7 @@ class Commands(UsedTest):
         node = self.cluster.nodes[0]
         node.kill()
         next(node.data.glob("store/MANIFEST-*")).write_bytes(b"damaged" * 100)
-        self.assertIn("remove store/ from its data directory", self.check(node, status=1))
+        self.assertIn("move store/ out of its data directory", self.check(node, status=1))
         shutil.rmtree(node.data)
         node.data.mkdir()
         (node.data / "IDENTITY").write_text(self.call(

@@ -114,9 +114,11 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_ma
             "%s has lost keys to a damaged block. Stop no other node until it has them again. If "
             "storage.damaged in its log says \"cannot be mended in place\", empty its store.%s",
             name,
-            has_unreplicated_namespace(map) ? " Back up the namespaces with only one replica "
-                                              "first, and restore them afterwards."
-                                            : "");
+            has_unreplicated_namespace(map)
+                ? " Back up the namespaces with only one replica first, and restore them "
+                  "afterwards. If one of them is damaged, it never heals, and backups fail: see "
+                  "deploy/docs/trouble.md."
+                : "");
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
         quo_troubles_add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.",
                          name, quo_format_duration((uint64_t)llabs(node->ahead_ms) / 1000, text),

@@ -23,7 +23,7 @@
 /* Appended to the message about a corrupt log. */
 static const char corrupt_advice[] =
     "; writes that were acknowledged may be missing, so this replica must not serve: while all "
-    "other nodes are up, remove store/ from its data directory, leave the rest there, and start it";
+    "other nodes are up, move store/ out of its data directory, leave the rest there, and start it";
 
 #if defined(__SANITIZE_THREAD__)
 /* RocksDB is not instrumented: the sanitizer does not see its synchronisation. */
