@@ -35,6 +35,19 @@ class GuardTest(ChainTest):
         return said
 
 
+class Names(GuardTest):
+    def test_a_backup_does_not_take_the_name_of_an_unreadable_one(self) -> None:
+        """After the clock was set back, each name follows from the one before it."""
+        self.source = self.cluster(nodes=1, replicas=1)
+        self.said(*(timer := ("backup", "all", "--keep=1h")))
+        ahead = time.strftime("%Y-%m-%dT%H-%M-%S.000Z", time.gmtime(time.time() + 50))
+        max(self.folder.glob("all/2*")).rename(self.folder / "all" / ahead)
+        self.said(*timer)
+        (max(self.folder.glob("all/2*")) / "manifest.json").write_text("?")
+        self.said(*timer)
+        self.assertEqual(len(list(self.folder.glob("all/2*"))), 3)
+
+
 class Losses(GuardTest):
     """An emptied node keeps its id, and the feed refuses positions as if its list was trimmed."""
 
@@ -117,6 +130,7 @@ class Losses(GuardTest):
         self.assertNotIn("lost", self.said(*self.timer, "--base-every=1ms"))
         self.said("put", "shop/ada", "1")
         self.said(*self.timer)
+        self.said(*(named := ("backup", "shop", "--keep=1ms", "--namespace=shop")))
         for process in self.source.processes():
             process.terminate()
         data = self.source.nodes[0].data
@@ -125,6 +139,8 @@ class Losses(GuardTest):
         shutil.copy(old_disk / "IDENTITY", data)
         self.source.start()
         self.assertIn("may have lost its data", self.said(*self.timer))
+        self.said("namespace", "add", "shop", "--kind=cas")  # it gets another id this time
+        self.assertIn("may have lost its data", self.said(*named))
 
     def test_deletes_that_the_feed_knows_are_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")

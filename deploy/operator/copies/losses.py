@@ -31,13 +31,22 @@ def count_records(chain: Chain, at: str, database: sqlite3.Connection) -> int:
     return sum(1 for _ in groupby(subjects, lambda one: one[:2] if one.kind == SET else one))
 
 
-def are_changes_unknown(connections: Connections, namespace: Document, position: str) -> bool:
-    try:
-        return any(may_hide_loss(position, page["position"], namespace) for page in read_pages(
-            connections, namespace["name"], position, "limit=1000&timeout=5s"))
-    except Refused as refused:
-        # Any other refusal says that the namespace was removed, which is no accident.
-        return refused.status == 410 or refused.status >= 500
+def are_changes_unknown(connections: Connections, namespaces: List[Document],
+                        positions: Dict[str, str]) -> bool:
+    """A namespace that is gone, or was added again, was removed on purpose only if another one
+    shows that the cluster still has its history."""
+    has_history = False
+    for namespace in (one for one in namespaces if one["name"] in positions):
+        position = positions[namespace["name"]]
+        try:
+            if any(may_hide_loss(position, page["position"], namespace) for page in read_pages(
+                    connections, namespace["name"], position, "limit=1000&timeout=5s")):
+                return True
+            has_history = True
+        except Refused as refused:
+            if refused.status == 410 or refused.status >= 500:
+                return True
+    return not has_history
 
 
 def has_lost_data(connections: Connections, namespaces: List[Document], manifest: Document,
@@ -56,8 +65,6 @@ def has_lost_data(connections: Connections, namespaces: List[Document], manifest
             return True  # it may have had any number of records
 
     # The manifests alone usually show that the chains are too small, and nothing has to be read.
-    return has_more(count_lines) and \
-        any(are_changes_unknown(connections, one, positions[one["name"]])
-            for one in namespaces if one["name"] in positions) \
+    return has_more(count_lines) and are_changes_unknown(connections, namespaces, positions) \
         and has_more(lambda archive, entry: count_records(
             archive.chains([entry])[0], manifest["ended"], database))

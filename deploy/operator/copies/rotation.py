@@ -72,14 +72,15 @@ class Rotation:
             if NAME.fullmatch(name.removesuffix(".part")) and \
                     (name.endswith(".part") or is_unfinished(self.folder / name)):
                 shutil.rmtree(self.folder / name, ignore_errors=True)
-        self.archives = read_shelf(self.folder)[0]
+        self.archives, unreadable = read_shelf(self.folder)
         # A loss that any job has noticed ends the history for all jobs of this cluster.
         self.losses: int = max([0, *(one.manifest.get("losses", 0) for one in self.archives.values()
                                      if one.manifest.get("cluster") == cluster)])
         self._now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
         if self._clock_error > CLOCK_ERROR_MAX:
             warn("no old backup is deleted until the clocks agree; check them with quorate status")
-        self._past = [name for name in self.archives if time_of(name) < self._now + CLOCK_ERROR_MAX]
+        self._past = [name for name in sorted([*self.archives, *unreadable])
+                      if time_of(name) < self._now + CLOCK_ERROR_MAX]
         # The name sorts last even if the clock was set back a little.
         self.name = name_of(max([self._now, *(time_of(name) + 0.002 for name in self._past)]))
 
