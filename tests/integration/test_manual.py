@@ -170,7 +170,9 @@ class Repairing(Installed):
         for number in (3, 4):
             self.prepare(number)
         recover = block("trouble", "quorate recover").strip()
-        self.assertIn("node-1 has all", self.type(0, recover, fails=True))
+        # These machines use the real clock, and a node that answers a second late "cannot tell".
+        wait_until(lambda: "node-1 has all" in self.type(0, recover, fails=True), 30,
+                   "recover says which writes are safe")
         self.answer(f"{recover} --accept-loss")
         self.assertEqual(self.type(0, "quorate get --level all default/colour"), "blue")
 
