@@ -145,8 +145,9 @@ static void fold_deferred_addition(struct quo_mend_request *mend)
 
 static void start_queued_mends(struct quo_service *service, struct quo_later *step)
 {
-    struct quo_mends *mends = QUO_CONTAINER_OF(step, struct quo_mends, start);
+    struct quo_mends *mends = &service->mends;
 
+    (void)step;
     while (mends->oldest != NULL && mends->under_way < QUO_MENDS_MAX) {
         struct quo_mend_request *mend = mends->oldest;
         QUO_QUEUE_REMOVE(mends->oldest, mends->newest, mend);
