@@ -46,6 +46,9 @@ class Names(GuardTest):
         (max(self.folder.glob("all/2*")) / "manifest.json").write_text("?")
         self.said(*timer)
         self.assertEqual(len(list(self.folder.glob("all/2*"))), 3)
+        with self.subTest("a name that is not a date stops nothing"):
+            (self.folder / "all/2026-02-30T00-00-00.000Z/notes").mkdir(parents=True)
+            self.said(*timer)
 
 
 class Losses(GuardTest):

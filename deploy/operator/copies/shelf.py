@@ -32,10 +32,16 @@ def time_of(name: str) -> float:
     return parse_moment(name[:10] + name[10:].replace("-", ":")).timestamp()
 
 
+def is_backup_name(name: str) -> bool:
+    with contextlib.suppress(ValueError):  # its digits may not be a date
+        return bool(NAME.fullmatch(name) and time_of(name))
+    return False
+
+
 def read_shelf(folder: pathlib.Path) -> Tuple[Dict[str, Archive], List[str]]:
     """Returns the finished backups by name, oldest first, and the names of the unreadable ones."""
     archives, unreadable = {}, []
-    for name in filter(NAME.fullmatch, names_in(folder)):
+    for name in filter(is_backup_name, names_in(folder)):
         try:
             archives[name] = Archive(folder / name)
         except (Damaged, Misuse) as failure:
