@@ -358,6 +358,13 @@ static bool play_plan(struct sim *sim, uint32_t partition)
     uint8_t at = 0;
     while (!quo_entry_has_replica_in_first_n(&former, entry.replicas[at], former_n))
         at++;
+    /* After several moves a key's former owner is unknown, so the first new key needs all replicas
+     * [J6]. */
+    uint32_t moves = former.epoch > 1;
+    for (int i = 0; i < QUO_MIN(former.n, entry.n); i++)
+        moves += former.replicas[i] != entry.replicas[i];
+    if (moves > 1)
+        keep_busy(sim, &former, former_n, &entry, entry.replicas[at], 1);
     keep_busy_without_replica(sim, &former, former_n, &entry, at);
     check_sum(sim, "after a plan");
     return false;
