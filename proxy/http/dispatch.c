@@ -148,10 +148,13 @@ static bool parse_and_authorize(struct quo_http_exchange *exchange,
                                 struct quo_problem *problem)
 {
     const struct quo_http *http = exchange->http;
+    const bool is_parsed = quo_request_parse(request, http->options.map, ret, problem);
     const bool is_understood =
-        quo_request_parse(request, http->options.map, ret, problem) &&
+        is_parsed &&
         quo_request_resolve_expiry_and_age(ret, quo_service_now_ms(http->options.service), problem);
 
+    if (is_parsed && !is_understood)
+        quo_service_refresh_clock(http->options.service);
     if (quo_http_may_log_requests(http) && !exchange->reads_lines &&
         (!is_understood || !quo_route_reads_query(ret->route)))
         quo_http_omit_query_from_log(exchange);

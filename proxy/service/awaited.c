@@ -1,7 +1,10 @@
 #include "proxy/service/awaited.h"
 
+#include "proxy/service/submit.h"
+
 /* An hlc up to this count leaves room for further versions within its millisecond. */
 #define COUNT_MAX 0x7fffu
+#define REFRESH_EVERY_US 100000u
 
 /* A fence is above its operation's submission, so that a later blind write, which forgets the
  * fence, is as well. A clock that was much further ahead has submitted nothing that anybody
@@ -43,4 +46,26 @@ uint64_t quo_awaited_ms_left(const struct quo_service *service, uint64_t hlc)
         return 0;
     const uint64_t due_ms = (hlc >> 16) + ((hlc & UINT16_MAX) > COUNT_MAX);
     return due_ms - QUO_MIN(due_ms, real_time_ms(service));
+}
+
+void quo_service_refresh_clock(struct quo_service *service)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+
+    if (!service->clock.corrected || now_us < service->next_refresh_us ||
+        service->map->namespace_count == 0)
+        return;
+    service->next_refresh_us = now_us + REFRESH_EVERY_US;
+    /* The key differs each time, in case its replicas are down or have the slow clock. */
+    const struct quo_namespace *ns = &service->map->namespaces[0];
+    const struct quo_request read = {
+        .type = QUO_REQUEST_GET,
+        .ns = ns,
+        .key = quo_slice(&now_us, sizeof now_us),
+        .consistency = {.level = QUO_LEVEL_QUORUM,
+                        .n = ns->n,
+                        .r = ns->rs,
+                        .timeout_ms = QUO_TIMEOUT_DEFAULT_MS},
+    };
+    (void)quo_submit(service, &read, NULL, NULL, NULL, NULL);
 }

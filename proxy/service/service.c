@@ -110,7 +110,10 @@ enum quo_status quo_service_submit(struct quo_service *service, const struct quo
 {
     if (!quo_version_is_none(request->consistency.snapshot))
         return quo_reading_submit_snapshot_get(service, request, answer, context, ret_ticket);
-    return quo_submit(service, request, NULL, answer, context, ret_ticket);
+    const enum quo_status status = quo_submit(service, request, NULL, answer, context, ret_ticket);
+    if (status == QUO_SKEW)
+        quo_service_refresh_clock(service);
+    return status;
 }
 
 void quo_service_abandon(struct quo_service *service, quo_ticket ticket)

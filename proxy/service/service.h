@@ -250,6 +250,11 @@ bool quo_service_ready(const struct quo_service *service, struct quo_shortage *r
 /* The moment, ms since 1970, that decides whether a value has expired. */
 uint64_t quo_service_now_ms(const struct quo_service *service);
 
+/* Call this after refusing a request as too far ahead. If the loop follows a node's clock, that one
+ * may have been slow, and only replies show it. So some nodes are asked, or a loop without other
+ * requests would refuse every retry too. */
+void quo_service_refresh_clock(struct quo_service *service);
+
 /* Operations that are not finished, answered or not. */
 uint32_t quo_service_in_flight(const struct quo_service *service);
 

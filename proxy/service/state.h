@@ -46,8 +46,9 @@ struct quo_service {
     struct quo_routes routes;
     struct quo_hedge hedge;
     struct quo_hlc clock;
-    uint64_t heard_ms; /* a clock that replicas go by, ... */
-    uint64_t heard_us; /* ...and when it read that; 0: none was heard */
+    uint64_t heard_ms;        /* a clock that replicas go by, ... */
+    uint64_t heard_us;        /* ...and when it read that; 0: none was heard */
+    uint64_t next_refresh_us; /* quo_service_refresh_clock asks no node before then. */
     struct quo_node_clocks *node_clocks;
     uint64_t nodes_zero_ms; /* of quo_node_clocks_base_ms_if_we_lag, when a node was heard last */
 

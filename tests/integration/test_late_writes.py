@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 # labels: integration plain clock
-"""A proxy whose clock is behind cannot tell that a write is late, so versions have to stop it."""
+"""Writes with not-before and not-after, beside a clock that is behind."""
 import unittest
 
+from cluster import wait_until
 from test_first_release import FAKETIME
 from test_periods import KINDS, PeriodTest, milliseconds, moment
 
 
 class SlowProxy(PeriodTest):
+    """It cannot tell that a write is late, so versions have to stop it."""
+
     options = {"proxies": 2, "timeout_ms": 30000}
 
     def test_a_late_write_replaces_nothing(self):
@@ -33,6 +36,24 @@ class SlowProxy(PeriodTest):
         self.assertEqual(self.client.counter(self.prefix, "level=all", "social").status, 404)
         self.assertEqual(self.client.request(
             "GET", f"/v1/sets/social/{self.prefix}/elements/e?level=all").status, 404)
+
+
+class SlowNode(PeriodTest):
+    options = {"nodes": 1, "proxy_settings": "loops = 1;", "timeout_ms": 30000}
+
+    def test_a_proxy_that_followed_it_learns_the_time_from_refused_writes(self):
+        def restart(offset):
+            node = self.cluster.nodes[0]
+            node.terminate()
+            node.environment.update(FAKETIME, FAKETIME=offset)
+            node.start()
+
+        def put(query):
+            return self.client.put(self.prefix, b"", f"level=eventual{query}", "cache").status
+        restart("-1h")
+        wait_until(lambda: put("") == 204, 60, "the proxy follows the node's clock")
+        restart("+0")
+        wait_until(lambda: put(f"&not-before={moment(0)}") == 204, 60, "it has the right time")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
 /* Writes and reads of sessions through services: versions above what was met, by every path. */
+#include "proxy/service/state.h"
 #include "tests/unit/service/world.h"
 
 static struct world w; /* the map alone is 8 MB */
@@ -129,6 +130,23 @@ TEST(a_write_that_is_handed_on_is_above)
     assert_true(b.response.change.changed.hlc > put.above);
     put.write.value = quo_slice_of("three");
     put.above = b.response.change.changed.hlc;
+    world_do(&w, 0, &put, &a);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_true(a.response.change.changed.hlc > put.above);
+}
+
+TEST(a_retry_succeeds_after_following_a_slow_clock)
+{
+    struct quo_service *service = w.services[0].service;
+    struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
+
+    world_pass(&w, 4 * QUO_SKEW_MAX_MS);
+    quo_hlc_correct(&service->clock, w.wall_ms - 2 * QUO_SKEW_MAX_MS, w.mono_us, 7);
+    put.above = put.consistency.awaited_hlc = w.wall_ms << 16;
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(quo_service_submit(service, &put, NULL, NULL, NULL), QUO_SKEW);
+    world_pass(&w, 100);
+    assert_in_range(w.sent[QUO_MESSAGE_QUERY], 2, WORLD_REPLICAS);
     world_do(&w, 0, &put, &a);
     assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
     assert_true(a.response.change.changed.hlc > put.above);
