@@ -360,7 +360,7 @@ static bool play_plan(struct sim *sim, uint32_t partition)
         at++;
     /* After several moves a key's former owner is unknown, so the first new key needs all replicas
      * [J6]. */
-    uint32_t moves = former.epoch > 1;
+    uint32_t moves = 0;
     for (int i = 0; i < QUO_MIN(former.n, entry.n); i++)
         moves += former.replicas[i] != entry.replicas[i];
     if (moves > 1)
