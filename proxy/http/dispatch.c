@@ -153,8 +153,6 @@ static bool parse_and_authorize(struct quo_http_exchange *exchange,
         is_parsed &&
         quo_request_resolve_expiry_and_age(ret, quo_service_now_ms(http->options.service), problem);
 
-    if (is_parsed && !is_understood)
-        quo_service_refresh_clock(http->options.service);
     if (quo_http_may_log_requests(http) && !exchange->reads_lines &&
         (!is_understood || !quo_route_reads_query(ret->route)))
         quo_http_omit_query_from_log(exchange);
@@ -164,6 +162,8 @@ static bool parse_and_authorize(struct quo_http_exchange *exchange,
         return false;
     }
     quo_http_traffic_record_request(exchange, ret, is_understood);
+    if (is_parsed && !is_understood)
+        quo_service_refresh_clock(http->options.service);
     if (!is_understood)
         quo_http_blame_unconfirmed_map(http, problem);
     return is_understood && check_quota(http, ret, problem);
