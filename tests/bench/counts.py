@@ -137,6 +137,7 @@ class Load:
         self.lanes = [Lane(self.proxy.http_port, f"key-{i}", accepted) for i in range(LANES)]
         self.keys, self.sent = KEYS, 0
         self.answered = collections.Counter()  # answers by whose replies they came from
+        self.in_step = contextlib.nullcontext  # surrounds each lone operation, and each round
 
     def prepare(self, operation):
         """Brings the keys of the operation to where further ones cost the same."""
@@ -162,8 +163,9 @@ class Load:
 
     def one_by_one(self, operation, count):
         for _ in range(count):
-            self._send(operation, self.lanes[0])
-            self._receive(self.lanes[0])
+            with self.in_step(operation):
+                self._send(operation, self.lanes[0])
+                self._receive(self.lanes[0])
         return count
 
     def at_once(self, operation, rounds):
@@ -175,11 +177,12 @@ class Load:
         return rounds * len(self.lanes)
 
     def _round(self, operation, when_sent=lambda: None):
-        for lane in self.lanes:
-            self._send(operation, lane)
-        when_sent()
-        for lane in self.lanes:
-            self._receive(lane)
+        with self.in_step(operation):
+            for lane in self.lanes:
+                self._send(operation, lane)
+            when_sent()
+            for lane in self.lanes:
+                self._receive(lane)
 
     def _receive(self, lane):
         lane.receive()
@@ -371,6 +374,21 @@ class CountedCluster(BenchCluster):
         self.counted = [("proxy", Counted(self.proxy))]
         self.counted += [("nodes", Counted(node)) for node in self.cluster.nodes]
         self.frames_at_rest = 0
+
+    def __enter__(self):
+        super().__enter__()
+        self.load.in_step = self._in_step
+        return self
+
+    @contextlib.contextmanager
+    def _in_step(self, operation):
+        """Waits until every node syncs a write. The answer needs only a quorum, so the scheduler
+        could leave one node behind, which would allocate memory for its backlog."""
+        before = [(node, node.now()["syncs"]) for _, node in self.counted[1:]]
+        yield
+        if operation.method != "GET":
+            beat.wait_meanwhile(lambda: all(node.now()["syncs"] > syncs for node, syncs in before),
+                                "every node syncs the write")
 
     def _now(self):
         counts = collections.Counter()
