@@ -23,6 +23,7 @@ static bool try_page(bool waits)
     const enum quo_status status =
         waits ? quo_service_wait_for_changes(service, &request, 10, keep_page, &page, &ticket)
               : quo_service_list_changes(service, &request, keep_page, &page, &job);
+    quo_service_run_queued(service);
     heap.is_watched = false;
     run_for(status == QUO_OK ? 2 * TIMEOUT_MS : 0);
     assert_int_equal(pages, status == QUO_OK);

@@ -276,7 +276,6 @@ TEST(members_of_another_kind_are_named)
         assert_refused(rows[i].line, rows[i].word);
 }
 
-/* Every beginning of a line is less than a line. */
 TEST(a_misspelt_member_is_refused_with_all_that_a_line_may_have)
 {
     static const char text[] = "{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"if_match\":\"*\"}";

@@ -381,7 +381,9 @@ TEST(faults_only_delay_it)
 {
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
-        cluster_start(&c, seed);
+        cluster_prepare(&c, seed);
+        c.options.keeps_changes = seed % 2 == 0;
+        cluster_open(&c);
         write_keys(3, 0, (uint32_t)below(&c, 5000));
         links_set(&c, true);
         c.lost_in = 50;

@@ -185,6 +185,8 @@ TEST(values_that_end_together_are_read_all_or_none)
         assert_int_equal(
             quo_service_read_atomic(w.services[0].service, &read, keep_verdicts, verdicts, &job),
             QUO_OK);
+        world_end_turn(&w);
+        assert_true(w.count > 0);
         for (int i = 0; i < frames && w.count > 0; i++)
             world_deliver(&w, 0);
         world_skip(&w, 200);

@@ -23,6 +23,7 @@ static bool try(int service, const struct quo_request *request)
     heap.is_watched = true;
     enum quo_status status =
         quo_service_submit(w.services[service].service, request, keep_answer, &a, &ticket);
+    quo_service_run_queued(w.services[service].service);
     heap.is_watched = false;
     assert_true(status == QUO_OK || status == QUO_NO_MEMORY);
     world_run(&w);

@@ -44,6 +44,7 @@ static void fail_each(uint32_t partitions, enum quo_status (*begin)(void), void 
         heap_fail(k);
         heap.is_watched = true;
         enum quo_status status = begin();
+        quo_service_run_queued(w.f.service);
         heap.is_watched = false;
         scan_serve(&w);
         heap.fail_in = 0;
