@@ -38,7 +38,7 @@ def measured(row, field, unit=1):
 PUT, GET = "quorate: strong PUT", "quorate: strong GET"
 GOALS = [
     *(Goal(f"YCSB {workload}, strong, to etcd", ">=", least, to_etcd(f"YCSB {workload}, strong"))
-      for workload, least in (("A", 2.5), ("B", 2.5), ("C", 2.5), ("F", 2))),
+      for workload, least in (("A", 3), ("B", 3), ("C", 3), ("F", 2))),
     *(Goal(f"YCSB {workload}, strong, p99 of writes, to etcd", "<=", 1,
            to_etcd(f"YCSB {workload}, strong", "write_p99_us")) for workload in "AF"),
     *(Goal(f"one key, {write}, 64 clients to one", ">=", 8,

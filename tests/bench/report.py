@@ -128,8 +128,9 @@ class Results:
         if value is None:
             return None
         blurred = blur(*series) if len(series) == 2 else ""
-        # Noise decides a goal whose limit is as near to 1 as the ratio may be.
-        is_open = blurred and max(goal.limit, 1 / goal.limit) <= 1 + max(map(spread_of, series))
+        # Another run could put a ratio this close to its goal on the other side of it.
+        low, high = sorted((value, goal.limit))
+        is_open = len(series) == 2 and high < low * (1 + max(map(spread_of, series)))
         return [goal.text, f"{goal.sign} {goal.limit:.3g}{goal.unit}",
                 blurred or f"{value:.3g}{goal.unit}",
                 "undecided" if is_open else "reached" if reached else "not reached"]

@@ -148,14 +148,20 @@ class Report(unittest.TestCase):
         self.assertRegex(text, r"quorate: eventual PUT +9 .* 0  groups of 40\n")
         self.assertRegex(text, r"quorate: strong PUT +200 +100% +5000\.0 +0\.50 +1\.00 +2\.00 +0\n")
         self.assertRegex(text, r"etcd: put +40 .* 2  loaded\n")
-        self.assertRegex(text, r"strong PUT, to etcd put over JSON +>= 5x +5x  reached")
+        self.assertRegex(text, r"strong PUT, to etcd put over JSON +>= 5x +5x  undecided")
 
     def test_a_ratio_within_the_spread_is_not_shown(self):
         for row in ("redis: SET + WAIT 1", "etcd: gRPC, put"):
-            self.results.add(run_of(row, 120))
+            self.results.add(run_of(row, 150))
         text = report.as_text(self.results, {})
         self.assertRegex(text, r"WAIT 1 +>= 0.8x +within the spread of 100%  undecided")
         self.assertRegex(text, r"over gRPC +>= 3x +within the spread of 100%  not reached")
+
+    def test_a_goal_is_decided_only_beyond_the_spread(self):
+        for rate, wanted in ((20, "10x  reached"), (50, "4x  undecided"), (80, "2.5x  undecided")):
+            self.setUp()
+            self.results.add(run_of("etcd: gRPC, put", rate))
+            self.assertRegex(report.as_text(self.results, {}), f"over gRPC +>= 3x +{wanted}")
 
     def test_turns_make_one_measurement(self):
         whole = report.joined([run_of("", 100, 1000, lost=1), run_of("", 200, 9000, lost=2),
