@@ -97,6 +97,7 @@ class Changing(Installed):
     def test_namespaces_map_nodes_and_zones(self):
         self.assertRegex(self.answer(block("cluster-map", "namespace add"), "shop"), r"shop +cas")
         self.type(0, "quorate namespace add bank --kind cas; quorate namespace add feed --kind lww")
+        self.assertIn("Nothing holds", self.type(0, block("trouble", "quorate release")))
         self.type(0, inline("overload", "quorate namespace set"))
         self.type(0, inline("storage", "quorate namespace set"))
         self.machines[0].write("usr/local/bin/editor", EDITOR)
@@ -147,13 +148,14 @@ class Guarding(Installed):
 
 
 class Repairing(Installed):
+    """The map must not change before the recovery. A process that starts with a newer map raises
+    the epochs of all entries, and earlier comparisons no longer show which writes are safe."""
+
     count = 5
 
     def test_lost_stores_disks_and_machines(self):
         self.await_status("All is well")
         self.assertIn("\nready\n", self.type(0, block("trouble", "journalctl")))
-        self.assertIn("Nothing holds", self.type(0, "quorate namespace add bank --kind cas; " +
-                                                 block("trouble", "quorate release")))
         self.type(2, "systemctl stop quorate-node; rm -r /var/lib/quorate/*")
         self.type(2, block("trouble", "quorate-remake-identity"))
         self.await_status("node-3 is catching up")
