@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "proxy/collections/deferred.h"
+#include "proxy/service/state.h"
 #include "sim.h"
 #include "storage-node/engine/cache/store_cached.h"
 
@@ -61,7 +62,13 @@ static void check_clock(struct sim *sim, struct sim_process *proxy)
 
     if (sim_zone_of_proxy(sim, proxy->number) != NULL && ms > sim_fastest_clock_ms(sim))
         sim->ballot_lead_ms = QUO_MAX(sim->ballot_lead_ms, ms - sim_fastest_clock_ms(sim));
-    if (ms > sim_fastest_clock_ms(sim) + CLOCK_SLACK_MS)
+    if (ms <= sim_fastest_clock_ms(sim) + CLOCK_SLACK_MS)
+        return;
+    /* A corrected clock advances with the monotonic one, which the simulator speeds up for the
+     * mover. That makes it the fastest real clock. */
+    if (proxy->number == SIM_MOVER && proxy->service->clock.corrected)
+        sim->clock_lead_ms += (int64_t)(ms - sim_fastest_clock_ms(sim));
+    else
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                     "the clock of %s is %llu ms ahead of the fastest real one",
                     sim_process_name(proxy), (unsigned long long)(ms - sim_fastest_clock_ms(sim)));
