@@ -55,6 +55,17 @@ uint64_t sim_fastest_clock_ms(const struct sim *sim)
     return SIM_WALL_BASE_MS + sim->skipped_ms + sim->now / 1000 + (uint64_t)sim->clock_lead_ms;
 }
 
+/* A corrected clock advances with the monotonic one, which the simulator speeds up for the mover.
+ * Returns how far that can have put it ahead. Up to there it counts as a real clock. */
+static uint64_t paced_lead_max_ms(const struct sim *sim, const struct sim_process *proxy)
+{
+    const struct quo_hlc *clock = &proxy->service->clock;
+
+    if (proxy->number != SIM_MOVER || !clock->corrected)
+        return 0;
+    return (sim_paced_us(sim) - clock->base_mono_us) / SIM_MS;
+}
+
 /* [W9] Each version and each verdict on expiry comes from a proxy's clock. */
 static void check_clock(struct sim *sim, struct sim_process *proxy)
 {
@@ -64,9 +75,7 @@ static void check_clock(struct sim *sim, struct sim_process *proxy)
         sim->ballot_lead_ms = QUO_MAX(sim->ballot_lead_ms, ms - sim_fastest_clock_ms(sim));
     if (ms <= sim_fastest_clock_ms(sim) + CLOCK_SLACK_MS)
         return;
-    /* A corrected clock advances with the monotonic one, which the simulator speeds up for the
-     * mover. That makes it the fastest real clock. */
-    if (proxy->number == SIM_MOVER && proxy->service->clock.corrected)
+    if (ms <= sim_fastest_clock_ms(sim) + paced_lead_max_ms(sim, proxy))
         sim->clock_lead_ms += (int64_t)(ms - sim_fastest_clock_ms(sim));
     else
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,

@@ -737,7 +737,7 @@ struct sim {
     bool unsafe_disk, unsafe_amnesia; /* the world lies: the checkers must notice */
     bool clients_only;                /* judge by what clients saw and by nothing else */
     bool is_oracle_off;               /* likewise, for the rest of this seed */
-    int64_t clock_lead_ms;            /* The most that any wall clock was ahead of the true time. */
+    int64_t clock_lead_ms;            /* The most that any real clock was ahead of the true time. */
     uint64_t ballot_lead_ms;          /* The most that far ballots put a proxy ahead of that. */
     bool audit_only;                  /* likewise, by what proxies find in their own answers */
 };
