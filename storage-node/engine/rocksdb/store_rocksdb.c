@@ -30,8 +30,8 @@ static const char corrupt_advice[] =
 const char *__tsan_default_suppressions(void);
 const char *__tsan_default_suppressions(void)
 {
-    /* RocksDB also passes zstd's contexts from thread to thread. */
-    return "called_from_lib:librocksdb.so\ncalled_from_lib:libzstd.so\n";
+    /* RocksDB also passes zstd's contexts and LZ4's output from thread to thread. */
+    return "called_from_lib:librocksdb.so\ncalled_from_lib:libzstd.so\ncalled_from_lib:liblz4.so\n";
 }
 #endif
 
