@@ -51,6 +51,8 @@ struct harness {
     const struct quo_overload_limits *limits;
     bool fixed_replicas;
     bool keeps_changes;
+    const char *build;
+    bool (*mesh_knows)(struct quo_transport *mesh, uint64_t peer, uint32_t version);
     uint32_t (*oldest_peer)(struct quo_transport *transport);
     bool (*knows)(struct quo_transport *transport, uint64_t peer, uint32_t version);
     bool (*any_proxy)(struct quo_transport *transport, uint64_t *ret_peer);
@@ -248,6 +250,8 @@ static inline enum quo_status server_open(struct harness *h, char *why, size_t w
         .keeps_changes = h->keeps_changes,
         .oldest_peer = h->oldest_peer,
         .knows = h->knows,
+        .build = h->build,
+        .mesh_knows = h->mesh_knows,
         .any_proxy = h->any_proxy,
     };
     return quo_server_new(&options, &h->server, why, why_size);
