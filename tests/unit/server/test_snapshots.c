@@ -123,3 +123,44 @@ SERVER_TEST(a_snapshot_ends_when_half_of_the_room_is_gone)
     pass_time(h, 1000);
     assert_int_equal(ask_step(h, QUO_SNAPSHOT_OPEN, 1), QUO_GONE);
 }
+
+SERVER_TEST(a_node_and_an_owner_have_only_so_many_snapshots)
+{
+    struct harness *h = *state;
+    const uint64_t owner = UINT64_C(1) << QUO_SNAPSHOT_OWNER_SHIFT;
+
+    take_snapshot(h, 1);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_PAUSE, 1), QUO_BUSY);
+    for (uint64_t i = 0; i < QUO_SNAPSHOTS_OF_OWNER_MAX; i++)
+        take_snapshot(h, owner + i);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_PAUSE, owner + 99), QUO_TOO_LARGE);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_END, owner), QUO_OK);
+    for (uint64_t i = QUO_SNAPSHOTS_OF_OWNER_MAX; i < QUO_SNAPSHOTS_MAX; i++)
+        take_snapshot(h, i);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_PAUSE, 99), QUO_TOO_LARGE);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_END, 1), QUO_OK);
+    quo_server_drain(h->server);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_PAUSE, 99), QUO_BUSY);
+}
+
+SERVER_TEST(a_snapshot_is_listed_only_after_all_steps_in_their_order)
+{
+    struct harness *h = *state;
+
+    take_snapshot(h, 1);
+    h->transport.events->on_down(h->transport.receiver, 77);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_PAUSE, 2), QUO_OK);
+    h->transport.events->on_down(h->transport.receiver, 78);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_KEEP, 2), QUO_GONE);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_RESUME, 2), QUO_OK);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_OPEN, 2), QUO_GONE);
+    pass_time(h, 1000);
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_KEEP, 2), QUO_MALFORMED); /* It has no read set. */
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_LIST, 0), QUO_OK);
+    const struct quo_slice items = last_other(h)->snapshots.bytes;
+    assert_int_equal(items.len, QUO_SNAPSHOT_ITEM_SIZE);
+    assert_int_equal(quo_version_decode(items.data).node, 1);
+    assert_int_equal(quo_get_u32(items.data + QUO_VERSION_SIZE), QUO_SNAPSHOT_IDLE_MS - 1000);
+    h->mono_us += QUO_SNAPSHOT_IDLE_MS * MS;
+    assert_int_equal(ask_step(h, QUO_SNAPSHOT_RENEW, 1), QUO_GONE);
+}
