@@ -527,3 +527,27 @@ TEST(test_scan_that_fails)
     h.store->ops = memory;
     harness_stop(&h);
 }
+
+SERVER_TEST(a_map_that_replaces_a_replica_is_refused_with_both_names)
+{
+    struct harness *h = *state;
+    struct quo_map *next = calloc(1, sizeof *next);
+    char why[800];
+
+    assert_non_null(next);
+    map_fill(next, 9);
+    for (uint32_t i = 0; i < next->namespace_count; i++)
+        next->namespaces[i].ws = 2;
+    next->nodes[next->node_count++] = (struct quo_node_info){.replica = STRANGER, .name = "dora"};
+    next->entries[2] = next->entries[6] = entry_of(9, SELF, SECOND, STRANGER);
+    assert_int_equal(quo_server_check_map_against_map(h->map, next, SELF, false, why, sizeof why),
+                     QUO_INVALID);
+    assert_non_null(strstr(why, "partition 2:"));
+    assert_non_null(strstr(why, "(without: 0000000000000021; new: dora)"));
+    assert_int_equal(quo_server_check_map_against_map(h->map, next, SELF, true, why, sizeof why),
+                     QUO_OK);
+    next->entries_digest = quo_map_digest_entries(next); /* Such a map comes from moves. */
+    assert_int_equal(quo_server_check_map_against_map(h->map, next, SELF, false, why, sizeof why),
+                     QUO_OK);
+    free(next);
+}

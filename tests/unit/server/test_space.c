@@ -464,3 +464,53 @@ TEST(a_full_disk_refuses_new_data_first_and_deletes_last)
     assert_true(quo_server_writable(h->server));
     write_key(h, "c", 1, 1, QUO_OK);
 }
+
+static void count_expiring(struct harness *h, uint8_t ns, uint64_t ttl_ms, int64_t sign)
+{
+    uint8_t key[10] = {[5] = ns}, bytes[256];
+    const struct quo_record record = {
+        .flags = QUO_RECORD_BLIND | QUO_RECORD_EXPIRES, .version = version_of(1), .ttl_ms = ttl_ms};
+    const struct quo_range_entry entry = {quo_slice(key, sizeof key),
+                                          quo_slice(bytes, quo_record_size(&record)), 90};
+
+    quo_record_encode(&record, bytes);
+    quo_usage_adjust_for_record(h->server, &entry, sign);
+}
+
+TEST(a_value_stops_counting_when_it_expires_and_is_not_subtracted_again)
+{
+    struct harness *h = *state;
+
+    count_expiring(h, NS_MIXED, 60000, 1);
+    count_expiring(h, NS_MIXED, 5000, 1);
+    count_expiring(h, NS_LWW, 5000, 1);
+    h->wall_ms += 4999;
+    assert_int_equal(ask_bytes(h, NS_MIXED), 200);
+    h->wall_ms += 1024;
+    assert_int_equal(ask_bytes(h, NS_MIXED), 100);
+    h->wall_ms = START_MS; /* The clock is set back. */
+    restart_node(h, true);
+    count_expiring(h, NS_MIXED, 5000, -1);
+    assert_int_equal(ask_bytes(h, NS_MIXED), 100);
+}
+
+static void add_outdated(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+{
+    (void)store, (void)key;
+    space.free += bytes;
+}
+
+TEST(the_engine_hears_how_many_bytes_a_delete_has_freed)
+{
+    struct harness *h = *state;
+    static struct quo_store_ops ops;
+
+    ops = *h->store->ops;
+    ops.outdate = add_outdated;
+    h->store->ops = &ops;
+    space.free = 0;
+    write_key(h, "a", 1, 5000, QUO_OK);
+    write_key(h, "a", 2, 1000, QUO_OK);
+    write_key(h, "a", 3, 0, QUO_OK);
+    assert_in_range(space.free, 1000, 1099);
+}
