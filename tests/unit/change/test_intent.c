@@ -23,7 +23,8 @@ static struct quo_intent make_intent(void)
 static struct quo_record encode_intent(struct quo_intent intent)
 {
     quo_intent_encode(&intent, bytes);
-    return (struct quo_record){.flags = QUO_RECORD_INTENT,
+    return (struct quo_record){.flags =
+                                   intent.is_convoy ? QUO_RECORD_FLAGS_HELD : QUO_RECORD_INTENT,
                                .intent = quo_slice(bytes, quo_intent_size(&intent))};
 }
 
@@ -76,4 +77,40 @@ TEST(only_a_later_success_of_the_same_request_counts)
 
     for (size_t i = 0; i < QUO_COUNT(decisions); i++)
         assert_int_equal(quo_intent_is_committed(&intent, &decisions[i]), i < 2);
+}
+
+TEST(a_convoy_is_read_only_if_its_lines_are_whole_and_in_range)
+{
+    /* Each row has an offset in the line, and a byte that is not allowed there. */
+    static const uint8_t damages[][2] = {{0, 0},
+                                         {24, QUO_CONVOY_MAX},
+                                         {25, 0},
+                                         {25, QUO_CHANGE_RESOLVE},
+                                         {25, QUO_CHANGE_CHECK + 1},
+                                         {26, QUO_CONDITION_ABSENT + 1},
+                                         {28, QUO_CONDITIONS_MAX + 1}};
+    struct quo_intent_line read, line = {.write = {.type = QUO_CHANGE_PUT,
+                                                   .tag_count = QUO_CONDITIONS_MAX,
+                                                   .tags = {{1, 2}, {3, 4}}}};
+    uint8_t lines[512] = {0};
+    const size_t size = quo_intent_line_size(&line.write);
+    struct quo_intent intent = {
+        .is_convoy = true, .proxy = 77, .key = quo_slice_of("z"), .lines = quo_slice(lines, size)};
+
+    quo_opid_make_atomic(&line.write.opid);
+    quo_intent_line_encode(&line, lines);
+    struct quo_record record = encode_intent(intent);
+    assert_true(quo_intent_decode(&record, &found));
+    assert_int_equal(found.proxy, 77);
+    quo_intent_line_decode(&found, 0, &read);
+    assert_memory_equal(read.write.tags, line.write.tags, sizeof line.write.tags);
+    for (size_t cut = 1; record.intent.len-- > 0; cut++)
+        assert_int_equal(quo_intent_decode(&record, &found), cut == size);
+    for (size_t i = 0; i < QUO_COUNT(damages); i++) {
+        quo_intent_line_encode(&line, lines);
+        lines[damages[i][0]] = damages[i][1];
+        intent.lines.len = size + (damages[i][0] == 28 ? QUO_VERSION_SIZE : 0);
+        record = encode_intent(intent);
+        assert_false(quo_intent_decode(&record, &found));
+    }
 }

@@ -1,0 +1,150 @@
+/* What the steps of a convoy do to one key, and when they refuse (api/protocol/atomic.md). */
+#include "tests/unit/change/batch_key.h"
+
+static enum quo_decision decide_convoy(uint64_t judged, uint64_t applied)
+{
+    const struct quo_part part = {
+        .type = QUO_PART_CONVOY_DECIDE, .from = convoy.from, .verdicts = {judged, applied}};
+
+    return resolve_batch(CONVOY, &part, 0);
+}
+
+static enum quo_decision carry_out(uint8_t id, struct quo_version noted)
+{
+    return resolve_batch(
+        id, &(struct quo_part){.type = QUO_PART_CONVOY_CARRY, .verdicts = {1, 1}, .noted = noted},
+        0);
+}
+
+TEST(only_applied_lines_count_and_only_judged_ones_are_recorded)
+{
+    static const int64_t amounts[] = {10, -500, -600, 7, 1};
+    struct quo_passage passage = {.document = NULL};
+
+    for (size_t i = 0; i < QUO_COUNT(amounts); i++)
+        add_amount((uint8_t)i, amounts[i]);
+    hold_for_convoy();
+    assert_true(quo_intent_decode(&record, &convoy));
+    assert_false(quo_convoy_has_line_from_batches(&convoy, 0x20));
+    quo_passage_init(&passage, &record);
+    assert_true(quo_convoy_apply_committed_lines(&passage, changer, &convoy,
+                                                 (struct quo_verdicts){0x1b, 0x11}));
+    assert_true(quo_slice_equal(passage.record.value, quo_slice_of("111")));
+    EXPECT_STEP(decide_convoy(0x1b, 0x11), WRITE, DONE);
+    expect_account("111", false);
+    assert_true(quo_version_equal(record.changed, passage.record.changed));
+    assert_int_equal(entry_of(1).code, QUO_CHANGE_BOUND);
+    assert_int_equal(entry_of(1).result, 110);
+    assert_int_equal(quo_ring_count(record.ring), 4);
+    EXPECT_STEP(decide_convoy(1, 1), FOUND, DONE);
+    assert_int_equal(result.verdicts.applied, 0x11);
+}
+
+TEST(a_hold_needs_a_ballot_near_its_beginning_with_free_versions_below)
+{
+    const uint64_t newest = at_ms(RING_MS).hlc;
+    const struct quo_version ballots[][2] = {
+        /* The first of each pair is refused. */
+        {at_ms(-5001), at_ms(-5000)},
+        {at_ms(5001), at_ms(5000)},
+        {{at_ms(0).hlc, QUO_CONVOY_MAX}, {at_ms(0).hlc, QUO_CONVOY_MAX + 1}},
+        {{newest, 1000 + QUO_CONVOY_MAX}, {newest, 1001 + QUO_CONVOY_MAX}}};
+
+    for (size_t i = 0; i < QUO_COUNT(ballots); i++) {
+        reset_key();
+        fill_ring(i > 0, false);
+        record.version = i > 0 ? at_ms(RING_MS) : record.changed;
+        context.ballot = ballots[i][0];
+        EXPECT_STEP(hold_for_convoy(), KEEP, HELD);
+        context.ballot = ballots[i][1];
+        EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
+    }
+}
+
+TEST(a_hold_leaves_room_for_sixteen_other_decisions_and_keeps_its_own)
+{
+    const struct quo_part settle = {.type = QUO_PART_CONVOY_DECIDE, .from = convoy.from};
+
+    add_amount(0, 1);
+    fill_ring(QUO_RING_KEYED_MAX - 17, false);
+    EXPECT_STEP(hold_for_convoy(), KEEP, RING_FULL);
+    fill_ring(QUO_RING_KEYED_MAX - 18, false);
+    EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
+    for (uint8_t other = 1; other <= 16; other++)
+        EXPECT_STEP(resolve_batch(other, &settle, 0), WRITE, FENCED);
+    EXPECT_STEP(resolve_batch(17, &settle, 0), KEEP, RING_FULL);
+    EXPECT_STEP(decide_convoy(1, 1), WRITE, DONE);
+}
+
+TEST(a_hold_waits_for_notes_only_at_twice_the_wanted_entries)
+{
+    context.keyed_max = 4;
+    context.notes.is_chosen = true;
+    fill_ring(8, false);
+    EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
+    quo_record_release(&record);
+    fill_ring(9, false);
+    assert_int_equal(hold_for_convoy(), QUO_DECISION_NOTE);
+    context.notes.noting = QUO_NOTING_DONE;
+    EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
+    assert_int_equal(quo_ring_count(record.ring), 3); /* Two entries stay, beside the keepsake. */
+}
+
+TEST(a_held_key_lets_only_strangers_be_settled)
+{
+    const struct quo_part refuse = {
+        .type = QUO_PART_REFUSE, .from = convoy.from, .code = QUO_CHANGE_FENCED};
+    const struct quo_part hold = {.type = QUO_PART_CONVOY_HOLD, .intent = &convoy};
+
+    add_amount(1, 1);
+    add_amount(2, 1);
+    hold_for_convoy();
+    EXPECT_STEP(resolve_batch(CONVOY + 1, &hold, 0), KEEP, HELD);
+    assert_int_equal(resolve_batch(2, &refuse, 0), QUO_DECISION_HELD);
+    assert_int_equal(resolve_batch(CONVOY, NULL, 1), QUO_DECISION_HELD);
+    assert_int_equal(resolve_batch(7, NULL, 0), QUO_DECISION_HELD);
+    EXPECT_STEP(resolve_batch(7, &refuse, 0), WRITE, FENCED);
+    EXPECT_STEP(resolve_batch(7, NULL, 0), FOUND, FENCED);
+    EXPECT_STEP(resolve_batch(8, NULL, -1), WRITE, FENCED);
+    record.intent.len--;
+    assert_int_equal(resolve_batch(9, &refuse, 0), QUO_DECISION_HELD);
+}
+
+TEST(without_history_only_the_key_with_the_intent_can_decide_and_for_nobody)
+{
+    add_amount(0, 1);
+    context.floor = at_ms(0);
+    assert_int_equal(decide_convoy(1, 1), QUO_DECISION_RECALL);
+    context.notes.recall = QUO_RECALL_NOTHING;
+    EXPECT_STEP(decide_convoy(1, 1), UNPROVABLE, HISTORY_LOST);
+    EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
+    EXPECT_STEP(decide_convoy(1, 1), WRITE, FENCED);
+    expect_account("100", false);
+    context.notes.recall = QUO_RECALL_NOT_ASKED;
+    EXPECT_STEP(decide_convoy(1, 1), FOUND, FENCED);
+}
+
+TEST(a_noted_decision_stands_and_is_carried_out_once_there_is_room)
+{
+    add_amount(0, 1);
+    add_amount(1, 20);
+    hold_for_convoy();
+    context.notes = (struct quo_notes){.recall = QUO_RECALL_FOUND, .entry.result = ~INT64_C(2)};
+    fill_ring(QUO_RING_KEYED_MAX, false);
+    EXPECT_STEP(decide_convoy(1, 1), KEEP, RING_FULL);
+    EXPECT_STEP(carry_out(CONVOY, QUO_VERSION_NONE), KEEP, RING_FULL);
+    fill_ring(0, false);
+    EXPECT_STEP(decide_convoy(1, 1), WRITE, DONE);
+    expect_account("120", false);
+    assert_int_equal(quo_ring_count(record.ring), 1);
+}
+
+TEST(noted_entries_are_dropped_once_and_never_under_another_intent)
+{
+    fill_ring(5, false);
+    EXPECT_STEP(carry_out(1, at_ms(RING_MS + 2)), WRITE, DONE);
+    assert_int_equal(quo_ring_count(record.ring), 3);
+    EXPECT_STEP(carry_out(1, at_ms(RING_MS + 2)), KEEP, DONE);
+    hold_for_convoy();
+    EXPECT_STEP(carry_out(1, at_ms(RING_MS + 3)), KEEP, DONE);
+}
