@@ -91,6 +91,12 @@ TEST(the_decision_knows_the_oldest_and_the_newest_intent)
     expect_steps("decide3");
     assert_int_equal(effects.list[0].from, 498);
     assert_int_equal(effects.list[0].above, 500);
+    assert_int_equal(effects.list[0].set.hlc, 500);
+    quo_atomic_handle_event(
+        &batch, &(struct quo_atomic_event){.key = 3, .result = QUO_ATOMIC_CUT_OFF, .at = {600, 1}},
+        &effects);
+    expect_steps("drop0 drop1 drop2");
+    assert_int_equal(batch.cutoff.hlc, 600);
 }
 
 TEST(a_batch_gives_way_twice_and_then_goes_key_by_key)
@@ -140,6 +146,11 @@ TEST(the_first_key_that_fails_is_named_and_later_intents_are_removed)
         .key = 4, .result = QUO_ATOMIC_FAILED, .code = QUO_CHANGE_BOUND, .line = 2};
     quo_atomic_handle_event(&batch, &refused, &effects);
     expect_steps("refuse1 drop0 drop2");
+    report_step(0, QUO_ATOMIC_DONE);
+    expect_steps("");
+    report_step(2, QUO_ATOMIC_DONE);
+    report_step(1, QUO_ATOMIC_DONE);
+    expect_steps("answer4");
 }
 
 TEST(a_step_that_fails_leaves_no_intent_behind)
@@ -156,5 +167,28 @@ TEST(only_a_batch_that_has_waited_is_too_late)
 {
     assert_true(quo_atomic_is_too_late_to_start(900, 100, 30));
     assert_false(quo_atomic_is_too_late_to_start(900, 100, 10));
+    assert_false(quo_atomic_is_too_late_to_start(900, 80, 10));
     assert_false(quo_atomic_is_too_late_to_start(0, 100, 30));
+}
+
+TEST(the_answer_is_the_refusal_that_the_last_key_has_recorded)
+{
+    static const struct {
+        enum quo_atomic_result hold, refuse;
+        uint8_t code, line;
+        enum quo_atomic_ending ending;
+    } rows[] = {{QUO_ATOMIC_FAILED, QUO_ATOMIC_FAILED, QUO_CHANGE_BOUND, 2, QUO_ATOMIC_REFUSED},
+                {QUO_ATOMIC_FAILED, QUO_ATOMIC_FAILED, QUO_CHANGE_CONDITION, 1, QUO_ATOMIC_REFUSED},
+                {QUO_ATOMIC_DONE, QUO_ATOMIC_FAILED, QUO_CHANGE_FENCED, 0, QUO_ATOMIC_LOST},
+                {QUO_ATOMIC_FAILED, QUO_ATOMIC_MAYBE, 0, 0, QUO_ATOMIC_UNDONE}};
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        const struct quo_atomic_event event = {1, rows[i].refuse, {0}, rows[i].code, rows[i].line};
+        start_batch(2, 0);
+        report_step(0, rows[i].hold);
+        quo_atomic_handle_event(&batch, &event, &effects);
+        expect_steps("answer1");
+        assert_int_equal(effects.list[0].ending, rows[i].ending);
+        assert_true(effects.list[0].code == event.code && effects.list[0].line == event.line);
+    }
 }

@@ -243,6 +243,13 @@ TEST(a_weaker_level_may_stand_in)
     expect_fallback(&default_ns, &ask, QUO_LEVEL_EVENTUAL, 500, 0);
     ask.stale_ms = 20;
     expect_fallback(&default_ns, &ask, QUO_LEVEL_EVENTUAL, 500, 20);
+    ask.stale_ms = QUO_STALE_MAX_MS;
+    expect_fallback(&default_ns, &ask, QUO_LEVEL_EVENTUAL, 500, QUO_STALE_MAX_MS);
+    ask.level = QUO_LEVEL_SESSION;
+    check_why(ask, false, "max-stale has no effect at level=session: use it with level=bounded");
+    ask.level = ask.fallback = QUO_LEVEL_STRONG;
+    check_why(ask, false,
+              "else=strong is not weaker than level=strong, which it is to stand in for");
     ask.fallback = QUO_LEVEL_QUORUM;
     check_why(ask, false, "max-stale has no effect at level=strong: use it with level=bounded");
     check_why(ask_else(QUO_LEVEL_QUORUM, QUO_LEVEL_STRONG, 0), false,
@@ -269,6 +276,17 @@ TEST(a_namespace_may_have_one_for_who_says_nothing)
     expect_fallback(&ns, &ask, QUO_LEVEL_EVENTUAL, 30, 0);
     ask.timeout_ms = 20;
     expect_fallback(&ns, &ask, QUO_LEVEL_EVENTUAL, 10, 0);
+    ask.timeout_ms = 30;
+    expect_fallback(&ns, &ask, QUO_LEVEL_EVENTUAL, 15, 0);
+    ns.read_within_ms = 0;
+    ns.stale_ms = 70;
+    ask.timeout_ms = QUO_TIMEOUT_MIN_MS;
+    expect_fallback(&ns, &ask, QUO_LEVEL_EVENTUAL, 1, 0);
+    expect_fallback(&default_ns, &ask, 0, 0, 0);
+    ask.fallback = QUO_LEVEL_BOUNDED;
+    expect_fallback(&ns, &ask, QUO_LEVEL_BOUNDED, 1, 70);
+    ask.fallback = 0;
+    ask.timeout_ms = QUO_TIMEOUT_MAX_MS;
     ask.r = 2;
     expect_fallback(&ns, &ask, 0, 0, 0);
     ask = ask_else(QUO_LEVEL_STRONG, 0, 0);
@@ -358,6 +376,8 @@ TEST(only_a_write_that_asks_for_nothing_falls_back_as_its_namespace_says)
         {{.r = -1, .w = -1, .dw = -1, .fallback = QUO_LEVEL_EVENTUAL}, QUO_LEVEL_EVENTUAL, 500},
         {{.r = -1, .w = -1, .dw = -1, .has_level = true, .level = QUO_LEVEL_STRONG}, 0, 0},
         {{.r = -1, .w = 3, .dw = -1}, 0, 0},
+        {{.r = -1, .w = -1, .dw = 0}, 0, 0},
+        {{.r = -1, .w = -1, .dw = 0, .sloppy = true}, 0, 0},
         {{.r = -1, .w = -1, .dw = 3}, 0, 0}};
     struct quo_ask ask = rows[0].ask;
     struct quo_consistency c;
@@ -371,4 +391,13 @@ TEST(only_a_write_that_asks_for_nothing_falls_back_as_its_namespace_says)
     ask.fallback = QUO_LEVEL_QUORUM;
     assert_int_equal(quo_consistency_resolve(&ns, &ask, true, &c, why, sizeof why), QUO_INVALID);
     assert_string_equal(why, "else=quorum is for reads: of a write, else is eventual or session");
+}
+
+TEST(majorities_widen_with_the_namespace_and_never_narrow)
+{
+    const struct quo_consistency wide = quo_consistency_fitted(
+        quo_strong_consistency(&default_ns, 1), &(struct quo_namespace){.n = 5});
+
+    assert_true(wide.n == 5 && wide.r == 3 && wide.w == 3 && wide.dw == 3);
+    assert_int_equal(quo_consistency_fitted(wide, &default_ns).n, 5);
 }

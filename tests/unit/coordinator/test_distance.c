@@ -58,3 +58,11 @@ TEST(the_shortest_trip_ignores_a_stall_and_follows_a_longer_route)
     quo_distance_record_round_trip(&distance, 200);
     assert_int_equal(distance.least_us, 200);
 }
+
+TEST(half_a_millisecond_is_a_gain_and_five_are_far)
+{
+    const struct quo_distance edge[] = {{4500, 100}, {5000, 5000}, {0, 0}};
+
+    assert_int_equal(plan_for(edge, 7).early, QUO_MEMBER(1));
+    assert_int_equal(plan_for(edge, 3).far_us, 5000);
+}

@@ -61,6 +61,7 @@ TEST(a_move_is_read_from_the_old_list_although_a_staying_replica_is_down)
     assert_true(report_replica(moving, 3, 3));
     quo_read_set_keep_old_replicas(&row, quorums);
     assert_true(quo_read_set_has_quorums(&row, quorums));
+    assert_int_equal(row.entry.state, QUO_ENTRY_NORMAL);
     assert_int_equal(row.counted,
                      quo_read_set_replica_bit(&moving, 2) | quo_read_set_replica_bit(&moving, 3));
 }
@@ -92,4 +93,24 @@ TEST(a_new_replica_of_a_growth_counts_only_beside_all_old_ones)
     assert_false(quo_read_set_has_quorums(&row, quo_quorums_of_growth(&growing.growth)));
     report_replica(growing, 3, 3);
     assert_true(quo_read_set_has_quorums(&row, quo_quorums_of_growth(&growing.growth)));
+    quo_read_set_keep_old_replicas(&row, 0);
+    assert_int_equal(row.entry.n_next, 5);
+}
+
+TEST(replicas_that_differ_about_a_growth_do_not_count_together)
+{
+    static const struct quo_growth others[] = {{.ns = 2, .from = 1, .to = 3},
+                                               {.ns = 1, .from = 2, .to = 3},
+                                               {.ns = 1, .from = 1, .to = 2}};
+    struct quo_entry grown = settled, other = settled;
+
+    grown.growth = (struct quo_growth){.ns = 1, .from = 1, .to = 3};
+    row = (struct quo_read_set_row){.counted = 0};
+    report_replica(grown, 2, 2);
+    for (size_t i = 0; i < QUO_COUNT(others); i++) {
+        other.growth = others[i];
+        assert_false(report_replica(other, 2, 1));
+    }
+    assert_false(report_replica(other, 3, 9)); /* It is no replica, and has no say. */
+    assert_true(report_replica(grown, 2, 3));
 }
