@@ -41,7 +41,9 @@ TEST(the_text_has_cursors_that_run_ahead_and_witnesses)
     ahead = written;
     ahead.skipped = 77;
     quo_position_run_ahead(&ahead, 102);
+    assert_int_equal(quo_position_get_cursor(&ahead, 102).number, 3);
     quo_position_set_cursor(&ahead, 102, (struct quo_line_cursor){9, 5});
+    quo_position_run_ahead(&ahead, 102);
     quo_position_add_witness(&ahead, 103);
     assert_true(quo_position_parse(quo_slice(text, quo_position_format(&ahead, &usual, text)),
                                    &usual, &parsed));
@@ -96,6 +98,7 @@ TEST(a_cursor_moves_with_its_number_or_its_boot)
     for (uint64_t replica = 1000; replica < 1000 + QUO_NODES_MAX - 2; replica++)
         assert_true(quo_position_set_cursor(&parsed, replica, (struct quo_line_cursor){1, 1}));
     assert_false(quo_position_set_cursor(&parsed, 1, (struct quo_line_cursor){1, 1}));
+    assert_false(quo_position_run_ahead(&parsed, 1) || quo_position_add_witness(&parsed, 1));
 }
 
 TEST(a_history_is_known_by_its_replicas_and_by_the_seats_that_plans_hand_on)
@@ -133,4 +136,11 @@ TEST(pruning_keeps_only_the_nodes_of_the_map)
     assert_int_equal(parsed.count, 1);
     assert_int_equal(quo_position_get_cursor(&parsed, 102).number, 3);
     assert_int_equal(quo_position_get_cursor(&parsed, 103).number, 0);
+    quo_position_run_ahead(&parsed, 102);
+    for (uint64_t witness = 104; witness >= 103; witness--) {
+        quo_position_set_cursor(&parsed, 101, (struct quo_line_cursor){1, 1});
+        quo_position_add_witness(&parsed, witness);
+        quo_position_drop_removed_nodes(&parsed, &map);
+        assert_int_equal(quo_position_find_node(&parsed, 102).is_ahead, witness == 104);
+    }
 }

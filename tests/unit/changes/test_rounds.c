@@ -80,6 +80,7 @@ TEST(a_quorum_is_enough_and_less_is_not)
     lists[0].is_silent = true;
     expect_page("a", true);
     assert_int_equal(cursor_of(0), 0);
+    assert_true(page.receipt.replies == 2 && page.receipt.peer[0] == 1);
     lists[1].is_silent = true;
     begin_page();
     expect_verdict(QUO_VERDICT_TIMEOUT, QUO_OK);
@@ -161,6 +162,7 @@ TEST(a_witness_that_fails_before_its_end_is_replaced_by_another)
     request.limit = 1;
     expect_page("a", false);
     assert_true(quo_position_find_node(&position, w.replicas[0].id).is_witness);
+    assert_int_equal(quo_position_find_node(&position, w.replicas[2].id).cursor.number, 0);
     lose_node(0);
     expect_page("b", false);
     expect_page("", true);
@@ -212,6 +214,9 @@ TEST(one_node_can_end_a_position)
     lists[2].status = QUO_TOO_OLD;
     expect_refusal(QUO_TOO_OLD, 2);
     lists[1].status = QUO_GONE;
+    expect_refusal(QUO_GONE, 1);
+    request.mode = QUO_CHANGES_NOW;
+    lists[2].status = QUO_OK;
     expect_refusal(QUO_GONE, 1);
 }
 
@@ -372,4 +377,50 @@ TEST(a_wait_ends_early_if_it_can_never_succeed)
         run_for(2000);
         expect_verdict(QUO_VERDICT_REFUSED, refusals[i]);
     }
+}
+
+TEST(void_cursors_end_a_position_on_a_write_quorum_and_stay_beside_silent_nodes)
+{
+    uint8_t bytes[64];
+    const struct quo_line forgot = {.flags = QUO_LINE_FORGOT};
+
+    lists[1].items = quo_slice(bytes, put_line(bytes, 0, &forgot));
+    expect_page("", true);
+    assert_int_equal(page.receipt.replies, 3);
+    lists[2].is_silent = true;
+    begin_page();
+    expect_verdict(QUO_VERDICT_TIMEOUT, QUO_OK);
+    assert_int_equal(page.receipt.round_trips, 2); /* Each round has waited for the late node. */
+    lists[2] = lists[1];
+    expect_refusal(QUO_TOO_OLD, 1);
+    lists[2].items.data = NULL;
+    position = (struct quo_position){.count = 1, .nodes = {{.replica = w.replicas[1].id}}};
+    expect_refusal(QUO_TOO_OLD, 0);
+}
+
+TEST(a_partition_without_a_quorum_is_skipped_and_told_when_it_is_back)
+{
+    const struct quo_line away = write_key("a", "1"), other = write_key("b", "1");
+    struct quo_entry *entry = &w.map.entries[quo_map_partition(&w.map, away.ns, away.key)];
+    struct quo_line held = write_key("c", "1");
+
+    held.flags = QUO_LINE_INTENT;
+    add_line(ALL_NODES, other);
+    add_line(ALL_NODES, away);
+    add_line(ALL_NODES, held);
+    add_line(ALL_NODES, other);
+    entry->n = 1;
+    expect_page("b", false);
+    assert_true(page.lacking == 1 && cursor_of(0) == 4);
+    assert_int_equal(quo_position_find_node(&position, w.replicas[0].id).cursor.number, 1);
+    for (int is_new = 0; is_new <= 1; is_new++) {
+        request.mode = is_new ? QUO_CHANGES_NOW : QUO_CHANGES_FOLLOW;
+        begin_page();
+        expect_verdict(QUO_VERDICT_UNAVAILABLE, QUO_OK);
+    }
+    entry->n = 3;
+    write_key("c", "2");
+    request.mode = QUO_CHANGES_FOLLOW;
+    expect_page("abc", true);
+    assert_int_equal(page.elapsed_us, 0);
 }

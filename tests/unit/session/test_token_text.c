@@ -180,6 +180,10 @@ TEST(another_cluster_and_another_secret_are_refused)
     /* Whoever derives it as we do has the same one. */
     struct quo_token_secret again = secret_of("", CLUSTER);
     assert_int_equal(decode(text, &again), QUO_OK);
+    assert_true(derived.is_derived && !ours.is_derived);
+    again = secret_of("", CLUSTER + 1);
+    again.cluster = derived.cluster;
+    assert_int_equal(decode(text, &again), QUO_INVALID);
 }
 
 TEST(every_damage_is_noticed)
@@ -245,6 +249,10 @@ TEST(secrets_are_checked)
     assert_int_equal(
         quo_token_secret(quo_slice(digits, QUO_TOKEN_SECRET_DIGITS_MAX), CLUSTER, &secret), QUO_OK);
     assert_int_equal(secret.size, QUO_TOKEN_SECRET_DIGITS_MAX / 2);
+    assert_int_equal(quo_token_secret(quo_slice(digits, 32), CLUSTER, &secret), QUO_OK);
+    assert_int_equal(quo_token_secret(quo_slice(digits, 33), CLUSTER, &secret), QUO_INVALID);
+    digits[0] = 'g';
+    assert_int_equal(quo_token_secret(quo_slice(digits, 32), CLUSTER, &secret), QUO_INVALID);
 }
 
 int main(void)
