@@ -1,109 +1,12 @@
 /* What an atomic batch answers, line by line, and how the intents that it leaves are settled. */
-#include "proxy/service/atomic/atomic.h"
 #include "proxy/service/intents/settle.h"
 #include "proxy/service/state.h"
 #include "tests/unit/heap.h"
-#include "tests/unit/service/world.h"
-
-enum { TIMEOUT_MS = 1000 };
-
-static struct world w;
-static struct quo_request lines[QUO_ATOMIC_MAX];
-static struct quo_atomic_request request;
-static struct quo_job *job;
-
-static struct quo_atomic_answer ended; /* Its ending is 0 until the batch is answered. */
-static struct kept_answer answers[QUO_ATOMIC_MAX], single;
-
-static int setup(void **state)
-{
-    (void)state;
-    world_init(&w, 1, 1);
-    request = (struct quo_atomic_request){.lines = lines, .timeout_ms = TIMEOUT_MS};
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    world_free(&w);
-    return 0;
-}
+#include "tests/unit/service/batch_world.h"
 
 AROUND_EACH_TEST(setup, teardown);
 
-static void keep_batch(void *context, const struct quo_atomic_answer *answer)
-{
-    assert_ptr_equal(context, &ended);
-    assert_int_equal(ended.ending, 0);
-    ended = *answer;
-    for (uint8_t i = 0; i < answer->count; i++)
-        keep_answer(&answers[i], answer->responses[i]);
-}
-
-/* Makes a new batch with a line for each character of `keys`. Additions add 1. */
-static void make_batch(enum quo_request_type type, const char *keys)
-{
-    request.count = (uint8_t)strlen(keys);
-    for (uint8_t i = 0; i < request.count; i++) {
-        lines[i] = world_request(&w, 0, type, "", type == QUO_REQUEST_PUT ? "value" : NULL);
-        lines[i].key = quo_slice(keys + i, 1);
-        lines[i].write.by = type == QUO_REQUEST_ADD;
-    }
-    request.digest += 0x100;
-    quo_put_u64(request.opid.bytes + 8, request.digest);
-    quo_opid_make_atomic(&request.opid);
-}
-
-static void submit_batch(void)
-{
-    ended.ending = 0;
-    assert_int_equal(
-        (lines[0].type == QUO_REQUEST_GET ? quo_service_read_atomic : quo_service_write_atomic)(
-            w.services[0].service, &request, keep_batch, &ended, &job),
-        QUO_OK);
-    quo_service_run_queued(w.services[0].service);
-}
-
-static void expect_ending(enum quo_atomic_ending ending)
-{
-    world_run(&w);
-    for (int ms = 0; ended.ending == 0 && ms <= TIMEOUT_MS + 10; ms++)
-        world_pass(&w, 1);
-    assert_int_equal(ended.ending, ending);
-}
-
-static void run_batch(enum quo_atomic_ending ending)
-{
-    submit_batch();
-    expect_ending(ending);
-}
-
-static int64_t add_to_key(const char *key, int64_t by)
-{
-    struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, key, NULL);
-
-    add.write.by = by;
-    world_do(&w, 0, &add, &single);
-    assert_int_equal(single.response.verdict, QUO_VERDICT_WRITTEN);
-    return single.response.change.counter;
-}
-
-static bool has_intent(const char *key)
-{
-    struct quo_record record;
-
-    return quo_record_decode(replica_record(world_key(&w, 0, 0, key)), &record) == QUO_OK &&
-           record.intent.len > 0;
-}
-
-static void set_refusal(enum quo_status refusal)
-{
-    for (int i = 0; i < WORLD_REPLICAS; i++)
-        w.replicas[i].refusal = refusal;
-}
-
-TEST(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
+TEST_BOTH_WAYS(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
 {
     add_to_key("a", 10);
     make_batch(QUO_REQUEST_ADD, "cab");
@@ -113,6 +16,7 @@ TEST(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
             assert_int_equal(answers[i].response.change.counter, i == 1 ? 11 : 1);
             assert_int_equal(answers[i].response.change.replayed, is_repeated);
             assert_int_equal(answers[i].response.since, QUO_SINCE_EVER);
+            assert_int_equal(answers[i].response.verdict, QUO_VERDICT_WRITTEN);
             assert_false(quo_version_is_none(answers[i].response.change.changed));
         }
     }
@@ -122,9 +26,10 @@ TEST(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
     submit_batch();
     world_run(&w);
     assert_int_equal(answers[ended.line].response.change.code, QUO_CHANGE_KEY_REUSED);
+    assert_true(answers[ended.line].response.is_consensus);
 }
 
-TEST(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
+TEST_BOTH_WAYS(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
 {
     for (uint8_t line = 0; line < 3; line++) {
         const char key[] = {"cab"[line], '\0'};
@@ -134,8 +39,9 @@ TEST(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
         lines[line].write.max = before;
         for (int is_repeated = 0; is_repeated < 2; is_repeated++) {
             run_batch(QUO_ATOMIC_REFUSED);
-            assert_int_equal(ended.line, line);
-            assert_int_equal(answers[line].response.verdict, QUO_VERDICT_DECLINED);
+            expect_blamed(line, QUO_VERDICT_DECLINED, QUO_NOT_APPLIED);
+            assert_int_equal(quo_version_is_none(answers[line].response.receipt.version),
+                             is_repeated);
             assert_int_equal(answers[line].response.change.code, QUO_CHANGE_BOUND);
             assert_int_equal(answers[line].response.change.counter, before);
             assert_int_equal(answers[line].response.change.replayed, is_repeated);
@@ -146,7 +52,7 @@ TEST(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
     assert_int_equal(WORLD_COUNTED(&w, 0, atomic_refused), 6);
 }
 
-TEST(a_check_has_no_etag_and_no_operation)
+TEST_BOTH_WAYS(a_check_has_no_etag_and_no_operation)
 {
     make_batch(QUO_REQUEST_PUT, "ab");
     lines[0] = world_request(&w, 0, QUO_REQUEST_CHECK, "a", NULL);
@@ -160,7 +66,7 @@ TEST(a_check_has_no_etag_and_no_operation)
     }
 }
 
-TEST(a_batch_keeps_its_own_copy_of_the_request)
+TEST_BOTH_WAYS(a_batch_keeps_its_own_copy_of_the_request)
 {
     char keys[] = "ab", type[] = "a/b", value[] = "mine";
 
@@ -202,7 +108,7 @@ TEST(keys_are_ordered_by_namespace_bytes_and_length)
     }
 }
 
-TEST(a_batch_that_no_node_takes_was_not_applied)
+TEST_BOTH_WAYS(a_batch_that_no_node_takes_was_not_applied)
 {
     set_refusal(QUO_DISK_FULL);
     make_batch(QUO_REQUEST_ADD, "ba");
@@ -217,7 +123,7 @@ TEST(a_batch_that_no_node_takes_was_not_applied)
     assert_int_equal(WORLD_COUNTED(&w, 0, atomic_failed), 2);
 }
 
-TEST(an_intent_without_an_answer_applies_nothing)
+TEST_BOTH_WAYS(an_intent_without_an_answer_applies_nothing)
 {
     make_batch(QUO_REQUEST_ADD, "ab");
     submit_batch();
@@ -285,7 +191,7 @@ TEST(a_batch_whose_client_has_left_ends_without_an_answer)
     assert_int_equal(add_to_key("a", 0), 1);
 }
 
-TEST(a_proxy_without_room_refuses)
+TEST_BOTH_WAYS(a_proxy_without_room_refuses)
 {
     struct quo_service *service = w.services[0].service;
 
@@ -326,7 +232,7 @@ static enum quo_atomic_ending run_with_failure(uint64_t nth)
     return ended.ending;
 }
 
-TEST(every_allocation_may_fail)
+TEST_BOTH_WAYS(every_allocation_may_fail)
 {
     int64_t sum = 0;
 
@@ -334,6 +240,8 @@ TEST(every_allocation_may_fail)
     for (uint64_t nth = 1; nth == 1 || heap.has_failed; nth++) {
         make_batch(QUO_REQUEST_ADD, "ab");
         const enum quo_atomic_ending ending = run_with_failure(nth);
+        if (ending == QUO_ATOMIC_UNDONE)
+            assert_int_equal(answers[ended.line].response.verdict, QUO_VERDICT_REFUSED);
         sum += ending == QUO_ATOMIC_WRITTEN || ending == QUO_ATOMIC_LATE;
         assert_int_equal(add_to_key("a", 0), sum);
         assert_int_equal(add_to_key("b", 0), sum);
@@ -364,6 +272,16 @@ TEST(a_batch_that_gets_no_turn_times_out_and_blocks_nobody)
     assert_int_equal(w.services[0].service->jobs.count, 0);
 }
 
+static void restart_proxy(void)
+{
+    quo_service_free(w.services[0].service);
+    w.services[0].service = NULL;
+    while (w.count > 0)
+        world_drop(&w, 0);
+    world_skip(&w, 1);
+    world_start(&w, 0, 0);
+}
+
 /* The batch takes the older steps. Its proxy dies when all keys but the last have their intents. */
 static void abandon_intents(const char *keys)
 {
@@ -373,12 +291,7 @@ static void abandon_intents(const char *keys)
     for (int i = 0; i < WORLD_REPLICAS; i++)
         while (replica_records(&w.replicas[i]) < request.count - 1)
             world_deliver(&w, 0);
-    quo_service_free(w.services[0].service);
-    w.services[0].service = NULL;
-    while (w.count > 0)
-        world_drop(&w, 0);
-    world_skip(&w, 1);
-    world_start(&w, 0, 0);
+    restart_proxy();
 }
 
 static uint32_t want_settled(const char *key, bool is_later)
@@ -455,5 +368,159 @@ TEST(a_key_that_was_used_for_another_batch_takes_over_none_of_its_intents)
     request.digest += 0x100;
     run_batch(QUO_ATOMIC_UNDONE);
     assert_int_equal(answers[ended.line].response.change.code, QUO_CHANGE_KEY_REUSED);
+    assert_true(answers[ended.line].response.is_consensus);
     assert_int_equal(add_to_key("z", 0), 0);
+}
+
+TEST_BOTH_WAYS(each_line_tells_its_etag_and_how_long_its_value_lives)
+{
+    const struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "a", NULL);
+
+    add_to_key("a", 1);
+    world_skip(&w, 300); /* The promise that is left must not shorten the ttl. */
+    make_batch(QUO_REQUEST_PUT, "ab");
+    lines[0].write.ttl_ms = 500;
+    run_batch(QUO_ATOMIC_WRITTEN);
+    assert_int_equal(answers[0].response.left_ms, 500);
+    assert_int_equal(answers[1].response.left_ms, 0);
+    world_do(&w, 0, &get, &single);
+    assert_true(
+        quo_version_equal(answers[0].response.receipt.version, single.response.receipt.version));
+    world_skip(&w, 500);
+    make_batch(QUO_REQUEST_CHECK, "ba");
+    lines[0].write.condition = lines[1].write.condition = QUO_CONDITION_PRESENT;
+    run_batch(QUO_ATOMIC_REFUSED);
+    assert_true(answers[1].response.is_consensus && answers[1].value_len == 0);
+}
+
+TEST_BOTH_WAYS(at_a_quota_a_batch_is_only_replayed)
+{
+    make_batch(QUO_REQUEST_ADD, "ab");
+    for (int i = 0; i < 3; i++) {
+        lines[1].write.only_replays = i != 1;
+        run_batch(i == 0 ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_WRITTEN);
+        assert_int_equal(answers[1].response.change.code,
+                         i == 0 ? QUO_CHANGE_IS_NEW : QUO_CHANGE_DONE);
+        assert_int_equal(add_to_key("a", 0), i > 0);
+    }
+}
+
+/* Returns after so many round trips, with the requests of the next one under way. */
+static void begin_batch(int round_trips)
+{
+    submit_batch();
+    for (int half = 0; half < 2 * round_trips; half++)
+        for (int left = w.count; left > 0; left--)
+            world_deliver(&w, 0);
+}
+
+TEST(a_timeout_tells_how_far_the_convoy_had_come)
+{
+    static const struct {
+        enum quo_atomic_ending ending;
+        enum quo_effectuality outcome;
+        uint8_t line;
+    } cases[] = {{QUO_ATOMIC_UNDONE, QUO_NOT_APPLIED, 0},
+                 {QUO_ATOMIC_UNKNOWN, QUO_UNKNOWN, 1},
+                 {QUO_ATOMIC_LATE, QUO_APPLIED, 0}};
+
+    /* A short timeout ends the batch before its step, and a long one ends the step first. */
+    for (int i = 0; i < 6; i++) {
+        teardown(state);
+        setup(state);
+        request.timeout_ms = i < 3 ? 100 : TIMEOUT_MS;
+        make_batch(QUO_REQUEST_ADD, "ab");
+        lines[0].consistency.level = QUO_LEVEL_ALL;
+        lines[0].consistency.w = lines[0].consistency.dw = 3;
+        begin_batch(1 + i % 3);
+        w.replicas[0].is_down = true;
+        w.replicas[1].is_down = i % 3 == 1;
+        expect_ending(cases[i % 3].ending);
+        expect_blamed(cases[i % 3].line, QUO_VERDICT_TIMEOUT, cases[i % 3].outcome);
+        assert_int_equal(answers[1].response.since == QUO_SINCE_EVER, i % 3 == 2);
+        assert_true(answers[1].response.elapsed_us >= request.timeout_ms * UINT64_C(1000));
+    }
+}
+
+TEST(a_batch_that_times_out_in_the_queue_names_the_busy_key)
+{
+    make_batch(QUO_REQUEST_ADD, "ab");
+    submit_batch();
+    quo_job_abandon(job);
+    make_batch(QUO_REQUEST_ADD, "cb");
+    request.timeout_ms = 10;
+    submit_batch();
+    world_wait(&w, 20);
+    expect_ending(QUO_ATOMIC_UNDONE);
+    expect_blamed(1, QUO_VERDICT_TIMEOUT, QUO_NOT_APPLIED);
+}
+
+TEST(a_lone_batch_waits_for_its_late_key)
+{
+    add_to_key("a", 1);
+    make_batch(QUO_REQUEST_ADD, "ab");
+    submit_batch();
+    for (int i = 0; i < 4; i++) {
+        world_run_but(&w, QUO_MESSAGE_PREP);
+        assert_true(has_intent("a"));
+        world_wait(&w, 40);
+    }
+    expect_ending(QUO_ATOMIC_WRITTEN);
+    assert_int_equal(answers[0].response.receipt.round_trips, 2);
+}
+
+TEST(after_a_refusal_convoys_are_not_tried_for_five_seconds)
+{
+    for (int i = 0; i < 3; i++) {
+        w.refuses_convoys = i == 0;
+        make_batch(QUO_REQUEST_ADD, "ab");
+        run_batch(QUO_ATOMIC_WRITTEN);
+        assert_int_equal(WORLD_COUNTED(&w, 0, convoys), i == 2);
+        world_wait(&w, 2500);
+    }
+}
+
+TEST(the_intents_of_dead_convoys_each_follow_their_own_decision)
+{
+    static const char *const keys[] = {"abz", "cy", "dz"};
+
+    for (int i = 0; i < 3; i++) { /* Only the first one is decided. */
+        make_batch(QUO_REQUEST_ADD, keys[i]);
+        begin_batch(i == 0 ? 3 : 2);
+        restart_proxy();
+    }
+    for (char key[] = "a"; key[0] <= 'd'; key[0]++)
+        want_settled(key, false);
+    world_pass(&w, 10);
+    assert_int_equal(WORLD_COUNTED(&w, 0, settled), 4);
+    for (char key[] = "a"; key[0] <= 'd'; key[0]++)
+        assert_int_equal(add_to_key(key, 0), key[0] <= 'b');
+}
+
+TEST(an_intent_whose_decision_is_lost_stays_until_an_operator_states_its_outcome)
+{
+    for (int by = -1; by <= 1; by += 2) {
+        struct quo_request resolve = world_request(&w, 0, QUO_REQUEST_RESOLVE, "a", NULL);
+        make_batch(QUO_REQUEST_ADD, by < 0 ? "ay" : "az");
+        begin_batch(2);
+        restart_proxy();
+        world_skip(&w, 2 * QUO_DECISION_KEPT_MS);
+        for (int i = 0; i < WORLD_REPLICAS; i++) {
+            replica_drop(world_key(&w, i, 0, by < 0 ? "y" : "z"));
+            w.replicas[i].floor.hlc = (w.wall_ms - QUO_DECISION_KEPT_MS) << 16;
+        }
+        /* The first states nothing, and the second speaks of another batch. */
+        for (int i = 0; i < 3; i++) {
+            resolve.write = (struct quo_write){.has_opid = true,
+                                               .opid = request.opid,
+                                               .since = QUO_SINCE_EVER,
+                                               .by = i > 0 ? by : 0};
+            resolve.write.opid.bytes[5] = i == 1;
+            resolve.consistency.timeout_ms = 50;
+            world_do(&w, 0, &resolve, &single);
+            assert_int_equal(has_intent("a"), i < 2);
+        }
+        assert_int_equal(add_to_key("a", 0), by > 0);
+        assert_int_equal(w.services[0].service->settles.count, 0);
+    }
 }

@@ -225,7 +225,7 @@ static inline void world_answer(struct world *w, const struct world_frame *to)
 
 /* Delivery */
 
-/* The frame arrives, unless its replica is down. Hints are lost, and so is the wish to be told. */
+/* The frame arrives, unless its replica is down. HINT, WATCH and GAUGE are always lost. */
 static inline void world_arrive(struct world *w, const struct world_frame *frame)
 {
     const struct quo_frame f = {frame->type, frame->id, quo_slice(frame->body, frame->len)};
@@ -235,7 +235,8 @@ static inline void world_arrive(struct world *w, const struct world_frame *frame
         free(frame->body);
         return;
     }
-    const bool is_lost = frame->type == QUO_MESSAGE_HINT || frame->type == QUO_MESSAGE_WATCH;
+    const bool is_lost = frame->type == QUO_MESSAGE_HINT || frame->type == QUO_MESSAGE_WATCH ||
+                         frame->type == QUO_MESSAGE_GAUGE;
     if (frame->to < 0 && !is_lost) {
         world_answer(w, frame);
     } else if (frame->to >= 0) {
