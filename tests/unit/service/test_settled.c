@@ -37,5 +37,15 @@ TEST(the_earliest_time_counts_and_a_node_that_has_left_is_not_waited_for)
     assert_int_equal(f.service->settled.ms, 0);
     answer_gauges(800);
     assert_int_equal(f.service->settled.ms, 700);
+    /* The next survey begins ten seconds later, and does not count if a node is silent. */
+    for (int half = 0; half < 2; half++) {
+        fake_expect_nothing(&f);
+        f.mono_us += 5000000;
+        quo_settled_refresh_for(f.service, &f.map.namespaces[1], &record);
+        quo_service_expire(f.service, f.mono_us);
+    }
+    answer_gauges(950);
+    quo_service_expire(f.service, f.mono_us += 5000000);
+    assert_int_equal(f.service->settled.ms, 700);
     fake_stop(&f);
 }

@@ -178,3 +178,28 @@ TEST(an_eventual_write_that_reaches_no_quorum_leaves_at_its_deadline)
     world_wait(&w, QUO_TIMEOUT_DEFAULT_MS);
     assert_int_equal(windows->used, 0);
 }
+
+TEST(warnings_count_only_close_together_and_a_shrunk_window_grows_again)
+{
+    fill_window(FEED);
+    send_warning(1, true);
+    send_warning(1, true);
+    world_skip(&w, 200);
+    send_warning(2, true);
+    assert_int_equal(WORLD_COUNTED(&w, 0, windows_shrunk), 0);
+    send_warning(0, true);
+    world_skip(&w, 100);
+    w.map.namespaces[FEED].ws = 3; /* Now every node is needed. */
+    send_warning(0, true);
+    assert_int_equal(WORLD_COUNTED(&w, 0, windows_shrunk), 2);
+    release_requests(FEED, 2048);
+    assert_true(windows->has_news);
+    assert_int_equal(fill_window(FEED), 2048 / 4 * 3 + 2048 / 16);
+}
+
+TEST(a_namespace_that_is_alone_keeps_its_whole_window)
+{
+    for (int i = 0; i < 2; i++)
+        quo_windows_mark_flow_active(windows, &(struct quo_fair_item){.weight = 1}, w.mono_us);
+    assert_int_equal(fill_window(FEED), 2048);
+}
