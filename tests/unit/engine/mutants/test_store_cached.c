@@ -498,6 +498,53 @@ TEST(keeps_no_note)
     end();
 }
 
+/* Reads one key, after which the figures must be these. */
+static void expect_lookups(uint64_t hits, uint64_t misses, uint64_t passed)
+{
+    struct quo_pinned pinned;
+
+    assert_int_equal(h.store->ops->get(h.store, QUO_FAMILY_PROMISE, key_of(4), &pinned), QUO_OK);
+    h.store->ops->release(h.store, &pinned);
+    const struct quo_store_cached_figures figures = quo_store_cached_figures(h.store);
+    assert_true(figures.hits == hits && figures.misses == misses && figures.passed == passed);
+}
+
+TEST(what_was_read_or_written_is_not_asked_for_again)
+{
+    begin(1);
+    slow.block_percent = 0;
+    slow.visible[QUO_FAMILY_PROMISE][4] = 1;
+    expect_lookups(0, 1, 0);
+    h.commit = (struct quo_commit){.batch = h.commits, .done = commit_done};
+    /* The first batch has no memory to note its key, so nothing is remembered after it. */
+    for (uint32_t i = 0; i < 2; i++) {
+        expect_lookups(1 + i, 1 + i, i);
+        heap_fail(i == 0);
+        h.store->ops->batch_put(h.store, h.commits, QUO_FAMILY_PROMISE, key_of(4), value_of(2));
+        h.store->ops->commit(h.store, &h.commit);
+        expect_lookups(1 + i, 1 + i, 1 + i);
+        reveal();
+        slow.commit->is_behind = true;
+        finish_commit();
+        assert_true(h.commit.is_behind);
+        expect_lookups(1 + 2 * i, 2, 1 + i);
+    }
+    end();
+}
+
+TEST(nothing_is_made_without_memory)
+{
+    begin(1);
+    for (uint64_t nth = 1; nth <= 3; nth++) {
+        heap_fail(nth);
+        assert_null(quo_store_cached_new(&slow.store, h.limit));
+        heap_fail(QUO_MIN(nth, 2));
+        assert_null(h.store->ops->batch_new(h.store));
+    }
+    h.store->ops->batch_free(h.store, NULL);
+    end();
+}
+
 static void expect_caught(enum quo_mutant mutant, const char *name)
 {
     uint64_t number = 1;
