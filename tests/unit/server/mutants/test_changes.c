@@ -9,8 +9,10 @@
 static struct harness h;
 static struct quo_msg_changes asked;
 static struct quo_line_cursor cursor;
-static char keys[256];          /* the first byte of each key in the last answer */
+static char keys[256];          /* the last byte of each key in the last answer */
 static struct quo_version last; /* the version of its last line with a key */
+static uint8_t end_flags;       /* the flags of the line that ends it */
+static bool is_proxy_old;
 
 static void send_question(void)
 {
@@ -46,10 +48,11 @@ static enum quo_status ask_changes(void)
         assert_true(quo_change_line_decode_next(lines, &at, &line));
         if (line.key.len == 0)
             break;
-        keys[count++] = (char)line.key.data[0];
+        keys[count++] = (char)line.key.data[line.key.len - 1];
         last = line.version;
     }
     keys[count] = '\0';
+    end_flags = line.flags;
     return (enum quo_status)last_other(&h)->listed.status;
 }
 
@@ -239,6 +242,10 @@ TEST(a_plan_that_accepts_a_loss_makes_one_break)
     quo_server_follow_map(h.server, h.map, QUO_DELETE_GRACE_MS);
     turn(&h);
     expect_keys("", false);
+    h.map->plan.id++;
+    restart_node();
+    turn(&h);
+    expect_break();
 }
 
 TEST(a_break_outlasts_a_failed_commit_and_nobody_is_answered_before_it)
@@ -545,4 +552,143 @@ TEST(a_replaced_claim_gets_a_line)
     quo_mutant_planted = QUO_MUTANT_REPLACED_CLAIM_UNLISTED;
     put_claim(3);
     assert_true(quo_version_equal(last, version_of(3)));
+}
+
+static void expect_void_cursor(uint8_t flags)
+{
+    cursor.number = 1000;
+    expect_keys("", true);
+    assert_int_equal(cursor.number, 0);
+    assert_int_equal(end_flags, flags);
+}
+
+TEST(a_void_cursor_is_explained_only_by_a_vote_that_was_lost_since)
+{
+    cursor.boot++;
+    expect_keys("", true);
+    expect_void_cursor(QUO_LINE_FORGOT);
+    h.wall_ms += 2;
+    quo_changes_on_voting_changed(h.server);
+    write_keys("a");
+    restart_node();
+    asked.complete_ms++;
+    expect_void_cursor(QUO_LINE_NO_WITNESS);
+    write_keys("b");
+    h.wall_ms--; /* The clock was ahead. */
+    write_keys("c");
+    restart_node();
+    h.wall_ms += 5;
+    write_keys("d");
+    expect_void_cursor(QUO_LINE_FORGOT);
+}
+
+TEST(a_cursor_whose_line_was_trimmed_is_not_void)
+{
+    write_keys("a");
+    lose_line(cursor.number);
+    expect_keys("", true);
+    assert_true(cursor.number == 0 && end_flags == 0);
+}
+
+TEST(only_losses_of_a_write_quorum_at_the_same_time_end_a_position)
+{
+    h.map->namespaces[1].ws = 2;
+    restart_node();
+    quo_changes_record_losses(h.server, (uint8_t[QUO_REPLICAS_MAX + 1]){[3] = 2});
+    quo_changes_record_losses(h.server, (uint8_t[QUO_REPLICAS_MAX + 1]){[3] = 1});
+    quo_changes_on_voting_changed(h.server);
+    turn(&h);
+    expect_break();
+    quo_changes_record_losses(h.server, (uint8_t[QUO_REPLICAS_MAX + 1]){[3] = 2});
+    expect_keys("", false);
+    quo_changes_on_voting_changed(h.server);
+    quo_changes_record_losses(h.server, (uint8_t[QUO_REPLICAS_MAX + 1]){[QUO_REPLICAS_MAX] = 1});
+    assert_int_equal(h.server->last_line, cursor.number + 1);
+    turn(&h);
+    expect_keys("", false);
+}
+
+TEST(the_end_of_the_list_is_remembered_for_each_recent_second)
+{
+    const uint64_t start_us = h.mono_us, seconds = QUO_CHANGES_MARKS + 2;
+
+    assert_int_equal(quo_changes_find_line_at(h.server, 0), 0);
+    for (uint64_t i = 0; i < seconds; i++) {
+        h.mono_us += 1000000;
+        write_keys("a");
+    }
+    for (uint64_t i = 0; i <= seconds + 1; i++)
+        assert_int_equal(quo_changes_find_line_at(h.server, start_us + i * 1000000), i > 2 ? i : 0);
+}
+
+static bool knows_protocol(struct quo_transport *transport, uint64_t peer, uint32_t version)
+{
+    (void)transport, (void)peer;
+    return !is_proxy_old || version < QUO_PROTOCOL_WITNESSES;
+}
+
+static void fetch_key(uint8_t letter, uint64_t version)
+{
+    const uint8_t key[] = {0, (uint8_t)h.partition, 0, 0, 0, NS_LWW, letter};
+    uint8_t record[128];
+    const size_t len = make_record(record, version_of(version), quo_slice_of("v"));
+
+    assert_true(
+        quo_write_copy(h.server, 0, &h.entry, quo_slice(key, sizeof key), quo_slice(record, len)));
+    settle(&h);
+}
+
+/* The node joins the replicas X, Y and Z, and has fetched one record without a line. */
+static void begin_fill(void)
+{
+    h.mesh = harness_empty_mesh();
+    h.knows = knows_protocol;
+    is_proxy_old = false;
+    h.map->plan.id = h.map->node_count = h.map->nodes[0].port = 1;
+    h.map->nodes[0].replica = 'X';
+    adopt_entry(entry_of(3, 'X', 'Y', 'Z'));
+    restart_node();
+    adopt_entry(
+        (struct quo_entry){4, QUO_ENTRY_JOINT, 3, 3, {'X', 'Y', 'Z'}, {'X', 'Y', SELF}, {0}});
+    for (int i = 0; i < 10; i++, h.mono_us += 100000)
+        turn(&h);
+    fetch_key('a', 1);
+    assert_false(quo_fills_is_stored_before(h.server, h.partition, h.mono_us));
+    fetch_key('a', 2);
+    write_keys("b");
+    expect_keys("ab", false);
+}
+
+TEST(a_fill_that_equals_no_old_replica_names_each_despite_a_restart_and_a_full_disk)
+{
+    begin_fill();
+    restart_node();
+    *quo_store_memory_faults(h.store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    for (int attempt = 0; attempt < 2; attempt++, h.mono_us += QUO_PROBE_PAUSE_US) {
+        assert_false(quo_fills_close(h.server, h.partition, 0));
+        settle(&h);
+    }
+    restart_node();
+    assert_true(quo_fills_close(h.server, h.partition, 0));
+    is_proxy_old = true;
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+    is_proxy_old = false;
+    adopt_entry(entry_of(5, 'X', 'Y', SELF));
+    expect_keys("XYZ", false);
+}
+
+TEST(a_fill_that_ends_without_witnesses_makes_a_break)
+{
+    begin_fill();
+    adopt_entry(entry_of(5, 'X', 'Y', SELF));
+    expect_break();
+}
+
+TEST(so_does_one_that_ends_while_the_node_is_down)
+{
+    begin_fill();
+    h.entry = h.map->entries[h.partition] = entry_of(5, 'X', 'Y', SELF);
+    restart_node();
+    expect_break();
 }
