@@ -310,3 +310,80 @@ TEST(test_reports_are_checked)
         assert_int_equal(quo_move_store_node_reports(reports, map, A, 1, bad[i]), QUO_MALFORMED);
     assert_int_equal(quo_move_store_node_reports(reports, map, A, 1, quo_slice(NULL, 0)), QUO_OK);
 }
+
+TEST(test_a_late_report_does_not_replace_a_newer_one)
+{
+    struct quo_move_progress progress;
+    plan(map, C, D);
+    all_answer();
+    publishes(QUO_ENTRY_JOINT, D);
+    for (uint64_t replica = A; replica <= D; replica++)
+        say(replica, replica == D ? QUO_MOVING_READY : QUO_MOVING_ADOPTED, 0);
+    hear(reports, map, D, 0, map->epoch - 1, QUO_MOVING_FILLING, 1);
+    assert_int_equal(quo_move_explain_progress(map, reports, &progress, NULL, 0), 0);
+    assert_true(progress.left == 1 && progress.moving == 1 && progress.records == 1000);
+    /* Readiness under a later entry says nothing about this one. */
+    hear(reports, map, D, 0, map->epoch + 1, QUO_MOVING_READY, 0);
+    assert_int_equal(quo_move_explain_progress(map, reports, &progress, NULL, 0), 1);
+}
+
+/* The reports of the abandoned replicas must not crowd out those of the last one. */
+TEST(test_a_move_is_taken_back_each_time_its_new_replica_is_replaced)
+{
+    uint64_t comer = D;
+    plan(map, C, comer);
+    for (;; comer++) {
+        all_answer();
+        publishes(QUO_ENTRY_JOINT, comer);
+        for (uint64_t replica = A; replica <= C; replica++)
+            say(replica, QUO_MOVING_ADOPTED, 0);
+        say(comer, QUO_MOVING_READY, 0);
+        if (comer == D + QUO_ENTRY_MEMBERS_MAX)
+            break;
+        plan(map, comer, comer + 1);
+        publishes(QUO_ENTRY_NORMAL, C);
+    }
+    publishes(QUO_ENTRY_NORMAL, comer);
+    /* The plan lasts as long as any leaving node has hints, but the others need not wait. */
+    reports->nodes[quo_map_node(map, C)].owes = true;
+    assert_int_equal(
+        quo_move_explain_progress(map, reports, &(struct quo_move_progress){0}, NULL, 0), 1);
+    assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_PUBLISH);
+    assert_true(next->node_count == 4 && next->plan.id == map->plan.id);
+    quo_map_copy(map, next);
+    waits(QUO_MOVE_FOR_HINTS, C, 0);
+}
+
+TEST(test_a_move_is_taken_back_if_a_quorum_needs_the_silent_leaver)
+{
+    map->namespaces[0].ws = 3;
+    plan(map, C, D);
+    all_answer();
+    publishes(QUO_ENTRY_JOINT, D);
+    set_node(C, false, true);
+    publishes(QUO_ENTRY_NORMAL, C);
+}
+
+/* Only the last partition is on the silent E. The others all move to A, or to three nodes. */
+TEST(test_moves_are_limited_and_those_from_a_silent_node_go_first)
+{
+    for (uint32_t takers = 1; takers <= 3; takers += 2) {
+        struct quo_move_progress progress;
+        struct quo_move_wait all[512];
+        free(map);
+        map = make_map(7, 3, 512);
+        plan(map, E, 0);
+        for (uint32_t i = 0; i < 512; i++) {
+            memcpy(map->entries[i].replicas, (uint64_t[]){6, 7, i < 511 ? D : E}, 24);
+            memcpy(map->wanted[i], (uint16_t[]){6, 7, (uint16_t)(A + i % takers)}, 6);
+        }
+        all_answer();
+        set_node(E, false, true);
+        publishes(QUO_ENTRY_JOINT, A);
+        assert_int_equal(map->entries[511].state, QUO_ENTRY_GONE);
+        assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_WAIT);
+        assert_int_equal(quo_move_explain_progress(map, reports, &progress, all, 512), 512);
+        assert_int_equal(progress.moving, takers == 1 ? QUO_MOVES_NODE_MAX : QUO_MOVES_MAX);
+        assert_true(all[511].cause == QUO_MOVE_FOR_ITS_TURN && all[511].partition == 510);
+    }
+}

@@ -579,3 +579,82 @@ TEST(a_node_with_data_cannot_leave_and_come_in_one_plan)
     want(QUO_PLAN_ADD, "")->node = map.nodes[0];
     assert_int_equal(start(), QUO_PLAN_INVALID);
 }
+
+TEST(a_replacement_that_is_cancelled_halfway_gives_both_nodes_a_seat)
+{
+    for (uint64_t seat = 0; seat <= 77; seat += 77) {
+        setup(NULL);
+        map.nodes[0].seat = 55;
+        map.nodes[1].seat = seat;
+        want(QUO_PLAN_REPLACE, "node-2");
+        assert_int_equal(start(), QUO_PLAN_FINE);
+        assert_true(quo_plan_cancel(&next, 4, &map));
+        assert_int_equal(map.nodes[1].seat, seat);
+        next.entries[0].replicas[0] = next.nodes[3].replica;
+        assert_true(quo_plan_cancel(&next, 4, &map));
+        assert_int_equal(quo_map_check(&map, why, sizeof why), QUO_OK);
+        assert_int_equal(map.nodes[0].seat, 55);
+    }
+}
+
+static void expect_refusal(enum quo_plan_fault fault, const char *ending)
+{
+    assert_int_equal(start(), fault);
+    assert_string_equal(why + strlen(why) - QUO_MIN(strlen(why), strlen(ending)), ending);
+    spec = (struct quo_plan_spec){0};
+}
+
+TEST(a_refusal_names_the_first_obstacle)
+{
+    want(QUO_PLAN_REMOVE, "node-9");
+    want(QUO_PLAN_ADD, "");
+    spec.replicas = 3;
+    expect_refusal(QUO_PLAN_NO_NODE, "no node node-9.");
+    want(QUO_PLAN_REMOVE, "node-1");
+    expect_refusal(QUO_PLAN_TOO_FEW, "each key has 3 replicas.");
+    want(QUO_PLAN_REMOVE, "node-1");
+    want(QUO_PLAN_REPLACE, "node-1");
+    expect_refusal(QUO_PLAN_INVALID, "node-1 is leaving already.");
+    want(QUO_PLAN_REMOVE, "node-2");
+    want(QUO_PLAN_ADD, "")->node = map.nodes[1];
+    expect_refusal(QUO_PLAN_INVALID, "already, as node-2.");
+    want(QUO_PLAN_REPLACE, "node-2")->node = map.nodes[1];
+    expect_refusal(QUO_PLAN_INVALID, "already, as node-2.");
+    add_others(4);
+    want(QUO_PLAN_REPLACE, "node-1")->node = map.nodes[3];
+    expect_refusal(QUO_PLAN_INVALID, "If the other one is to go, remove it.");
+    want(QUO_PLAN_ADD, "");
+    want(QUO_PLAN_ADD, "");
+    expect_refusal(QUO_PLAN_INVALID, "another name.");
+    add_others(QUO_NODES_MAX);
+    assert_int_equal(quo_map_check(&map, why, sizeof why), QUO_OK);
+    want(QUO_PLAN_ADD, "")->node.replica = 999;
+    expect_refusal(QUO_PLAN_INVALID, "Remove one before you add another.");
+}
+
+TEST(only_a_request_that_just_gives_up_nodes_amends_a_plan)
+{
+    want(QUO_PLAN_ADD, "");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    quo_map_copy(&map, &next);
+    for (int i = 0; i < 4; i++) {
+        spec = (struct quo_plan_spec){.may_amend = true, .replicas = i == 0 ? 3 : 0};
+        want(i == 1 ? QUO_PLAN_WEIGH : QUO_PLAN_REMOVE, "node-2")->weight = 50;
+        map.plan.ns = i == 2;
+        assert_int_equal(start(), i == 3 ? QUO_PLAN_FINE : QUO_PLAN_BUSY);
+    }
+}
+
+TEST(a_repeated_acceptance_of_a_loss_changes_nothing)
+{
+    spec.accept_loss = spec.destroyed = spec.may_amend = true;
+    want(QUO_PLAN_REPLACE, "node-1");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    quo_map_copy(&map, &next);
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(next.epoch, map.epoch);
+    up[0] = up[1] = next.plan.accept_loss = false;
+    quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why);
+    assert_true(size.lacking == 64 && size.gives[0] == 64);
+    assert_non_null(strstr(why, "do not answer: node-1 node-2."));
+}

@@ -19,7 +19,7 @@ static void name_zones(struct quo_map *of)
 static int setup(void **state)
 {
     (void)state;
-    next.plan.replicas = 0;
+    next.plan = (struct quo_map_plan){0};
     small_map_begin(&map, 3, 16, 101);
     small_map_begin(&next, 4, 16, 101);
     next.plan.id = 2;
@@ -155,4 +155,18 @@ TEST(who_is_away_holds_up_the_first_removal_alone)
     small_map_add_namespace(&next, 2, "cache", 3)->read_else = QUO_LEVEL_EVENTUAL;
     quo_namespace_remove(small_map_add_namespace(&next, 3, "feed", 3));
     assert_true(is_understood());
+}
+
+TEST(a_growth_needs_every_node_to_confirm_it_once)
+{
+    known[0] = known[1] = quo_release_oldest_peer_version(QUO_PROTOCOL_GROWTH, 1);
+    known[2] = QUO_GAUGE_UNKNOWN;
+    next.plan.ns = 1;
+    quo_namespace_remove(small_map_add_namespace(&map, 2, "shop", 3));
+    assert_false(is_understood());
+    map.entries[0].growth.needs_map = 2;
+    assert_true(is_understood());
+    assert_false(quo_releases_is_any_too_old(&map, known, why, sizeof why));
+    known[1]--;
+    assert_true(quo_releases_is_any_too_old(&map, known, why, sizeof why));
 }
