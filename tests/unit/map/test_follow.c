@@ -1,4 +1,5 @@
 #include "quorate/cluster.h"
+#include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 
@@ -54,7 +55,9 @@ TEST(each_unsafe_change_is_refused)
     newer.replicas = 2;
     expect_refused("replicas: must stay 3");
     newer.namespace_count = 1;
-    expect_refused("namespaces: bank is missing");
+    expect_refused("namespaces: bank is missing, and running");
+    quo_namespace_remove(&map.namespaces[1]);
+    expect_refused("namespaces: bank was removed");
     newer.namespaces[0].kind = QUO_KIND_CAS;
     expect_refused("namespaces: kind of default cannot change");
     newer.namespaces[0].n = 1;
@@ -298,4 +301,34 @@ TEST(a_copy_is_the_same)
     assert_int_equal(copy.node_count, map.node_count);
     assert_true(quo_entry_equal(&copy.entries[15], &map.entries[15]));
     assert_int_equal(copy.entries[16].epoch, 0);
+}
+
+TEST(a_namespace_grows_only_if_the_entries_tell_of_it)
+{
+    /* The first two do: by naming this growth, or a later one. */
+    static const struct quo_growth growths[] = {
+        {5, 0, 0, 3}, {6, 2, 2, 3}, {6, 1, 0, 3}, {5, 0, 2, 3}, {5, 0, 0, 2}};
+    char why[300];
+    map.namespaces[0].n = 2;
+    for (size_t i = 0; i < QUO_COUNT(growths); i++) {
+        newer.entries[0].growth = growths[i];
+        assert_int_equal(quo_map_check_successor(&map, &newer, true, why, sizeof why),
+                         i < 2 ? QUO_OK : QUO_INVALID);
+    }
+    newer.entries[0].growth = growths[1];
+    newer.namespaces[1].n = 2;
+    expect_entries_refused("n of bank cannot change");
+}
+
+TEST(an_entry_cannot_change_within_its_epoch)
+{
+    move_one(4);
+    map.entries[3] = (struct quo_entry){4, QUO_ENTRY_JOINT, 3, 3, {11, 12, 13}, {11, 12, 14}, {0}};
+    for (int i = 0; i < 3; i++) {
+        newer.entries[3] = map.entries[3];
+        newer.entries[3].state += i == 0;
+        newer.entries[3].n_next += i == 1;
+        newer.entries[3].next[2] += i == 2;
+        expect_entries_refused("partitions have moved");
+    }
 }

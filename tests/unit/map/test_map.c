@@ -294,3 +294,17 @@ TEST(look_ups_find_what_is_there)
     assert_int_equal(quo_map_node(&map, 13), 2);
     assert_int_equal(quo_map_node(&map, 14), -1);
 }
+
+TEST(the_numbers_of_a_plan_are_checked)
+{
+    static const struct quo_map_plan plans[] = {
+        {.ns = 5}, {.ns = 5, .n = 4}, {.replicas = 3}, {.replicas = 8}};
+
+    for (size_t i = 0; i < QUO_COUNT(plans); i++) {
+        map.plan = plans[i];
+        expect_invalid(plans[i].ns != 0 ? "a plan must name both" : "the replicas of a plan");
+    }
+    map.plan.replicas = 7;
+    expect_invalid("there must be at least as many nodes");
+    map.plan.replicas = 0;
+}

@@ -65,6 +65,8 @@ TEST(every_field_is_checked)
     ns.field = (value);                                                                            \
     expect_invalid(ns, word)
     EXPECT_INVALID(id, 0, "id ");
+    EXPECT_INVALID(id, 1u << 24, "id ");
+    EXPECT_INVALID(name[0], '~', "name ");
     EXPECT_INVALID(name[0], '\0', "name ");
     EXPECT_INVALID(name[0], '1', "name ");
     EXPECT_INVALID(name[0], 'D', "name ");
@@ -74,7 +76,8 @@ TEST(every_field_is_checked)
     EXPECT_INVALID(kind, (enum quo_kind)5, "kind ");
     EXPECT_INVALID(n, 0, "n ");
     EXPECT_INVALID(n, QUO_REPLICAS_MAX + 1, "n ");
-    EXPECT_INVALID(rs, 0, "rs ");
+    EXPECT_INVALID(rs, 0, "rs must");
+    EXPECT_INVALID(ws, 0, "ws must");
     EXPECT_INVALID(ws, 4, "ws ");
     EXPECT_INVALID(rs, 1, "rs + ws ");
     EXPECT_INVALID(read_level, (enum quo_level)0, "read ");
@@ -202,4 +205,22 @@ TEST(kinds_and_levels_are_named)
     assert_int_equal(level, QUO_LEVEL_ALL);
     assert_string_equal(quo_kind_name((enum quo_kind)0), "unknown");
     assert_string_equal(quo_level_name((enum quo_level)7), "unknown");
+}
+
+TEST(a_write_falls_back_only_to_a_weaker_level_without_a_quorum)
+{
+    struct quo_namespace ns = sample();
+    const char *why = "";
+    ns.write_within_ms = ns.timeout_ms;
+    expect_invalid(ns, "write_within_ms needs write_else");
+    ns.write_else = QUO_LEVEL_QUORUM;
+    expect_invalid(ns, "write_else must be eventual or session");
+    ns.write_else = QUO_LEVEL_SESSION;
+    expect_invalid(ns, "write_within_ms must be below timeout_ms");
+    ns.write_within_ms--;
+    assert_int_equal(quo_namespace_check(&ns, &why), QUO_OK);
+    ns.write_level = QUO_LEVEL_SESSION;
+    expect_invalid(ns, "write_else must be a weaker level");
+    ns.kind = QUO_KIND_CAS;
+    expect_invalid(ns, "write_else must not be there");
 }
