@@ -40,6 +40,53 @@ TEST(only_applied_lines_count_and_only_judged_ones_are_recorded)
     assert_int_equal(result.verdicts.applied, 0x11);
 }
 
+TEST(a_line_that_fails_tells_no_sum_and_names_the_value_found)
+{
+    struct quo_intent_line line = {.write = {.type = QUO_CHANGE_ADD, .by = 1}};
+    struct quo_passage passage = {.document = NULL};
+
+    convoy.value_max = 2;
+    quo_passage_init(&passage, &record);
+    result = quo_convoy_evaluate_batch_line(&passage, changer, &convoy, &line, 0, true);
+    assert_int_equal(result.code, QUO_CHANGE_TOO_LARGE);
+    assert_true(!result.has_counter && result.counter == 0);
+    assert_true(quo_version_equal(result.changed, record.changed));
+    /* A value that is over the limit already matters only to a line that writes. */
+    line.write.has_max = true;
+    result = quo_convoy_evaluate_batch_line(&passage, changer, &convoy, &line, 0, true);
+    assert_int_equal(result.code, QUO_CHANGE_BOUND);
+    line.write.type = QUO_CHANGE_CHECK;
+    result = quo_convoy_evaluate_batch_line(&passage, changer, &convoy, &line, 0, true);
+    assert_int_equal(result.code, QUO_CHANGE_DONE);
+}
+
+TEST(a_ttl_counts_from_the_beginning_of_the_convoy)
+{
+    const struct quo_slice value = quo_slice_of("\"a text that is much longer than any counter\"");
+    const struct {
+        struct quo_write write;
+        int64_t hold_ms;
+        uint64_t expires_ms;
+    } rows[] = {
+        {{.type = QUO_CHANGE_PUT, .value = value, .ttl_ms = 5000}, 2000, BEGUN_MS + 5000},
+        {{.type = QUO_CHANGE_PUT, .ttl_ms = 5000, .ends_ms = BEGUN_MS + 4900}, 0, BEGUN_MS + 4900},
+        {{.type = QUO_CHANGE_PUT}, 0, UINT64_MAX},
+        {{.type = QUO_CHANGE_PATCH, .value = value}, 0, BEGUN_MS + 60000},
+        {{.type = QUO_CHANGE_PATCH, .value = value, .ttl_ms = 7}, 0, BEGUN_MS + 7}};
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        reset_key();
+        quo_record_bury(&record);
+        convoy.ttl_s = 60;
+        add_line(0, rows[i].write);
+        context.ballot = at_ms(rows[i].hold_ms);
+        hold_for_convoy();
+        EXPECT_STEP(carry_out(CONVOY, QUO_VERSION_NONE), WRITE, DONE);
+        assert_true(quo_slice_equal(record.value, rows[i].write.value));
+        assert_int_equal(quo_record_expires_ms(&record), rows[i].expires_ms);
+    }
+}
+
 TEST(a_hold_needs_a_ballot_near_its_beginning_with_free_versions_below)
 {
     const uint64_t newest = at_ms(RING_MS).hlc;
@@ -88,6 +135,19 @@ TEST(a_hold_waits_for_notes_only_at_twice_the_wanted_entries)
     context.notes.noting = QUO_NOTING_DONE;
     EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
     assert_int_equal(quo_ring_count(record.ring), 3); /* Two entries stay, beside the keepsake. */
+}
+
+TEST(value_and_intent_together_are_limited_like_a_value)
+{
+    static uint8_t value[QUO_VALUE_MAX];
+    const struct quo_part hold = {.type = QUO_PART_CONVOY_HOLD, .intent = &convoy};
+    const struct quo_write write = {.type = QUO_CHANGE_RESOLVE, .part = &hold};
+    struct quo_record made;
+
+    record.value = quo_slice(value, sizeof value - quo_intent_size(&convoy));
+    EXPECT_STEP(quo_change_apply(changer, &write, &record, &context, &made, &result), WRITE, DONE);
+    record.value.len++;
+    EXPECT_STEP(hold_for_convoy(), KEEP, TOO_LARGE);
 }
 
 TEST(a_held_key_lets_only_strangers_be_settled)

@@ -79,6 +79,25 @@ TEST(only_a_later_success_of_the_same_request_counts)
         assert_int_equal(quo_intent_is_committed(&intent, &decisions[i]), i < 2);
 }
 
+TEST(a_deciding_key_has_from_one_byte_to_the_limit)
+{
+    enum { AT_CONVOY_KEY_LEN = 64, AT_CONVOY_KEY = 66 };
+    static const uint8_t key[QUO_KEY_MAX];
+    struct quo_intent intent = make_intent();
+
+    intent.key = quo_slice(key, sizeof key);
+    struct quo_record record = encode_intent(intent);
+    assert_true(quo_intent_decode(&record, &found));
+    intent.is_convoy = true;
+    record = encode_intent(intent);
+    assert_true(quo_intent_decode(&record, &found));
+    for (size_t len = 0; len <= QUO_KEY_MAX + 1; len += QUO_KEY_MAX + 1) {
+        quo_put_u16(bytes + AT_CONVOY_KEY_LEN, (uint16_t)len);
+        record.intent.len = AT_CONVOY_KEY + len;
+        assert_false(quo_intent_decode(&record, &found));
+    }
+}
+
 TEST(a_convoy_is_read_only_if_its_lines_are_whole_and_in_range)
 {
     /* Each row has an offset in the line, and a byte that is not allowed there. */

@@ -62,6 +62,26 @@ TEST(a_check_holds_its_key_and_leaves_it_as_it_was)
     assert_int_equal(record.changed.hlc, 1);
 }
 
+TEST(a_value_ends_as_the_last_attempt_that_held_it_says)
+{
+    const struct quo_write put = {
+        .type = QUO_CHANGE_PUT, .content_type = quo_slice_of("a/b"), .ttl_ms = 500};
+    const struct quo_part again = {.type = QUO_PART_HOLD, .attempt = {{FIRST}}, .set = at_ms(20)};
+
+    for (int ms = 519; ms <= 520; ms++) {
+        reset_key();
+        hold_key(put, FIRST);
+        context.now_ms = BEGUN_MS + 10;
+        EXPECT_STEP(hold_key(put, FIRST), FOUND, DONE);
+        EXPECT_STEP(take_step(put, again), WRITE, DONE);
+        context.ballot = at_ms(ms);
+        EXPECT_STEP(carry_out(), WRITE, DONE);
+        assert_int_equal(record.ttl_ms, 1);
+        assert_true(quo_slice_equal(record.content_type, put.content_type));
+        assert_true(quo_version_equal(result.changed, at_ms(ms)));
+    }
+}
+
 TEST(every_step_that_leads_to_an_entry_needs_room_for_it)
 {
     fill_ring(QUO_RING_KEYED_MAX, false);
@@ -128,6 +148,18 @@ TEST(a_fence_is_a_replay_only_for_attempts_that_began_after_it)
     convoy.from--;
     EXPECT_STEP(decide_batch(), FOUND, FENCED);
     assert_false(result.replayed);
+}
+
+TEST(an_intent_newer_than_the_decision_is_removed_once_the_notes_are_asked)
+{
+    EXPECT_STEP(carry_out(), KEEP, DONE);
+    context.ballot = at_ms(2);
+    hold_key(ADD_ONE, FIRST);
+    fill_ring(2, true);
+    assert_int_equal(carry_out(), QUO_DECISION_RECALL);
+    context.notes.recall = QUO_RECALL_NOTHING;
+    EXPECT_STEP(carry_out(), WRITE, DONE);
+    expect_account("100", false);
 }
 
 TEST(a_decision_that_may_be_forgotten_is_never_taken_for_none)

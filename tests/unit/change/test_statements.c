@@ -45,3 +45,18 @@ TEST(a_statement_that_is_early_or_repeated_changes_nothing)
     assert_int_equal(state_outcome(1, true), QUO_DECISION_KEEP);
     expect_account("110", true);
 }
+
+TEST(a_statement_needs_its_own_convoy_and_room_in_the_ring)
+{
+    add_amount(1, 10);
+    add_amount(3, 1000);
+    hold_for_convoy();
+    fill_ring(QUO_RING_KEYED_MAX, false);
+    EXPECT_STEP(state_outcome(1, true), KEEP, RING_FULL);
+    EXPECT_STEP(state_outcome(1, false), KEEP, RING_FULL);
+    reset_key();
+    add_amount(1, 10);
+    convoy.opid = id_of(CONVOY + 1);
+    hold_for_convoy();
+    EXPECT_STEP(state_outcome(1, true), KEEP, DONE);
+}

@@ -173,6 +173,27 @@ TEST(what_is_learnt_of_notes_counts_once_and_for_one_ballot)
     assert_int_equal(notes->noting, QUO_NOTING_REFUSED);
 }
 
+TEST(an_accept_is_forgotten_only_when_all_have_refused_it)
+{
+    for (int accepts = 1; accepts <= 2; accepts++) {
+        uint16_t round = 0;
+        PROPOSE();
+        for (int i = 1; i <= accepts; i++) {
+            promise_and_decide(5, QUO_DECISION_WRITE);
+            round = lose_ballot((uint64_t)BALLOT + (uint64_t)i);
+        }
+        reply_in(round, 2, outbid);
+        THEN(timer_at(END_US), accepts == 1 ? "timeout" : "unknown");
+    }
+    PROPOSE();
+    promise_and_decide(5, QUO_DECISION_WRITE);
+    const uint16_t round = lose_ballot(BALLOT + 1);
+    THEN(promise_and_decide(5, QUO_DECISION_UNPROVABLE), "");
+    THEN(show(2, 5), "");
+    THEN(reply_in(round, 2, outbid), "tag");
+    assert_int_equal(last_effect().version.hlc, outbid.promised.hlc);
+}
+
 TEST(history_is_needed_from_the_first_accept_that_no_newer_record_has_passed_over)
 {
     static const struct {
@@ -222,6 +243,18 @@ TEST(a_write_behind_a_batch_is_forwarded_once_and_then_polls_a_limited_number_of
     for (unsigned i = 1; i < QUO_HELD_TIMES_MAX; i++)
         THEN(timer_at(due_us()), "query01");
     THEN(timer_at(due_us()), "timeout");
+}
+
+TEST(a_distant_bundle_that_may_be_accepted_stays_and_pauses_briefly)
+{
+    plan.far_us = 5000;
+    PROPOSE(.is_bundle = true, .may_forward = true);
+    promise_and_decide(5, QUO_DECISION_WRITE);
+    for (uint64_t i = 1; i < 20; i++) {
+        const uint64_t before_us = now_us;
+        lose_ballot(BALLOT + i);
+        assert_in_range(now_us - before_us, plan.far_us, 3 * plan.far_us);
+    }
 }
 
 TEST(a_read_waits_half_its_time_for_the_holder_of_an_eventual_write)

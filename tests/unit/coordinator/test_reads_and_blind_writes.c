@@ -115,6 +115,21 @@ TEST(a_bound_is_proven_only_by_a_prompt_replica_of_the_same_plan)
     assert_int_equal(outcome()->receipt.level, QUO_LEVEL_EVENTUAL);
 }
 
+TEST(settling_needs_a_ballot_if_a_floor_keeps_the_record_from_a_replica)
+{
+    static const struct {
+        uint64_t held, floor;
+        const char *then;
+    } rows[] = {{4, 5, "tag"}, {4, 4, "found"}, {5, 5, "found"}};
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        GET(.settle = true);
+        show(0, 5);
+        show(1, 5);
+        THEN(show_above(2, rows[i].held, rows[i].floor), rows[i].then);
+    }
+}
+
 TEST(a_reply_that_no_replica_can_send_is_replaced)
 {
     GET();
@@ -123,6 +138,60 @@ TEST(a_reply_that_no_replica_can_send_is_replaced)
     struct quo_msg_reply reply = holding(5, 0);
     reply.version.hlc++;
     THEN(reply_in(quo_coordinator_round(&c), 0, reply), "query2");
+}
+
+TEST(a_replica_that_is_behind_is_no_hedge_for_a_single_reply)
+{
+    const struct quo_event hedge = {.type = QUO_EVENT_HEDGE};
+
+    plan.behind = QUO_MEMBER(2);
+    GET();
+    THEN(tell(hedge), "query2");
+    want_one(QUO_LEVEL_EVENTUAL);
+    start_get((struct quo_get_options){.hedge_us = 100});
+    THEN(timer_at(100), "hedge");
+    THEN(tell(hedge), "query1");
+    assert_int_equal(due_us(), 200);
+    THEN(tell(hedge), "");
+    assert_false(quo_coordinator_listens(&c));
+    show(0, 5);
+    assert_true(quo_coordinator_listens(&c));
+    show(1, 5);
+    assert_false(quo_coordinator_listens(&c));
+}
+
+TEST(a_write_waits_for_its_home_only_until_the_given_moment)
+{
+    want_one(QUO_LEVEL_SESSION);
+    plan.home = QUO_MEMBER(2);
+    plan.placement = 77;
+    for (int is_heard = 0; is_heard <= 1; is_heard++) {
+        PUT(.home_until_us = 100);
+        tag(9);
+        ack(0);
+        THEN(timer_at(99), "");
+        THEN(is_heard ? ack(2) : timer_at(END_US), "written");
+        assert_int_equal(outcome()->receipt.placement, is_heard ? 77 : 0);
+    }
+    for (int is_hurried = 0; is_hurried <= 1; is_hurried++) {
+        PUT(.home_until_us = is_hurried ? 100 : 0, .hurried = is_hurried);
+        tag(9);
+        THEN(ack(0), "written");
+    }
+}
+
+TEST(a_write_that_is_refused_or_late_sends_nothing)
+{
+    THEN(PUT(.refusal = QUO_DISK_FULL), "refused");
+    want.fallback = QUO_LEVEL_EVENTUAL;
+    want.within_ms = 1;
+    PUT();
+    THEN(timer_at(END_US), "timeout");
+    want.period.not_after_ms = 8;
+    PUT(.is_new = true);
+    THEN(tag(9 << 16), "refused");
+    PUT(.is_new = true, .adds = true);
+    THEN(tag(9 << 16), "slot0"); /* The slot may have counted it in time [W5]. */
 }
 
 TEST(a_write_is_sent_into_a_new_epoch_unless_a_promise_or_its_attempts_forbid_it)
@@ -143,6 +212,20 @@ TEST(a_write_is_sent_into_a_new_epoch_unless_a_promise_or_its_attempts_forbid_it
     tag(9);
     REPLY(0, .status = QUO_WRONG_EPOCH);
     assert_int_equal(last_effect().type, QUO_EFFECT_ANSWER);
+}
+
+TEST(only_skew_corrects_the_clock_and_only_if_another_version_may_follow)
+{
+    for (int i = 0; i < 3; i++) {
+        const uint8_t status = i == 0 ? QUO_BUSY : QUO_SKEW;
+        PUT(.is_new = true, .version.hlc = i == 1 ? 9 << 16 : 0,
+            .restarts = i == 2 ? QUO_ATTEMPTS_MAX : 0);
+        if (i != 1)
+            tag(9 << 16);
+        REPLY(0, .status = status);
+        REPLY(1, .status = status);
+        THEN(REPLY(2, .status = status), i == 2 ? "timeout" : "refused");
+    }
 }
 
 TEST(a_busy_slot_is_asked_again_after_pauses_that_double_three_times)
