@@ -3181,7 +3181,9 @@ paths:
       tags: [operation]
       operationId: cancelPlan
       summary: Stops the plan that is under way
-      description: What has moved stays where it is; partitions under way go back.
+      description: |
+        What has moved stays where it is; partitions under way go back. Refused with `plan-under-way` once a new
+        node has both the address of the node that it replaces and some of its partitions.
       responses:
         '202':
           description: It was taken up.

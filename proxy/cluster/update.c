@@ -280,8 +280,11 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
     update->text = (struct quo_text){0};
     quo_map_write(next, &update->text);
     update->epoch = next->epoch;
+    /* No proxy could read an invalid map back, so it would block every later change. */
+    char why[256];
+    const bool is_valid = quo_map_check(next, why, sizeof why) == QUO_OK;
     quo_map_free(next);
-    if (update->text.failed)
+    if (update->text.failed || !is_valid)
         fail_update(update);
     else
         update->state->ops->cas(update->state, QUO_STATE_MAP, update->version,

@@ -32,7 +32,7 @@ struct quo_updates {
 enum quo_update_result {
     QUO_UPDATE_DONE = 1,
     QUO_UPDATE_NOTHING, /* There was nothing to change. */
-    QUO_UPDATE_AWAY,    /* The cluster's state is unreachable, or memory ran out. */
+    QUO_UPDATE_AWAY,    /* The state is unreachable, a map is invalid, or memory ran out. */
     QUO_UPDATE_UNKNOWN, /* The same, but the change may have taken effect, or still may. */
 };
 

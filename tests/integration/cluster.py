@@ -319,9 +319,10 @@ class Cluster:
                                f"{settings}\n")
         return node
 
-    def start_waiting_node(self, number, settings="", folder=None):
+    def start_waiting_node(self, number, settings="", folder=None, port=None):
         """A new one, which waits to be added."""
         node = self.make_node(number, settings, folder)
+        node.port = port or node.port
         with open(node.config, "a") as config:
             config.write(f'listen : {{ host = "127.0.0.1"; port = {node.port}; }};\n')
         self.nodes.append(node)

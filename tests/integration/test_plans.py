@@ -120,31 +120,54 @@ class Plans(unittest.TestCase):
         print(f"the longest time without a success was {self.longest:.2f} s")
         self.assert_whole()
 
-    def test_a_cancelled_replacement_can_be_repeated(self):
-        """The new node has hints for the dead one, so it is still in the map after the cancel."""
-        # A small partition could arrive before the cancel, and would then stay on the new node.
-        self.cluster.write_map(partitions=1)
+    def begin_slow_replacement(self, partitions, at_same_address=False):
+        """Returns the new node, the command's arguments, and the number of its plan."""
+        self.cluster.write_map(partitions=partitions)
         cluster = self.enterContext(self.cluster)
         client = cluster.client(1)
         for number in range(KEYS):
             put = client.put(f"large-{number}", os.urandom(400_000), "level=all")
             self.assertEqual(put.status, 204)
-        cluster.nodes.pop(1).kill()
-        new = cluster.start_waiting_node(4, SLOW_COPY)
+        old = cluster.nodes.pop(1)
+        old.kill()
+        new = cluster.start_waiting_node(4, SLOW_COPY, port=old.port if at_same_address else None)
         replace = ("replace", "--yes", "node-2", f"{new.name}=127.0.0.1:{new.port}")
         said = self.assert_done(self.operate(*replace, "--no-wait"))
+        return new, replace, said.split("quorate cancel ")[1].split()[0]
+
+    def finish_at_full_speed(self, new, replace):
+        new.config.write_text(new.config.read_text().replace(SLOW_COPY, ""))
+        new.start()
+        said = self.assert_done(self.operate(*replace))
+        self.assertEqual({node["name"] for node in self.get("/v1/cluster/map")["nodes"]},
+                         {"node-1", "node-3", "node-4"})
+        return said
+
+    def test_a_cancelled_replacement_can_be_repeated(self):
+        """The new node has hints for the dead one, so it is still in the map after the cancel."""
+        # A small partition could arrive before the cancel, and would then stay on the new node.
+        new, replace, plan = self.begin_slow_replacement(partitions=1)
+        client = self.cluster.client(1)
         keys = (f"small-{number}" for number in itertools.count())
         wait_until(lambda: client.put(next(keys), b"", "level=eventual") and hints(new), 30,
                    "the new node has a hint")
-        self.assert_done(self.operate("cancel", said.split("quorate cancel ")[1].split()[0]))
+        self.assert_done(self.operate("cancel", plan))
         wait_until(lambda: "plan" not in self.get("/v1/cluster/map"), 60, "the plan is cancelled")
         self.assertIn("node-4", {node["name"] for node in self.get("/v1/cluster/map")["nodes"]})
         new.kill()
-        new.config.write_text(new.config.read_text().replace(SLOW_COPY, ""))
-        new.start()
-        self.assertIn("node-4 takes the place of node-2", self.assert_done(self.operate(*replace)))
-        self.assertEqual({node["name"] for node in self.get("/v1/cluster/map")["nodes"]},
-                         {"node-1", "node-3", "node-4"})
+        self.assertIn("node-4 takes the place of node-2", self.finish_at_full_speed(new, replace))
+
+    def test_a_replacement_at_the_same_address_has_to_finish(self):
+        """A map in which both nodes stay is invalid, and would block every later change."""
+        new, replace, plan = self.begin_slow_replacement(partitions=256, at_same_address=True)
+        wait_until(lambda: self.get(f"/v1/cluster/plans/{plan}")["left"] < 256, 120,
+                   "a partition has moved")
+        new.kill()
+        cancel = self.operate("cancel", plan)
+        self.assertIn("node-2 and node-4 both hold partitions", cancel.communicate()[0])
+        self.assertEqual(cancel.returncode, 1)
+        shutil.rmtree(new.data / "store")  # The refusal says that a new disk will do.
+        self.finish_at_full_speed(new, replace)
 
 
 if __name__ == "__main__":

@@ -509,21 +509,12 @@ static uint8_t min_replicas_per_partition(const struct quo_map *map)
 /* A node that holds partitions stays, with a seat of its own; a node without any leaves. */
 bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *next)
 {
-    uint32_t staying = 0;
-
     if (map->plan.id == 0 || map->plan.id != id)
         return false;
     quo_map_copy(next, map);
     next->replicas = min_replicas_per_partition(map);
-    for (uint32_t i = 0; i < next->node_count; i++) {
-        struct quo_node_info *node = &next->nodes[i];
-        node->leaving = !holds_any_partition(map, node->replica);
-        staying += !node->leaving;
-    }
-    for (uint32_t i = 0; i < next->node_count && staying < next->replicas; i++) {
-        staying += next->nodes[i].leaving;
-        next->nodes[i].leaving = false;
-    }
+    for (uint32_t i = 0; i < next->node_count; i++)
+        next->nodes[i].leaving = !holds_any_partition(map, next->nodes[i].replica);
     for (uint32_t i = 0; i < next->node_count; i++) {
         for (uint32_t at = 0; at < next->node_count; at++) {
             if (at != i && !next->nodes[at].leaving && !next->nodes[i].leaving &&
@@ -539,4 +530,22 @@ bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *nex
     quo_ns_growth_cancel_in_map(next);
     next->entries_digest = quo_map_digest_entries(next);
     return true;
+}
+
+enum quo_plan_fault quo_plan_check_cancel(const struct quo_map *next, char *why, size_t why_size)
+{
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        for (uint32_t at = 0; at < i; at++) {
+            const struct quo_node_info *one = &next->nodes[at], *other = &next->nodes[i];
+            if (one->leaving || other->leaving || one->port != other->port ||
+                strcmp(one->host, other->host) != 0)
+                continue;
+            snprintf(why, why_size,
+                     "Plan %u cannot be cancelled: %s and %s both hold partitions, and cannot both "
+                     "stay at one address.",
+                     (unsigned)next->cancelled, one->name, other->name);
+            return QUO_PLAN_MUST_FINISH;
+        }
+    }
+    return QUO_PLAN_FINE;
 }

@@ -46,6 +46,7 @@ enum quo_plan_fault {
     QUO_PLAN_NO_QUORUM,    /* too few replicas answer to be sure of every completed write */
     QUO_PLAN_OLD_RELEASE,  /* a process of an older release would not understand the map */
     QUO_PLAN_SILENT_NODE,  /* a node that must confirm the change does not answer */
+    QUO_PLAN_MUST_FINISH,  /* It has gone too far to be cancelled. */
     QUO_PLAN_INVALID,      /* the map would not be valid */
 };
 
@@ -106,5 +107,8 @@ enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
 /* Makes the map that cancels the running plan. Finished moves stay, and unfinished ones are taken
  * back. Returns false if no plan with this id is running. */
 bool quo_plan_cancel(const struct quo_map *map, uint32_t id, struct quo_map *next);
+/* Checks that map. It is invalid once a node has taken over both the address of another and some of
+ * its partitions. */
+enum quo_plan_fault quo_plan_check_cancel(const struct quo_map *next, char *why, size_t why_size);
 
 #endif

@@ -70,6 +70,7 @@ static void refuse_faulty_plan(struct quo_plan_work *work)
         [QUO_PLAN_NO_QUORUM] = QUO_PROBLEM_TOO_FEW_REPLICAS,
         [QUO_PLAN_OLD_RELEASE] = QUO_PROBLEM_RELEASE_TOO_OLD,
         [QUO_PLAN_SILENT_NODE] = QUO_PROBLEM_NODE_UNREACHABLE,
+        [QUO_PLAN_MUST_FINISH] = QUO_PROBLEM_PLAN_UNDER_WAY,
         [QUO_PLAN_INVALID] = QUO_PROBLEM_BAD_BODY,
     };
     struct quo_problem problem;
@@ -85,6 +86,11 @@ static void refuse_faulty_plan(struct quo_plan_work *work)
     if (work->fault == QUO_PLAN_SILENT_NODE) {
         problem.title = "A node does not answer";
         problem.advice = "Start the node, or replace it if it is lost, and try again.";
+    }
+    if (work->fault == QUO_PLAN_MUST_FINISH) {
+        problem.title = "The plan has to finish";
+        problem.advice = "Let it finish. If it waits for a node that is lost, start that node with "
+                         "a new disk, as deploy/docs/trouble.md describes.";
     }
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
@@ -252,7 +258,12 @@ static void on_plan_start_result(void *context, enum quo_update_result result, u
 
 static bool cancel_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
 {
-    return quo_plan_cancel(map, ((struct quo_plan_work *)context)->number, next);
+    struct quo_plan_work *work = context;
+    const bool is_running = quo_plan_cancel(map, work->number, next);
+
+    work->fault =
+        is_running ? quo_plan_check_cancel(next, work->why, sizeof work->why) : QUO_PLAN_FINE;
+    return is_running && work->fault == QUO_PLAN_FINE;
 }
 
 static void refuse_plan_not_running(struct quo_plan_work *work)
@@ -271,6 +282,8 @@ static void on_plan_cancel_result(void *context, enum quo_update_result result, 
     (void)epoch;
     if (result == QUO_UPDATE_DONE)
         answer_plan_accepted(work, work->number);
+    else if (result == QUO_UPDATE_NOTHING && work->fault != QUO_PLAN_FINE)
+        refuse_faulty_plan(work);
     else if (result == QUO_UPDATE_NOTHING)
         refuse_plan_not_running(work);
     else

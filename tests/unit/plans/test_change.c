@@ -597,6 +597,24 @@ TEST(a_replacement_that_is_cancelled_halfway_gives_both_nodes_a_seat)
     }
 }
 
+TEST(a_cancel_is_refused_only_if_two_nodes_with_partitions_would_share_an_address)
+{
+    for (int choice = 0; choice < 8; choice++) {
+        const bool same_host = choice & 1, same_port = choice & 2, has_moved = choice & 4;
+        setup(NULL);
+        struct quo_node_info *new = &want(QUO_PLAN_REPLACE, "node-2")->node;
+        snprintf(new->host, sizeof new->host, "%s", same_host ? map.nodes[1].host : "elsewhere");
+        new->port = same_port ? map.nodes[1].port : 9;
+        assert_int_equal(start(), QUO_PLAN_FINE);
+        if (has_moved)
+            next.entries[0].replicas[0] = new->replica;
+        assert_true(quo_plan_cancel(&next, 4, &map));
+        assert_int_equal(quo_plan_check_cancel(&map, why, sizeof why),
+                         same_host && same_port && has_moved ? QUO_PLAN_MUST_FINISH
+                                                             : QUO_PLAN_FINE);
+    }
+}
+
 static void expect_refusal(enum quo_plan_fault fault, const char *ending)
 {
     assert_int_equal(start(), fault);

@@ -117,6 +117,22 @@ TEST(a_stored_map_that_cannot_be_read_is_not_replaced)
     assert_int_equal(kept.last, 0);
 }
 
+static bool clear_a_port(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    begin_plan(context, map, next);
+    next->nodes[0].port = 0;
+    return true;
+}
+
+TEST(an_invalid_map_is_not_stored)
+{
+    start_proxy("etcd");
+    quo_update_begin(&updates, clear_a_port, keep_result, NULL);
+    answer_requests();
+    assert_int_equal(result, QUO_UPDATE_AWAY);
+    assert_int_equal(published + kept.last, 0);
+}
+
 TEST(a_stored_map_is_sent_again_only_if_the_proxy_has_an_older_one)
 {
     start_proxy("etcd");
