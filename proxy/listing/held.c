@@ -51,6 +51,18 @@ static void fill_listed_key(struct held_key *one, struct quo_record record)
     one->key->record = quo_slice(bytes, size);
 }
 
+void quo_list_lower_receipt(struct quo_receipt *page, const struct quo_consistency *want,
+                            const struct quo_response *read)
+{
+    const struct quo_version version = page->version;
+
+    if ((read->verdict != QUO_VERDICT_FOUND && read->verdict != QUO_VERDICT_ABSENT) ||
+        quo_job_level(want, &read->receipt) == want->level)
+        return;
+    quo_job_beside(page, &read->receipt);
+    page->version = version; /* The version of one key is not that of the page. */
+}
+
 static void read_keys_with_intents(struct held *h);
 
 static void on_key_with_intent_read(void *context, const struct quo_response *response)
@@ -58,6 +70,8 @@ static void on_key_with_intent_read(void *context, const struct quo_response *re
     struct held_key *one = context;
     struct held *h = one->held;
 
+    if (h->ending.list.verdict == QUO_VERDICT_FOUND)
+        quo_list_lower_receipt(&h->ending.list.receipt, h->ending.want, response);
     if (response->verdict == QUO_VERDICT_FOUND) {
         fill_listed_key(one, response->record);
     } else if (response->verdict != QUO_VERDICT_ABSENT) {

@@ -16,6 +16,10 @@ struct quo_list_ending {
     void *context;
 };
 
+/* If the separate read of a key has fallen back, the page claims no more than that read. */
+void quo_list_lower_receipt(struct quo_receipt *page, const struct quo_consistency *want,
+                            const struct quo_response *read);
+
 /* Answers, now or later, and ends the listing's job. */
 void quo_list_read_intent_keys_and_answer(const struct quo_list_ending *ending);
 

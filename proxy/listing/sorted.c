@@ -333,6 +333,7 @@ static void on_uncertain_key_read(void *context, const struct quo_response *resp
     const bool is_there = response->verdict == QUO_VERDICT_FOUND &&
                           quo_version_equal(response->record.changed, look->key->changed);
 
+    quo_list_lower_receipt(receipt, &l->want, response);
     if (is_there) {
         look->key->is_open = false;
         receipt->acks = QUO_MIN(receipt->acks, response->receipt.acks);

@@ -228,8 +228,7 @@ static inline void judge_trial(const struct job_call *c, const char *text, int b
         JOB_CHECK(strncmp(got.text, text, len) == 0 || (c->fallback != 0 && c->of == COUNTER) ||
                   c->type == DEFER);
         JOB_CHECK(c->type < APPEND || c->type == DEFER || count_lasting() == after);
-        JOB_CHECK(c->fallback == 0 || got.more || nodes.hides_values ||
-                  r->receipt.level == c->fallback);
+        JOB_CHECK(c->fallback == 0 || got.more || r->receipt.level == c->fallback);
         JOB_CHECK(trial.from > 0 || (trial.fault != REFUSED && trial.fault != SILENT));
         return;
     }

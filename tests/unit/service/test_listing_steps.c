@@ -106,6 +106,19 @@ TEST(short_values_that_nodes_leave_out_are_read_one_by_one)
     assert_int_equal(trial.widest, 2 * QUO_LIST_WINDOW);
 }
 
+TEST(a_page_is_eventual_if_the_read_of_an_uncertain_key_falls_back)
+{
+    nodes.on = 6; /* The key is on a write quorum, but not on the replica that keeps answering. */
+    plant_key(1, 1, "x");
+    w.replicas[1].is_down = true;
+    trial.fault = TWO_SILENT;
+    trial.from = 1;
+    job_run(CALL(READ, .fallback = QUO_LEVEL_EVENTUAL));
+    assert_int_equal(got.response.verdict, QUO_VERDICT_FOUND);
+    assert_int_equal(got.response.receipt.level, QUO_LEVEL_EVENTUAL);
+    assert_int_equal(got.response.receipt.replies, 1);
+}
+
 TEST(plain_keys_are_counters_if_their_values_are_numbers)
 {
     plant_key(1, 1, "-9223372036854775808");
