@@ -59,6 +59,22 @@ static void clear_redundant_fallbacks(struct quo_namespace *ns)
         ns->write_else = ns->write_within_ms = 0;
 }
 
+/* Returns the request with `known` as it would be stored afterwards. Only in that form does a
+ * repeated request compare equal. */
+static struct quo_namespace_spec merge_settings(const struct quo_namespace_spec *spec,
+                                                const struct quo_namespace *known)
+{
+    struct quo_namespace_spec merged = *spec;
+
+    merged.ns = *known;
+    for (const struct quo_map_member *member = NULL;
+         (member = find_changed_setting(spec, known, member)) != NULL;)
+        memcpy((char *)&merged.ns + member->offset, (const char *)&spec->ns + member->offset,
+               member->size);
+    clear_redundant_fallbacks(&merged.ns);
+    return merged;
+}
+
 static enum quo_status check_namespace(const struct quo_map *map, const struct quo_namespace *ns,
                                        char *why, size_t why_size)
 {
@@ -96,7 +112,8 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
             "The name of a namespace must be a lower-case letter, then at most 62 of a-z, "
             "0-9, _ and -.");
     if (known != NULL) {
-        const struct quo_map_member *other = find_changed_setting(spec, known, NULL);
+        const struct quo_namespace_spec merged = merge_settings(spec, known);
+        const struct quo_map_member *other = find_changed_setting(&merged, known, NULL);
         *ret_changed = false;
         return other == NULL ? QUO_OK
                              : REFUSE("There is a namespace %s already, with another %s.", ns.name,
@@ -124,20 +141,18 @@ static enum quo_status update_namespace(struct quo_map *map, const struct quo_na
         snprintf(why, why_size, "The cluster has no namespace %s.", spec->ns.name);
         return QUO_NOT_FOUND;
     }
-    struct quo_namespace next = *known;
     for (const struct quo_map_member *member = NULL;
          (member = find_changed_setting(spec, known, member)) != NULL;) {
         if (why_setting_is_fixed(member) != NULL)
             return REFUSE("The %s of namespace %s cannot change%s.", member->name, known->name,
                           why_setting_is_fixed(member));
-        memcpy((char *)&next + member->offset, (const char *)&spec->ns + member->offset,
-               member->size);
     }
-    clear_redundant_fallbacks(&next);
+    const struct quo_namespace_spec merged = merge_settings(spec, known);
+    struct quo_namespace next = merged.ns;
     if (spec->verb == QUO_NAMESPACE_REMOVE)
         quo_namespace_remove(&next);
     *ret_changed =
-        spec->verb == QUO_NAMESPACE_REMOVE || find_changed_setting(spec, known, NULL) != NULL;
+        spec->verb == QUO_NAMESPACE_REMOVE || find_changed_setting(&merged, known, NULL) != NULL;
     const enum quo_status status = check_namespace(map, &next, why, why_size);
     if (status == QUO_OK)
         map->namespaces[known - map->namespaces] = next;

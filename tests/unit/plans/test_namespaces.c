@@ -74,14 +74,17 @@ TEST(only_a_request_that_changes_something_makes_a_new_map)
 {
     const struct quo_namespace *ns = &map->namespaces[4];
 
-    EXPECT(FINE, ADD, "new", .kind = QUO_KIND_LWW, .read_else = QUO_LEVEL_STRONG);
+    for (int i = 0; i < 2; i++)
+        EXPECT(FINE, ADD, "new", .kind = QUO_KIND_LWW, .read_else = QUO_LEVEL_STRONG);
     EXPECT(FINE, ADD, "new", .kind = QUO_KIND_LWW);
     assert_true(map->epoch == 2 && ns->n == 5 && ns->weight == 1 && ns->read_else == 0);
     for (int i = 0; i < 2; i++)
         EXPECT(FINE, SET, "new", .read_else = QUO_LEVEL_SESSION, .write_else = QUO_LEVEL_SESSION);
     assert_true(map->epoch == 3 && ns->read_else != 0 && ns->write_else != 0);
-    EXPECT(FINE, SET, "new", .write_else = QUO_LEVEL_STRONG);
-    assert_true(map->plan.id == 0 && ns->write_else == 0);
+    for (int i = 0; i < 2; i++)
+        EXPECT(FINE, SET, "new", .write_else = QUO_LEVEL_STRONG);
+    assert_true(map->epoch == 4 && map->plan.id == 0 && ns->write_else == 0);
+    REFUSED("with another read_else", ADD, "new", .read_else = QUO_LEVEL_STRONG);
 }
 
 TEST(a_growth_is_a_plan_that_only_the_same_request_joins)
