@@ -77,9 +77,15 @@ static bool write_file(int directory, const struct quo_identity *identity)
     if (fd < 0)
         return false;
     written = write_all(fd, text, len);
-    if (close(fd) != 0 || !written)
-        return false;
-    return renameat(directory, NEW_NAME, directory, FILE_NAME) == 0 && fsync(directory) == 0;
+    const bool is_renamed =
+        close(fd) == 0 && written && renameat(directory, NEW_NAME, directory, FILE_NAME) == 0;
+    if (is_renamed && fsync(directory) == 0 && quo_directory_sync_parent(directory))
+        return true;
+    /* The next attempt needs an empty directory. */
+    const int error = errno;
+    (void)unlinkat(directory, is_renamed ? FILE_NAME : NEW_NAME, 0);
+    errno = error;
+    return false;
 }
 
 /* Leaves out what the root of a new file system has. Returns -1 with errno when it cannot be read.
@@ -134,7 +140,7 @@ enum quo_status quo_identity_create(const char *directory, uint64_t cluster,
         status = QUO_INVALID;
         goto out;
     }
-    if (!write_file(fd, &identity) || !quo_directory_sync_parent(fd))
+    if (!write_file(fd, &identity))
         goto failed;
     *ret = identity;
     status = QUO_OK;

@@ -131,6 +131,15 @@ static void put_with_checksum(const char *name, const char *title, const char *l
     put_file(name, text, strlen(text));
 }
 
+TEST(a_failed_attempt_to_make_an_identity_can_be_repeated)
+{
+    for (disk.failing = 1; disk.failing <= strlen("wsrSS"); disk.failing++) {
+        expect_refusal(make_identity(), QUO_IO_ERROR, strerror(EIO));
+        disk.count = 0;
+    }
+    assert_int_equal(make_identity(), QUO_OK);
+}
+
 TEST(an_identity_has_no_zero_and_one_holder)
 {
     char lines[64];
