@@ -34,7 +34,8 @@ static bool load_own_boots(void *context, struct quo_slice key, struct quo_slice
 {
     struct voting_load *opening = context;
     (void)key;
-    opening->status = quo_boots_decode(value, &opening->server->background->voting->boots);
+    if (quo_boots_decode(value, &opening->server->background->voting->boots) != QUO_OK)
+        opening->status = QUO_CORRUPT;
     return false;
 }
 

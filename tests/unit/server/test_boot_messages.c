@@ -167,7 +167,7 @@ TEST(damaged_boots_keep_the_node_from_starting)
     for (size_t i = 0; i < QUO_COUNT(rows); i++, reset_node()) {
         boot_node();
         write_raw(QUO_FAMILY_META, rows[i][0], rows[i][1]);
-        assert_int_equal(try_start(), i == 0 ? QUO_MALFORMED : QUO_CORRUPT);
+        assert_int_equal(try_start(), QUO_CORRUPT);
     }
 }
 
