@@ -209,6 +209,21 @@ quo_layer(quo_admin storage-node/admin DEPENDS quo_background quo_runtime)
 quo_layer(quo_node storage-node DEPENDS quo_admin quo_engine quo_map_io)
 quo_program(quorate-node storage-node/main.c quo_node)
 
+# Nearly all files of these layers include the same headers, and parsing those takes half of their
+# time. The other builds do without precompiled headers, so they still notice a missing #include.
+if(QUO_WHOLE)
+    target_precompile_headers(quo_coordinator PRIVATE include/quorate/rpc.h include/quorate/cluster.h)
+    target_precompile_headers(quo_service PRIVATE proxy/service/state.h)
+    target_precompile_headers(quo_http_common PRIVATE proxy/http/common/route.h)
+    target_precompile_headers(quo_http_server PRIVATE proxy/http/server/server_h2o.h)
+    target_precompile_headers(quo_http_cluster PRIVATE proxy/http/server/exchange.h)
+    foreach(routes keys listings changes collections batches sessions snapshots)
+        target_precompile_headers(quo_http_${routes} REUSE_FROM quo_http_cluster)
+    endforeach()
+    target_precompile_headers(quo_server PRIVATE storage-node/server/internal.h)
+    target_precompile_headers(quo_background PRIVATE storage-node/background/internal.h)
+endif()
+
 add_subdirectory(deploy)
 
 if(QUO_TESTS)
