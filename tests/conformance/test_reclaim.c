@@ -1,0 +1,189 @@
+/* When the space of deleted records and of old changes is taken back, step by step. */
+#include "tests/conformance/bare_database.h"
+
+#include <sys/eventfd.h>
+
+#include "quorate/limits.h"
+#include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
+#include "storage-node/engine/rocksdb/trim_rocksdb.h"
+
+/* The milliseconds until the next step show what a step has done. */
+enum { SLEEPS = -1, COMPACTS = 250, WAITS = 1000, FAILS = 12000 };
+/* These lie on either side of a sixteenth of a span of 48 records. */
+enum { TOO_FEW = 12200, ENOUGH = 12400, LEAST = 1024 };
+
+static struct quo_reclaim reclaim;
+static int bell;
+
+static void start_reclaiming(void)
+{
+    reclaim = (struct quo_reclaim){0};
+    wanted.write_buffer_bytes = UINT64_C(64) * LEAST;
+    wanted.reclaim_every_ms = WAITS;
+    assert_true(quo_reclaim_open(&reclaim, &wanted, &database, directory, bell));
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    database_setup();
+    bell = eventfd(0, EFD_NONBLOCK);
+    start_reclaiming();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    quo_reclaim_free(&reclaim);
+    close(bell);
+    return database_teardown();
+}
+
+AROUND_EACH_TEST(setup, teardown);
+
+#define EXPECT_STEPS(...)                                                                          \
+    for (const int *step = (const int[]){__VA_ARGS__, 0}; *step != 0; step++)                      \
+    assert_int_equal(quo_reclaim_compact_if_due(&reclaim, &database), *step)
+
+static void delete_bytes(uint32_t partition, uint64_t bytes)
+{
+    quo_reclaim_count_deleted_bytes(&reclaim, QUO_FAMILY_DATA, key_in(partition), bytes);
+}
+
+static void delete_entries(enum quo_family family, int count)
+{
+    for (int i = 0; i < count; i++)
+        quo_reclaim_count_deleted_bytes(&reclaim, family, key_in(0), 8);
+}
+
+static bool has_rung(void)
+{
+    return eventfd_read(bell, &(eventfd_t){0}) == 0;
+}
+
+static void expect_uncompacted(enum quo_family family, const char *count)
+{
+    char *tables = rocksdb_property_value_cf(database.db, database.families[family],
+                                             "rocksdb.num-files-at-level0");
+    assert_string_equal(tables, count);
+    rocksdb_free(tables);
+}
+
+TEST(a_span_is_compacted_at_a_sixteenth_and_the_rest_once_deleting_has_ended)
+{
+    write_table(QUO_FAMILY_DATA, 0, 48);
+    write_table(QUO_FAMILY_DATA, 48, 96);
+    write_table(QUO_FAMILY_HINTS, 0, 16);
+    delete_bytes(47, ENOUGH);
+    delete_bytes(48, TOO_FEW - LEAST);
+    EXPECT_STEPS(WAITS, COMPACTS, WAITS);
+    expect_uncompacted(QUO_FAMILY_DATA, "1");
+    delete_bytes(95, LEAST);
+    EXPECT_STEPS(WAITS, COMPACTS, WAITS, SLEEPS);
+    expect_uncompacted(QUO_FAMILY_DATA, "0");
+    delete_bytes(0, TOO_FEW);
+    EXPECT_STEPS(WAITS, SLEEPS);
+    /* A pass that has begun goes on, however fast records are deleted. */
+    delete_bytes(1, ENOUGH - TOO_FEW);
+    EXPECT_STEPS(COMPACTS);
+    write_table(QUO_FAMILY_DATA, 0, 1);
+    delete_bytes(95, MIB);
+    EXPECT_STEPS(COMPACTS);
+    expect_uncompacted(QUO_FAMILY_DATA, "1");
+    assert_int_equal(reclaim.total, 0);
+}
+
+TEST(the_bell_rings_once_when_enough_is_deleted_and_the_counts_outlive_a_restart)
+{
+    EXPECT_STEPS(SLEEPS);
+    delete_entries(QUO_FAMILY_META, 100);
+    delete_bytes(0, LEAST - 2);
+    assert_false(has_rung());
+    quo_reclaim_count_skipped_deletes(&reclaim, key_in(1), 1);
+    assert_true(has_rung());
+    delete_entries(QUO_FAMILY_HINTS, 100);
+    assert_false(has_rung());
+    EXPECT_STEPS(WAITS);
+    /* A node that is killed keeps what its last step has saved. */
+    struct quo_reclaim killed = reclaim;
+    start_reclaiming();
+    quo_reclaim_free(&killed);
+    assert_int_equal(reclaim.total, LEAST);
+    EXPECT_STEPS(WAITS, COMPACTS, WAITS, SLEEPS);
+    delete_bytes(QUO_PARTITIONS_MAX - 1, 7);
+    quo_reclaim_free(&reclaim);
+    start_reclaiming();
+    assert_int_equal(reclaim.total, 7);
+    EXPECT_STEPS(SLEEPS);
+}
+
+TEST(another_family_is_compacted_at_a_quarter_of_its_entries_but_not_for_a_few)
+{
+    write_table(QUO_FAMILY_PROMISE, 0, 20);
+    write_table(QUO_FAMILY_HINTS, 0, 80);
+    delete_entries(QUO_FAMILY_PROMISE, 15);
+    delete_entries(QUO_FAMILY_HINTS, 19);
+    EXPECT_STEPS(SLEEPS, SLEEPS);
+    delete_entries(QUO_FAMILY_HINTS, 1);
+    EXPECT_STEPS(COMPACTS, WAITS, SLEEPS);
+    expect_uncompacted(QUO_FAMILY_HINTS, "0");
+    delete_entries(QUO_FAMILY_PROMISE, 1);
+    EXPECT_STEPS(WAITS, COMPACTS, WAITS, SLEEPS);
+    expect_uncompacted(QUO_FAMILY_PROMISE, "0");
+    quo_reclaim_request_compaction(&reclaim, QUO_FAMILY_HINTS, key_in(0));
+    assert_true(has_rung());
+    EXPECT_STEPS(COMPACTS, WAITS, SLEEPS);
+    assert_int_equal(reclaim.total, 0);
+}
+
+TEST(a_requested_compaction_waits_for_room_and_is_repeated_after_a_failure)
+{
+    write_table(QUO_FAMILY_DATA, 0, 48);
+    delete_bytes(0, 24 * RECORD_BYTES);
+    quo_reclaim_request_compaction(&reclaim, QUO_FAMILY_DATA, key_in(0));
+    assert_int_equal(quo_reclaim_compact_if_due(&reclaim, NULL), WAITS);
+    quo_database_close(&database);
+    assert_int_equal(quo_database_open_read_only(&database, folder.root, why, sizeof why), QUO_OK);
+    EXPECT_STEPS(FAILS);
+    quo_database_close(&database);
+    open_database();
+    quo_reclaim_interrupt(&reclaim, &database);
+    EXPECT_STEPS(WAITS);
+    quo_reclaim_resume(&reclaim, &database);
+    /* Only the half that stays needs room, besides what is flushed. */
+    disk_free = 23 * RECORD_BYTES +
+                quo_database_sum_property(&database, "rocksdb.cur-size-all-mem-tables") / 2;
+    EXPECT_STEPS(WAITS);
+    disk_free += 3 * RECORD_BYTES;
+    EXPECT_STEPS(COMPACTS, WAITS, SLEEPS);
+    expect_uncompacted(QUO_FAMILY_DATA, "0");
+}
+
+static uint64_t keys_after_trimming(struct quo_trim *trim, size_t written)
+{
+    quo_trim_change_list_if_due(trim, &database, directory, written);
+    return quo_database_sum_property(&database, "rocksdb.live-sst-files-size") /
+           (8 * RECORD_BYTES) * 8;
+}
+
+TEST(the_list_of_changes_keeps_within_its_limit_and_a_sixteenth_of_the_disk)
+{
+    for (uint32_t first = 0; first < 32; first += 8) {
+        write_table(QUO_FAMILY_CHANGES, first, first + 8);
+        rocksdb_compact_range_cf(database.db, database.families[QUO_FAMILY_CHANGES],
+                                 (const char *)key_in(first).data, 8, NULL, 0);
+    }
+    struct quo_trim trim = {.bytes_max =
+                                quo_database_sum_property(&database, "rocksdb.live-sst-files-size"),
+                            .every_bytes = 100};
+    write_table(QUO_FAMILY_DATA, 100, 108);
+    assert_int_equal(keys_after_trimming(&trim, 1), 8 + 32);
+    trim.bytes_max--;
+    assert_int_equal(keys_after_trimming(&trim, 99), 8 + 32);
+    assert_int_equal(keys_after_trimming(&trim, 1), 8 + 24);
+    disk_size = 16 * RECORD_BYTES * 20;
+    assert_int_equal(keys_after_trimming(&trim, 100), 8 + 16);
+    disk_size = 1;
+    assert_int_equal(keys_after_trimming(&trim, 100), 8 + 8);
+}
