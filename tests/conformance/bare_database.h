@@ -62,7 +62,7 @@ static inline int database_teardown(void)
 }
 
 /* The key is valid until the next call. */
-static inline struct quo_slice key_in(uint32_t partition)
+static inline struct quo_slice key_of(uint32_t partition)
 {
     static uint8_t key[8];
 
@@ -82,7 +82,7 @@ static inline void write_table(enum quo_family family, uint32_t first, uint32_t 
         value[i] = (char)rand_r(&seed);
     for (uint32_t i = first; i < end; i++)
         rocksdb_put_cf(database.db, writing, database.families[family],
-                       (const char *)key_in(i).data, 8, value, sizeof value, &message);
+                       (const char *)key_of(i).data, 8, value, sizeof value, &message);
     rocksdb_flush_cf(database.db, flushing, database.families[family], &message);
     rocksdb_writeoptions_destroy(writing);
     rocksdb_flushoptions_destroy(flushing);

@@ -70,7 +70,7 @@ static void write_damaged_table(enum quo_family family)
     assert_int_equal(pwrite(fd, "damage", 6, RECORD_BYTES * 5 / 2), 6);
     close(fd);
     assert_null(rocksdb_get_pinned_cf(database.db, options, database.families[family],
-                                      (const char *)key_in(3).data, 8, &message));
+                                      (const char *)key_of(3).data, 8, &message));
     snprintf(error, sizeof error, "%s", message);
     rocksdb_free(message);
     rocksdb_readoptions_destroy(options);
@@ -78,7 +78,7 @@ static void write_damaged_table(enum quo_family family)
 
 static bool is_news(enum quo_family family)
 {
-    return quo_damage_record_read_error(&damage, &database, family, key_in(3), error);
+    return quo_damage_record_read_error(&damage, &database, family, key_of(3), error);
 }
 
 TEST(only_holes_among_records_are_announced_and_kept_until_they_are_healed)

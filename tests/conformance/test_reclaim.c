@@ -48,13 +48,13 @@ AROUND_EACH_TEST(setup, teardown);
 
 static void delete_bytes(uint32_t partition, uint64_t bytes)
 {
-    quo_reclaim_count_deleted_bytes(&reclaim, QUO_FAMILY_DATA, key_in(partition), bytes);
+    quo_reclaim_count_deleted_bytes(&reclaim, QUO_FAMILY_DATA, key_of(partition), bytes);
 }
 
 static void delete_entries(enum quo_family family, int count)
 {
     for (int i = 0; i < count; i++)
-        quo_reclaim_count_deleted_bytes(&reclaim, family, key_in(0), 8);
+        quo_reclaim_count_deleted_bytes(&reclaim, family, key_of(0), 8);
 }
 
 static bool has_rung(void)
@@ -100,7 +100,7 @@ TEST(the_bell_rings_once_when_enough_is_deleted_and_the_counts_outlive_a_restart
     delete_entries(QUO_FAMILY_META, 100);
     delete_bytes(0, LEAST - 2);
     assert_false(has_rung());
-    quo_reclaim_count_skipped_deletes(&reclaim, key_in(1), 1);
+    quo_reclaim_count_skipped_deletes(&reclaim, key_of(1), 1);
     assert_true(has_rung());
     delete_entries(QUO_FAMILY_HINTS, 100);
     assert_false(has_rung());
@@ -131,7 +131,7 @@ TEST(another_family_is_compacted_at_a_quarter_of_its_entries_but_not_for_a_few)
     delete_entries(QUO_FAMILY_PROMISE, 1);
     EXPECT_STEPS(WAITS, COMPACTS, WAITS, SLEEPS);
     expect_uncompacted(QUO_FAMILY_PROMISE, "0");
-    quo_reclaim_request_compaction(&reclaim, QUO_FAMILY_HINTS, key_in(0));
+    quo_reclaim_request_compaction(&reclaim, QUO_FAMILY_HINTS, key_of(0));
     assert_true(has_rung());
     EXPECT_STEPS(COMPACTS, WAITS, SLEEPS);
     assert_int_equal(reclaim.total, 0);
@@ -141,7 +141,7 @@ TEST(a_requested_compaction_waits_for_room_and_is_repeated_after_a_failure)
 {
     write_table(QUO_FAMILY_DATA, 0, 48);
     delete_bytes(0, 24 * RECORD_BYTES);
-    quo_reclaim_request_compaction(&reclaim, QUO_FAMILY_DATA, key_in(0));
+    quo_reclaim_request_compaction(&reclaim, QUO_FAMILY_DATA, key_of(0));
     assert_int_equal(quo_reclaim_compact_if_due(&reclaim, NULL), WAITS);
     quo_database_close(&database);
     assert_int_equal(quo_database_open_read_only(&database, folder.root, why, sizeof why), QUO_OK);
@@ -172,7 +172,7 @@ TEST(the_list_of_changes_keeps_within_its_limit_and_a_sixteenth_of_the_disk)
     for (uint32_t first = 0; first < 32; first += 8) {
         write_table(QUO_FAMILY_CHANGES, first, first + 8);
         rocksdb_compact_range_cf(database.db, database.families[QUO_FAMILY_CHANGES],
-                                 (const char *)key_in(first).data, 8, NULL, 0);
+                                 (const char *)key_of(first).data, 8, NULL, 0);
     }
     struct quo_trim trim = {.bytes_max =
                                 quo_database_sum_property(&database, "rocksdb.live-sst-files-size"),

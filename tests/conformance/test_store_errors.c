@@ -92,7 +92,7 @@ static struct quo_commit put_bytes(size_t bytes)
     struct quo_commit commit = {.batch = writes, .done = commit_done, .context = &is_done};
 
     engine->ops->batch_clear(engine, writes);
-    engine->ops->batch_put(engine, writes, QUO_FAMILY_DATA, key_in(9), quo_slice(value, bytes));
+    engine->ops->batch_put(engine, writes, QUO_FAMILY_DATA, key_of(9), quo_slice(value, bytes));
     engine->ops->commit(engine, &commit);
     while (!is_done)
         pump_one(&loop);
@@ -157,7 +157,7 @@ TEST(reopening_waits_for_pins_and_room_and_gives_up_the_snapshots)
     for (int i = 0; i < 3; i++)
         snapshots[i] = engine->ops->snapshot_new(engine);
     engine->ops->snapshot_free(engine, snapshots[1]);
-    assert_int_equal(load_wait(&loop, engine, QUO_FAMILY_DATA, key_in(0), &pinned), QUO_OK);
+    assert_int_equal(load_wait(&loop, engine, QUO_FAMILY_DATA, key_of(0), &pinned), QUO_OK);
     write_error = FULL_LOG;
     assert_int_equal(put_bytes(1).status, QUO_DISK_FULL);
     write_error = NULL;
@@ -184,16 +184,16 @@ TEST(a_store_that_could_not_be_reopened_fails_reads_and_acknowledges_no_dropped_
         assert_int_equal(put_bytes(1).status, QUO_DISK_FULL);
         assert_int_equal(put_bytes(1).status, QUO_DISK_FULL);
         assert_int_equal(
-            read_wait(&loop, engine, QUO_FAMILY_DATA, key_in(0), &(struct quo_pinned){0}),
+            read_wait(&loop, engine, QUO_FAMILY_DATA, key_of(0), &(struct quo_pinned){0}),
             QUO_IO_ERROR);
         expect_range(&(struct quo_range){.load.family = QUO_FAMILY_PROMISE}, QUO_IO_ERROR);
-        expect_range(&(struct quo_range){.heads = key_in(0).data, .head_count = 1, .head_len = 2},
+        expect_range(&(struct quo_range){.heads = key_of(0).data, .head_count = 1, .head_len = 2},
                      QUO_IO_ERROR);
         assert_null(engine->ops->snapshot_new(engine));
         assert_int_equal(get_figures().keys, 0);
         write_error = open_error = NULL;
         engine->ops->batch_clear(engine, writes);
-        engine->ops->batch_delete(engine, writes, QUO_FAMILY_DATA, key_in(0));
+        engine->ops->batch_delete(engine, writes, QUO_FAMILY_DATA, key_of(0));
         assert_int_equal(round == 0 ? put_bytes(1).status
                                     : commit_wait(&loop, engine, writes, false),
                          QUO_DISK_FULL);
@@ -246,15 +246,15 @@ TEST(the_loop_seldom_looks_for_records_while_most_are_on_the_disk)
     int tried = 0;
 
     for (int i = 0; i < 500; i++)
-        assert_int_equal(engine->ops->get(engine, QUO_FAMILY_DATA, key_in(4), &pinned),
+        assert_int_equal(engine->ops->get(engine, QUO_FAMILY_DATA, key_of(4), &pinned),
                          QUO_WOULD_BLOCK);
     for (int i = 0; i < 8; i++) {
-        assert_int_equal(engine->ops->get(engine, QUO_FAMILY_META, key_in(9), &pinned),
+        assert_int_equal(engine->ops->get(engine, QUO_FAMILY_META, key_of(9), &pinned),
                          QUO_NOT_FOUND);
-        tried += engine->ops->get(engine, QUO_FAMILY_DATA, key_in(9), &pinned) == QUO_NOT_FOUND;
+        tried += engine->ops->get(engine, QUO_FAMILY_DATA, key_of(9), &pinned) == QUO_NOT_FOUND;
     }
     assert_int_equal(tried, 1);
     for (int i = 0; i < 100; i++)
-        tried += engine->ops->get(engine, QUO_FAMILY_DATA, key_in(9), &pinned) == QUO_NOT_FOUND;
+        tried += engine->ops->get(engine, QUO_FAMILY_DATA, key_of(9), &pinned) == QUO_NOT_FOUND;
     assert_in_range(tried, 50, 100);
 }
