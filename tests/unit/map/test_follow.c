@@ -305,7 +305,7 @@ TEST(a_copy_is_the_same)
 
 TEST(a_namespace_grows_only_if_the_entries_tell_of_it)
 {
-    /* The first two do: by naming this growth, or a later one. */
+    /* Each is {ns, needs_map, from, to}. The first names this growth, the second a later one. */
     static const struct quo_growth growths[] = {
         {5, 0, 0, 3}, {6, 2, 2, 3}, {6, 1, 0, 3}, {5, 0, 2, 3}, {5, 0, 0, 2}};
     char why[300];

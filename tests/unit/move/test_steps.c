@@ -367,23 +367,26 @@ TEST(test_a_move_is_taken_back_if_a_quorum_needs_the_silent_leaver)
 /* Only the last partition is on the silent E. The others all move to A, or to three nodes. */
 TEST(test_moves_are_limited_and_those_from_a_silent_node_go_first)
 {
+    enum { COUNT = 512, LAST = COUNT - 1 };
     for (uint32_t takers = 1; takers <= 3; takers += 2) {
         struct quo_move_progress progress;
-        struct quo_move_wait all[512];
+        struct quo_move_wait all[COUNT];
         free(map);
-        map = make_map(7, 3, 512);
+        map = make_map(7, 3, COUNT);
         plan(map, E, 0);
-        for (uint32_t i = 0; i < 512; i++) {
-            memcpy(map->entries[i].replicas, (uint64_t[]){6, 7, i < 511 ? D : E}, 24);
-            memcpy(map->wanted[i], (uint16_t[]){6, 7, (uint16_t)(A + i % takers)}, 6);
+        for (uint32_t i = 0; i < COUNT; i++) {
+            memcpy(map->entries[i].replicas, (uint64_t[]){6, 7, i < LAST ? D : E},
+                   3 * sizeof(uint64_t));
+            memcpy(map->wanted[i], (uint16_t[]){6, 7, (uint16_t)(A + i % takers)},
+                   3 * sizeof(uint16_t));
         }
         all_answer();
         set_node(E, false, true);
         publishes(QUO_ENTRY_JOINT, A);
-        assert_int_equal(map->entries[511].state, QUO_ENTRY_GONE);
+        assert_int_equal(map->entries[LAST].state, QUO_ENTRY_GONE);
         assert_int_equal(quo_move_compute_next_map(map, reports, next), QUO_MOVE_WAIT);
-        assert_int_equal(quo_move_explain_progress(map, reports, &progress, all, 512), 512);
+        assert_int_equal(quo_move_explain_progress(map, reports, &progress, all, COUNT), COUNT);
         assert_int_equal(progress.moving, takers == 1 ? QUO_MOVES_NODE_MAX : QUO_MOVES_MAX);
-        assert_true(all[511].cause == QUO_MOVE_FOR_ITS_TURN && all[511].partition == 510);
+        assert_true(all[LAST].cause == QUO_MOVE_FOR_ITS_TURN && all[LAST].partition == LAST - 1);
     }
 }

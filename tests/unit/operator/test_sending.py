@@ -17,10 +17,12 @@ from copies.sending import AMOUNT_MAX, KEY_MAX, LINE_MAX, PARCEL_BYTES, Sender
 from tables.lines import Item
 from terminal.progress import Progress
 
-NAME, OK = "idempotency-key", {"status": 200, "session-token": "t", "document": {"more": False}}
+RETRY_KEY = "idempotency-key"
+OK = {"status": 200, "session-token": "t", "document": {"more": False}}
 
 
 def write(op, key="a", size=1, group="", rest=b"", **members):
+    """The item's line number is the code of its key's first letter: 97 for a."""
     item = Item(op=op, key=key, **members)
     item.size, item.group, item.rest, item.line = size, group, rest, ord(key[0])
     return item
@@ -105,12 +107,13 @@ class Sending(unittest.TestCase):
     def test_a_write_gets_an_idempotency_key_if_a_retry_or_the_namespace_needs_one(self):
         for item, is_required, has_key, counts_twice in (
                 (write("put"), False, False, False), (write("put"), True, True, False),
-                (write("add"), False, True, True), (write("add", **{NAME: "x"}), True, True, False),
+                (write("add"), False, True, True),
+                (write("add", **{RETRY_KEY: "x"}), True, True, False),
                 (write("put", **{"if-match": "*"}), False, True, True),
                 (write("put", **{"if-none-match": "*"}), False, True, True),
                 (write("delete-set"), True, False, True)):
             self.send([item], namespace={"require_idempotency_key": is_required})
-            self.assertEqual((NAME in self.lines[0], self.sender.counts_twice),
+            self.assertEqual((RETRY_KEY in self.lines[0], self.sender.counts_twice),
                              (has_key, counts_twice), item)
         self.assertEqual(self.lines, [write("delete-set", ns="n", level="quorum", timeout="20s")])
 
@@ -149,11 +152,11 @@ class Sending(unittest.TestCase):
             return self.send([write("add", key, LINE_MAX, "g", by=2) for key in keys], *answers)
         self.assertEqual(send("aba", refusal(412), refusal(412)), "+ ab ab")
         self.assertEqual([line.get("by") for line in self.lines], [None, None, 4, 2])
-        name = self.lines[0][NAME]
+        name = self.lines[0][RETRY_KEY]
         for key, beside, answer in (("a", "a\0", refusal(412)),
                                     ("a" * KEY_MAX, "\0", refusal(403, "forbidden"))):
             self.assertEqual(send([key], answer), "+ a\0 a")
-            self.assertEqual((self.lines[1]["key"], self.lines[2][NAME]), (beside, name))
+            self.assertEqual((self.lines[1]["key"], self.lines[2][RETRY_KEY]), (beside, name))
         for keys in "a", "ab":
             self.assertRaisesRegex(Failure, "g was written before", send, keys,
                                    refusal(422, "idempotency-key-reused"))
@@ -171,7 +174,7 @@ class Sending(unittest.TestCase):
                 (AMOUNT_MAX - 1, {"counters": [1]}, [holds(-1)], ["counter", AMOUNT_MAX], False),
                 (AMOUNT_MAX, {"counters": [1]}, [holds(-1), OK, gone],
                  ["counter", "delete-counter", "counter", AMOUNT_MAX], False)):
-            self.send([write("add", by=wanted, **{NAME: "x"})], *answers, restores=True,
+            self.send([write("add", by=wanted, **{RETRY_KEY: "x"})], *answers, restores=True,
                       only_missing=only_missing, pages=[{"counters": [], "cursor": None, **page}])
             self.assertEqual([line.get("by", line["op"]) for line in self.lines], steps)
             self.assertEqual(self.fence.wait.mock_calls,
@@ -182,13 +185,15 @@ class Sending(unittest.TestCase):
         ids = [f"{number:032x}" for number in range(1, 5)]
         replayed = {**OK, "Idempotent-Replayed": "1"}
         self.assertEqual(self.send(
-            [write("append", **{NAME: one}) for one in [*ids[:3], "x"]], refusal(400, "bad-query"),
+            [write("append", **{RETRY_KEY: one}) for one in [*ids[:3], "x"]],
+            refusal(400, "bad-query"),
             OK, replayed, OK, replayed, refusal(404, "key-not-found"), OK, replayed, restores=True,
             pages=[{"entries": [], "before": ids[1]},
                    {"entries": [{"id": ids[0]}], "before": ids[0]}]),
             "POST + - POST GET POST GET POST POST")
         self.assertIn(f"before={ids[3]}", str(self.client.get.mock_calls[0]))
-        self.assertEqual([line["session-token"] + line[NAME][:34] for line in self.lines[2::2]],
+        self.assertEqual([line["session-token"] + line[RETRY_KEY][:34]
+                          for line in self.lines[2::2]],
                          [f't"{ids[1]}"', f'u"{ids[2]}"', f'u"{ids[2]}-'])
         warn.assert_called_once()
 

@@ -8,7 +8,7 @@
 
 static struct fake f;
 static struct quo_map_snapshot *newest;
-static int calls;
+static int calls; /* How often the callback of the case has run. */
 
 static inline int nodes_setup(void **state)
 {

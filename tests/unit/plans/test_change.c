@@ -652,14 +652,15 @@ TEST(a_refusal_names_the_first_obstacle)
 
 TEST(only_a_request_that_just_gives_up_nodes_amends_a_plan)
 {
+    enum { SETS_REPLICAS, WEIGHS, DURING_GROWTH, ONLY_REMOVES, REQUESTS };
     want(QUO_PLAN_ADD, "");
     assert_int_equal(start(), QUO_PLAN_FINE);
     quo_map_copy(&map, &next);
-    for (int i = 0; i < 4; i++) {
-        spec = (struct quo_plan_spec){.may_amend = true, .replicas = i == 0 ? 3 : 0};
-        want(i == 1 ? QUO_PLAN_WEIGH : QUO_PLAN_REMOVE, "node-2")->weight = 50;
-        map.plan.ns = i == 2;
-        assert_int_equal(start(), i == 3 ? QUO_PLAN_FINE : QUO_PLAN_BUSY);
+    for (int i = 0; i < REQUESTS; i++) {
+        spec = (struct quo_plan_spec){.may_amend = true, .replicas = i == SETS_REPLICAS ? 3 : 0};
+        want(i == WEIGHS ? QUO_PLAN_WEIGH : QUO_PLAN_REMOVE, "node-2")->weight = 50;
+        map.plan.ns = i == DURING_GROWTH;
+        assert_int_equal(start(), i == ONLY_REMOVES ? QUO_PLAN_FINE : QUO_PLAN_BUSY);
     }
 }
 

@@ -95,6 +95,7 @@ static void report_age(uint64_t node, uint16_t partition, uint32_t ns, uint32_t 
     REPLY(FRESHNESS, freshness, .status = age_ms != 0 ? QUO_OK : QUO_BUSY, .age_ms = age_ms);
 }
 
+/* The text must also be cut cleanly in every buffer that is too small. */
 static void expect_loss(const struct quo_safety *safety, const char *expected)
 {
     assert_int_equal(calls, 1);
@@ -111,10 +112,10 @@ TEST(survivors_without_a_quorum_say_how_much_they_are_sure_to_have)
     struct quo_safety safety;
 
     small_map_add_node(&f.map, 105, "node-5");
-    memcpy(f.map.entries[3].replicas, (uint64_t[]){103, 104, 101}, 24);
-    memcpy(f.map.entries[4].replicas, (uint64_t[]){101, 104, 105}, 24);
-    memcpy(f.map.entries[5].replicas, (uint64_t[]){103, 104, 105}, 24);
-    memcpy(f.map.entries[15].replicas, (uint64_t[]){103, 102, 105}, 24);
+    memcpy(f.map.entries[3].replicas, (uint64_t[]){103, 104, 101}, 3 * sizeof(uint64_t));
+    memcpy(f.map.entries[4].replicas, (uint64_t[]){101, 104, 105}, 3 * sizeof(uint64_t));
+    memcpy(f.map.entries[5].replicas, (uint64_t[]){103, 104, 105}, 3 * sizeof(uint64_t));
+    memcpy(f.map.entries[15].replicas, (uint64_t[]){103, 102, 105}, 3 * sizeof(uint64_t));
     fake_start(&f, 0, 0);
     for (uint64_t node = 2; node < 5; node++)
         lose_node(node);
@@ -159,14 +160,16 @@ TEST(moving_partitions_are_sampled_evenly_at_their_first_reachable_replica)
     f.map.plan.id = 1;
     fake_start(&f, 0, 0);
     quo_sample_ask_partition_sizes(&sample, f.service, &f.map, &f.map, count_call, NULL);
-    assert_int_equal(calls--, 1);
+    assert_int_equal(calls, 1);
+    calls = 0;
     for (size_t i = 0; i < QUO_COUNT(moving); i++)
         memcpy(f.map.wanted[moving[i]], target, sizeof target);
     quo_sample_ask_partition_sizes(&sample, f.service, &f.map, &f.map, count_call, NULL);
     report_size(0, 2, QUO_OK);
     report_size(0, 7, QUO_BUSY);
     report_size(0, 10, QUO_OK);
-    assert_int_equal(calls--, 1);
+    assert_int_equal(calls, 1);
+    calls = 0;
     assert_int_equal(sample.count, 2);
     assert_int_equal(sample.bytes, 1200);
     /* A growth copies keys in every partition. */
@@ -180,9 +183,10 @@ TEST(moving_partitions_are_sampled_evenly_at_their_first_reachable_replica)
 
 TEST_WITH(a_size_is_unknown_only_if_keys_move_and_nothing_was_measured, NULL, NULL)
 {
-    for (uint32_t i = 0; i < 4; i++) {
-        struct quo_plan_size size = {.each = i == 0, .copies = {i != 1}};
-        quo_sample_estimate_plan_size(&(struct quo_sample){.count = i == 2}, 1, &size);
-        assert_int_equal(size.is_sampled, i != 3);
+    enum { HAS_SIZE, NOTHING_MOVES, MEASURED, UNMEASURED, CASES };
+    for (uint32_t i = 0; i < CASES; i++) {
+        struct quo_plan_size size = {.each = i == HAS_SIZE, .copies = {i != NOTHING_MOVES}};
+        quo_sample_estimate_plan_size(&(struct quo_sample){.count = i == MEASURED}, 1, &size);
+        assert_int_equal(size.is_sampled, i != UNMEASURED);
     }
 }

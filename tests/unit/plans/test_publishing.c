@@ -5,7 +5,7 @@
 #include "tests/unit/plans/fake_state.h"
 #include "tests/unit/plans/nodes.h"
 
-static struct fake_state kept, left;
+static struct fake_state usual, survivors; /* Where maps are stored with and without a quorum. */
 static struct quo_updates updates;
 static struct quo_mover mover;
 static enum quo_update_result result;
@@ -13,15 +13,15 @@ static int published;
 
 static void start_proxy(const char *service)
 {
-    fake_state_init(&kept);
-    fake_state_init(&left);
-    kept.state.service = service;
+    fake_state_init(&usual);
+    fake_state_init(&survivors);
+    usual.state.service = service;
     adopt_own_map();
     fake_start(&f, 0, 0);
     updates = (struct quo_updates){.env = &f.env,
                                    .service = f.service,
-                                   .state = &kept.state,
-                                   .survivors = &left.state,
+                                   .state = &usual.state,
+                                   .survivors = &survivors.state,
                                    .map = &f.map,
                                    .newest = &newest};
     memset(&mover, 0, sizeof mover);
@@ -33,8 +33,8 @@ static int teardown(void **state)
 {
     quo_inquiry_free(&mover.inquiry);
     quo_updates_free(&updates);
-    fake_state_free(&kept);
-    fake_state_free(&left);
+    fake_state_free(&usual);
+    fake_state_free(&survivors);
     return nodes_teardown(state);
 }
 
@@ -73,8 +73,16 @@ static void pass_ms(uint32_t ms)
 
 static bool begin_plan(void *context, const struct quo_map *map, struct quo_map *next)
 {
+    (void)context;
     quo_map_copy(next, map);
-    next->plan = (struct quo_map_plan){.id = ++next->epoch, .accept_loss = context == &left};
+    next->plan = (struct quo_map_plan){.id = ++next->epoch};
+    return true;
+}
+
+static bool accept_loss(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    begin_plan(context, map, next);
+    next->plan.accept_loss = true;
     return true;
 }
 
@@ -90,17 +98,17 @@ TEST(the_first_changes_wait_for_a_namespace_that_keeps_the_state)
     f.map.namespaces[1].id = QUO_NAMESPACE_ID_MAX;
     start_proxy(NULL);
     pass_ms(11000);
-    assert_int_equal(published + kept.last, 0);
+    assert_int_equal(published + usual.last, 0);
     quo_update_begin(&updates, begin_plan, keep_result, NULL);
     quo_update_begin(&updates, begin_plan, keep_result, NULL);
     pass_ms(1000);
     assert_in_range(quo_updates_next_retry_us(&updates), f.mono_us + 1, f.mono_us + 1000000);
     f.map.namespaces[f.map.namespace_count++] = newest->map.namespaces[2];
     /* The state is away until the nodes serve the new namespace too. */
-    kept.is_away = true;
+    usual.is_away = true;
     pass_ms(100);
     assert_int_equal(calls, 0);
-    kept.is_away = false;
+    usual.is_away = false;
     pass_ms(100);
     assert_int_equal(calls, 2);
     assert_int_equal(newest->map.epoch, 4);
@@ -109,12 +117,12 @@ TEST(the_first_changes_wait_for_a_namespace_that_keeps_the_state)
 TEST(a_stored_map_that_cannot_be_read_is_not_replaced)
 {
     start_proxy("etcd");
-    kept.values[QUO_STATE_MAP].bytes = calloc(1, 1);
-    kept.values[QUO_STATE_MAP].len = 1;
+    usual.values[QUO_STATE_MAP].bytes = calloc(1, 1);
+    usual.values[QUO_STATE_MAP].len = 1;
     quo_update_begin(&updates, begin_plan, keep_result, NULL);
     assert_int_equal(calls, 1);
     assert_int_equal(result, QUO_UPDATE_AWAY);
-    assert_int_equal(kept.last, 0);
+    assert_int_equal(usual.last, 0);
 }
 
 static bool clear_a_port(void *context, const struct quo_map *map, struct quo_map *next)
@@ -129,8 +137,9 @@ TEST(an_invalid_map_is_not_stored)
     start_proxy("etcd");
     quo_update_begin(&updates, clear_a_port, keep_result, NULL);
     answer_requests();
+    assert_int_equal(calls, 1);
     assert_int_equal(result, QUO_UPDATE_AWAY);
-    assert_int_equal(published + kept.last, 0);
+    assert_int_equal(published + usual.last, 0);
 }
 
 TEST(a_stored_map_is_sent_again_only_if_the_proxy_has_an_older_one)
@@ -154,10 +163,10 @@ TEST(a_stored_map_is_sent_again_only_if_the_proxy_has_an_older_one)
 TEST(survivors_keep_the_maps_until_a_plan_that_accepts_a_loss_has_ended)
 {
     start_proxy(NULL);
-    kept.is_away = true;
-    quo_update_begin_without_quorum(&updates, begin_plan, keep_result, &left);
+    usual.is_away = true;
+    quo_update_begin_without_quorum(&updates, accept_loss, keep_result, NULL);
     answer_requests();
-    assert_int_equal(newest->map.plan.id, 10002);
+    assert_int_equal(newest->map.plan.id, 10002); /* Such a map skips 10,000 epochs [G3]. */
     quo_map_adopt_newer(&f.map, &newest->map);
     pass_ms(2000);
     assert_int_equal(published, 1);
@@ -167,7 +176,7 @@ TEST(survivors_keep_the_maps_until_a_plan_that_accepts_a_loss_has_ended)
     adopt_own_map();
     quo_update_begin(&updates, begin_plan, keep_result, NULL);
     assert_int_equal(result, QUO_UPDATE_AWAY);
-    assert_int_equal(left.last, 2);
+    assert_int_equal(survivors.last, 2);
 }
 
 TEST(without_a_plan_only_a_leaving_node_that_holds_nothing_is_removed)
@@ -191,7 +200,7 @@ TEST(a_leaving_node_that_has_answered_is_given_up_only_after_a_long_silence)
     lose_node(3);
     pass_ms(QUO_MOVE_SILENT_MS - 500);
     assert_int_equal(published, 0);
-    assert_in_range(kept.last, 14, 17); /* The counter rises every two seconds. */
+    assert_in_range(usual.last, 14, 17); /* The counter rises every two seconds. */
     pass_ms(1000);
     assert_int_equal(newest->map.node_count, 3);
 }

@@ -1,20 +1,21 @@
 /* What a node tells and remembers of boots, and the steps by which it regains its vote. */
-#include "quorate/collection.h"
 #include "tests/unit/server/scripted.h"
+
+enum { FORGOTTEN_MS = 1700 };
 
 AROUND_EACH_TEST(scripted_setup, scripted_teardown);
 
 static void boot_node(void)
 {
-    s.options.mark = &s.mark;
-    s.options.forgotten_ms = 1700;
+    script.options.mark = &script.mark;
+    script.options.forgotten_ms = FORGOTTEN_MS;
     start_node();
 }
 
 static struct quo_server_voting voting_status(void)
 {
     struct quo_server_voting status;
-    quo_server_get_voting_status(s.h.server, &status);
+    quo_server_get_voting_status(h.server, &status);
     return status;
 }
 
@@ -31,9 +32,8 @@ static void greet_peer(uint64_t replica, uint8_t status, uint64_t remembered)
 
 static uint8_t add_to_counter(void)
 {
-    return ASK(slot, OUR_PARTITION, .ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_COUNTER),
-               .kind = QUO_KIND_CRDT, .by = 1, .opid_low = 1, .since = HLC(1),
-               .key = BYTES("\0\1c"))
+    return ASK(slot, ROUTED, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT, .by = 1, .opid_low = 1,
+               .since = HLC(1), .key = BYTES("\0\1c"))
         ->reply.status;
 }
 
@@ -41,7 +41,7 @@ TEST(a_boot_is_announced_again_soon_unless_the_answer_is_final)
 {
     static const struct {
         uint8_t status;
-        uint64_t ms, number;
+        uint64_t ms, number; /* When the next BOOT follows, and the number in it. */
     } rows[] = {{QUO_OK, 60000, 2},
                 {QUO_NOT_REPLICA, 60000, 3},
                 {QUO_MALFORMED, 60000, 4},
@@ -90,23 +90,24 @@ TEST(a_restarted_node_waits_for_the_answers_of_reachable_peers)
 TEST(earlier_boots_are_settled_only_when_all_peers_have_answered)
 {
     static const struct {
-        bool has_all, accepts_loss;
-        uint64_t named, silent;
+        bool have_all_answered, accepts_loss;
+        uint64_t named;  /* The boot that peers remember after the third start. */
+        uint64_t silent; /* How many partitions then lose their vote. */
     } rows[] = {{true, false, 1, 0}, {false, false, 1, 1}, {true, false, 2, 1}, {true, true, 2, 0}};
     for (size_t i = 0; i < QUO_COUNT(rows); i++, reset_node()) {
-        s.options.accepts_loss = rows[i].accepts_loss;
-        s.h.map->node_count = 3;
+        script.options.accepts_loss = rows[i].accepts_loss;
+        h.map->node_count = 3;
         boot_node();
         boot_node();
         greet_peer(SECOND, QUO_OK, 0);
-        if (rows[i].has_all)
+        if (rows[i].have_all_answered)
             greet_peer(THIRD, QUO_OK, 0);
-        assert_int_equal(voting_status().asks, !rows[i].has_all);
+        assert_int_equal(voting_status().asks, !rows[i].have_all_answered);
         pass_us(1000 * MS);
         boot_node();
         greet_peer(SECOND, QUO_NACK, rows[i].named);
         assert_int_equal(voting_status().partitions, rows[i].silent);
-        assert_int_equal(voting_status().wait_ms, rows[i].silent * 1700);
+        assert_int_equal(voting_status().wait_ms, rows[i].silent * FORGOTTEN_MS);
         const struct quo_msg_boot *next = &TAKE(SECOND, BOOT)->boot;
         assert_int_equal(next->known_number, rows[i].named);
         assert_int_equal(next->number, i == 0 ? 3 : 4);
@@ -120,19 +121,22 @@ TEST(the_boot_of_a_peer_is_on_disk_before_it_is_confirmed)
     boot_node();
     assert_int_equal(announce_boot(SECOND, 1, 0), QUO_MALFORMED);
     assert_int_equal(announce_boot(99, 1, 7), QUO_NOT_REPLICA);
-    assert_int_equal(ASK(boot, SECOND, 4, 7, 3, 6)->reply.status, QUO_OK);
+    assert_int_equal(
+        ASK(boot, .replica = SECOND, .number = 4, .random = 7, .known_number = 3, .known_random = 6)
+            ->reply.status,
+        QUO_OK);
     FAULTS(.commit_in = 1, .commit_status = QUO_DISK_FULL);
     assert_int_equal(announce_boot(THIRD, 5, 8), QUO_DISK_FULL);
     assert_int_equal(announce_boot(THIRD, 5, 8), QUO_DISK_FULL);
     pass_us(5000 * MS);
     assert_int_equal(announce_boot(THIRD, 5, 8), QUO_OK);
-    const uint64_t commits = STAT(&s.h, commits);
+    const uint64_t commits = STAT(&h, commits);
     assert_int_equal(announce_boot(THIRD, 5, 8), QUO_OK);
     pass_us(5000 * MS);
-    assert_int_equal(STAT(&s.h, commits), commits);
+    assert_int_equal(STAT(&h, commits), commits);
     boot_node();
     greet_peer(SECOND, QUO_MALFORMED, 0);
-    assert_int_equal(ASK(boot, SECOND, 3, 7, 0, 0)->reply.version.hlc, 4);
+    assert_int_equal(ASK(boot, .replica = SECOND, .number = 3, .random = 7)->reply.version.hlc, 4);
     assert_int_equal(announce_boot(THIRD, 4, 8), QUO_NACK);
 }
 
@@ -141,29 +145,29 @@ TEST(only_another_boot_on_another_connection_is_a_twin)
     boot_node();
     assert_int_equal(announce_boot(SECOND, 1, 7), QUO_OK);
     assert_int_equal(announce_boot(SECOND, 2, 8), QUO_NACK);
-    s.caller++;
+    script.caller++;
     assert_int_equal(announce_boot(SECOND, 2, 7), QUO_OK);
-    s.caller++;
-    s.h.transport.events->on_down(s.h.transport.receiver, CALLER);
+    script.caller++;
+    h.transport.events->on_down(h.transport.receiver, CALLER);
     assert_int_equal(announce_boot(SECOND, 3, 8), QUO_BUSY);
     pass_us(QUO_TWIN_PROVEN_US);
     assert_int_equal(announce_boot(SECOND, 3, 8), QUO_BUSY);
     assert_int_equal(voting_status().twins, 1);
-    s.h.map->nodes[s.h.map->node_count++].replica = 99;
-    quo_server_follow_map(s.h.server, s.h.map, 0);
+    h.map->nodes[h.map->node_count++].replica = 99;
+    quo_server_follow_map(h.server, h.map, 0);
     assert_int_equal(announce_boot(99, 1, 7), QUO_OK);
     assert_int_equal(announce_boot(SECOND, 3, 8), QUO_BUSY);
 }
 
 TEST(damaged_boots_keep_the_node_from_starting)
 {
+    static const uint8_t zeros[(QUO_BOOTS_MAX + 1) * QUO_BOOT_SIZE];
     const uint8_t unknown_loss[] = {QUO_LOSS_COUNT, 0};
-    const struct quo_slice rows[][2] = {
-        {BYTES("lives"), zero_bytes((QUO_BOOTS_MAX + 1) * QUO_BOOT_SIZE)},
-        {BYTES("returns"), zero_bytes(3)},
-        {BYTES("returns"), quo_slice(unknown_loss, 2)},
-        {BYTES("peer1234567"), zero_bytes(16)},
-        {BYTES("peer12345678"), zero_bytes(15)}};
+    const struct quo_slice rows[][2] = {{BYTES("lives"), quo_slice(zeros, sizeof zeros)},
+                                        {BYTES("returns"), quo_slice(zeros, 3)},
+                                        {BYTES("returns"), quo_slice(unknown_loss, 2)},
+                                        {BYTES("peer1234567"), quo_slice(zeros, 16)},
+                                        {BYTES("peer12345678"), quo_slice(zeros, 15)}};
     for (size_t i = 0; i < QUO_COUNT(rows); i++, reset_node()) {
         boot_node();
         write_raw(QUO_FAMILY_META, rows[i][0], rows[i][1]);
@@ -173,11 +177,12 @@ TEST(damaged_boots_keep_the_node_from_starting)
 
 TEST(new_replicas_cost_the_vote_but_are_not_reported_as_lost_data)
 {
-    s.options.fixed_replicas = s.options.new_replicas = true;
+    script.options.fixed_replicas = script.options.new_replicas = true;
     boot_node();
     assert_int_equal(voting_status().loss, QUO_LOSS_MAP);
-    assert_true(quo_server_is_voting_in(s.h.server, OURS + 1));
-    assert_int_equal(ASK(boot, SECOND, 1, 7, 0, 0)->reply.flags & QUO_REPLY_LOST, 0);
+    assert_true(quo_server_is_voting_in(h.server, OURS + 1));
+    assert_int_equal(
+        ASK(boot, .replica = SECOND, .number = 1, .random = 7)->reply.flags & QUO_REPLY_LOST, 0);
     greet_peer(THIRD, QUO_OK, 0);
     pass_us(700 * MS);
     greet_peer(SECOND, QUO_NACK, 8);
@@ -198,15 +203,15 @@ static void tell_floors(uint64_t replica, uint64_t sealed, uint8_t status, uint6
 
 TEST(a_copy_votes_after_it_has_the_floors_and_records_of_each_replica)
 {
-    s.h.entry = entry_of(1, SMALLER, SELF, THIRD);
+    h.entry = entry_of(1, SMALLER, SELF, THIRD);
     boot_node();
-    answer_to(put_synced(&s.h, "k", 20));
-    s.mark.is_copy = true;
+    answer_to(put_synced(&h, "k", 20));
+    script.mark.is_copy = true;
     boot_node();
     meet_peer(THIRD);
     answer_tree(TAKE(THIRD, TREE), 0);
     assert_int_equal(voting_status().missing, SMALLER);
-    ANSWER(TAKE_AFTER(1700 * MS, THIRD, SCAN), reply, .status = QUO_BUSY);
+    ANSWER(TAKE_AFTER(FORGOTTEN_MS * MS, THIRD, SCAN), reply, .status = QUO_BUSY);
     assert_int_equal(SENT(SMALLER, SCAN), 0);
     meet_peer(SMALLER);
     answer_tree(TAKE(SMALLER, TREE), 0);
@@ -223,18 +228,18 @@ TEST(a_copy_votes_after_it_has_the_floors_and_records_of_each_replica)
     assert_int_equal(voting_status().partitions, 1);
     assert_int_equal(SENT(SMALLER, TREE), 0);
     play_difference(THIRD, 0);
-    const struct quo_msg_reply *shown = &answer_to(query(&s.h, "k"))->reply;
+    const struct quo_msg_reply *shown = &answer_to(query(&h, "k"))->reply;
     assert_int_equal(shown->status, QUO_OK);
     assert_int_equal(shown->record_size, 0);
     assert_int_equal(shown->floor.hlc, HLC(30));
-    assert_int_equal(quo_server_sealed_gc_floor(s.h.server, OURS).hlc, HLC(20));
+    assert_int_equal(quo_server_sealed_gc_floor(h.server, OURS).hlc, HLC(20));
     /* Neither floors nor comparisons count after another loss. */
-    s.frame_count = 0;
+    script.frame_count = 0;
     greet_peer(STRANGER, QUO_NACK, 8);
-    const struct scripted_frame *scan = TAKE_AFTER(1700 * MS, THIRD, SCAN);
+    const struct scripted_frame *scan = TAKE_AFTER(FORGOTTEN_MS * MS, THIRD, SCAN);
     ANSWER(TAKE(SMALLER, SCAN), scanned, 0);
     raise_epoch();
     ANSWER(scan, scanned, 0);
-    assert_false(quo_peer_gc_floors_get(s.h.server, OURS, SMALLER).has_sealed);
+    assert_false(quo_peer_gc_floors_get(h.server, OURS, SMALLER).has_sealed);
     TAKE_AFTER(100 * MS, THIRD, SCAN);
 }

@@ -1,9 +1,9 @@
 /* When a node takes deferred additions, and how it has them folded (api/protocol/collections.md).
  */
 #include "api/rpc/deferred.h"
-#include "tests/unit/server/surrounded.h"
+#include "tests/unit/server/scripted.h"
 
-AROUND_EACH_TEST(surround, stop_surrounded);
+AROUND_EACH_TEST(serving_setup, scripted_teardown);
 
 static uint64_t defer_addition(uint64_t owner, uint8_t number, uint8_t flags)
 {
@@ -26,14 +26,14 @@ TEST(the_owner_has_its_additions_folded_a_few_at_a_time_once_all_replicas_are_up
     h.partition++;
     defer_addition(SELF, 0, 0);
     crash_and_reopen();
-    set_link(AT_SECOND, true);
+    set_link(SECOND, true);
     run_for_ms(900);
     assert_int_equal(h.other_count, 0);
-    set_link(AT_THIRD, true);
+    set_link(THIRD, true);
     run_for_ms(1000);
     assert_int_equal(h.other_count, QUO_MENDS_MAX);
     for (size_t i = 0; i < h.other_count && i < 100; i++) {
-        DELIVER(PROXY, h.others[i].id, mended, QUO_OK);
+        DELIVER(&script.requests, CALLER, h.others[i].id, mended, QUO_OK);
         run_for_ms(100);
     }
     assert_int_equal(h.other_count, QUO_MENDS_MAX + 2);
@@ -44,8 +44,8 @@ TEST(the_owner_has_its_additions_folded_a_few_at_a_time_once_all_replicas_are_up
 
 TEST(a_partition_is_not_sealed_until_a_timeout_after_its_last_addition_was_folded)
 {
-    set_link(AT_SECOND, true);
-    set_link(AT_THIRD, true);
+    set_link(SECOND, true);
+    set_link(THIRD, true);
     defer_addition(SECOND, 0, 0);
     quo_store_memory_faults(h.store)->load_status = QUO_IO_ERROR;
     quo_store_memory_faults(h.store)->load_in = 2; /* A pass that fails proves nothing. */
@@ -94,16 +94,16 @@ TEST(what_an_older_release_would_misread_is_only_copied_or_deleted)
         {QUO_COLLECTION_TIMELINE, 17, 4, QUO_PROTOCOL_VERSION},
     };
 
-    for (around.protocol = 1; around.protocol <= QUO_PROTOCOL_NEWEST; around.protocol++) {
+    for (script.protocol = 1; script.protocol <= QUO_PROTOCOL_NEWEST; script.protocol++) {
         for (size_t i = 0; i < QUO_COUNT(cases); i++) {
-            uint8_t bytes[] = {0, 1, (uint8_t)around.protocol, [35] = QUO_DEFERRED_ADDITION};
+            uint8_t bytes[] = {0, 1, (uint8_t)script.protocol, [35] = QUO_DEFERRED_ADDITION};
             const uint32_t ns = quo_collection_ns(NS_CRDT, cases[i].collection);
             const struct quo_slice key = quo_slice(bytes, 3 + cases[i].suffix);
             struct quo_record record = {.version = version_of(5)};
 
             quo_put_u64(bytes + 4, ~HLC(cases[i].named_version));
             await_reply(store_blind(ns, key, 0, record),
-                        around.protocol < cases[i].protocol ? QUO_BAD_KIND : QUO_OK);
+                        script.protocol < cases[i].protocol ? QUO_BAD_KIND : QUO_OK);
             await_reply(store_blind(ns, key, QUO_STORE_WRITEBACK, record), QUO_OK);
             record = (struct quo_record){.flags = QUO_RECORD_TOMBSTONE, .version = version_of(6)};
             await_reply(store_blind(ns, key, 0, record), QUO_OK);

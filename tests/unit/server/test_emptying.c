@@ -5,7 +5,7 @@
 static struct cluster c;
 static struct node *const comer = &c.nodes[COMER];
 
-/* The last node gets so many keys, and then leaves the partition. */
+/* The last node gets `count` keys, and then leaves the partition. */
 static void leave_keys(uint32_t count)
 {
     cluster_prepare(&c, 1);
@@ -22,7 +22,7 @@ static void leave_keys(uint32_t count)
 TEST(later_maps_do_not_postpone_it_and_pages_are_deleted_with_pauses)
 {
     leave_keys(QUO_EMPTYING_ENTRIES_MAX + 1);
-    const uint64_t due_us = c.mono_us - 10000 + SECOND_US;
+    const uint64_t due_us = c.mono_us - 10000 + SECOND_US; /* Telling the nodes took 10 ms. */
     moves_set_normal(&c, THIRD);
     moves_tell_all(&c);
     cluster_run(&c, due_us + QUO_EMPTYING_PAUSE_US / 2 - c.mono_us);
@@ -35,6 +35,7 @@ TEST(later_maps_do_not_postpone_it_and_pages_are_deleted_with_pauses)
 
 TEST(a_new_replica_serves_only_when_it_is_empty_whichever_read_or_commit_fails)
 {
+    /* One of the first four commits fails, then one of the first four reads in two ways. */
     for (uint64_t i = 0; i < 12; i++) {
         leave_keys(2);
         struct quo_store_faults *faults = quo_store_memory_faults(comer->store);

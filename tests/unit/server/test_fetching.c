@@ -6,12 +6,13 @@ AROUND_EACH_TEST(scripted_setup, scripted_teardown);
 /* Returns the items of a page that names `count` keys without their records. */
 static struct quo_slice items_of(uint32_t count, uint32_t size)
 {
-    const size_t len = QUO_MISSED_ITEM_OVERHEAD + 14;
+    enum { NAME_LEN = 8, KEY_LEN = QUO_STORAGE_KEY_PREFIX + NAME_LEN };
+    const size_t len = QUO_MISSED_ITEM_OVERHEAD + KEY_LEN;
     uint8_t *items = take_bytes(count * len);
     for (uint32_t i = 0; i < count; i++) {
-        quo_put_u16(items + i * len, 14);
-        quo_slice_copy(items + i * len + 2, key_of(NS_LWW, name_of(i, 8)));
-        quo_put_u32(items + i * len + 16, size);
+        quo_put_u16(items + i * len, KEY_LEN);
+        quo_slice_copy(items + i * len + 2, key_of(NS_LWW, name_of(i, NAME_LEN)));
+        quo_put_u32(items + i * len + 2 + KEY_LEN, size);
     }
     return quo_slice(items, count * len);
 }
@@ -20,7 +21,7 @@ static struct quo_slice items_of(uint32_t count, uint32_t size)
 static const struct scripted_frame *first_question(void)
 {
     start_node();
-    answer_to(put_synced(&s.h, "k", 1));
+    answer_to(put_synced(&h, "k", 1));
     set_link(SECOND, true);
     set_link(THIRD, true);
     return TAKE(THIRD, MISSED);
@@ -34,14 +35,14 @@ TEST(each_replica_is_asked_page_by_page_before_any_comparison)
     assert_true(quo_slice_equal(asked->missed.after, k));
     assert_int_equal(quo_get_u32(asked->missed.leaves.data + 4 * (size_t)quo_tree_leaf(k)),
                      (uint32_t)asked->missed.root);
-    assert_int_equal(ASK(tree, OUR_PARTITION, .replicas = 3)->tree_hashes.status, QUO_BUSY);
+    assert_int_equal(ASK(tree, ROUTED, .replicas = 3)->tree_hashes.status, QUO_BUSY);
     ANSWER(asked, missing, .wait_ms = 7, .upto = k,
            .items = items_of(3, QUO_MISSED_WINDOW_BYTES / 2));
     assert_int_equal(SENT(THIRD, QUERY), 2);
     ANSWER(TAKE(THIRD, QUERY), reply, .record = record_of(1));
     ANSWER(TAKE(THIRD, QUERY), reply, .record = BYTES("no record"));
     ANSWER(TAKE(THIRD, QUERY), reply, .record = record_of(1));
-    assert_true(STAT(&s.h, mends_pulled) == 2 && STAT(&s.h, differences) == 2);
+    assert_true(STAT(&h, mends_pulled) == 2 && STAT(&h, differences) == 2);
     asked = TAKE(SECOND, MISSED);
     assert_int_equal(asked->missed.leaves.len + asked->missed.after.len, 0);
     ANSWER(asked, missing, .status = QUO_OK);
@@ -60,10 +61,10 @@ TEST(a_replica_that_fails_is_left_for_the_next)
     enum { CUT, FOREIGN_KEY, BAD_CURSOR, UNSENT, REFUSES, SILENT, DOWN, NO_ROOM, FAILURES };
     for (int failure = 0; failure < FAILURES; failure++, reset_node()) {
         const struct scripted_frame *asked = first_question();
-        s.h.partition = failure == FOREIGN_KEY ? 0 : OURS;
+        h.partition = failure == FOREIGN_KEY ? 0 : OURS;
         struct quo_slice items = items_of(2, QUO_RECORD_MAX);
         items.len -= failure == CUT;
-        s.is_mesh_full = failure == UNSENT;
+        script.is_mesh_full = failure == UNSENT;
         ANSWER(asked, missing, .more = 1, .upto = zero_bytes(failure == BAD_CURSOR),
                .items = items);
         if (failure >= REFUSES)
@@ -75,42 +76,43 @@ TEST(a_replica_that_fails_is_left_for_the_next)
         if (failure == DOWN)
             set_link(THIRD, false);
         if (failure == UNSENT)
-            assert_false(quo_missed_is_fetch_pending(s.h.server, OURS));
+            assert_false(quo_missed_is_fetch_pending(h.server, OURS));
         else
             TAKE_AFTER(failure == SILENT ? QUO_EXCHANGE_TIMEOUT_MS * MS : 0, SECOND, MISSED);
         assert_int_equal(SENT(THIRD, QUERY), 0);
         ANSWER(asked, reply, .record = record_of(1));
-        assert_int_equal(STAT(&s.h, mends_pulled), 0);
+        assert_int_equal(STAT(&h, mends_pulled), 0);
     }
 }
 
 TEST(a_new_entry_lost_trees_or_a_stop_end_the_fetch)
 {
-    for (int cause = 0; cause < 3; cause++, reset_node()) {
+    enum { NEW_ENTRY, LOST_TREES, STOP, CAUSES };
+    for (int cause = 0; cause < CAUSES; cause++, reset_node()) {
         ANSWER(first_question(), missing, .items = items_of(QUO_MISSED_WINDOW, 1));
         /* The window opens only when records have proved to be small. */
         const size_t at_first = SENT(THIRD, QUERY);
         for (int i = 0; i < 3; i++)
             ANSWER(TAKE(THIRD, QUERY), reply, .record = record_of(1));
         assert_true(SENT(THIRD, QUERY) > at_first);
-        if (cause == 0)
+        if (cause == NEW_ENTRY)
             raise_epoch();
-        else if (cause == 1)
-            quo_trees_invalidate_on_failure(s.h.server, OURS);
+        else if (cause == LOST_TREES)
+            quo_trees_invalidate_on_failure(h.server, OURS);
         else
-            quo_server_drain(s.h.server);
+            quo_server_drain(h.server);
         ANSWER(TAKE(THIRD, QUERY), reply, .record = record_of(1));
-        assert_false(quo_missed_is_fetch_pending(s.h.server, OURS));
-        assert_int_equal(STAT(&s.h, mends_pulled), 3);
+        assert_false(quo_missed_is_fetch_pending(h.server, OURS));
+        assert_int_equal(STAT(&h, mends_pulled), 3);
         assert_int_equal(SENT(SECOND, MISSED), 0);
     }
 }
 
 TEST(fetching_waits_for_the_trees_and_keeps_the_rate)
 {
-    s.options.mend_rate = 10000;
+    script.options.mend_rate = 10000;
     start_node();
-    quo_trees_invalidate_on_failure(s.h.server, OURS);
+    quo_trees_invalidate_on_failure(h.server, OURS);
     set_link(THIRD, true);
     const struct scripted_frame *asked = TAKE_AFTER(QUO_REBUILD_RETRY_US, THIRD, MISSED);
     ANSWER(asked, missing, .more = 1, .items = items_of(1, 1));

@@ -3,6 +3,8 @@
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/moves.h"
 
+enum { RETENTION_S = 10 };
+
 static struct cluster c;
 static struct quo_msg_reply last;
 
@@ -17,7 +19,7 @@ static int setup(void **state)
 {
     (void)state;
     cluster_prepare(&c, 1);
-    c.map->namespaces[2].retention_s = 10;
+    c.map->namespaces[2].retention_s = RETENTION_S;
     c.on_reply = keep_reply;
     cluster_open(&c);
     return 0;
@@ -38,7 +40,7 @@ static uint8_t add_at(uint32_t node, uint64_t owner, uint64_t digest, uint32_t c
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_slot message = {
         .partition = MOVED,
-        .ns = NS_CRDT | (uint32_t)QUO_COLLECTION_COUNTER << 24,
+        .ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_COUNTER),
         .kind = QUO_KIND_CRDT,
         .entry = quo_entry_encode_to_slice(&c.map->entries[MOVED], entry),
         .by = 1,
@@ -77,7 +79,7 @@ TEST(a_new_key_waits_for_a_comparison_with_its_former_owner_or_else_with_all)
     for (int i = 0; i < 2; i++)
         assert_int_equal(add_at(0, THIRD, 1, 1), QUO_BUSY);
     assert_int_equal(add_at(0, SECOND, 1, 1), QUO_BUSY);
-    cluster_run(&c, quo_ring_keyed_ms(10) * 1000);
+    cluster_run(&c, quo_ring_keyed_ms(RETENTION_S) * 1000);
     assert_int_equal(add_at(0, SECOND, 1, 1), QUO_OK);
 }
 
@@ -110,7 +112,7 @@ TEST(a_known_key_is_answered_without_a_comparison)
 TEST(only_a_change_of_its_own_replicas_concerns_a_namespace_and_only_for_a_retention)
 {
     static const struct {
-        struct quo_growth before, after;
+        struct quo_growth before, after; /* Each is {ns, needs_map, from, to}. */
         bool concerns_counters, concerns_others;
     } cases[PARTITIONS] = {
         {{NS_CRDT, 0, 2, 3}, {NS_CRDT, 0, 0, 3}, true, false},
@@ -124,7 +126,7 @@ TEST(only_a_change_of_its_own_replicas_concerns_a_namespace_and_only_for_a_reten
     };
     struct quo_server *server = c.nodes[0].server;
     const struct quo_namespace *counters = &c.map->namespaces[2], *other = &c.map->namespaces[1];
-    const uint64_t end_ms = node_wall_ms(&c.nodes[0].env) + quo_ring_keyed_ms(10);
+    const uint64_t end_ms = node_wall_ms(&c.nodes[0].env) + quo_ring_keyed_ms(RETENTION_S);
 
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         struct quo_entry before = c.map->entries[i], after = before;

@@ -1,16 +1,16 @@
 /* What a node reports in GAUGES and DEBTS, and what it learns from the gauges of others. */
 #include "quorate/gauge.h"
 #include "tests/unit/server/intent.h"
-#include "tests/unit/server/surrounded.h"
+#include "tests/unit/server/scripted.h"
 
-AROUND_EACH_TEST(surround, stop_surrounded);
+AROUND_EACH_TEST(serving_setup, scripted_teardown);
 
 static uint64_t ask_gauge(enum quo_gauge gauge)
 {
     struct quo_msg_gauges answer;
 
     h.other_type = QUO_MESSAGE_GAUGES;
-    SEND(gauge, .count_max = (uint8_t)(gauge + 1));
+    TELL(gauge, .count_max = (uint8_t)(gauge + 1));
     h.other_type = QUO_MESSAGE_MEND;
     assert_int_equal(
         quo_msg_gauges_decode(quo_slice(last_other(&h)->body, h.reserved_len), &answer), QUO_OK);
@@ -23,7 +23,7 @@ static struct quo_msg_debts ask_debts(void)
     struct quo_msg_debts answer;
 
     h.other_type = QUO_MESSAGE_DEBTS;
-    SEND(debt, .now_ms = h.wall_ms - 40);
+    TELL(debt, .now_ms = h.wall_ms - 40);
     assert_int_equal(quo_msg_debts_decode(quo_slice(last_other(&h)->body, h.reserved_len), &answer),
                      QUO_OK);
     return answer;
@@ -61,8 +61,7 @@ TEST(a_new_node_reports_its_disk_release_and_uptime)
     for (enum quo_gauge gauge = 0; gauge < QUO_GAUGE_COUNT; gauge++)
         assert_int_equal(ask_gauge(gauge), expected[gauge]);
     h.store->ops = own_ops;
-    quo_store_memory_lose(
-        h.store, &(struct quo_hole){QUO_FAMILY_DATA, quo_slice("\0\3a", 3), quo_slice("\0\3b", 3)});
+    lose_keys(BYTES("\0\3a"), BYTES("\0\3b"));
     assert_int_equal(ask_gauge(QUO_GAUGE_DAMAGED), 1);
 }
 
@@ -75,7 +74,7 @@ TEST(a_node_is_unreached_after_five_seconds_if_it_shares_a_partition)
     run_for_ms(1);
     assert_int_equal(ask_gauge(QUO_GAUGE_UNREACHED), 2);
     assert_int_equal(ask_gauge(QUO_GAUGE_UNREACHED_FIRST), SECOND);
-    set_link(AT_SECOND, true);
+    set_link(SECOND, true);
     assert_int_equal(ask_gauge(QUO_GAUGE_UNREACHED_FIRST), THIRD);
 }
 
@@ -96,22 +95,23 @@ TEST(an_intent_is_unsettled_and_then_stuck_until_the_node_leaves_its_partition)
 static void expect_settled(uint64_t ms, uint32_t questions)
 {
     assert_int_equal(quo_settled_in_cluster_ms(h.server, 60000000), ms);
-    assert_int_equal(around.count, questions);
+    assert_int_equal(script.frame_count, questions);
 }
 
 TEST(batches_are_settled_up_to_the_earliest_answer_of_a_complete_round)
 {
+    static const uint64_t others[] = {SECOND, THIRD, STRANGER};
     uint8_t values[QUO_GAUGE_COUNT][8] = {{0}};
 
-    around.kept_type = QUO_MESSAGE_GAUGE;
-    for (uint32_t peer = 0; peer < AT_SELF; peer++) {
+    script.kept_type = QUO_MESSAGE_GAUGE;
+    for (uint32_t peer = 0; peer < QUO_COUNT(others); peer++) {
         expect_settled(0, 0);
-        set_link(peer, true);
+        set_link(others[peer], true);
     }
     for (uint32_t i = 0; i < 3; i++) {
         expect_settled(0, 3);
         quo_put_u64(values[QUO_GAUGE_SETTLED_MS], 500 + i);
-        ANSWER(i, gauges, .values = quo_slice(values, sizeof values));
+        ANSWER_WITHOUT_TURN(frame_at(i), gauges, .values = quo_slice(values, sizeof values));
     }
     run_for_ms(59999);
     expect_settled(500, 3);
@@ -124,21 +124,18 @@ TEST(batches_are_settled_up_to_the_earliest_answer_of_a_complete_round)
 
 TEST(debts_show_hints_tombstones_and_the_time_that_comparisons_will_take)
 {
-    uint8_t record[64];
     struct quo_server_hints hints[QUO_NODES_MAX];
 
     store_blind(NS_LWW, quo_slice_of("gone"), 0,
                 (struct quo_record){.flags = QUO_RECORD_TOMBSTONE, .version = version_of(1)});
-    set_link(AT_SECOND, true);
+    set_link(SECOND, true);
     run_for_ms(0);
     h.mono_us += 3000000;
     report_equal(SECOND);
     assert_in_range(ask_debts().round_ms, 45000, 45010); /* One of 16 pairs took 3 seconds. */
-    await_reply(
-        SEND(hint, ROUTED, .target = THIRD, .ns = NS_LWW, .kind = QUO_KIND_LWW,
-             .key = quo_slice_of("k"),
-             .record = quo_slice(record, make_record(record, version_of(1), quo_slice_of("v")))),
-        QUO_OK);
+    await_reply(TELL(hint, ROUTED, .target = THIRD, .ns = NS_LWW, .kind = QUO_KIND_LWW,
+                     .key = quo_slice_of("k"), .record = record_of(1)),
+                QUO_OK);
     const struct quo_msg_debts debts = ask_debts();
     assert_int_equal(debts.ahead_ms, 40);
     assert_int_equal(debts.round_ms, 0); /* No hint has been delivered yet. */

@@ -1,11 +1,11 @@
 /* The bounds and refusals of LIST, NAMES and SCAN, in the present and in snapshots. */
 #include "quorate/scan.h"
-#include "tests/unit/server/surrounded.h"
+#include "tests/unit/server/scripted.h"
 
 #define OF_LWW .ns = NS_LWW, .kind = QUO_KIND_LWW
-#define LIST(...) SEND(list, OF_LWW, .entries = digest_entries(), __VA_ARGS__)
+#define LIST(...) TELL(list, OF_LWW, .entries = digest_entries(), __VA_ARGS__)
 
-AROUND_EACH_TEST(surround, stop_surrounded);
+AROUND_EACH_TEST(serving_setup, scripted_teardown);
 
 static struct quo_slice digest_entries(void)
 {
@@ -21,6 +21,7 @@ static struct quo_slice digest_entries(void)
     return quo_slice(bytes, sizeof bytes);
 }
 
+/* `keys` has each key and the length of its value. */
 static void expect_listed(uint64_t id, enum quo_status status, const char *keys)
 {
     struct quo_scan_item item;
@@ -59,8 +60,7 @@ TEST(a_list_keeps_to_its_prefix_and_cursor)
                       cases[i].keys != NULL ? cases[i].keys : "");
     assert_int_equal(STAT(&h, scans), QUO_COUNT(cases));
     assert_int_equal(STAT(&h, scanned), 4);
-    *quo_store_memory_faults(h.store) =
-        (struct quo_store_faults){.load_in = 1, .load_status = QUO_IO_ERROR};
+    FAULTS(.load_in = 1, .load_status = QUO_IO_ERROR);
     expect_listed(LIST(.count_max = 9), QUO_IO_ERROR, "");
     assert_int_equal(STAT(&h, io_errors), 1);
 }
@@ -77,7 +77,7 @@ TEST(a_list_covers_only_partitions_that_the_node_holds_under_stored_entries)
     expect_listed(LIST(.count_max = 9), QUO_WRONG_EPOCH, "");
     assert_int_equal(last_other(&h)->listed.entries.len,
                      (PARTITIONS - 1) * (3 + quo_entry_encoded_size(&h.entry)));
-    expect_listed(SEND(list, .ns = NS_LWW, .kind = QUO_KIND_CAS, .count_max = 9), QUO_BAD_KIND, "");
+    expect_listed(TELL(list, .ns = NS_LWW, .kind = QUO_KIND_CAS, .count_max = 9), QUO_BAD_KIND, "");
 }
 
 TEST(lists_under_way_are_limited)
@@ -96,15 +96,15 @@ TEST(names_are_those_of_collections_with_a_live_record)
 {
     const uint32_t sets = quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET);
 
-    store_blind(sets, quo_slice("\0\1axyz", 6), 0, (struct quo_record){.version = version_of(1)});
+    store_blind(sets, BYTES("\0\1axyz"), 0, (struct quo_record){.version = version_of(1)});
     store_blind(
-        sets, quo_slice("\0\1bxyz", 6), 0,
+        sets, BYTES("\0\1bxyz"), 0,
         (struct quo_record){.flags = QUO_RECORD_EXPIRES, .version = version_of(1), .ttl_ms = 5});
     run_for_ms(5);
     expect_listed(
-        SEND(names, .ns = sets, .kind = QUO_KIND_CRDT, .entries = digest_entries(), .count_max = 9),
+        TELL(names, .ns = sets, .kind = QUO_KIND_CRDT, .entries = digest_entries(), .count_max = 9),
         QUO_OK, "a:3 ");
-    expect_listed(SEND(names, OF_LWW, .count_max = 9), QUO_MALFORMED, "");
+    expect_listed(TELL(names, OF_LWW, .count_max = 9), QUO_MALFORMED, "");
 }
 
 TEST(only_pages_that_touch_a_hole_are_refused)
@@ -116,9 +116,7 @@ TEST(only_pages_that_touch_a_hole_are_refused)
     } cases[] = {{"", "", 1, false},  {"", "", 2, true},  {"", "c", 9, true}, {"", "d", 9, false},
                  {"b", "", 9, false}, {"c", "", 9, true}, {"d", "", 9, false}};
 
-    quo_store_memory_lose(h.store,
-                          &(struct quo_hole){QUO_FAMILY_DATA, quo_slice("\0\3\0\0\0\1c", 7),
-                                             quo_slice("\0\3\0\0\0\1d", 7)});
+    lose_keys(key_of(NS_LWW, "c"), key_of(NS_LWW, "d"));
     put_synced(&h, "a", 1);
     put_synced(&h, "e", 1);
     await_reply(put_synced(&h, "f", 1), QUO_OK);
@@ -126,7 +124,7 @@ TEST(only_pages_that_touch_a_hole_are_refused)
     h.other_type = QUO_MESSAGE_SCANNED;
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         const uint64_t id =
-            SEND(scan, ROUTED, OF_LWW, .count_max = cases[i].count,
+            TELL(scan, ROUTED, OF_LWW, .count_max = cases[i].count,
                  .prefix = quo_slice_of(cases[i].prefix), .after = quo_slice_of(cases[i].after));
         settle(&h);
         assert_int_equal(last_other(&h)->id != id, cases[i].is_refused);
@@ -138,11 +136,9 @@ TEST(only_pages_that_touch_a_hole_are_refused)
 
 TEST(bytes_that_are_no_record_are_reported)
 {
-    quo_group_put(quo_group_gather(h.server, 0), QUO_FAMILY_DATA, quo_slice("\0\3\0\0\0\1c", 7),
-                  quo_slice_of("?"));
-    settle(&h);
+    write_raw(QUO_FAMILY_DATA, key_of(NS_LWW, "c"), quo_slice_of("?"));
     expect_listed(LIST(.count_max = 9), QUO_CORRUPT, "");
-    await_reply(SEND(scan, ROUTED, OF_LWW, .count_max = 9), QUO_CORRUPT);
+    await_reply(TELL(scan, ROUTED, OF_LWW, .count_max = 9), QUO_CORRUPT);
 }
 
 static uint64_t query_snapshot(uint64_t name, const char *key)
@@ -152,14 +148,14 @@ static uint64_t query_snapshot(uint64_t name, const char *key)
     uint8_t body[256];
 
     quo_msg_query_encode(&message, body);
-    return SEND(as_of, version_of(name), QUO_MESSAGE_QUERY,
-                quo_slice(body, quo_msg_query_size(&message)));
+    return TELL(as_of, .snapshot = version_of(name), .type = QUO_MESSAGE_QUERY,
+                .body = quo_slice(body, quo_msg_query_size(&message)));
 }
 
 TEST(a_kept_snapshot_shows_whole_old_records_of_the_partitions_that_had_no_hole)
 {
     static const uint8_t value[2 * QUO_RECORD_OVERHEAD_MAX];
-    const struct quo_hole hole = {QUO_FAMILY_DATA, quo_slice("\0\4a", 3), quo_slice("\0\4b", 3)};
+    const struct quo_hole hole = {QUO_FAMILY_DATA, BYTES("\0\4a"), BYTES("\0\4b")};
     struct quo_slice read_set = {NULL, 0};
 
     quo_store_memory_lose(h.store, &hole);
@@ -168,7 +164,7 @@ TEST(a_kept_snapshot_shows_whole_old_records_of_the_partitions_that_had_no_hole)
     h.other_type = QUO_MESSAGE_SNAPSHOTS;
     for (int step = QUO_SNAPSHOT_PAUSE; step <= QUO_SNAPSHOT_KEEP; step++) {
         await_reply(query_snapshot(9, "ab"), QUO_GONE);
-        SEND(snapshot, (uint8_t)step, version_of(9), read_set);
+        TELL(snapshot, .step = (uint8_t)step, .snapshot = version_of(9), .read_set = read_set);
         turn(&h);
         read_set = last_other(&h)->snapshots.bytes;
     }

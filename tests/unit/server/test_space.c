@@ -465,6 +465,7 @@ TEST(a_full_disk_refuses_new_data_first_and_deletes_last)
     write_key(h, "c", 1, 1, QUO_OK);
 }
 
+/* Adds or subtracts 100 bytes: a key of 10 and a record of 90. */
 static void count_expiring(struct harness *h, uint8_t ns, uint64_t ttl_ms, int64_t sign)
 {
     uint8_t key[10] = {[5] = ns}, bytes[256];
@@ -494,10 +495,12 @@ TEST(a_value_stops_counting_when_it_expires_and_is_not_subtracted_again)
     assert_int_equal(ask_bytes(h, NS_MIXED), 100);
 }
 
+static uint64_t outdated_bytes;
+
 static void add_outdated(struct quo_store *store, struct quo_slice key, uint64_t bytes)
 {
     (void)store, (void)key;
-    space.free += bytes;
+    outdated_bytes += bytes;
 }
 
 TEST(the_engine_hears_how_many_bytes_a_delete_has_freed)
@@ -508,9 +511,9 @@ TEST(the_engine_hears_how_many_bytes_a_delete_has_freed)
     ops = *h->store->ops;
     ops.outdate = add_outdated;
     h->store->ops = &ops;
-    space.free = 0;
+    outdated_bytes = 0;
     write_key(h, "a", 1, 5000, QUO_OK);
     write_key(h, "a", 2, 1000, QUO_OK);
     write_key(h, "a", 3, 0, QUO_OK);
-    assert_in_range(space.free, 1000, 1099);
+    assert_in_range(outdated_bytes, 1000, 1099);
 }

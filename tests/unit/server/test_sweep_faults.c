@@ -1,5 +1,5 @@
 /* Whichever read or commit of a sweep fails, later sweeps drop exactly what has been cleared. */
-#include "tests/unit/server/surrounded.h"
+#include "tests/unit/server/scripted.h"
 
 enum { KEYS = 6 };
 
@@ -22,7 +22,7 @@ static void sweep_with_fault(bool has_index, struct quo_store_faults faults)
 {
     static uint8_t key[QUO_KEY_MAX];
 
-    surround(NULL);
+    serving_setup(NULL);
     struct quo_transport *mesh = h.mesh;
     if (!has_index) {
         h.mesh = NULL;
@@ -45,27 +45,35 @@ static void sweep_with_fault(bool has_index, struct quo_store_faults faults)
         expect_left(KEYS - 2 * (i + 1));
     }
     expect_shown(&h, "lasting", 1);
-    stop_surrounded(NULL);
+    scripted_teardown(NULL);
+}
+
+static void sweep_with_and_without_index(struct quo_store_faults faults)
+{
+    sweep_with_fault(false, faults);
+    sweep_with_fault(true, faults);
 }
 
 TEST(a_read_fails)
 {
-    for (uint64_t i = 0; i < 28; i++)
-        sweep_with_fault(i % 2 != 0, (struct quo_store_faults){
-                                         .load_in = 1 + i / 4,
-                                         .load_status = i % 4 < 2 ? QUO_IO_ERROR : QUO_CORRUPT});
+    for (uint64_t nth = 1; nth <= 7; nth++) {
+        sweep_with_and_without_index(
+            (struct quo_store_faults){.load_in = nth, .load_status = QUO_IO_ERROR});
+        sweep_with_and_without_index(
+            (struct quo_store_faults){.load_in = nth, .load_status = QUO_CORRUPT});
+    }
 }
 
 TEST(a_drop_cannot_read_its_record)
 {
-    for (uint64_t i = 0; i < 8; i++)
-        sweep_with_fault(
-            i % 2 != 0, (struct quo_store_faults){.get_in = 1 + i / 2, .get_status = QUO_IO_ERROR});
+    for (uint64_t nth = 1; nth <= 4; nth++)
+        sweep_with_and_without_index(
+            (struct quo_store_faults){.get_in = nth, .get_status = QUO_IO_ERROR});
 }
 
 TEST(a_commit_fails)
 {
-    for (uint64_t i = 0; i < 16; i++)
-        sweep_with_fault(i % 2 != 0, (struct quo_store_faults){.commit_in = 1 + i / 2,
-                                                               .commit_status = QUO_DISK_FULL});
+    for (uint64_t nth = 1; nth <= 8; nth++)
+        sweep_with_and_without_index(
+            (struct quo_store_faults){.commit_in = nth, .commit_status = QUO_DISK_FULL});
 }

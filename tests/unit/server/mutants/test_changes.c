@@ -685,7 +685,7 @@ TEST(a_fill_that_ends_without_witnesses_makes_a_break)
     expect_break();
 }
 
-TEST(so_does_one_that_ends_while_the_node_is_down)
+TEST(a_fill_that_ends_while_the_node_is_down_makes_a_break)
 {
     begin_fill();
     h.entry = h.map->entries[h.partition] = entry_of(5, 'X', 'Y', SELF);
