@@ -6,6 +6,7 @@
 #include "tests/support/test.h"
 
 #define BEGUN_MS UINT64_C(1700000000000)
+#define BATCH_BIT(member) (UINT64_C(1) << (member))
 enum { CONVOY = 99, RING_MS = -900 };
 
 static struct quo_changer *changer;
@@ -81,6 +82,7 @@ static inline enum quo_decision apply_write(struct quo_write write)
     return decision;
 }
 
+/* With `by`, an operator states that the batch was applied (1) or was not (-1). */
 static inline enum quo_decision resolve_batch(uint8_t batch, const struct quo_part *part, int by)
 {
     return apply_write((struct quo_write){.type = QUO_CHANGE_RESOLVE,

@@ -9,35 +9,44 @@ static enum quo_decision decide_convoy(uint64_t judged, uint64_t applied)
     return resolve_batch(CONVOY, &part, 0);
 }
 
-static enum quo_decision carry_out(uint8_t id, struct quo_version noted)
+static enum quo_decision apply_first_batch(void)
 {
-    return resolve_batch(
-        id, &(struct quo_part){.type = QUO_PART_CONVOY_CARRY, .verdicts = {1, 1}, .noted = noted},
-        0);
+    return decide_convoy(BATCH_BIT(0), BATCH_BIT(0));
+}
+
+static enum quo_decision carry_out_intent(uint8_t id, struct quo_version noted)
+{
+    return resolve_batch(id,
+                         &(struct quo_part){.type = QUO_PART_CONVOY_CARRY,
+                                            .verdicts = {BATCH_BIT(0), BATCH_BIT(0)},
+                                            .noted = noted},
+                         0);
 }
 
 TEST(only_applied_lines_count_and_only_judged_ones_are_recorded)
 {
     static const int64_t amounts[] = {10, -500, -600, 7, 1};
+    const uint64_t applied = BATCH_BIT(0) | BATCH_BIT(4);
+    const uint64_t judged = applied | BATCH_BIT(1) | BATCH_BIT(3);
     struct quo_passage passage = {.document = NULL};
 
     for (size_t i = 0; i < QUO_COUNT(amounts); i++)
         add_amount((uint8_t)i, amounts[i]);
     hold_for_convoy();
     assert_true(quo_intent_decode(&record, &convoy));
-    assert_false(quo_convoy_has_line_from_batches(&convoy, 0x20));
+    assert_false(quo_convoy_has_line_from_batches(&convoy, BATCH_BIT(5)));
     quo_passage_init(&passage, &record);
     assert_true(quo_convoy_apply_committed_lines(&passage, changer, &convoy,
-                                                 (struct quo_verdicts){0x1b, 0x11}));
+                                                 (struct quo_verdicts){judged, applied}));
     assert_true(quo_slice_equal(passage.record.value, quo_slice_of("111")));
-    EXPECT_STEP(decide_convoy(0x1b, 0x11), WRITE, DONE);
+    EXPECT_STEP(decide_convoy(judged, applied), WRITE, DONE);
     expect_account("111", false);
     assert_true(quo_version_equal(record.changed, passage.record.changed));
     assert_int_equal(entry_of(1).code, QUO_CHANGE_BOUND);
     assert_int_equal(entry_of(1).result, 110);
     assert_int_equal(quo_ring_count(record.ring), 4);
-    EXPECT_STEP(decide_convoy(1, 1), FOUND, DONE);
-    assert_int_equal(result.verdicts.applied, 0x11);
+    EXPECT_STEP(apply_first_batch(), FOUND, DONE);
+    assert_int_equal(result.verdicts.applied, applied);
 }
 
 TEST(a_line_that_fails_tells_no_sum_and_names_the_value_found)
@@ -81,7 +90,7 @@ TEST(a_ttl_counts_from_the_beginning_of_the_convoy)
         add_line(0, rows[i].write);
         context.ballot = at_ms(rows[i].hold_ms);
         hold_for_convoy();
-        EXPECT_STEP(carry_out(CONVOY, QUO_VERSION_NONE), WRITE, DONE);
+        EXPECT_STEP(carry_out_intent(CONVOY, QUO_VERSION_NONE), WRITE, DONE);
         assert_true(quo_slice_equal(record.value, rows[i].write.value));
         assert_int_equal(quo_record_expires_ms(&record), rows[i].expires_ms);
     }
@@ -120,7 +129,7 @@ TEST(a_hold_leaves_room_for_sixteen_other_decisions_and_keeps_its_own)
     for (uint8_t other = 1; other <= 16; other++)
         EXPECT_STEP(resolve_batch(other, &settle, 0), WRITE, FENCED);
     EXPECT_STEP(resolve_batch(17, &settle, 0), KEEP, RING_FULL);
-    EXPECT_STEP(decide_convoy(1, 1), WRITE, DONE);
+    EXPECT_STEP(apply_first_batch(), WRITE, DONE);
 }
 
 TEST(a_hold_waits_for_notes_only_at_twice_the_wanted_entries)
@@ -174,14 +183,14 @@ TEST(without_history_only_the_key_with_the_intent_can_decide_and_for_nobody)
 {
     add_amount(0, 1);
     context.floor = at_ms(0);
-    assert_int_equal(decide_convoy(1, 1), QUO_DECISION_RECALL);
+    assert_int_equal(apply_first_batch(), QUO_DECISION_RECALL);
     context.notes.recall = QUO_RECALL_NOTHING;
-    EXPECT_STEP(decide_convoy(1, 1), UNPROVABLE, HISTORY_LOST);
+    EXPECT_STEP(apply_first_batch(), UNPROVABLE, HISTORY_LOST);
     EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
-    EXPECT_STEP(decide_convoy(1, 1), WRITE, FENCED);
+    EXPECT_STEP(apply_first_batch(), WRITE, FENCED);
     expect_account("100", false);
     context.notes.recall = QUO_RECALL_NOT_ASKED;
-    EXPECT_STEP(decide_convoy(1, 1), FOUND, FENCED);
+    EXPECT_STEP(apply_first_batch(), FOUND, FENCED);
 }
 
 TEST(a_noted_decision_stands_and_is_carried_out_once_there_is_room)
@@ -189,12 +198,14 @@ TEST(a_noted_decision_stands_and_is_carried_out_once_there_is_room)
     add_amount(0, 1);
     add_amount(1, 20);
     hold_for_convoy();
-    context.notes = (struct quo_notes){.recall = QUO_RECALL_FOUND, .entry.result = ~INT64_C(2)};
+    /* An entry stores the complement of the applied batches. */
+    context.notes =
+        (struct quo_notes){.recall = QUO_RECALL_FOUND, .entry.result = (int64_t)~BATCH_BIT(1)};
     fill_ring(QUO_RING_KEYED_MAX, false);
-    EXPECT_STEP(decide_convoy(1, 1), KEEP, RING_FULL);
-    EXPECT_STEP(carry_out(CONVOY, QUO_VERSION_NONE), KEEP, RING_FULL);
+    EXPECT_STEP(apply_first_batch(), KEEP, RING_FULL);
+    EXPECT_STEP(carry_out_intent(CONVOY, QUO_VERSION_NONE), KEEP, RING_FULL);
     fill_ring(0, false);
-    EXPECT_STEP(decide_convoy(1, 1), WRITE, DONE);
+    EXPECT_STEP(apply_first_batch(), WRITE, DONE);
     expect_account("120", false);
     assert_int_equal(quo_ring_count(record.ring), 1);
 }
@@ -202,9 +213,9 @@ TEST(a_noted_decision_stands_and_is_carried_out_once_there_is_room)
 TEST(noted_entries_are_dropped_once_and_never_under_another_intent)
 {
     fill_ring(5, false);
-    EXPECT_STEP(carry_out(1, at_ms(RING_MS + 2)), WRITE, DONE);
+    EXPECT_STEP(carry_out_intent(1, at_ms(RING_MS + 2)), WRITE, DONE);
     assert_int_equal(quo_ring_count(record.ring), 3);
-    EXPECT_STEP(carry_out(1, at_ms(RING_MS + 2)), KEEP, DONE);
+    EXPECT_STEP(carry_out_intent(1, at_ms(RING_MS + 2)), KEEP, DONE);
     hold_for_convoy();
-    EXPECT_STEP(carry_out(1, at_ms(RING_MS + 3)), KEEP, DONE);
+    EXPECT_STEP(carry_out_intent(1, at_ms(RING_MS + 3)), KEEP, DONE);
 }

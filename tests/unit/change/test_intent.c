@@ -100,14 +100,15 @@ TEST(a_deciding_key_has_from_one_byte_to_the_limit)
 
 TEST(a_convoy_is_read_only_if_its_lines_are_whole_and_in_range)
 {
+    enum { AT_OPID = 0, AT_MEMBER = 24, AT_LINE_TYPE = 25, AT_CONDITION = 26, AT_TAG_COUNT = 28 };
     /* Each row has an offset in the line, and a byte that is not allowed there. */
-    static const uint8_t damages[][2] = {{0, 0},
-                                         {24, QUO_CONVOY_MAX},
-                                         {25, 0},
-                                         {25, QUO_CHANGE_RESOLVE},
-                                         {25, QUO_CHANGE_CHECK + 1},
-                                         {26, QUO_CONDITION_ABSENT + 1},
-                                         {28, QUO_CONDITIONS_MAX + 1}};
+    static const uint8_t damages[][2] = {{AT_OPID, 0},
+                                         {AT_MEMBER, QUO_CONVOY_MAX},
+                                         {AT_LINE_TYPE, 0},
+                                         {AT_LINE_TYPE, QUO_CHANGE_RESOLVE},
+                                         {AT_LINE_TYPE, QUO_CHANGE_CHECK + 1},
+                                         {AT_CONDITION, QUO_CONDITION_ABSENT + 1},
+                                         {AT_TAG_COUNT, QUO_CONDITIONS_MAX + 1}};
     struct quo_intent_line read, line = {.write = {.type = QUO_CHANGE_PUT,
                                                    .tag_count = QUO_CONDITIONS_MAX,
                                                    .tags = {{1, 2}, {3, 4}}}};
@@ -123,12 +124,13 @@ TEST(a_convoy_is_read_only_if_its_lines_are_whole_and_in_range)
     assert_int_equal(found.proxy, 77);
     quo_intent_line_decode(&found, 0, &read);
     assert_memory_equal(read.write.tags, line.write.tags, sizeof line.write.tags);
+    /* The only cut that leaves a valid intent takes off the whole line. */
     for (size_t cut = 1; record.intent.len-- > 0; cut++)
         assert_int_equal(quo_intent_decode(&record, &found), cut == size);
     for (size_t i = 0; i < QUO_COUNT(damages); i++) {
         quo_intent_line_encode(&line, lines);
         lines[damages[i][0]] = damages[i][1];
-        intent.lines.len = size + (damages[i][0] == 28 ? QUO_VERSION_SIZE : 0);
+        intent.lines.len = size + (damages[i][0] == AT_TAG_COUNT ? QUO_VERSION_SIZE : 0);
         record = encode_intent(intent);
         assert_false(quo_intent_decode(&record, &found));
     }

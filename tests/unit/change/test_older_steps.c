@@ -1,7 +1,9 @@
 /* What the steps of a single batch do to one key (api/protocol/older-batches.md). */
 #include "tests/unit/change/batch_key.h"
 
-enum { BATCH = 1, DIGEST = 0x500, FIRST = 0x81, SECOND = 0x82, OF_OLD_RELEASE = 1 };
+enum { BATCH = 1, DIGEST = 0x500 };
+/* These are the first bytes of the ids of attempts. */
+enum { FIRST = 0x81, SECOND = 0x82, OF_OLD_RELEASE = 1 };
 #define ADD_ONE ((struct quo_write){.type = QUO_CHANGE_ADD, .by = 1})
 #define SETTLE(...)                                                                                \
     take_step((struct quo_write){.type = QUO_CHANGE_RESOLVE}, (struct quo_part){__VA_ARGS__})
@@ -26,7 +28,7 @@ static enum quo_decision decide_batch(void)
     return take_step(ADD_ONE, (struct quo_part){.type = QUO_PART_DECIDE, .line = 3});
 }
 
-static enum quo_decision carry_out(void)
+static enum quo_decision carry_out_intent(void)
 {
     return SETTLE(.type = QUO_PART_CARRY, .decided = at_ms(1));
 }
@@ -57,7 +59,7 @@ TEST(a_check_holds_its_key_and_leaves_it_as_it_was)
     EXPECT_STEP(hold_key(check, FIRST), WRITE, DONE);
     assert_int_equal(decide_batch(), QUO_DECISION_HELD);
     EXPECT_STEP(resolve_batch(BATCH + 1, NULL, 0), WRITE, FENCED);
-    EXPECT_STEP(carry_out(), WRITE, DONE);
+    EXPECT_STEP(carry_out_intent(), WRITE, DONE);
     expect_account("100", false);
     assert_int_equal(record.changed.hlc, 1);
 }
@@ -75,7 +77,7 @@ TEST(a_value_ends_as_the_last_attempt_that_held_it_says)
         EXPECT_STEP(hold_key(put, FIRST), FOUND, DONE);
         EXPECT_STEP(take_step(put, again), WRITE, DONE);
         context.ballot = at_ms(ms);
-        EXPECT_STEP(carry_out(), WRITE, DONE);
+        EXPECT_STEP(carry_out_intent(), WRITE, DONE);
         assert_int_equal(record.ttl_ms, 1);
         assert_true(quo_slice_equal(record.content_type, put.content_type));
         assert_true(quo_version_equal(result.changed, at_ms(ms)));
@@ -92,13 +94,13 @@ TEST(every_step_that_leads_to_an_entry_needs_room_for_it)
     fill_ring(0, false);
     hold_key(ADD_ONE, FIRST);
     fill_ring(QUO_RING_KEYED_MAX, false);
-    EXPECT_STEP(carry_out(), KEEP, RING_FULL);
+    EXPECT_STEP(carry_out_intent(), KEEP, RING_FULL);
     context.keyed_max = 4;
     context.notes.is_chosen = true;
-    assert_int_equal(carry_out(), QUO_DECISION_NOTE);
+    assert_int_equal(carry_out_intent(), QUO_DECISION_NOTE);
     assert_int_equal(resolve_batch(BATCH + 1, NULL, 0), QUO_DECISION_NOTE);
     fill_ring(4, false);
-    EXPECT_STEP(carry_out(), WRITE, DONE);
+    EXPECT_STEP(carry_out_intent(), WRITE, DONE);
 }
 
 TEST(an_attempt_below_a_cutoff_or_older_than_any_is_not_decided)
@@ -152,13 +154,13 @@ TEST(a_fence_is_a_replay_only_for_attempts_that_began_after_it)
 
 TEST(an_intent_newer_than_the_decision_is_removed_once_the_notes_are_asked)
 {
-    EXPECT_STEP(carry_out(), KEEP, DONE);
+    EXPECT_STEP(carry_out_intent(), KEEP, DONE);
     context.ballot = at_ms(2);
     hold_key(ADD_ONE, FIRST);
     fill_ring(2, true);
-    assert_int_equal(carry_out(), QUO_DECISION_RECALL);
+    assert_int_equal(carry_out_intent(), QUO_DECISION_RECALL);
     context.notes.recall = QUO_RECALL_NOTHING;
-    EXPECT_STEP(carry_out(), WRITE, DONE);
+    EXPECT_STEP(carry_out_intent(), WRITE, DONE);
     expect_account("100", false);
 }
 

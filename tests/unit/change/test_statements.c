@@ -9,13 +9,14 @@ static void hold_for_a_day(void)
     add_amount(5, 5);
     EXPECT_STEP(hold_for_convoy(), WRITE, DONE);
     context.ballot = (struct quo_version){at_ms(QUO_DECISION_KEPT_MS + 1).hlc, 2000};
+    context.now_ms = BEGUN_MS + QUO_DECISION_KEPT_MS + 1;
     context.lag_ms = QUO_DECISION_KEPT_MS + 1;
 }
 
 /* This is the step of a proxy that has found the decision to be lost. */
 static enum quo_decision state_outcome(uint8_t batch, bool is_applied)
 {
-    const uint64_t member = UINT64_C(1) << batch;
+    const uint64_t member = BATCH_BIT(batch);
     const struct quo_part part = {.type = QUO_PART_CONVOY_CARRY,
                                   .verdicts = {member, is_applied ? member : 0},
                                   .is_stated = true};

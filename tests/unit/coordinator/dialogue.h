@@ -9,7 +9,7 @@
 
 #define THEN(event, expected) assert_string_equal(event, expected)
 #define REPLY(member, ...)                                                                         \
-    reply_in(quo_coordinator_round(&c), member, (struct quo_msg_reply){__VA_ARGS__})
+    reply_in_round(quo_coordinator_round(&c), member, (struct quo_msg_reply){__VA_ARGS__})
 enum { END_US = 1000000 };
 
 static struct quo_coordinator c;
@@ -34,21 +34,31 @@ static int reset_dialogue(void **state)
 
 AROUND_EACH_TEST(reset_dialogue, NULL);
 
-static inline const struct quo_outcome *outcome(void)
+static inline const struct quo_outcome *last_outcome(void)
 {
     return quo_coordinator_outcome(&c);
 }
 
-static inline const char *tell(struct quo_event event)
+static inline const char *send_event(struct quo_event event)
 {
-    static const char *const verdicts[] = {"",        "found",       "absent",
-                                           "written", "unavailable", "timeout",
-                                           "refused", "declined",    "unsatisfied"};
-    /* In the order of their types; those with a mark go to a member. */
-    static const char *const names[] = {"",        "@query",  "@store",  "@slot", "",
-                                        "hedge",   "correct", "trust",   "tag",   "@prep",
-                                        "@acc",    "apply",   "@recall", "@note", "remember",
-                                        "forward", "",        "repair",  ""};
+    static const char *const verdicts[QUO_VERDICTS] = {
+        [QUO_VERDICT_FOUND] = "found",       [QUO_VERDICT_ABSENT] = "absent",
+        [QUO_VERDICT_WRITTEN] = "written",   [QUO_VERDICT_UNAVAILABLE] = "unavailable",
+        [QUO_VERDICT_TIMEOUT] = "timeout",   [QUO_VERDICT_REFUSED] = "refused",
+        [QUO_VERDICT_DECLINED] = "declined", [QUO_VERDICT_UNSATISFIED] = "unsatisfied",
+    };
+    /* Effects with an @ go to a member, and those without a name are left out. */
+    static const char *const names[] = {
+        [QUO_EFFECT_QUERY] = "@query",      [QUO_EFFECT_STORE] = "@store",
+        [QUO_EFFECT_SLOT] = "@slot",        [QUO_EFFECT_KEEP] = "",
+        [QUO_EFFECT_HEDGE] = "hedge",       [QUO_EFFECT_CORRECT_CLOCK] = "correct",
+        [QUO_EFFECT_TRUST_CLOCK] = "trust", [QUO_EFFECT_TAG] = "tag",
+        [QUO_EFFECT_PREP] = "@prep",        [QUO_EFFECT_ACC] = "@acc",
+        [QUO_EFFECT_APPLY] = "apply",       [QUO_EFFECT_RECALL] = "@recall",
+        [QUO_EFFECT_NOTE] = "@note",        [QUO_EFFECT_REMEMBER] = "remember",
+        [QUO_EFFECT_FORWARD] = "forward",   [QUO_EFFECT_ANSWER] = "",
+        [QUO_EFFECT_REPAIR] = "repair",     [QUO_EFFECT_HINT] = "",
+    };
     static char text[256];
     size_t len = 0;
 
@@ -57,7 +67,8 @@ static inline const char *tell(struct quo_event event)
     for (const struct quo_effect *e = effects.list; e < effects.list + effects.count; e++) {
         const char *name = names[e->type];
         if (e->type == QUO_EFFECT_ANSWER)
-            name = outcome()->effect == QUO_UNKNOWN ? "unknown" : verdicts[outcome()->verdict];
+            name = last_outcome()->effect == QUO_UNKNOWN ? "unknown"
+                                                         : verdicts[last_outcome()->verdict];
         if (*name != '\0' && (e == effects.list || e[-1].type != e->type))
             len += (size_t)snprintf(text + len, sizeof text - len, " %s", name + (*name == '@'));
         if (*name == '@')
@@ -69,28 +80,29 @@ static inline const char *tell(struct quo_event event)
 
 static inline struct quo_effect last_effect(void)
 {
+    assert_true(effects.count > 0);
     return effects.list[effects.count - 1];
 }
 
 static inline const char *start_operation(void)
 {
     now_us = 0;
-    return tell((struct quo_event){.type = QUO_EVENT_START});
+    return send_event((struct quo_event){.type = QUO_EVENT_START});
 }
 
 /* With WRONG_EPOCH, the newer plan is `plan` as it is now. */
-static inline const char *reply_in(uint16_t round, uint8_t member, struct quo_msg_reply reply)
+static inline const char *reply_in_round(uint16_t round, uint8_t member, struct quo_msg_reply reply)
 {
-    return tell((struct quo_event){.type = QUO_EVENT_REPLY,
-                                   .member = member,
-                                   .round = round,
-                                   .reply = &reply,
-                                   .note = note,
-                                   .newer = reply.status == QUO_WRONG_EPOCH ? &plan : NULL});
+    return send_event((struct quo_event){.type = QUO_EVENT_REPLY,
+                                         .member = member,
+                                         .round = round,
+                                         .reply = &reply,
+                                         .note = note,
+                                         .newer = reply.status == QUO_WRONG_EPOCH ? &plan : NULL});
 }
 
 /* Returns a reply with a record that is on disk. */
-static inline struct quo_msg_reply holding(uint64_t hlc, uint64_t floor)
+static inline struct quo_msg_reply make_reply(uint64_t hlc, uint64_t floor)
 {
     static uint8_t bytes[64];
     const struct quo_record record = {.flags = QUO_RECORD_BLIND, .version = {hlc, 1}};
@@ -104,31 +116,32 @@ static inline struct quo_msg_reply holding(uint64_t hlc, uint64_t floor)
                                   .record = quo_slice(bytes, quo_record_size(&record))};
 }
 
-static inline const char *show_above(uint8_t member, uint64_t hlc, uint64_t floor)
+/* The member replies with a record of this version, and with this floor. */
+static inline const char *show_with_floor(uint8_t member, uint64_t hlc, uint64_t floor)
 {
-    return reply_in(quo_coordinator_round(&c), member, holding(hlc, floor));
+    return reply_in_round(quo_coordinator_round(&c), member, make_reply(hlc, floor));
 }
 
-static inline const char *show(uint8_t member, uint64_t hlc)
+static inline const char *show_record(uint8_t member, uint64_t hlc)
 {
-    return show_above(member, hlc, 0);
+    return show_with_floor(member, hlc, 0);
 }
 
-static inline const char *ack(uint8_t member)
+static inline const char *send_ack(uint8_t member)
 {
     return REPLY(member, .flags = QUO_REPLY_DURABLE);
 }
 
-static inline const char *lose(uint8_t member)
+static inline const char *lose_member(uint8_t member)
 {
-    return tell((struct quo_event){
+    return send_event((struct quo_event){
         .type = QUO_EVENT_FAILED, .member = member, .round = quo_coordinator_round(&c)});
 }
 
 static inline const char *timer_at(uint64_t us)
 {
     now_us = us;
-    return tell((struct quo_event){.type = QUO_EVENT_TIMER});
+    return send_event((struct quo_event){.type = QUO_EVENT_TIMER});
 }
 
 static inline uint64_t due_us(void)
@@ -136,14 +149,16 @@ static inline uint64_t due_us(void)
     return quo_coordinator_deadline(&c);
 }
 
-static inline const char *tag(uint64_t hlc)
+static inline const char *give_tag(uint64_t hlc)
 {
-    return tell((struct quo_event){.type = QUO_EVENT_TAGGED, .tag = {hlc, 1}});
+    return send_event((struct quo_event){.type = QUO_EVENT_TAGGED, .tag = {hlc, 1}});
 }
 
-static inline const char *decide(enum quo_decision decision)
+/* The change comes to this decision. With NOTE, it has two entries to note. */
+static inline const char *decide_change(enum quo_decision decision)
 {
-    return tell((struct quo_event){.type = QUO_EVENT_APPLIED, .decision = decision, .notes = 2});
+    return send_event(
+        (struct quo_event){.type = QUO_EVENT_APPLIED, .decision = decision, .notes = 2});
 }
 
 #endif

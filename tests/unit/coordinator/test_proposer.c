@@ -1,26 +1,27 @@
 /* The side paths of a consensus write: early accepts, notes, late refusals, and waiting. */
 #include "tests/unit/coordinator/dialogue.h"
 
+/* The ballot is of millisecond 9. */
 enum { BALLOT = 9 << 16, TRIP_US = 100, SPLIT_US = QUO_SLOW_MIN_US };
-#define PROPOSE(...) propose((struct quo_rmw_options){.round_trip_us = TRIP_US, __VA_ARGS__})
+#define PROPOSE(...) start_proposal((struct quo_rmw_options){.round_trip_us = TRIP_US, __VA_ARGS__})
 
 static const struct quo_msg_reply outbid = {.status = QUO_NACK, .promised = {BALLOT + 50, 1}};
 
-static void propose(struct quo_rmw_options options)
+static void start_proposal(struct quo_rmw_options options)
 {
     options.purpose = options.purpose != 0 ? options.purpose : QUO_RMW_WRITE;
     options.want = want;
     quo_coordinator_rmw(&c, &plan, &options);
     THEN(start_operation(), "tag");
     assert_int_equal(last_effect().clock_ms, 0);
-    THEN(tag(BALLOT), "prep012");
+    THEN(give_tag(BALLOT), "prep012");
 }
 
 static const char *promise_and_decide(uint64_t hlc, enum quo_decision decision)
 {
-    THEN(show(0, hlc), "");
-    THEN(show(1, hlc), "apply");
-    return decide(decision);
+    THEN(show_record(0, hlc), "");
+    THEN(show_record(1, hlc), "apply");
+    return decide_change(decision);
 }
 
 /* Two replicas refuse, and the next ballot begins. Returns the round that was lost. */
@@ -32,7 +33,7 @@ static uint16_t lose_ballot(uint64_t next)
     REPLY(1, .status = QUO_NACK);
     THEN(timer_at(due_us() - 1), "");
     THEN(timer_at(due_us()), "tag");
-    THEN(tag(next), "prep012");
+    THEN(give_tag(next), "prep012");
     return round;
 }
 
@@ -41,8 +42,8 @@ static uint16_t accept_early(void)
 {
     plan.early = QUO_MEMBER(2);
     PROPOSE();
-    THEN(show_above(0, 5, 3), "apply");
-    THEN(decide(QUO_DECISION_WRITE), "acc2");
+    THEN(show_with_floor(0, 5, 3), "apply");
+    THEN(decide_change(QUO_DECISION_WRITE), "acc2");
     assert_int_equal(last_effect().floor.hlc, 3);
     return last_effect().round;
 }
@@ -51,47 +52,47 @@ TEST(no_early_accept_leaves_unless_it_can_complete_a_first_write)
 {
     plan.early = QUO_MEMBER(2);
     PROPOSE(.purpose = QUO_RMW_READ);
-    THEN(show(0, 5), "");
+    THEN(show_record(0, 5), "");
     PROPOSE(.sent = true);
-    THEN(show(0, 5), "");
+    THEN(show_record(0, 5), "");
     PROPOSE();
     REPLY(1, .status = QUO_NACK);
-    THEN(show(0, 5), "");
+    THEN(show_record(0, 5), "");
     PROPOSE();
-    lose(2);
-    THEN(show(0, 5), "");
+    lose_member(2);
+    THEN(show_record(0, 5), "");
     PROPOSE();
     THEN(REPLY(0, .version = {5, 1}, .promised = {BALLOT, 1}), ""); /* The value is missing. */
-    THEN(show(1, 5), "apply");
+    THEN(show_record(1, 5), "apply");
     assert_false(last_effect().is_early);
     PROPOSE();
     now_us = END_US;
-    THEN(show(0, 5), "");
+    THEN(show_record(0, 5), "");
     PROPOSE(.dated = true);
     THEN(REPLY(0, .promised = {BALLOT, 1}, .now_ms = 10 + QUO_SKEW_MAX_MS), "");
     THEN(REPLY(1, .promised = {BALLOT, 1}, .now_ms = 9 + QUO_SKEW_MAX_MS), "apply");
     plan.rs = plan.ws = 3;
     PROPOSE();
-    THEN(show(0, 5), "");
+    THEN(show_record(0, 5), "");
 }
 
 TEST(promises_of_another_base_wait_briefly_for_the_early_accept)
 {
     uint16_t round = accept_early();
-    THEN(show(1, 6), "");
-    THEN(reply_in(round, 2, holding(BALLOT, 0)), "acc01");
+    THEN(show_record(1, 6), "");
+    THEN(reply_in_round(round, 2, make_reply(BALLOT, 0)), "acc01");
     assert_int_equal(due_us(), END_US);
 
     round = accept_early();
-    show(1, 6);
-    THEN(reply_in(round, 2, outbid), "apply");
-    decide(QUO_DECISION_WRITE);
+    show_record(1, 6);
+    THEN(reply_in_round(round, 2, outbid), "apply");
+    decide_change(QUO_DECISION_WRITE);
     THEN(REPLY(0, .status = QUO_WRONG_EPOCH), "tag");
     assert_int_equal(last_effect().version.hlc, outbid.promised.hlc);
 
     accept_early();
-    lose(1);
-    show(2, 6);
+    lose_member(1);
+    show_record(2, 6);
     THEN(timer_at(SPLIT_US - 1), "");
     assert_int_equal(due_us(), SPLIT_US);
     timer_at(SPLIT_US);
@@ -101,40 +102,43 @@ TEST(promises_of_another_base_wait_briefly_for_the_early_accept)
 TEST(an_early_accept_may_have_arrived_unless_it_never_left)
 {
     accept_early();
-    lose(2);
-    show(1, 6);
+    lose_member(2);
+    show_record(1, 6);
     THEN(timer_at(TRIP_US), "tag");
     accept_early();
-    lose(1);
-    THEN(lose(2), "unknown");
-    tell((struct quo_event){.type = QUO_EVENT_FAILED, .member = 2, .round = accept_early()});
+    lose_member(1);
+    THEN(lose_member(2), "unknown");
+    send_event((struct quo_event){.type = QUO_EVENT_FAILED, .member = 2, .round = accept_early()});
     THEN(timer_at(END_US), "unknown");
-    tell((struct quo_event){.type = QUO_EVENT_UNSENT, .members = 4, .round = accept_early()});
+    send_event((struct quo_event){
+        .type = QUO_EVENT_UNSENT, .members = QUO_MEMBER(2), .round = accept_early()});
     THEN(timer_at(END_US), "timeout");
     const uint16_t round = accept_early();
     timer_at(END_US);
-    THEN(reply_in(round, 2, holding(BALLOT, 0)), "");
+    THEN(reply_in_round(round, 2, make_reply(BALLOT, 0)), "");
 }
 
 TEST(notes_need_a_quorum_of_disks_in_time)
 {
-    for (int step = QUO_DECISION_RECALL; step <= QUO_DECISION_NOTE; step++) {
+    static const enum quo_decision steps[] = {QUO_DECISION_RECALL, QUO_DECISION_NOTE};
+
+    for (size_t i = 0; i < QUO_COUNT(steps); i++) {
         PROPOSE();
-        promise_and_decide(5, (enum quo_decision)step);
-        lose(0);
-        THEN(lose(1), "unavailable");
-        ack(2);
+        promise_and_decide(5, steps[i]);
+        lose_member(0);
+        THEN(lose_member(1), "unavailable");
+        send_ack(2);
         assert_true(quo_coordinator_finished(&c));
         for (int is_busy = 0; is_busy <= 1; is_busy++) {
             PROPOSE();
-            promise_and_decide(5, (enum quo_decision)step);
+            promise_and_decide(5, steps[i]);
             REPLY(0, .status = is_busy ? QUO_BUSY : QUO_OK);
-            THEN(lose(1), "refused");
-            assert_int_equal(outcome()->refusal, is_busy ? QUO_BUSY : QUO_IO_ERROR);
+            THEN(lose_member(1), "refused");
+            assert_int_equal(last_outcome()->refusal, is_busy ? QUO_BUSY : QUO_IO_ERROR);
         }
         PROPOSE();
         now_us = END_US;
-        THEN(promise_and_decide(5, (enum quo_decision)step), "timeout");
+        THEN(promise_and_decide(5, steps[i]), "timeout");
     }
 }
 
@@ -143,33 +147,33 @@ TEST(what_is_learnt_of_notes_counts_once_and_for_one_ballot)
     PROPOSE();
     const uint16_t round = quo_coordinator_round(&c);
     THEN(promise_and_decide(5, QUO_DECISION_RECALL), "recall012");
-    THEN(reply_in(round, 2, (struct quo_msg_reply){.flags = QUO_REPLY_DURABLE}), "");
+    THEN(reply_in_round(round, 2, (struct quo_msg_reply){.flags = QUO_REPLY_DURABLE}), "");
     THEN(REPLY(0, .flags = QUO_REPLY_DURABLE, .floor = {4, 1}), "");
-    THEN(show(2, 5), ""); /* This record is no note. */
-    THEN(ack(1), "apply");
+    THEN(show_record(2, 5), ""); /* This record is no note. */
+    THEN(send_ack(1), "apply");
     assert_int_equal(last_effect().floor.hlc, 4);
-    THEN(decide(QUO_DECISION_NOTE), "note012");
+    THEN(decide_change(QUO_DECISION_NOTE), "note012");
     for (uint8_t i = 0; i < 4; i++)
-        THEN(ack(i % 2), "");
+        THEN(send_ack(i % 2), "");
     note = 1;
-    ack(0);
-    THEN(ack(1), "apply");
-    decide(QUO_DECISION_CHOOSE);
-    ack(0);
-    THEN(ack(1), "tag");
-    tag(BALLOT + 1);
-    show(0, BALLOT);
-    THEN(show(2, 5), "apply");
+    send_ack(0);
+    THEN(send_ack(1), "apply");
+    decide_change(QUO_DECISION_CHOOSE);
+    send_ack(0);
+    THEN(send_ack(1), "tag");
+    give_tag(BALLOT + 1);
+    show_record(0, BALLOT);
+    THEN(show_record(2, 5), "apply");
     const struct quo_notes *notes = last_effect().notes;
     assert_true(notes->is_chosen && notes->recall == QUO_RECALL_NOT_ASKED);
     assert_int_equal(notes->noting, QUO_NOTING_NOT_TRIED);
     /* Entries that are too old leave without notes, and so without any reply. */
-    tell((struct quo_event){.type = QUO_EVENT_APPLIED, .decision = QUO_DECISION_NOTE});
+    send_event((struct quo_event){.type = QUO_EVENT_APPLIED, .decision = QUO_DECISION_NOTE});
     assert_int_equal(notes->noting, QUO_NOTING_DONE);
-    decide(QUO_DECISION_NOTE);
+    decide_change(QUO_DECISION_NOTE);
     note = QUO_RING_MAX; /* Nodes of release 0.3.0 name no note that they refuse. */
-    ack(0);
-    THEN(ack(1), "apply");
+    send_ack(0);
+    THEN(send_ack(1), "apply");
     assert_int_equal(notes->noting, QUO_NOTING_REFUSED);
 }
 
@@ -182,15 +186,15 @@ TEST(an_accept_is_forgotten_only_when_all_have_refused_it)
             promise_and_decide(5, QUO_DECISION_WRITE);
             round = lose_ballot((uint64_t)BALLOT + (uint64_t)i);
         }
-        reply_in(round, 2, outbid);
+        reply_in_round(round, 2, outbid);
         THEN(timer_at(END_US), accepts == 1 ? "timeout" : "unknown");
     }
     PROPOSE();
     promise_and_decide(5, QUO_DECISION_WRITE);
     const uint16_t round = lose_ballot(BALLOT + 1);
     THEN(promise_and_decide(5, QUO_DECISION_UNPROVABLE), "");
-    THEN(show(2, 5), "");
-    THEN(reply_in(round, 2, outbid), "tag");
+    THEN(show_record(2, 5), "");
+    THEN(reply_in_round(round, 2, outbid), "tag");
     assert_int_equal(last_effect().version.hlc, outbid.promised.hlc);
 }
 
@@ -210,11 +214,11 @@ TEST(history_is_needed_from_the_first_accept_that_no_newer_record_has_passed_ove
         lose_ballot(BALLOT + 2);
         promise_and_decide(rows[i].found, QUO_DECISION_WRITE);
         const uint16_t round = lose_ballot(BALLOT + 3);
-        show(0, 5);
-        show(1, 5);
+        show_record(0, 5);
+        show_record(1, 5);
         assert_int_equal(last_effect().first.hlc, rows[i].first);
-        decide(QUO_DECISION_HELD);
-        reply_in(round, 2, outbid);
+        decide_change(QUO_DECISION_HELD);
+        reply_in_round(round, 2, outbid);
         THEN(timer_at(END_US), "unknown"); /* A weak read may still find the first accept. */
     }
 }
@@ -224,7 +228,7 @@ TEST(after_its_period_a_write_gets_only_an_earlier_answer)
     want.period.not_after_ms = 8;
     PROPOSE();
     THEN(promise_and_decide(5, QUO_DECISION_KEEP), "refused");
-    assert_int_equal(outcome()->refusal, QUO_TOO_LATE);
+    assert_int_equal(last_outcome()->refusal, QUO_TOO_LATE);
     PROPOSE();
     THEN(promise_and_decide(5, QUO_DECISION_FOUND), "written");
     PROPOSE(.purpose = QUO_RMW_READ);
@@ -236,8 +240,8 @@ TEST(a_write_behind_a_batch_is_forwarded_once_and_then_polls_a_limited_number_of
     want.timeout_ms = UINT32_MAX;
     PROPOSE(.patience_us = UINT64_MAX);
     THEN(promise_and_decide(5, QUO_DECISION_ELSEWHERE), "forward");
-    THEN(tell((struct quo_event){.type = QUO_EVENT_FORWARDED}), "tag");
-    tag(BALLOT + 1);
+    THEN(send_event((struct quo_event){.type = QUO_EVENT_FORWARDED}), "tag");
+    give_tag(BALLOT + 1);
     THEN(promise_and_decide(5, QUO_DECISION_ELSEWHERE), "");
     THEN(timer_at(due_us() - 1), "");
     for (unsigned i = 1; i < QUO_HELD_TIMES_MAX; i++)
@@ -260,8 +264,8 @@ TEST(a_distant_bundle_that_may_be_accepted_stays_and_pauses_briefly)
 TEST(a_read_waits_half_its_time_for_the_holder_of_an_eventual_write)
 {
     PROPOSE(.purpose = QUO_RMW_READ, .found = {6, 1});
-    show(0, 5);
-    show(1, 5);
+    show_record(0, 5);
+    show_record(1, 5);
     THEN(timer_at(END_US / 2 - 1), "");
     now_us++;
     THEN(REPLY(2, .status = QUO_NACK), "apply");
@@ -272,6 +276,7 @@ TEST(a_read_waits_half_its_time_for_the_holder_of_an_eventual_write)
 
 TEST(a_read_that_settles_on_less_than_its_session_has_seen_asks_everybody)
 {
+    /* The record of version 5 satisfies only the first two. */
     static const struct quo_freshness sessions[] = {
         {.least = {5, 1}}, {.low_weak = 4}, {.least = {6, 1}}, {.low_weak = 5}};
 
@@ -281,8 +286,8 @@ TEST(a_read_that_settles_on_less_than_its_session_has_seen_asks_everybody)
         PROPOSE(.purpose = QUO_RMW_READ, .fresh = sessions[i], .hedges = 1, .restarts = 2);
         THEN(promise_and_decide(5, QUO_DECISION_KEEP), i < 2 ? "found" : "query012");
         assert_int_equal(due_us(), END_US);
-        THEN(show(2, 6), i < 2 ? "" : "found");
-        assert_true(outcome()->receipt.hedges == 1 && outcome()->restarts == 2);
+        THEN(show_record(2, 6), i < 2 ? "" : "found");
+        assert_true(last_outcome()->receipt.hedges == 1 && last_outcome()->restarts == 2);
     }
     PROPOSE(.purpose = QUO_RMW_READ, .fresh = sessions[2]);
     THEN(timer_at(END_US), "timeout");

@@ -16,11 +16,16 @@ static int proposer; /* Batches are submitted to this service. */
 static struct quo_atomic_answer ended; /* Its ending is 0 until the batch is answered. */
 static struct kept_answer answers[QUO_ATOMIC_MAX], single;
 
+static inline void init_batch_world(uint32_t proxies, uint32_t loops)
+{
+    world_init(&w, proxies, loops);
+    request = (struct quo_atomic_request){.lines = lines, .timeout_ms = TIMEOUT_MS};
+}
+
 static inline int setup(void **state)
 {
     (void)state;
-    world_init(&w, 1, 1);
-    request = (struct quo_atomic_request){.lines = lines, .timeout_ms = TIMEOUT_MS};
+    init_batch_world(1, 1);
     return 0;
 }
 

@@ -9,7 +9,6 @@
 #include "proxy/listing/presence.h"
 #include "tests/unit/service/job_nodes.h"
 
-/* Those from APPEND on are writes. */
 enum job_type { READ, NAMES, EXISTS, GET, APPEND, DELETE, ADD, REMOVE, CLEAR, DEFER, FOLD };
 
 /* The members go into the request. The default level is quorum, and the default limit 100. */
@@ -18,9 +17,10 @@ struct job_call {
     enum quo_collection of;
     enum quo_level level, fallback;
     uint32_t limit, keep, value_max;
-    int at, op, before, after, above, not_before;
+    int at, before, after, above, not_before; /* These are arguments of moment_version(), */
+    int op;                                   /* and this is one of operation_id(). */
     bool is_one_key, only_replays, has_other_digest, is_void;
-    const struct quo_response *first;
+    const struct quo_response *first; /* For DEFER, this is how the first attempt ended. */
 };
 
 static struct job_result {
@@ -33,7 +33,12 @@ static struct job_result {
     uint64_t answered_us;
 } got;
 
-static inline void say(struct quo_slice word)
+static inline bool job_is_read(const struct job_call *c)
+{
+    return c->type == READ || c->type == NAMES || c->type == EXISTS || c->type == GET;
+}
+
+static inline void add_word(struct quo_slice word)
 {
     const size_t len = strlen(got.text);
 
@@ -42,17 +47,20 @@ static inline void say(struct quo_slice word)
                  (const char *)word.data);
 }
 
-static inline void say_value(struct quo_slice bytes)
+static inline void add_value(struct quo_slice bytes)
 {
     struct quo_record record;
 
     if (quo_record_decode(bytes, &record) == QUO_OK)
-        say(record.value);
+        add_word(record.value);
 }
 
 static inline bool has_failed(void)
 {
-    return got.response.verdict < QUO_VERDICT_FOUND || got.response.verdict > QUO_VERDICT_WRITTEN;
+    const enum quo_verdict verdict = got.response.verdict;
+
+    return verdict != QUO_VERDICT_FOUND && verdict != QUO_VERDICT_ABSENT &&
+           verdict != QUO_VERDICT_WRITTEN;
 }
 
 static inline void take_response(void *context, const struct quo_response *response)
@@ -61,9 +69,11 @@ static inline void take_response(void *context, const struct quo_response *respo
     got.calls++;
     got.response = *response;
     got.answered_us = w.mono_us;
-    say(response->record.value);
-    say(quo_slice_of(response->verdict == QUO_VERDICT_ABSENT ? "absent" : got.more ? "..." : ""));
-    say(quo_slice_of(response->change.replayed ? "replayed" : ""));
+    add_word(response->record.value);
+    add_word(quo_slice_of(response->verdict == QUO_VERDICT_ABSENT ? "absent"
+                          : got.more                              ? "..."
+                                                                  : ""));
+    add_word(quo_slice_of(response->change.replayed ? "replayed" : ""));
     if (has_failed())
         snprintf(got.text, sizeof got.text, "failed");
 }
@@ -71,6 +81,7 @@ static inline void take_response(void *context, const struct quo_response *respo
 #define TAKE_PAGE(context, page, has_more)                                                         \
     (got.more = (has_more), got.count = (page)->count,                                             \
      take_response(context, &(struct quo_response){.verdict = (page)->verdict,                     \
+                                                   .outcome = QUO_NOT_APPLIED,                     \
                                                    .refusal = (page)->refusal,                     \
                                                    .receipt = (page)->receipt,                     \
                                                    .elapsed_us = (page)->elapsed_us}))
@@ -78,22 +89,23 @@ static inline void take_response(void *context, const struct quo_response *respo
 static inline void take_entries(void *context, const struct quo_page_answer *page)
 {
     for (uint32_t i = 0; page->verdict == QUO_VERDICT_FOUND && i < page->count; i++)
-        say_value(page->entries[i].record);
+        add_value(page->entries[i].record);
     TAKE_PAGE(context, page, !quo_version_is_none(page->before));
 }
 
+/* Each element is one character, after a length of two bytes. */
 static inline void take_elements(void *context, const struct quo_set_list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
-        say(quo_slice(list->elements.data + 3 * i + 2, 1));
+        add_word(quo_slice(list->elements.data + 3 * i + 2, 1));
     TAKE_PAGE(context, list, list->after.len > 0);
 }
 
 static inline void take_keys(void *context, const struct quo_list_answer *list)
 {
     for (uint32_t i = 0; i < list->count; i++) {
-        say(list->keys[i].key);
-        say_value(list->keys[i].record);
+        add_word(list->keys[i].key);
+        add_value(list->keys[i].record);
     }
     got.newest = list->newest;
     quo_slice_copy((uint8_t *)got.after, list->after);
@@ -103,6 +115,7 @@ static inline void take_keys(void *context, const struct quo_list_answer *list)
 static inline void take_presence(void *context, const struct quo_presence *p)
 {
     take_response(context, &(struct quo_response){.verdict = p->verdict,
+                                                  .outcome = QUO_NOT_APPLIED,
                                                   .refusal = p->refusal,
                                                   .receipt = p->receipt});
 }
@@ -119,7 +132,7 @@ static inline void take_sum(void *context, const struct quo_sum_answer *answer)
 
 static inline void take_append(void *context, const struct quo_append_answer *answer)
 {
-    say(quo_slice_of(answer->is_replayed ? "replayed" : ""));
+    add_word(quo_slice_of(answer->is_replayed ? "replayed" : ""));
     take_response(context, answer->response);
 }
 
@@ -139,12 +152,12 @@ static inline void take_deletion(void *context, const struct quo_deletion_answer
 static inline struct quo_consistency job_want(const struct job_call *c)
 {
     struct quo_consistency want =
-        cw_want(&w, c->level != 0 ? c->level : QUO_LEVEL_QUORUM, c->type >= APPEND);
+        cw_want(&w, c->level != 0 ? c->level : QUO_LEVEL_QUORUM, !job_is_read(c));
 
     want.strong &= c->type != DEFER;
     want.fallback = c->fallback;
     want.within_ms = c->fallback != 0 ? 200 : 0;
-    want.period.not_before_ms = quo_version_ms(moment(c->not_before));
+    want.period.not_before_ms = quo_version_ms(moment_version(c->not_before));
     return want;
 }
 
@@ -158,7 +171,7 @@ static inline struct quo_request job_addition(const struct job_call *c, struct q
                                 .may_be_deferred = true,
                                 .write = {.by = 5,
                                           .has_opid = true,
-                                          .opid = operation(c->op),
+                                          .opid = operation_id(c->op),
                                           .digest = DIGEST + c->has_other_digest,
                                           .only_replays = c->only_replays}};
 }
@@ -172,29 +185,26 @@ static inline enum quo_status job_start(const struct job_call *c, struct quo_sli
     const struct quo_slice name = quo_collection_name(prefix), none = {NULL, 0};
     const struct quo_consistency want = job_want(c);
     const uint32_t limit = c->limit != 0 ? c->limit : 100;
-    const uint64_t above = moment(c->above).hlc;
+    const uint64_t above = moment_version(c->above).hlc;
     const struct quo_entry_id id = entry_id(c->at, c->op);
     const struct quo_request add = job_addition(c, prefix);
     const struct quo_list_request list = {ns, c->of, name, .limit = limit, .consistency = want};
-    const struct quo_page_request page = {ns,    name, moment(c->before), moment(c->after),
-                                          limit, want};
+    const struct quo_page_request page = {
+        ns, name, moment_version(c->before), moment_version(c->after), limit, want};
     const struct quo_set_list_request set = {ns, name, none, none, limit, want};
     const struct quo_sum_request sum = {.ns = ns, .name = name, .consistency = want};
     const struct quo_presence_request exists = {ns, c->of, name, want};
     const struct quo_entry_request entry = {c->type == DELETE, ns, name, id, want, above};
-    const struct quo_append_request append = {ns,
-                                              name,
-                                              want,
-                                              none,
-                                              quo_slice_of("new"),
-                                              0,
-                                              0,
-                                              above,
-                                              id.is_keyed,
-                                              c->only_replays,
-                                              id.opid,
-                                              add.write.digest,
-                                              id};
+    const struct quo_append_request append = {.ns = ns,
+                                              .name = name,
+                                              .consistency = want,
+                                              .value = quo_slice_of("new"),
+                                              .above = above,
+                                              .has_opid = id.is_keyed,
+                                              .only_replays = c->only_replays,
+                                              .opid = id.opid,
+                                              .digest = add.write.digest,
+                                              .id = id};
     const struct quo_set_change_request change = {
         c->type == REMOVE, ns, name, quo_slice("\0\1a\0\1b", 6), 2, want, above};
     const struct quo_deletion_request clear = {ns,          c->of,   name, c->is_one_key,

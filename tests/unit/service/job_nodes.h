@@ -13,8 +13,11 @@
 #define COUNTER QUO_COLLECTION_COUNTER
 #define SET QUO_COLLECTION_SET
 #define DIGEST 77u
-#define NOTED 0xff /* This operation is a slot's placeholder for its notes. */
-#define NOW 10000  /* Each test begins at this moment. */
+#define NOTED 0xff   /* This operation is a slot's placeholder for its notes. */
+#define NOW 10000    /* Each test begins at this moment. */
+#define DISTANT 0xf0 /* From this operation on, ids begin with another byte. */
+#define ON(replica) (1u << (replica))
+#define ON_ALL (ON(0) | ON(1) | ON(2))
 #define EACH_REPLICA(r) for (struct replica *r = w.replicas; r < w.replicas + WORLD_REPLICAS; r++)
 
 static struct world w;
@@ -35,36 +38,46 @@ static inline void reset_nodes(void)
     {
         r->keeps_notes = true;
     }
-    nodes = (struct job_nodes){"c", 7, QUO_PROTOCOL_NEWEST, 10, false, NULL};
+    nodes = (struct job_nodes){
+        .name = "c", .on = ON_ALL, .protocol = QUO_PROTOCOL_NEWEST, .trip_ms = 10};
 }
 
-static inline struct quo_version moment(int ms)
+static inline void list_one_record_a_page(void)
+{
+    EACH_REPLICA(r)
+    {
+        r->page_max = 1;
+    }
+}
+
+/* Returns the version of this millisecond, or none for 0. */
+static inline struct quo_version moment_version(int ms)
 {
     const struct quo_version version = {(uint64_t)(INT64_C(1700000000000) - NOW + ms) << 16, 101};
     return ms != 0 ? version : QUO_VERSION_NONE;
 }
 
-static inline struct quo_opid operation(int number)
+static inline struct quo_opid operation_id(int number)
 {
     struct quo_opid opid;
 
     memset(opid.bytes, number, sizeof opid.bytes);
-    opid.bytes[0] = number >= 0xf0 ? 0xff : 0x80; /* Most operations are neighbours. */
+    opid.bytes[0] = number >= DISTANT ? 0xff : 0x80; /* Most operations are neighbours. */
     return opid;
 }
 
 static inline struct quo_entry_id entry_id(int at, int op)
 {
-    return (struct quo_entry_id){moment(at), op != 0, operation(op)};
+    return (struct quo_entry_id){moment_version(at), op != 0, operation_id(op)};
 }
 
 /* An empty value makes a tombstone. */
-static inline void plant(enum quo_collection of, struct quo_slice key, int at,
-                         struct quo_slice value)
+static inline void plant_record(enum quo_collection of, struct quo_slice key, int at,
+                                struct quo_slice value)
 {
     struct quo_record record = {.flags =
                                     QUO_RECORD_BLIND | (value.len == 0 ? QUO_RECORD_TOMBSTONE : 0),
-                                .version = moment(at),
+                                .version = moment_version(at),
                                 .value = value};
     uint8_t bytes[256];
 
@@ -74,7 +87,7 @@ static inline void plant(enum quo_collection of, struct quo_slice key, int at,
     quo_record_encode(&record, bytes);
     EACH_REPLICA(r)
     {
-        if ((nodes.on >> (r - w.replicas) & 1) != 0)
+        if ((nodes.on & ON(r - w.replicas)) != 0)
             replica_copy(r, quo_collection_ns(1, of), key,
                          quo_slice(bytes, quo_record_size(&record)));
     }
@@ -86,7 +99,7 @@ static inline void plant_key(int number, int at, const char *value)
 
     w.map.partition_count = 1; /* A scan can then serve as a sorted listing. */
     snprintf(key, sizeof key, "%s%d", nodes.name, number);
-    plant(KEYS, quo_slice_of(key), at, quo_slice_of(value));
+    plant_record(KEYS, quo_slice_of(key), at, quo_slice_of(value));
 }
 
 /* An entry is deleted or restored by a record that is `later` than its id. */
@@ -96,26 +109,26 @@ static inline void plant_entry(int at, int op, int later, const char *value)
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     const size_t len = quo_entry_key(quo_slice_of(nodes.name), &id, key);
 
-    plant(TIMELINE, quo_slice(key, len), at + later, quo_slice_of(value));
+    plant_record(TIMELINE, quo_slice(key, len), at + later, quo_slice_of(value));
 }
 
 static inline void plant_claim(int at, int op)
 {
-    const struct quo_opid opid = operation(op);
+    const struct quo_opid opid = operation_id(op);
     uint8_t key[QUO_TIMELINE_KEY_MAX], value[QUO_CLAIM_SIZE];
     const size_t len = quo_claim_key(quo_slice_of(nodes.name), &opid, key);
 
     quo_claim_encode(DIGEST, value);
-    plant(TIMELINE, quo_slice(key, len), at, quo_slice(value, sizeof value));
+    plant_record(TIMELINE, quo_slice(key, len), at, quo_slice(value, sizeof value));
 }
 
 static inline void plant_dot(const char *element, int dot, int at, bool is_live)
 {
     uint8_t key[QUO_ELEMENT_KEY_MAX];
     const size_t len =
-        quo_dot_key(quo_slice_of(nodes.name), quo_slice_of(element), moment(dot), key);
+        quo_dot_key(quo_slice_of(nodes.name), quo_slice_of(element), moment_version(dot), key);
 
-    plant(SET, quo_slice(key, len), at, quo_slice("x", is_live));
+    plant_record(SET, quo_slice(key, len), at, quo_slice("x", is_live));
 }
 
 struct planted_slot {
@@ -130,33 +143,36 @@ static inline void plant_slot(uint64_t replica, int at, struct planted_slot of)
 {
     static uint8_t ring[QUO_RING_BYTES_MAX];
     const struct quo_ring_entry entry = {
-        operation(of.op), {moment(of.at).hlc, replica}, QUO_CHANGE_DONE, DIGEST, of.by};
+        operation_id(of.op), {moment_version(of.at).hlc, replica}, QUO_CHANGE_DONE, DIGEST, of.by};
     struct quo_ring_past past = {.lag_ms = 0};
     uint8_t key[32] = {0}, value[128];
+    /* The key ends with the id of the replica. A mark has eight zeros before that. */
     const size_t len = quo_collection_prefix(quo_slice_of(nodes.name), key) + (of.is_mark ? 16 : 8);
 
     if (of.op != 0)
         assert_int_equal(quo_ring_append(&past, &entry, 600, ring, &past), QUO_OK);
-    const struct quo_slot slot = {of.added, of.taken, moment(of.from), past.ring};
+    const struct quo_slot slot = {of.added, of.taken, moment_version(of.from), past.ring};
     quo_put_u64(key + len - 8, replica);
     quo_slot_encode(&slot, value);
-    plant(COUNTER, quo_slice(key, len), at, quo_slice(value, quo_slot_size(&slot) - of.is_damaged));
+    plant_record(COUNTER, quo_slice(key, len), at,
+                 quo_slice(value, quo_slot_size(&slot) - of.is_damaged));
 }
 
 static inline struct quo_slice deferred_key(int op, enum quo_deferred_type type)
 {
     static uint8_t key[QUO_DEFERRED_KEY_MAX];
-    const struct quo_opid opid = operation(op);
+    const struct quo_opid opid = operation_id(op);
 
     return quo_deferred_add_encode_key(quo_slice_of(nodes.name), &opid, type, key);
 }
 
 static inline void plant_deferred(int op, enum quo_deferred_type type, int by, int at)
 {
-    const struct quo_deferred_value deferred = {by, DIGEST, 1, moment(at)};
+    const struct quo_deferred_value deferred = {by, DIGEST, 1, moment_version(at)};
     uint8_t value[QUO_DEFERRED_VALUE_SIZE];
 
-    plant(COUNTER, deferred_key(op, type), at, quo_deferred_add_encode_value(&deferred, value));
+    plant_record(COUNTER, deferred_key(op, type), at,
+                 quo_deferred_add_encode_value(&deferred, value));
 }
 
 static inline struct quo_frame answer_slot(struct replica *r, const struct quo_frame *frame)
@@ -209,6 +225,7 @@ static inline struct quo_frame answer_list(struct replica *r, const struct quo_f
         const struct quo_msg_scan scan = {
             0,           m.ns,     m.kind, m.entries, nodes.hides_values ? 0 : m.value_max,
             m.count_max, m.prefix, m.after};
+        /* The field has four be64, of which the last is a moment, and then the timeout. */
         const uint64_t now_ms = m.entries.len > 32 ? quo_get_u64(m.entries.data + 24) : 0;
         assert_in_range(quo_get_u32(m.entries.data + m.entries.len - 4), 1, QUO_TIMEOUT_MAX_MS);
         assert_int_equal(quo_msg_scanned_decode(replica_page(r, 0, &scan, now_ms).body, &page),

@@ -24,13 +24,18 @@ enum job_fault {
     JOBS_FULL,  /* or all the memory for jobs. */
     ABANDONED,
     NO_MEMORY, /* This one counts allocations instead of round trips. */
+    JOB_FAULTS,
 };
 
 static struct {
-    int line, from, trips;
+    int line;   /* of the test, for messages */
+    int from;   /* the round trip or allocation at which the fault begins, from 0 */
+    int trips;  /* until the answer */
     int widest; /* the most requests in one round trip */
     enum job_fault fault;
-    bool (*fail_allocation)(int nth); /* If set, it returns whether the last such failure came. */
+    /* If set, it makes the nth allocation from now fail, or none for 0. It returns whether the
+     * failure that was ordered before has happened. */
+    bool (*fail_allocation)(int nth);
 } trial;
 
 static inline int reset_jobs(void **state)
@@ -139,12 +144,11 @@ static inline void play_trip(const struct job_call *c, int trip)
 }
 
 /* Returns once the proxy has nothing left to do. */
-static inline void job_run(const struct job_call *c)
+static inline void job_run_on(struct quo_service *service, const struct job_call *c)
 {
     static uint8_t prefix[3];
-    struct quo_service *service = restart_proxy();
     const uint64_t began_us = w.mono_us - (c->first != NULL ? c->first->elapsed_us : 0);
-    struct quo_job *job = NULL, *other = NULL;
+    struct quo_job *job = NULL, *other = NULL; /* The other job takes the memory for JOBS_FULL. */
 
     got = (struct job_result){.calls = 0};
     trial.trips = trial.widest = 0;
@@ -152,7 +156,11 @@ static inline void job_run(const struct job_call *c)
     if (trial.fault == NO_MEMORY)
         trial.fail_allocation(trial.from + 1);
     quo_collection_prefix(quo_slice_of("c"), prefix);
-    bool is_awaited = job_start(c, quo_slice(prefix, sizeof prefix), &job) == QUO_OK;
+    const enum quo_status status = job_start(c, quo_slice(prefix, sizeof prefix), &job);
+    bool is_awaited = status == QUO_OK;
+    /* DEFER and FOLD give no reason when they do not start. */
+    JOB_CHECK(is_awaited || (trial.fault == NO_MEMORY && status == QUO_NO_MEMORY) ||
+              c->type == DEFER || c->type == FOLD);
     prefix[2] = '?'; /* The job must have made a copy. */
     JOB_CHECK(got.calls == 0);
     world_end_turn(&w);
@@ -175,16 +183,21 @@ static inline void job_run(const struct job_call *c)
                   (job_want(c).timeout_ms + 2 * nodes.trip_ms) * UINT64_C(1000));
 }
 
+static inline void job_run(const struct job_call *c)
+{
+    job_run_on(restart_proxy(), c);
+}
+
 static inline void job_expect(const struct job_call *c, const char *text, int trips)
 {
     job_run(c);
     JOB_CHECK(got.calls == 1 && strcmp(got.text, text) == 0 && trial.trips == trips);
-    if (has_failed() || c->type >= DEFER)
+    if (has_failed() || c->type == DEFER || c->type == FOLD)
         return;
     JOB_CHECK(got.response.receipt.n == 3);
     JOB_CHECK(got.response.receipt.level == job_want(c).level || c->fallback != 0 ||
               c->type == CLEAR);
-    /* The receipts of the others leave out some of their reads. */
+    /* The jobs that are excepted here leave some of their reads out of the receipt. */
     if (c->type != CLEAR && c->type != APPEND && c->of != COUNTER && !nodes.hides_values)
         JOB_CHECK(got.response.receipt.round_trips == trips);
 }
@@ -216,39 +229,74 @@ static inline int count_lasting(void)
     return count;
 }
 
-/* After a fault, the answer is the right one, its first part, or a failure that tells the truth.
- * `before` and `after` count the lasting records around a run without faults. */
-static inline void judge_trial(const struct job_call *c, const char *text, int before, int after)
+/* A success despite a fault has the right answer, or its first part. A write leaves as many lasting
+ * records as it does without faults. */
+static inline void judge_success(const struct job_call *c, const char *text, int lasting_after)
+{
+    const size_t len = got.more ? strlen(got.text) - strlen("...") : sizeof got.text;
+    const bool is_eventual_sum = c->fallback != 0 && c->of == COUNTER;
+    const bool was_never_served =
+        trial.from == 0 && (trial.fault == REFUSED || trial.fault == SILENT);
+
+    JOB_CHECK(!was_never_served);
+    if (c->fallback != 0 && !got.more)
+        JOB_CHECK(got.response.receipt.level == c->fallback);
+    if (c->type == DEFER) /* The addition may have gone to its owner instead. */
+        return;
+    if (!is_eventual_sum)
+        JOB_CHECK(strncmp(got.text, text, len) == 0);
+    if (!job_is_read(c))
+        JOB_CHECK(count_lasting() == lasting_after);
+}
+
+/* A failure names its cause, and tells the truth about what may have been written. */
+static inline void judge_failure(const struct job_call *c, int lasting_before)
 {
     const struct quo_response *r = &got.response;
-    const int writes = w.sent[QUO_MESSAGE_STORE] + w.sent[QUO_MESSAGE_SLOT_UNTIL];
+    const bool has_sent_writes = w.sent[QUO_MESSAGE_STORE] + w.sent[QUO_MESSAGE_SLOT_UNTIL] > 0;
+    const bool is_silence = trial.fault == SILENT || trial.fault == TWO_SILENT;
 
-    if (!has_failed()) {
-        const size_t len = got.more ? strlen(got.text) - 3 : sizeof got.text;
-        JOB_CHECK(strncmp(got.text, text, len) == 0 || (c->fallback != 0 && c->of == COUNTER) ||
-                  c->type == DEFER);
-        JOB_CHECK(c->type < APPEND || c->type == DEFER || count_lasting() == after);
-        JOB_CHECK(c->fallback == 0 || got.more || r->receipt.level == c->fallback);
-        JOB_CHECK(trial.from > 0 || (trial.fault != REFUSED && trial.fault != SILENT));
-        return;
-    }
     JOB_CHECK(c->fallback == 0);
-    JOB_CHECK((r->verdict == QUO_VERDICT_UNAVAILABLE && r->refusal == QUO_OK) ||
-              r->verdict == (r->refusal == QUO_OK || r->outcome == QUO_UNKNOWN
-                                 ? QUO_VERDICT_TIMEOUT
-                                 : QUO_VERDICT_REFUSED));
-    if (trial.fault <= TWO_SILENT)
-        JOB_CHECK(r->refusal == (trial.fault < SILENT ? QUO_REMOVED : QUO_OK) && r->receipt.n == 3);
+    if (r->refusal == QUO_OK)
+        JOB_CHECK(r->verdict == QUO_VERDICT_UNAVAILABLE || r->verdict == QUO_VERDICT_TIMEOUT);
+    else
+        JOB_CHECK(r->verdict ==
+                  (r->outcome == QUO_UNKNOWN ? QUO_VERDICT_TIMEOUT : QUO_VERDICT_REFUSED));
+    if (r->verdict == QUO_VERDICT_REFUSED)
+        JOB_CHECK(r->outcome == QUO_NOT_APPLIED);
+
+    if (is_silence)
+        JOB_CHECK(r->refusal == QUO_OK && r->receipt.n == 3);
+    else if (trial.fault == REFUSED || trial.fault == REFUSED_ONCE)
+        JOB_CHECK(r->refusal == QUO_REMOVED && r->receipt.n == 3);
     else
         JOB_CHECK(r->refusal == QUO_BUSY || r->refusal == QUO_NO_MEMORY);
-    if (c->type > APPEND && c->type < DEFER) {
-        JOB_CHECK(writes > 0 || r->outcome == QUO_NOT_APPLIED);
-        JOB_CHECK(count_lasting() == before || r->outcome == QUO_UNKNOWN);
+
+    if (c->type == DELETE || c->type == ADD || c->type == REMOVE || c->type == CLEAR) {
+        JOB_CHECK(has_sent_writes || r->outcome == QUO_NOT_APPLIED);
+        JOB_CHECK(count_lasting() == lasting_before || r->outcome == QUO_UNKNOWN);
     }
-    if (c->type == DEFER)
-        JOB_CHECK(r->outcome ==
-                      (writes > 0 && trial.fault == SILENT ? QUO_UNKNOWN : c->first->outcome) ||
-                  (trial.fault == SILENT && writes == 0) || trial.fault == TWO_SILENT);
+    if (c->type == DEFER && !is_silence)
+        JOB_CHECK(r->outcome == c->first->outcome);
+    if (c->type == DEFER && trial.fault == SILENT && has_sent_writes)
+        JOB_CHECK(r->outcome == QUO_UNKNOWN);
+}
+
+/* With memory, the same service must serve the request. Returns whether an allocation had failed.
+ */
+static inline bool retry_with_memory(const struct job_call *c, const char *text)
+{
+    const bool has_struck = trial.fail_allocation(0);
+
+    if (!has_struck) /* The job must have allocated something, and succeeded. */
+        JOB_CHECK(trial.from > 0 && !has_failed());
+    trial.fault = NO_FAULT;
+    job_run_on(w.services[0].service, c);
+    JOB_CHECK(got.calls == 1 && !has_failed());
+    if (job_is_read(c)) /* A write may find its work done. */
+        JOB_CHECK(strcmp(got.text, text) == 0);
+    trial.fault = NO_MEMORY;
+    return has_struck;
 }
 
 static inline void job_endure(struct job_call *c, const char *text, int trips)
@@ -260,19 +308,22 @@ static inline void job_endure(struct job_call *c, const char *text, int trips)
     copy_replicas(saved, w.replicas);
     job_run(c);
     const int after = count_lasting();
-    for (int fault = trial.fail_allocation != NULL ? NO_MEMORY : ABANDONED; fault > NO_FAULT;
-         fault--) {
+    for (int fault = REFUSED_ONCE; fault < JOB_FAULTS; fault++) {
+        if (fault == NO_MEMORY && trial.fail_allocation == NULL)
+            continue;
         trial.fault = (enum job_fault)fault;
-        c->fallback = fault == TWO_SILENT && c->type < APPEND ? QUO_LEVEL_EVENTUAL : 0;
+        c->fallback = fault == TWO_SILENT && job_is_read(c) ? QUO_LEVEL_EVENTUAL : 0;
         trial.from = 0;
-        do {
+        for (bool has_more = true; has_more; trial.from++) {
             copy_replicas(w.replicas, saved);
             w.wall_ms = wall_ms;
             job_run(c);
-            if (got.calls > 0)
-                judge_trial(c, text, before, after);
-            trial.from++;
-        } while (fault == NO_MEMORY ? trial.fail_allocation(0) : trial.from < trips);
+            if (got.calls > 0 && has_failed())
+                judge_failure(c, before);
+            else if (got.calls > 0)
+                judge_success(c, text, after);
+            has_more = fault == NO_MEMORY ? retry_with_memory(c, text) : trial.from + 1 < trips;
+        }
     }
     trial.fault = NO_FAULT;
     copy_replicas(w.replicas, saved);

@@ -397,6 +397,7 @@ TEST_BOTH_WAYS(at_a_quota_a_batch_is_only_replayed)
 {
     make_batch(QUO_REQUEST_ADD, "ab");
     for (int i = 0; i < 3; i++) {
+        /* The quota is reached at the first and the third attempt. */
         lines[1].write.only_replays = i != 1;
         run_batch(i == 0 ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_WRITTEN);
         assert_int_equal(answers[1].response.change.code,
@@ -426,18 +427,20 @@ TEST(a_timeout_tells_how_far_the_convoy_had_come)
 
     /* A short timeout ends the batch before its step, and a long one ends the step first. */
     for (int i = 0; i < 6; i++) {
+        const int step = i % 3;
         teardown(state);
         setup(state);
         request.timeout_ms = i < 3 ? 100 : TIMEOUT_MS;
         make_batch(QUO_REQUEST_ADD, "ab");
         lines[0].consistency.level = QUO_LEVEL_ALL;
         lines[0].consistency.w = lines[0].consistency.dw = 3;
-        begin_batch(1 + i % 3);
+        begin_batch(1 + step);
         w.replicas[0].is_down = true;
-        w.replicas[1].is_down = i % 3 == 1;
-        expect_ending(cases[i % 3].ending);
-        expect_blamed(cases[i % 3].line, QUO_VERDICT_TIMEOUT, cases[i % 3].outcome);
-        assert_int_equal(answers[1].response.since == QUO_SINCE_EVER, i % 3 == 2);
+        w.replicas[1].is_down = cases[step].outcome == QUO_UNKNOWN;
+        expect_ending(cases[step].ending);
+        expect_blamed(cases[step].line, QUO_VERDICT_TIMEOUT, cases[step].outcome);
+        assert_int_equal(answers[1].response.since == QUO_SINCE_EVER,
+                         cases[step].outcome == QUO_APPLIED);
         assert_true(answers[1].response.elapsed_us >= request.timeout_ms * UINT64_C(1000));
     }
 }
@@ -499,6 +502,7 @@ TEST(the_intents_of_dead_convoys_each_follow_their_own_decision)
 
 TEST(an_intent_whose_decision_is_lost_stays_until_an_operator_states_its_outcome)
 {
+    /* An operator states "not applied" with -1, and "applied" with 1. */
     for (int by = -1; by <= 1; by += 2) {
         struct quo_request resolve = world_request(&w, 0, QUO_REQUEST_RESOLVE, "a", NULL);
         make_batch(QUO_REQUEST_ADD, by < 0 ? "ay" : "az");

@@ -5,13 +5,12 @@
 #include "tests/unit/service/messages.h"
 
 /* There are two proxies of two loops. Batches begin on the first loop of the second proxy. */
-enum { FIRST_PROXY_SEAT = 2, SECOND_PROXY = 2 };
+enum { OTHER_LOOP_SEAT = 1, FIRST_PROXY_SEAT = 2, SECOND_PROXY = 2 };
 
 static int setup_proxies(void **state)
 {
     (void)state;
-    world_init(&w, 2, 2);
-    request = (struct quo_atomic_request){.lines = lines, .timeout_ms = TIMEOUT_MS};
+    init_batch_world(2, 2);
     proposer = SECOND_PROXY;
     return 0;
 }
@@ -39,6 +38,7 @@ static uint64_t lose_batch(void)
     return lost.id;
 }
 
+/* The answer has one line, and says that other batches needed the second key too. */
 static void answer_batch(uint64_t seat, uint64_t id, uint8_t ending, uint8_t line, uint8_t verdict)
 {
     const struct quo_msg_forwarded of_line = {
@@ -47,8 +47,9 @@ static void answer_batch(uint64_t seat, uint64_t id, uint8_t ending, uint8_t lin
 
     quo_put_u32(bytes, (uint32_t)quo_msg_forwarded_size(&of_line));
     quo_msg_forwarded_encode(&of_line, bytes + 4);
-    DELIVER_MESSAGE(&w.services[proposer].seats, seat, id, FORWARDED_BATCH, forwarded_batch, ending,
-                    line, 2, quo_slice(bytes, 4 + quo_msg_forwarded_size(&of_line)));
+    DELIVER_MESSAGE(&w.services[proposer].seats, seat, id, FORWARDED_BATCH, forwarded_batch,
+                    .ending = ending, .line = line, .shared = 1 << 1,
+                    .lines = quo_slice(bytes, 4 + quo_msg_forwarded_size(&of_line)));
 }
 
 TEST(a_forwarded_batch_runs_on_the_first_loop_and_gets_its_whole_answer)
@@ -79,6 +80,7 @@ TEST(a_batch_that_comes_back_and_fails_is_unknown_if_it_may_have_run_there)
         {0, 0, 0, QUO_ATOMIC_UNDONE},
         {QUO_ATOMIC_UNDONE, 1, QUO_VERDICT_UNAVAILABLE, QUO_ATOMIC_UNDONE},
         {QUO_ATOMIC_UNKNOWN, 1, QUO_VERDICT_TIMEOUT, QUO_ATOMIC_UNKNOWN},
+        /* The rest are malformed: in ending, line, verdict, and number of lines. */
         {QUO_ATOMIC_LOST + 1, 1, QUO_VERDICT_DECLINED, QUO_ATOMIC_UNKNOWN},
         {QUO_ATOMIC_REFUSED, 2, QUO_VERDICT_DECLINED, QUO_ATOMIC_UNKNOWN},
         {QUO_ATOMIC_REFUSED, 1, 0, QUO_ATOMIC_UNKNOWN},
@@ -98,7 +100,7 @@ TEST(answers_mark_the_shared_keys_and_after_many_all_batches_are_forwarded)
 {
     for (int i = 1; i <= 5; i++) {
         const uint64_t id = lose_batch();
-        answer_batch(1, id, QUO_ATOMIC_REFUSED, 1, QUO_VERDICT_DECLINED);
+        answer_batch(OTHER_LOOP_SEAT, id, QUO_ATOMIC_REFUSED, 1, QUO_VERDICT_DECLINED);
         assert_int_equal(WORLD_COUNTED(&w, proposer, late_replies), i);
         answer_batch(FIRST_PROXY_SEAT, id, QUO_ATOMIC_LOST, 1, QUO_VERDICT_DECLINED);
         expect_ending(QUO_ATOMIC_LOST);
@@ -124,6 +126,7 @@ TEST(answers_mark_the_shared_keys_and_after_many_all_batches_are_forwarded)
         make_batch(QUO_REQUEST_ADD, "cd");
         run_batch(QUO_ATOMIC_WRITTEN);
     }
+    /* Beside the first five batches, some but not all of these were forwarded. */
     assert_in_range(WORLD_COUNTED(&w, proposer, forwards), 6, 9);
 }
 
@@ -138,7 +141,7 @@ TEST(a_batch_comes_back_when_its_proposer_goes_down_and_is_no_repeat_then)
         world_run_but(&w, QUO_MESSAGE_FORWARDED_BATCH);
         world_lose(&w, QUO_MESSAGE_FORWARDED_BATCH);
         w.has_older_nodes = is_older;
-        seats->events->on_down(seats->receiver, 1);
+        seats->events->on_down(seats->receiver, OTHER_LOOP_SEAT);
         assert_int_equal(w.count, 0);
         seats->events->on_down(seats->receiver, FIRST_PROXY_SEAT);
         assert_int_not_equal(w.count, 0);
@@ -236,7 +239,7 @@ TEST(a_batch_is_taken_up_to_each_limit_and_not_beyond)
     /* Another proxy may reach the missing node, but another loop would do no better. */
     w.services[0].transport.events->on_down(w.services[0].transport.receiver, 0);
     assert_false(is_taken(guest, 2, &line, 0));
-    EXPECT_BOUND(1, deadline_us, w.mono_us + 1000, w.mono_us + 999);
+    EXPECT_BOUND(OTHER_LOOP_SEAT, deadline_us, w.mono_us + 1000, w.mono_us + 999);
 }
 
 TEST(a_forwarded_result_is_read_only_if_it_makes_sense)

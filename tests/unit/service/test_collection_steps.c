@@ -29,7 +29,7 @@ TEST(a_page_reads_each_claim_once_and_keeps_to_its_bounds)
     EXPECT("", 2, PAGE, .after = 4, .limit = 3);
     EACH_REPLICA(r)
     {
-        r->sealed = moment(5);
+        r->sealed = moment_version(5);
     }
     ENDURE("claimed restored plain", 2, PAGE);
     assert_int_equal(count_lasting(), 5); /* The two sealed leftovers are deleted. */
@@ -80,7 +80,7 @@ TEST(the_id_of_any_attempt_names_the_claimed_entry_unless_it_was_restored)
     EXPECT("replayed", 1, APPEND, .op = 1);
     EXPECT("absent", 1, DELETE, .at = 10 * NOW);
     EXPECT("", 2, DELETE, .at = 1, .above = NOW + 2000);
-    assert_true(got.response.receipt.version.hlc > moment(NOW + 2000).hlc);
+    assert_true(got.response.receipt.version.hlc > moment_version(NOW + 2000).hlc);
 }
 
 TEST(a_keyed_append_is_new_replayed_or_declined)
@@ -116,7 +116,7 @@ TEST(a_set_is_changed_and_listed)
 {
     EXPECT("0", 1, REMOVE);
     ENDURE("2", 1, ADD, .above = NOW + 5);
-    assert_true(got.response.receipt.version.hlc > moment(NOW + 5).hlc);
+    assert_true(got.response.receipt.version.hlc > moment_version(NOW + 5).hlc);
     assert_int_equal(WORLD_COUNTED(&w, 0, set_changes), 1);
     for (int dot = 1; dot <= 3; dot++)
         plant_dot("a", dot, 1, true);

@@ -14,13 +14,14 @@ AROUND_EACH_TEST(reset_jobs, NULL);
 
 static uint64_t owner_of(int op)
 {
-    const struct quo_opid opid = operation(op);
+    const struct quo_opid opid = operation_id(op);
     return quo_slot_choose(quo_get_u64(opid.bytes), w.map.entries->replicas, 3);
 }
 
 static void plant_note(int op, int at)
 {
-    const struct quo_ring_entry entry = {operation(op), moment(at), QUO_CHANGE_DONE, DIGEST, 5};
+    const struct quo_ring_entry entry = {operation_id(op), moment_version(at), QUO_CHANGE_DONE,
+                                         DIGEST, 5};
     uint8_t key[QUO_NOTE_KEY_SIZE], record[QUO_NOTE_RECORD_SIZE];
 
     quo_note_encode_key(quo_collection_ns(1, COUNTER), quo_slice_of("c"), &entry.opid, key);
@@ -53,11 +54,8 @@ TEST(a_sum_is_of_all_slots_less_their_marks)
     for (uint64_t replica = 101; replica <= 170; replica++)
         PLANT_SLOT(replica, 2, .added = 5, .taken = 1);
     EXPECT("277", 1, SUM);
-    assert_int_equal(got.newest.hlc, moment(9).hlc);
-    EACH_REPLICA(r)
-    {
-        r->page_max = 1;
-    }
+    assert_int_equal(got.newest.hlc, moment_version(9).hlc);
+    list_one_record_a_page();
     EXPECT("277", 71, SUM);
     PLANT_SLOT(101, 3, .is_damaged = true);
     EXPECT("failed", 50, SUM);
@@ -73,7 +71,7 @@ TEST(a_deferred_addition_counts_unless_a_slot_has_it_or_it_is_void)
     PLANT_SLOT(101, 2, .added = 5, .op = 1, .at = 2, .by = 5);
     plant_deferred(2, QUO_DEFERRED_VOID, 20, 1);
     ENDURE("105", 1, SUM);
-    plant(COUNTER, deferred_key(1, QUO_DEFERRED_VOID), 1, quo_slice_of("damaged"));
+    plant_record(COUNTER, deferred_key(1, QUO_DEFERRED_VOID), 1, quo_slice_of("damaged"));
     EXPECT("failed", 1, SUM);
     assert_int_equal(got.response.refusal, QUO_CORRUPT);
 }
@@ -125,6 +123,7 @@ TEST(only_keyed_additions_that_can_do_without_a_replica_are_deferrable)
 
     for (size_t i = 0; i < QUO_COUNT(r); i++)
         r[i] = job_addition(CALL(DEFER), quo_slice_of("c"));
+    /* The first three are deferrable. Each of the others has one obstacle. */
     r[0].write.by = max;
     r[1].write.by = -max;
     r[2].write.only_replays = true;
@@ -146,7 +145,7 @@ TEST(an_addition_is_deferred_only_if_its_owner_was_busy_or_silent_and_time_is_le
     const struct quo_response firsts[] = {
         {.verdict = QUO_VERDICT_REFUSED, .refusal = QUO_BUSY},
         {.verdict = QUO_VERDICT_REFUSED, .refusal = QUO_KEY_REUSED},
-        {.verdict = QUO_VERDICT_TIMEOUT, .receipt.version = moment(1)},
+        {.verdict = QUO_VERDICT_TIMEOUT, .receipt.version = moment_version(1)},
         {.verdict = QUO_VERDICT_TIMEOUT, .elapsed_us = 999000},
     };
 
@@ -169,7 +168,7 @@ TEST(a_deferred_addition_is_stored_on_a_quorum_and_known_again)
     EXPECT("", 4, DEFER, .op = 2, .first = &silent, .level = QUO_LEVEL_EVENTUAL);
     assert_int_equal(got.response.receipt.disk, 2);
     assert_int_equal(stored_addition(2).epoch, 1);
-    assert_int_equal(stored_addition(2).at.hlc, moment(4).hlc);
+    assert_int_equal(stored_addition(2).at.hlc, moment_version(4).hlc);
     assert_int_equal(stored_addition(2).at.node, owner_of(2));
 }
 
@@ -213,7 +212,7 @@ TEST(only_so_many_neighbours_wait)
     nodes.protocol = 0; /* The release of a node that never connected is no obstacle. */
     for (int op = 1; op < (int)QUO_DEFERRED_NEIGHBOURS_MAX; op++)
         plant_deferred(op, QUO_DEFERRED_ADDITION, 1, 1);
-    plant_deferred(0xf0, QUO_DEFERRED_ADDITION, 1, 1); /* Its id begins with another byte. */
+    plant_deferred(DISTANT, QUO_DEFERRED_ADDITION, 1, 1);
     plant_deferred(200, QUO_DEFERRED_CORRECTION, 1, 1);
     EXPECT("", 3, DEFER, .op = 201, .first = &silent);
     EXPECT("", 4, DEFER, .op = 202, .first = &silent);

@@ -1,6 +1,8 @@
 /* Deletions of many records: what they take, what they count, and where they stop. */
 #include "tests/unit/service/job_trials.h"
 
+enum { RETENTION_MS = 600000 };
+
 AROUND_EACH_TEST(reset_jobs, NULL);
 
 TEST(a_timeline_is_trimmed_by_count_or_by_age)
@@ -10,7 +12,7 @@ TEST(a_timeline_is_trimmed_by_count_or_by_age)
     EXPECT("0", 1, CLEAR, .of = TIMELINE, .keep = 6);
     EXPECT("1", 2, CLEAR, .of = TIMELINE, .before = 2, .level = QUO_LEVEL_EVENTUAL);
     assert_int_equal(got.response.receipt.level, QUO_LEVEL_QUORUM);
-    assert_int_equal(got.response.receipt.version.hlc, moment(1).hlc + 1);
+    assert_int_equal(got.response.receipt.version.hlc, moment_version(1).hlc + 1);
     ENDURE("2", 3, CLEAR, .of = TIMELINE, .keep = 2);
     assert_int_equal(got.response.receipt.round_trips, 3);
     EXPECT("5 4", 1, READ, .of = TIMELINE);
@@ -34,13 +36,13 @@ TEST(only_the_claim_of_a_deleted_entry_is_closed)
 
 TEST(a_claim_is_simply_deleted_once_the_retention_is_over)
 {
-    plant_entry(NOW - 600000 + 20, 1, 0, "old");
-    plant_claim(NOW - 600000 + 20, 1);
+    plant_entry(NOW - RETENTION_MS + 20, 1, 0, "old");
+    plant_claim(NOW - RETENTION_MS + 20, 1);
     EXPECT("1", 4, CLEAR, .of = TIMELINE);
     assert_int_equal(replica_records(w.replicas), 2);
     plant_entry(-900000, 0, 0, "older");
     EXPECT("1", 2, CLEAR, .of = TIMELINE);
-    assert_true(got.response.receipt.version.hlc >= moment(NOW - 600000).hlc);
+    assert_true(got.response.receipt.version.hlc >= moment_version(NOW - RETENTION_MS).hlc);
 }
 
 TEST(versions_that_replicas_refuse_as_too_old_are_taken_from_the_clock)
@@ -49,7 +51,7 @@ TEST(versions_that_replicas_refuse_as_too_old_are_taken_from_the_clock)
     plant_claim(1, 1);
     EACH_REPLICA(r)
     {
-        r->floor = moment(100);
+        r->floor = moment_version(100);
     }
     EXPECT("1", 8, CLEAR, .of = TIMELINE);
     assert_int_equal(count_lasting(), 0);
@@ -61,28 +63,28 @@ TEST(an_element_counts_once_and_a_half_written_delete_not_at_all)
     plant_dot("a", 2, 2, true);
     plant_dot("b", 1, 1, true);
     plant_dot("c", 1, 1, true);
-    nodes.on = 2;
+    nodes.on = ON(1);
     plant_dot("c", 1, 2, false);
     EXPECT("2", 2, CLEAR, .of = SET, .level = QUO_LEVEL_ALL);
     assert_int_equal(count_lasting(), 0);
-    nodes.on = 7;
+    nodes.on = ON_ALL;
     plant_dot("d", 1, 1, true);
     ENDURE("1", 3, CLEAR, .of = SET, .not_before = 50);
-    assert_true(got.response.receipt.version.hlc >= moment(50).hlc);
+    assert_true(got.response.receipt.version.hlc >= moment_version(50).hlc);
 }
 
 TEST(keys_are_deleted_by_name_or_by_prefix)
 {
     plant_key(1, 1, "x");
     plant_key(2, 1, "x");
-    plant(KEYS, quo_slice_of("c"), 1, quo_slice_of("x"));
-    plant(KEYS, quo_slice_of("d"), 1, quo_slice_of("x"));
+    plant_record(KEYS, quo_slice_of("c"), 1, quo_slice_of("x"));
+    plant_record(KEYS, quo_slice_of("d"), 1, quo_slice_of("x"));
     ENDURE("1", 3, CLEAR, .is_one_key = true);
     EXPECT("0", 3, CLEAR, .is_one_key = true);
     ENDURE("2", 3, CLEAR);
     assert_int_equal(count_lasting(), 1);
     EXPECT("0", 1, CLEAR);
-    nodes.on = 2;
+    nodes.on = ON(1);
     plant_key(3, 1, "");
     EXPECT("0", 3, CLEAR, .level = QUO_LEVEL_ALL);
     assert_int_equal(replica_records(w.replicas), 5);
@@ -127,7 +129,7 @@ TEST(a_counter_gets_a_mark_for_each_slot_that_has_grown)
     PLANT_SLOT(102, 9, .added = 4, .is_mark = true);
     EXPECT("1", 3, CLEAR, .of = COUNTER);
     assert_int_equal(w.sent[QUO_MESSAGE_STORE], 3);
-    assert_int_equal(got.response.receipt.version.hlc, moment(9).hlc + 1);
+    assert_int_equal(got.response.receipt.version.hlc, moment_version(9).hlc + 1);
     EXPECT("absent", 1, READ, .of = COUNTER);
     PLANT_SLOT(103, 1, .is_damaged = true);
     EXPECT("failed", 2, CLEAR, .of = COUNTER);
@@ -137,11 +139,11 @@ TEST(a_counter_gets_a_mark_for_each_slot_that_has_grown)
 TEST(a_mark_on_too_few_replicas_is_written_again_unchanged)
 {
     PLANT_SLOT(101, 1, .added = 7);
-    nodes.on = 3;
+    nodes.on = ON(0) | ON(1);
     PLANT_SLOT(101, 2, .added = 7, .is_mark = true);
     job_run(CALL(CLEAR, .of = COUNTER, .level = QUO_LEVEL_ALL));
     assert_string_equal(got.text, "0");
-    assert_true(quo_version_equal(got.response.receipt.version, moment(2)));
+    assert_true(quo_version_equal(got.response.receipt.version, moment_version(2)));
 }
 
 TEST(a_deferred_addition_is_replaced_by_a_void)

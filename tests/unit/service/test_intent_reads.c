@@ -79,7 +79,7 @@ static quo_ticket meet_intent(enum quo_level level, enum quo_level fallback)
     get.consistency.fallback = fallback;
     get.consistency.within_ms = fallback != 0 ? 100 : 0;
     f.first = f.count;
-    f.random = QUO_REPAIR_CHANCE * 1000 + 1;
+    f.random = QUO_REPAIR_CHANCE * 1000 + 1; /* This draw starts no repair. */
     const quo_ticket ticket = fake_submit(&f, &get, &a);
     pass_ms(10);
     show_intent();
@@ -89,7 +89,8 @@ static quo_ticket meet_intent(enum quo_level level, enum quo_level fallback)
 static void expect_shown(const char *value, enum quo_level level, uint8_t round_trips)
 {
     expect_verdict(QUO_VERDICT_FOUND, QUO_OK);
-    assert_memory_equal(a.value, value, 3);
+    assert_int_equal(a.value_len, strlen(value));
+    assert_memory_equal(a.value, value, strlen(value));
     assert_int_equal(a.response.left_ms, 0);
     assert_int_equal(a.response.receipt.level, level);
     assert_int_equal(a.response.receipt.round_trips, round_trips);
@@ -123,12 +124,14 @@ TEST(only_reads_that_could_break_their_promise_ask_for_the_decision)
 
 TEST(a_decision_that_may_be_lost_is_not_taken_for_none)
 {
-    for (int loss = 0; loss < 3; loss++) {
+    enum { NO_LOSS, BY_AGE, BY_FLOOR, LOSSES };
+
+    for (int loss = NO_LOSS; loss < LOSSES; loss++) {
         meet_intent(QUO_LEVEL_STRONG, 0);
-        show_deciding_key(loss == 1 ? 400 + QUO_DECISION_KEPT_MS : 400, 350);
-        nodes_floor = AT_MS(loss == 2 ? 200 : 199);
+        show_deciding_key(loss == BY_AGE ? 400 + QUO_DECISION_KEPT_MS : 400, 350);
+        nodes_floor = AT_MS(loss == BY_FLOOR ? 200 : 199);
         show_note(NULL);
-        if (loss == 0)
+        if (loss == NO_LOSS)
             expect_shown("old", QUO_LEVEL_STRONG, 3);
         else
             expect_verdict(QUO_VERDICT_REFUSED, QUO_HISTORY_LOST);
@@ -190,10 +193,11 @@ TEST(the_second_look_ends_a_read_if_it_shows_a_newer_intent_or_fails)
 TEST(a_snapshot_shows_what_an_intent_makes_of_its_key_if_it_has_the_decision)
 {
     asked_by = QUO_MESSAGE_AS_OF;
+    /* The note is there, then it never was, and then it may be lost below the floor. */
     for (uint32_t i = 0; i < 3; i++) {
         nodes_floor = AT_MS(i == 2 ? 200 : 0);
         read_as_of(1000 + i);
-        open_snapshot(3);
+        open_snapshot(QUO_MEMBER(0) | QUO_MEMBER(1));
         show_intent();
         show_deciding_key(400, 350);
         show_note(i == 0 ? &note : NULL);

@@ -8,12 +8,9 @@ TEST(a_listing_goes_on_in_rounds_and_falls_back_if_it_may)
 {
     plant_key(1, 9, "x");
     plant_key(2, 1, "y");
-    EACH_REPLICA(r)
-    {
-        r->page_max = 1;
-    }
+    list_one_record_a_page();
     ENDURE("c1 x c2 y", 2, READ, .value_max = 20000);
-    assert_true(quo_version_equal(got.newest, moment(9)) && got.response.receipt.stable);
+    assert_true(quo_version_equal(got.newest, moment_version(9)) && got.response.receipt.stable);
     assert_int_equal(WORLD_COUNTED(&w, 0, scan_differences), 0);
     EXPECT("c1 ...", 1, READ, .limit = 1, .fallback = QUO_LEVEL_EVENTUAL);
     assert_int_equal(got.response.receipt.level, QUO_LEVEL_QUORUM);
@@ -35,10 +32,7 @@ TEST(a_page_ends_after_half_of_the_timeout_or_too_many_rounds)
 {
     for (int i = 100; i < 170; i++)
         plant_key(i, 1, "x");
-    EACH_REPLICA(r)
-    {
-        r->page_max = 1;
-    }
+    list_one_record_a_page();
     EXPECT("...", 50, NAMES);
     assert_string_equal(got.after, "c149");
     nodes.trip_ms = 1;
@@ -51,7 +45,7 @@ TEST(the_newest_version_is_listed_and_repaired)
 {
     for (int i = 1; i <= 4; i++)
         plant_key(i, 1, "old");
-    nodes.on = 2;
+    nodes.on = ON(1);
     plant_key(1, 2, "new");
     plant_key(4, 2, "");
     w.replicas[0].page_max = w.replicas[2].page_max = 3;
@@ -60,14 +54,14 @@ TEST(the_newest_version_is_listed_and_repaired)
     assert_int_equal(got.response.receipt.acks, 1);
     assert_false(got.response.receipt.stable);
     assert_int_equal(WORLD_COUNTED(&w, 0, scan_differences), 2);
-    assert_true(quo_version_equal(world_key(&w, 0, 0, "c1")->held.version, moment(2)));
+    assert_true(quo_version_equal(world_key(&w, 0, 0, "c1")->held.version, moment_version(2)));
 }
 
 static void change_keys_after_listing(int trip)
 {
     if (trip != 1)
         return;
-    nodes.on = 7;
+    nodes.on = ON_ALL;
     plant_key(1, 5, "new");
     plant_key(2, 5, "");
 }
@@ -75,7 +69,7 @@ static void change_keys_after_listing(int trip)
 TEST(a_round_is_repeated_if_a_read_finds_another_value)
 {
     plant_key(0, 1, "old");
-    nodes.on = 1;
+    nodes.on = ON(0);
     plant_key(1, 1, "old");
     nodes.before_trip = change_keys_after_listing;
     job_run(CALL(READ, .level = QUO_LEVEL_ALL, .value_max = 100));
@@ -85,7 +79,7 @@ TEST(a_round_is_repeated_if_a_read_finds_another_value)
 TEST(a_page_with_keys_outside_the_prefix_does_not_count)
 {
     plant_key(1, 1, "x");
-    plant(KEYS, quo_slice_of("d"), 1, quo_slice_of("x"));
+    plant_record(KEYS, quo_slice_of("d"), 1, quo_slice_of("x"));
     w.replicas[0].is_lying = true;
     EXPECT("failed", 2, READ, .level = QUO_LEVEL_ALL);
 }
@@ -108,7 +102,9 @@ TEST(short_values_that_nodes_leave_out_are_read_one_by_one)
 
 TEST(a_page_is_eventual_if_the_read_of_an_uncertain_key_falls_back)
 {
-    nodes.on = 6; /* The key is on a write quorum, but not on the replica that keeps answering. */
+    nodes.on =
+        ON(1) |
+        ON(2); /* The key is on a write quorum, but not on the replica that keeps answering. */
     plant_key(1, 1, "x");
     w.replicas[1].is_down = true;
     trial.fault = TWO_SILENT;
@@ -126,7 +122,7 @@ TEST(plain_keys_are_counters_if_their_values_are_numbers)
     plant_key(3, 1, "3");
     plant_key(4, 1, "too long for a counter");
     EXPECT("c1 c3", 1, NAMES);
-    assert_true(quo_version_equal(got.newest, moment(9)));
+    assert_true(quo_version_equal(got.newest, moment_version(9)));
     EXPECT("c1 ...", 1, NAMES, .limit = 1);
     assert_string_equal(got.after, "c1");
     nodes.hides_values = true;
@@ -150,10 +146,10 @@ TEST(a_collection_is_read_only_if_its_first_record_leaves_a_doubt)
     PLANT_SLOT(101, 1, .added = 1, .is_mark = true);
     ENDURE("cb", 3, NAMES, .of = COUNTER, .limit = 1);
     assert_int_equal(got.response.receipt.round_trips, 3);
-    nodes.on = 2;
+    nodes.on = ON(1);
     plant_dot("a", 1, 2, false);
     EXPECT("cb", 2, NAMES, .of = SET, .level = QUO_LEVEL_ALL);
-    nodes.on = 7;
+    nodes.on = ON_ALL;
     nodes.name = "ca";
     plant_entry(1, 1, 0, "unclaimed");
     ENDURE("c cb", 3, NAMES, .of = TIMELINE);
@@ -168,6 +164,7 @@ TEST(only_equal_requests_share_a_listing)
     for (size_t i = 0; i < QUO_COUNT(r); i++)
         r[i] = (struct quo_list_request){
             .ns = w.map.namespaces, .limit = 5, .consistency = job_want(CALL(READ))};
+    /* Only the last request equals the first. The second differs in wanting no values. */
     r[2].ns++;
     r[3].collection = SET;
     r[4].limit++;
@@ -181,6 +178,6 @@ TEST(only_equal_requests_share_a_listing)
         assert_int_equal(quo_service_list_shared(service, &r[i], i == 1 ? 0 : 100, &listeners[i]),
                          QUO_OK);
         world_end_turn(&w);
-        assert_int_equal(w.count == sent, i == 10);
+        assert_int_equal(w.count == sent, i == QUO_COUNT(r) - 1);
     }
 }

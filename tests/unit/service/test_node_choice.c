@@ -7,13 +7,20 @@ AROUND_EACH_TEST(start_nodes, stop_nodes);
 
 TEST(a_cover_prefers_nodes_that_have_caught_up_then_near_ones_then_fast_ones)
 {
-    /* Each set has a bit for each node. Node 1 is the fastest replica, and node 0 the slowest. */
+    /* Node 1 is the fastest replica, and node 0 the slowest. */
+    enum { NODE0 = 1, NODE1 = 2, NODE2 = 4, NODE3 = 8 };
     static const struct {
         uint8_t nodes, r, down, behind, near, chosen;
     } cases[] = {
-        {4, 1, 0, 0, 0, 2}, {4, 2, 0, 0, 0, 6},  {4, 2, 0, 2, 0, 5},
-        {4, 2, 0, 0, 1, 3}, {4, 1, 0, 1, 1, 2},  {4, 1, 1, 0, 1, 2},
-        {8, 1, 0, 0, 0, 2}, {9, 1, 0, 0, 0, 15}, {9, 1, 0, 0, 5, 4},
+        {.nodes = 4, .r = 1, .chosen = NODE1},
+        {.nodes = 4, .r = 2, .chosen = NODE1 | NODE2},
+        {.nodes = 4, .r = 2, .behind = NODE1, .chosen = NODE0 | NODE2},
+        {.nodes = 4, .r = 2, .near = NODE0, .chosen = NODE0 | NODE1},
+        {.nodes = 4, .r = 1, .behind = NODE0, .near = NODE0, .chosen = NODE1},
+        {.nodes = 4, .r = 1, .down = NODE0, .near = NODE0, .chosen = NODE1},
+        {.nodes = 8, .r = 1, .chosen = NODE1},
+        {.nodes = 9, .r = 1, .chosen = NODE0 | NODE1 | NODE2 | NODE3},
+        {.nodes = 9, .r = 1, .near = NODE0 | NODE2, .chosen = NODE2},
     };
     struct quo_liveness *liveness = &f.service->liveness;
     bool nodes[QUO_NODES_MAX] = {false};
@@ -47,6 +54,7 @@ TEST(in_a_move_a_read_quorum_needs_both_lists_and_a_write_quorum_either)
     }
 }
 
+/* A node reports a length, a partition and its entry, less the last `missing` bytes. */
 static void reconcile_entry(uint16_t partition, uint32_t epoch, size_t missing)
 {
     uint8_t bytes[3 + QUO_ENTRY_SIZE_MAX];

@@ -44,9 +44,9 @@ static void take_snapshot(const char *dropping, const char *keeping)
     pass_ms(25);
     expect_step(QUO_SNAPSHOT_END, "3");
     expect_step(QUO_SNAPSHOT_RESUME, "012");
-    answer_step("2", QUO_OK, read_set_of(4));
-    answer_step("1", QUO_OK, read_set_of(2));
-    answer_step("0", QUO_OK, read_set_of(1));
+    answer_step("2", QUO_OK, read_set_of(QUO_MEMBER(2)));
+    answer_step("1", QUO_OK, read_set_of(QUO_MEMBER(1)));
+    answer_step("0", QUO_OK, read_set_of(QUO_MEMBER(0)));
     expect_step(QUO_SNAPSHOT_END, dropping);
     expect_step(QUO_SNAPSHOT_KEEP, keeping);
     answer_step(keeping, QUO_OK, nothing);
@@ -85,8 +85,8 @@ TEST(each_attempt_has_twice_the_patience_until_attempts_or_time_run_out)
     request_step(QUO_SNAPSHOT_PAUSE, 25);
     answer_step("0123", QUO_OK, nothing);
     expect_step(QUO_SNAPSHOT_RESUME, "0123");
-    answer_step("0", QUO_OK, read_set_of(1));
-    answer_step("123", QUO_GONE, read_set_of(2));
+    answer_step("0", QUO_OK, read_set_of(QUO_MEMBER(0)));
+    answer_step("123", QUO_GONE, read_set_of(QUO_MEMBER(1)));
     expect_step(QUO_SNAPSHOT_END, "0123");
     expect_found(QUO_UNAVAILABLE, 0);
 }
@@ -107,6 +107,7 @@ TEST(a_listing_is_sorted_and_limited_and_shows_the_shortest_time_left)
 
     request_step(QUO_SNAPSHOT_LIST, 1000);
     for (uint32_t i = 0; i < QUO_COUNT(items); i++) {
+        /* Each group of four is in reverse order. */
         quo_version_encode(AT_MS(1 + (i ^ 3)), items[i]);
         quo_put_u32(items[i] + QUO_VERSION_SIZE, 500);
     }
@@ -144,7 +145,7 @@ TEST(a_read_shows_the_newest_record_as_of_the_snapshots_time)
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         read_as_of(1000);
         if (i == 0)
-            open_snapshot(6);
+            open_snapshot(QUO_MEMBER(1) | QUO_MEMBER(2));
         answer_value(QUO_OK, cases[i].first);
         pass_ms(1000);
         answer_value(QUO_OK, cases[i].second);
@@ -162,7 +163,7 @@ TEST(a_read_shows_the_newest_record_as_of_the_snapshots_time)
 TEST(a_read_needs_every_counted_replica)
 {
     read_as_of(1000);
-    open_snapshot(7);
+    open_snapshot(QUO_MEMBER(0) | QUO_MEMBER(1) | QUO_MEMBER(2));
     answer_value(QUO_GONE, 0);
     answer_value(QUO_BUSY, 0);
     answer_value(QUO_OK, 950);
@@ -171,7 +172,7 @@ TEST(a_read_needs_every_counted_replica)
     assert_true(a.response.receipt.need == 3 && a.response.receipt.missing_count == 2);
     read_as_of(1000);
     for (int i = 0; i < 3; i++)
-        answer_value((enum quo_status)250, 0);
+        answer_value((enum quo_status)250, 0); /* No release knows this status. */
     expect_verdict(QUO_VERDICT_REFUSED, QUO_CORRUPT);
     read_as_of(1000);
     pass_ms(1001);
@@ -201,7 +202,7 @@ TEST(a_snapshot_is_gone_once_most_nodes_lack_it)
 TEST(a_growth_that_has_ended_since_ends_a_snapshot)
 {
     static const struct {
-        struct quo_growth then, now;
+        struct quo_growth then, now; /* namespace, map needed, old n, new n */
         uint32_t epoch;
         enum quo_status refusal;
     } cases[] = {
@@ -220,7 +221,7 @@ TEST(a_growth_that_has_ended_since_ends_a_snapshot)
         f.map.entries[0].growth = cases[i].now;
         f.map.entries[0].epoch = cases[i].epoch;
         read_as_of(1000 + i);
-        open_snapshot(1);
+        open_snapshot(QUO_MEMBER(0));
         expect_verdict(cases[i].refusal != QUO_OK ? QUO_VERDICT_REFUSED : QUO_VERDICT_UNAVAILABLE,
                        cases[i].refusal);
     }
@@ -230,7 +231,7 @@ TEST(a_snapshot_in_use_is_renewed_and_stays_open_beside_many_others)
 {
     for (uint32_t i = 0; i < 2 * QUO_SNAPSHOTS_MAX; i++) {
         read_as_of(1000 + i);
-        open_snapshot(1);
+        open_snapshot(QUO_MEMBER(0));
         pass_ms(5000);
         read_as_of(1000);
         expect_step(QUO_SNAPSHOT_RENEW, i % 2 == 1 ? "0123" : "");
@@ -244,8 +245,8 @@ TEST(only_the_read_whose_client_has_left_goes_unanswered)
 
     read_as_of(1000);
     quo_begun_abandon(f.service, &first);
-    open_snapshot(1);
+    open_snapshot(QUO_MEMBER(0));
     assert_int_equal(a.calls, 0);
-    open_snapshot(1);
+    open_snapshot(QUO_MEMBER(0));
     assert_int_equal(a.calls, 1);
 }
