@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "api/map/io/program_map.h"
 #include "proxy/cluster/rules/plan.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/collection.h"
@@ -65,6 +66,16 @@ static void finish_update(struct quo_update *update, enum quo_update_result resu
 static void fail_update(struct quo_update *update)
 {
     finish_update(update, update->is_unsure ? QUO_UPDATE_UNKNOWN : QUO_UPDATE_AWAY);
+}
+
+/* The mover tries again several times a second, so this logs only once for each epoch. */
+static void log_invalid_map(struct quo_updates *updates, const char *from, const char *why)
+{
+    const uint32_t epoch = (*updates->newest)->map.epoch;
+
+    if (updates->logged_epoch != epoch)
+        quo_program_log_map_refused(from, why);
+    updates->logged_epoch = epoch;
 }
 
 /* Telling nodes */
@@ -284,6 +295,8 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
     char why[256];
     const bool is_valid = quo_map_check(next, why, sizeof why) == QUO_OK;
     quo_map_free(next);
+    if (!is_valid)
+        log_invalid_map(updates, "this proxy", why);
     if (update->text.failed || !is_valid)
         fail_update(update);
     else
@@ -309,7 +322,10 @@ static struct quo_map_snapshot *parse_stored_map(const struct quo_update *update
 
     if (quo_slice_equal(text, newest->text))
         return quo_map_snapshot_acquire(newest);
-    return quo_map_snapshot_parse(text, &kept, why, sizeof why) == QUO_OK ? kept : NULL;
+    const enum quo_status status = quo_map_snapshot_parse(text, &kept, why, sizeof why);
+    if (status != QUO_OK && status != QUO_NO_MEMORY)
+        log_invalid_map(update->updates, "the cluster's state", why);
+    return status == QUO_OK ? kept : NULL;
 }
 
 static void on_stored_map_read(void *context, const struct quo_state_answer *answer)

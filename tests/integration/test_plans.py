@@ -141,6 +141,10 @@ class Plans(unittest.TestCase):
         said = self.assert_done(self.operate(*replace))
         self.assertEqual({node["name"] for node in self.get("/v1/cluster/map")["nodes"]},
                          {"node-1", "node-3", "node-4"})
+        client = self.cluster.client(1)
+        for key in (f"large-{number}" for number in range(KEYS)):
+            got = wait_until(lambda k=key: self.read(client, k, "default"), 120, key)
+            self.assertEqual(len(got.body), 400_000)
         return said
 
     def test_a_cancelled_replacement_can_be_repeated(self):
@@ -164,7 +168,8 @@ class Plans(unittest.TestCase):
                    "a partition has moved")
         new.kill()
         cancel = self.operate("cancel", plan)
-        self.assertIn("node-2 and node-4 both hold partitions", cancel.communicate()[0])
+        self.assertIn("node-2 and node-4 both hold partitions",
+                      cancel.communicate(timeout=120 * PATIENCE)[0])
         self.assertEqual(cancel.returncode, 1)
         shutil.rmtree(new.data / "store")  # The refusal says that a new disk will do.
         self.finish_at_full_speed(new, replace)
