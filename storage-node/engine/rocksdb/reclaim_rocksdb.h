@@ -5,8 +5,8 @@
  * it is deleted. A long wave of deletes would leave a remainder below that, so one more pass
  * follows when it ends. The counts are saved in a file beside the tables.
  *
- * Threads: quo_reclaim_compact_if_due() runs in one thread; the `note` and `urge` functions in any;
- * the others in the thread that opens and closes the database.
+ * Threads: quo_reclaim_compact_if_due() runs in one thread; the `count` and `request` functions in
+ * any; the others in the thread that opens and closes the database.
  */
 #ifndef QUORATE_NODE_ENGINE_RECLAIM_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_RECLAIM_ROCKSDB_H
