@@ -68,8 +68,10 @@ TEST(a_quorum_does_not_count_if_the_replicas_changed_meanwhile)
 
     newer.epoch++;
     quo_entry_encode(&newer, bytes + 3);
-    lists[2].status = QUO_WRONG_EPOCH;
     lists[2].entries = quo_slice(bytes, 1u + bytes[0]);
+    expect_page("", true); /* Entries count only with WRONG_EPOCH. */
+    assert_int_equal(page.receipt.round_trips, 1);
+    lists[2].status = QUO_WRONG_EPOCH;
     expect_page("", true);
     assert_int_equal(page.receipt.round_trips, 2);
 }

@@ -95,3 +95,13 @@ TEST(emptying_a_partition_ends_its_healing)
     ANSWER(TAKE(SECOND, QUERY), reply, .flags = QUO_REPLY_VALUE, .record = record_of(6));
     assert_true(STAT(&h, healed) == 0 && STAT(&h, holes_healed) == 1);
 }
+
+TEST(a_key_that_keeps_its_record_refuses_ballots_from_before_the_damage)
+{
+    start_node();
+    lose_keys(key_of(NS_CAS, "a"), key_of(NS_CAS, "z"));
+    write_raw(QUO_FAMILY_DATA, key_of(NS_CAS, "k"), record_of(2));
+    ANSWER(TAKE_AFTER(QUO_HEAL_AFTER_MS * MS, SECOND, LEAF), leaf_keys, .status = QUO_OK);
+    ANSWER(TAKE(THIRD, LEAF), leaf_keys, .status = QUO_OK);
+    assert_int_equal(answer_to(acc(&h, "k", 3))->reply.status, QUO_NACK);
+}

@@ -141,6 +141,22 @@ TEST(bytes_that_are_no_record_are_reported)
     await_reply(TELL(scan, ROUTED, OF_LWW, .count_max = 9), QUO_CORRUPT);
 }
 
+TEST(a_name_with_many_damaged_records_is_reported)
+{
+    const uint32_t sets = quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET);
+    uint8_t key[QUO_STORAGE_KEY_PREFIX + 4];
+
+    quo_slice_copy(key, key_of(sets, ""));
+    quo_collection_prefix(BYTES("a"), key + QUO_STORAGE_KEY_PREFIX);
+    for (uint32_t i = 0; i < QUO_NAME_LOOKS_MAX; i++) {
+        key[sizeof key - 1] = (uint8_t)i;
+        write_raw(QUO_FAMILY_DATA, quo_slice(key, sizeof key), BYTES("?"));
+    }
+    expect_listed(
+        TELL(names, .ns = sets, .kind = QUO_KIND_CRDT, .entries = digest_entries(), .count_max = 9),
+        QUO_CORRUPT, "");
+}
+
 static uint64_t query_snapshot(uint64_t name, const char *key)
 {
     const struct quo_msg_query message = {ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED,

@@ -269,3 +269,12 @@ TEST(a_forwarded_result_is_read_only_if_it_makes_sense)
     }
     assert_int_equal(quo_service_now_ms(service), w.wall_ms + 9);
 }
+
+TEST(convoys_do_not_go_to_a_proxy_that_is_down)
+{
+    const struct world_service *s = &w.services[proposer];
+
+    assert_int_equal(quo_proposer_seat_for_convoys(s->service, QUO_RIVAL_PROXY), FIRST_PROXY_SEAT);
+    s->seats.events->on_down(s->seats.receiver, FIRST_PROXY_SEAT);
+    assert_int_equal(quo_proposer_seat_for_convoys(s->service, QUO_RIVAL_PROXY), UINT32_MAX);
+}

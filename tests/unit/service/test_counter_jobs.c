@@ -240,3 +240,10 @@ TEST(a_folded_void_leaves_a_correction_only_if_the_slot_had_its_amount)
                                                     deferred_key(1, QUO_DEFERRED_CORRECTION),
                                                     take_response, NULL));
 }
+
+TEST(folding_fails_if_the_record_is_too_far_ahead_to_be_deleted)
+{
+    plant_deferred(1, QUO_DEFERRED_ADDITION, 5, NOW + 2 * QUO_SKEW_MAX_MS);
+    EXPECT("failed", 3, FOLD, .op = 1);
+    EXPECT("5", 1, SUM);
+}

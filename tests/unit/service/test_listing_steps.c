@@ -181,3 +181,42 @@ TEST(only_equal_requests_share_a_listing)
         assert_int_equal(w.count == sent, i == QUO_COUNT(r) - 1);
     }
 }
+
+TEST(a_separate_read_counts_only_in_its_own_round)
+{
+    plant_key(2, 1, "y");
+    nodes.on = ON(0);
+    plant_key(1, 1, "x");
+    list_one_record_a_page();
+    job_run(CALL(READ, .level = QUO_LEVEL_ALL));
+    assert_string_equal(got.text, "c1 c2");
+    assert_int_equal(got.response.receipt.round_trips, trial.trips);
+}
+
+static bool has_keys(void *context, const struct quo_list_answer *list)
+{
+    (void)context;
+    return list->count > 0;
+}
+
+TEST(a_waiting_listing_keeps_its_own_copy_of_the_cursor)
+{
+    char after[] = "c1";
+    const struct quo_list_request request = {.ns = w.map.namespaces,
+                                             .after = quo_slice_of(after),
+                                             .limit = 5,
+                                             .consistency = job_want(CALL(READ))};
+    quo_ticket ticket;
+
+    plant_key(1, 1, "x");
+    got = (struct job_result){.calls = 0};
+    assert_int_equal(quo_service_wait_for_list_change(restart_proxy(), &request, 0, 5000, has_keys,
+                                                      take_keys, NULL, &ticket),
+                     QUO_OK);
+    after[1] = '0';
+    for (int trip = 0; got.calls == 0; trip++) {
+        world_lose(&w, QUO_MESSAGE_WATCH);
+        play_trip(CALL(READ), trip);
+    }
+    assert_string_equal(got.text, "");
+}

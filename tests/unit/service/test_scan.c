@@ -587,3 +587,12 @@ TEST(a_service_that_ends_drops_its_scans)
     scan_answer(&w, &frame);
     w.f.first = w.f.count;
 }
+
+TEST(the_receipt_says_how_long_the_scan_took)
+{
+    const struct quo_scan_request request = scan_request(&w, "", 10);
+    scan_start(&w, &request, &result);
+    w.f.mono_us += 300;
+    scan_serve(&w);
+    assert_int_equal(result.receipt.took_us, 300);
+}

@@ -452,11 +452,13 @@ TEST(a_page_does_not_wait_until_all_deleted_keys_are_skipped)
         hold(i, 11);
     hold(90, 10);
     memset(&got, 0, sizeof got);
-    answer_us = 20000;
-    list_page("", 1, QUO_LEVEL_QUORUM);
+    submit_page("", 1, QUO_LEVEL_QUORUM);
+    f.mono_us += 50000;
+    assert_int_equal(serve(), 3);
     assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
     assert_int_equal(got.count, 0);
     assert_true(got.more);
+    answer_us = 20000;
     list_all("", 1, QUO_LEVEL_QUORUM);
     answer_us = 0;
     assert_int_equal(got.count, 1);
