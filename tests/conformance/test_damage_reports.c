@@ -1,4 +1,4 @@
-/* What is recorded about a damaged table, and who is told of it, step by step. */
+/* These tests check what is recorded about a damaged table, and who is told of it, step by step. */
 #include "tests/conformance/bare_database.h"
 
 #include <sys/stat.h>

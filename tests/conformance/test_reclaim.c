@@ -1,4 +1,5 @@
-/* When the space of deleted records and of old changes is taken back, step by step. */
+/* These tests check when the space of deleted records and of old changes is taken back, step by
+ * step. */
 #include "tests/conformance/bare_database.h"
 
 #include <sys/eventfd.h>

@@ -1,4 +1,5 @@
-/* How the engine answers when RocksDB fails, falls behind or lacks room or cached blocks. */
+/* These tests check how the engine answers when RocksDB fails, falls behind or lacks room or cached
+ * blocks. */
 #include "tests/conformance/bare_database.h"
 
 #include <dlfcn.h>

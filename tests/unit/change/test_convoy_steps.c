@@ -1,4 +1,5 @@
-/* What the steps of a convoy do to one key, and when they refuse (api/protocol/atomic.md). */
+/* These tests check what the steps of a convoy do to one key, and when they refuse
+ * (api/protocol/atomic.md). */
 #include "tests/unit/change/batch_key.h"
 
 static enum quo_decision decide_convoy(uint64_t judged, uint64_t applied)

@@ -1,4 +1,5 @@
-/* What the steps of a single batch do to one key (api/protocol/older-batches.md). */
+/* These tests check what the steps of a single batch do to one key (api/protocol/older-batches.md).
+ */
 #include "tests/unit/change/batch_key.h"
 
 enum { BATCH = 1, DIGEST = 0x500 };

@@ -1,4 +1,5 @@
-/* How reads and blind writes end when replies are late, refused, or prove too little. */
+/* These tests check how reads and blind writes end when replies are late, refused, or prove too
+ * little. */
 #include "tests/unit/coordinator/dialogue.h"
 
 #define GET(...) start_get((struct quo_get_options){.hedge_us = UINT64_MAX, __VA_ARGS__})

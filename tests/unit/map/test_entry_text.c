@@ -1,4 +1,4 @@
-/* Which texts of a map file are entries and targets. */
+/* These tests check which texts of a map file are entries and targets. */
 #include "api/map/entry_text.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"

@@ -1,4 +1,4 @@
-/* Which identities the DNS names of a certificate prove. */
+/* These tests check which identities the DNS names of a certificate prove. */
 #include "quorate/member.h"
 #include "tests/support/test.h"
 

@@ -1,4 +1,4 @@
-/* What the loss of a zone would cost, and which partitions are spread badly. */
+/* These tests check what the loss of a zone would cost, and which partitions are spread badly. */
 #include "api/map/spread.h"
 #include "api/map/zone_loss.h"
 #include "tests/support/small_map.h"

@@ -1,4 +1,5 @@
-/* What a proxy asks nodes for a plan: their progress, what a loss would cost, and sizes. */
+/* These tests check what a proxy asks nodes for a plan: their progress, what a loss would cost, and
+ * sizes. */
 #include "proxy/cluster/inquiry.h"
 #include "tests/unit/plans/nodes.h"
 

@@ -1,4 +1,5 @@
-/* Which maps a proxy publishes, where it stores them, and when: over nodes that answer. */
+/* These tests check which maps a proxy publishes, where it stores them, and when: over nodes that
+ * answer. */
 #include "proxy/cluster/mover.h"
 #include "quorate/collection.h"
 #include "quorate/own_namespace.h"

@@ -1,4 +1,5 @@
-/* What a node tells and remembers of boots, and the steps by which it regains its vote. */
+/* These tests check what a node tells and remembers of boots, and the steps by which it regains its
+ * vote. */
 #include "tests/unit/server/scripted.h"
 
 enum { FORGOTTEN_MS = 1700 };

@@ -1,4 +1,5 @@
-/* When a node compares a partition with a peer, and what it concludes from each answer. */
+/* These tests check when a node compares a partition with a peer, and what it concludes from each
+ * answer. */
 #include "tests/unit/server/scripted.h"
 
 AROUND_EACH_TEST(scripted_setup, scripted_teardown);

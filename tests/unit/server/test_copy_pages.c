@@ -1,4 +1,5 @@
-/* How copy.h divides a partition into pages, and which lists of other replicas it trusts. */
+/* These tests check how copy.h divides a partition into pages, and which lists of other replicas it
+ * trusts. */
 #include "tests/unit/server/scripted.h"
 
 /* A storage key in the partition OURS and the namespace NS_LWW. */

@@ -1,4 +1,5 @@
-/* When a node takes deferred additions, and how it has them folded (api/protocol/collections.md).
+/* These tests check when a node takes deferred additions, and how it has them folded
+ * (api/protocol/collections.md).
  */
 #include "api/rpc/deferred.h"
 #include "tests/unit/server/scripted.h"

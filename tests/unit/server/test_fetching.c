@@ -1,4 +1,5 @@
-/* How a node fetches what it has missed, and what it does when a replica fails to deliver. */
+/* These tests check how a node fetches what it has missed, and what it does when a replica fails to
+ * deliver. */
 #include "tests/unit/server/scripted.h"
 
 AROUND_EACH_TEST(scripted_setup, scripted_teardown);

@@ -1,4 +1,5 @@
-/* What a node reports in GAUGES and DEBTS, and what it learns from the gauges of others. */
+/* These tests check what a node reports in GAUGES and DEBTS, and what it learns from the gauges of
+ * others. */
 #include "quorate/gauge.h"
 #include "tests/unit/server/intent.h"
 #include "tests/unit/server/scripted.h"

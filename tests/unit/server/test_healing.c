@@ -1,4 +1,4 @@
-/* How a node restores the keys of a hole from what the other replicas list. */
+/* These tests check how a node restores the keys of a hole from what the other replicas list. */
 #include "tests/unit/server/scripted.h"
 
 AROUND_EACH_TEST(scripted_setup, scripted_teardown);

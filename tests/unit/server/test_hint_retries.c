@@ -1,4 +1,4 @@
-/* When hints are tried again, and where they go after their target has left. */
+/* These tests check when hints are tried again, and where they go after their target has left. */
 #include "tests/unit/server/scripted.h"
 
 AROUND_EACH_TEST(scripted_setup, scripted_teardown);

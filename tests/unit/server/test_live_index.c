@@ -1,4 +1,5 @@
-/* Which reads the live index may spare a range, and which keys it has them look up instead. */
+/* These tests check which reads the live index may spare a range, and which keys it has them look
+ * up instead. */
 #include "storage-node/server/passing.h"
 #include "tests/support/test.h"
 

@@ -1,4 +1,4 @@
-/* How a replica answers TREE, LEAF and MISSED. */
+/* These tests check how a replica answers TREE, LEAF and MISSED. */
 #include "tests/unit/server/scripted.h"
 
 AROUND_EACH_TEST(scripted_setup, scripted_teardown);

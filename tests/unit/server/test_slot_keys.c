@@ -1,4 +1,4 @@
-/* How long a slot keeps Idempotency-Keys, and how it moves them to notes
+/* These tests check how long a slot keeps Idempotency-Keys, and how it moves them to notes
  * (api/protocol/collections.md). */
 #include "tests/unit/server/scripted.h"
 

@@ -1,4 +1,5 @@
-/* Which nodes a loop asks about all partitions at once, and whether they are enough. */
+/* These tests check which nodes a loop asks about all partitions at once, and whether they are
+ * enough. */
 #include "proxy/service/nodes/cover.h"
 #include "proxy/service/nodes/gauges.h"
 #include "tests/unit/service/scripted_nodes.h"

@@ -1,4 +1,5 @@
-/* What answers and metrics say about levels, missing replicas, and jobs of several steps. */
+/* These tests check what answers and metrics say about levels, missing replicas, and jobs of
+ * several steps. */
 #include "proxy/service/jobs.h"
 #include "tests/unit/service/batch_world.h"
 

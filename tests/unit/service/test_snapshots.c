@@ -1,4 +1,4 @@
-/* How a proxy takes, lists and reads snapshots (api/protocol/snapshots.md). */
+/* These tests check how a proxy takes, lists and reads snapshots (api/protocol/snapshots.md). */
 #include "tests/unit/service/scripted_nodes.h"
 
 static const struct quo_slice nothing;
