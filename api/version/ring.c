@@ -169,14 +169,6 @@ static bool is_atomic(const uint8_t *entry)
     return quo_get_u32(entry + AT_OPID) == QUO_OPID_ATOMIC && !QUO_MUTANT(DECISION_FORGOTTEN);
 }
 
-/* How old keyed entries are when nobody asks for them any more. */
-static uint64_t asked_for_ms(const uint8_t *entry, uint32_t retention_s)
-{
-    const uint64_t keyed_ms = QUO_MAX(quo_ring_keyed_ms(retention_s), retention_s * UINT64_C(2000));
-
-    return is_atomic(entry) ? QUO_MAX(keyed_ms, QUO_DECISION_KEPT_MS) : keyed_ms;
-}
-
 /* What an append decides by, and how far it has come. */
 struct append {
     uint64_t now_ms; /* the new entry's version's */
@@ -214,9 +206,8 @@ static bool leave_out(const struct append *a, enum class class, const uint8_t *e
         return age_ms > QUO_RING_UNKEYED_MS || !has_room(a, entry);
     case KEYED:
         if (a->lasting <= QUO_RING_KEYED_MAX)
-            return age_ms > a->lag_ms + asked_for_ms(entry, a->retention_s);
-        return age_ms > (is_atomic(entry) ? QUO_MAX(a->keyed_age_max_ms, QUO_DECISION_KEPT_MS)
-                                          : a->keyed_age_max_ms);
+            return age_ms > a->lag_ms + quo_ring_kept_ms(is_atomic(entry), a->retention_s);
+        return age_ms > QUO_MAX(a->keyed_age_max_ms, quo_ring_kept_ms(is_atomic(entry), 0));
     case FENCE:
         return age_ms > QUO_RING_FENCE_MS;
     }
@@ -275,7 +266,7 @@ bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t
         if (quo_version_compare(version, upto) > 0)
             return false;
         if (!can_be_noted(entry) ||
-            quo_version_ms(version) + asked_for_ms(entry, retention_s) < now_ms)
+            quo_version_ms(version) + quo_ring_kept_ms(is_atomic(entry), retention_s) < now_ms)
             continue;
         *ret = quo_ring_at(ring, *at - 1);
         return true;

@@ -10,8 +10,8 @@
  *
  * For a slot (slot.h), the key is the counter's name, under the namespace id of counters.
  *
- * A note expires at once. So it is kept for as long as a delete, which is longer than any
- * Idempotency-Key, and is collected like one. Until then, readers treat it as valid.
+ * A note expires at once. So it is kept for as long as a delete in its namespace, which is at least
+ * quo_ring_kept_ms, and is collected like one. Until then, readers treat it as valid.
  *
  * Pure.
  */

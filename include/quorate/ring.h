@@ -127,12 +127,22 @@ static inline uint64_t quo_ring_keyed_ms(uint32_t retention_s)
 {
     return (uint64_t)retention_s * 1000 + 4 * QUO_SKEW_MAX_MS;
 }
+/* Returns how long a write with an Idempotency-Key is kept, in ms [N4]. That is the time which the
+ * manual promises, plus a margin for clocks that differ and for a repetition that has to wait.
+ * Rings, notes and the collection of deletes all follow it. */
+static inline uint64_t quo_ring_kept_ms(bool is_batch, uint32_t retention_s)
+{
+    const uint64_t ms = QUO_MAX(quo_ring_keyed_ms(retention_s), retention_s * UINT64_C(2000));
+
+    return is_batch ? QUO_MAX(ms, QUO_DECISION_KEPT_MS + QUO_RING_FENCE_MS) : ms;
+}
 /* The wall clock, ms, at which the first of the entries that fill a ring leaves it; 0: none does.
  */
 uint64_t quo_ring_room_ms(struct quo_slice ring, uint32_t retention_s);
 
 /* Whether operations with a key have left the ring that are noted. *ret: the version from which on
- * ring and notes together are complete for such; what keyed_from says of the ring alone. */
+ * ring and notes together are complete for such; what keyed_from says of the ring alone.
+ * The keepsake lasts only as long as a single write, so false says nothing about batches. */
 bool quo_ring_has_notes(struct quo_slice ring, struct quo_version keyed_from,
                         struct quo_version *ret);
 /* If more than `max` entries with a key are there: the version up to which they are to be noted, so
@@ -154,9 +164,7 @@ struct quo_ring_past {
 };
 
 /* Appends an entry to a past and leaves out what is too old or too many:
- *   keyed entries older than twice the retention, and than retention + 4 * QUO_SKEW_MAX_MS, by the
- *   new entry's version: who was submitted 2 * QUO_SKEW_MAX_MS before it still finds the ring
- *   complete. Those of writes of several keys must be older than QUO_DECISION_KEPT_MS as well;
+ *   keyed entries older than quo_ring_kept_ms, by the new entry's version;
  *   unkeyed ones older than QUO_RING_UNKEYED_MS, and the oldest of more than QUO_RING_UNKEYED_MAX:
  *   only attempts under way and whoever asks at once look for them. If one event loop alone has
  * made all entries, nobody else's attempts are under way. Otherwise QUO_RING_UNKEYED_SHARED_MAX
@@ -164,7 +172,7 @@ struct quo_ring_past {
  * Bundles fill that room quickly, so the last entries of as many ballots stay too;
  *   fences of unkeyed ones older than QUO_RING_FENCE_MS: whoever was handed the operation may come
  *   upon it much later (quo_ring_shows_fence);
- *   of more than QUO_RING_KEYED_MAX keyed ones the oldest, if it is older than the latter (so that
+ *   of more than QUO_RING_KEYED_MAX keyed ones the oldest, once its promised time is over (so that
  *   there is always room for the unkeyed; fences take the room of keyed ones);
  *   keyed ones that are noted, for which the keepsake comes.
  * hist_from and, of keyed ones, keyed_from rise to what was left out. Clocks that replicas accept

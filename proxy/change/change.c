@@ -206,19 +206,18 @@ static bool seeks_decision(const struct quo_changing *a)
            (a->change->type == QUO_CHANGE_RESOLVE && quo_opid_is_atomic(&a->change->opid));
 }
 
-/* Whether notes may know what the ring does not. The decision on several keys counts beyond the
- * retention, in a note as in the ring. */
+/* Whether notes may know what the ring does not. A batch counts beyond the retention, in a note as
+ * in the ring. */
 static bool has_to_recall(const struct quo_changing *a)
 {
-    struct quo_version from;
+    const struct quo_opid *opid = &a->change->opid;
 
     if (a->context->notes.recall != QUO_RECALL_NOT_ASKED)
         return false;
     if (seeks_decision(a) && !quo_part_would_see_batch_decision(a))
         return true;
-    return quo_opid_is_keyed(&a->change->opid) &&
-           quo_ring_has_notes(a->identity->ring, a->identity->keyed_from, &from) &&
-           (!sees_earlier_requests(a) || may_be_hidden(a) || decides(a));
+    return quo_lineage_may_have_note(a->identity, opid, a->context->floor) &&
+           (quo_opid_is_atomic(opid) || !sees_earlier_requests(a) || may_be_hidden(a));
 }
 
 /* Entries with a key must leave the ring, or it would be full one day. Only what is chosen may: any

@@ -1,5 +1,7 @@
 #include "proxy/change/lineage.h"
 
+#include "quorate/testpoints.h"
+
 struct quo_version quo_lineage_from(const struct quo_record *record, enum quo_lineage lineage,
                                     const struct quo_opid *opid, struct quo_version floor)
 {
@@ -20,4 +22,15 @@ bool quo_lineage_shows(const struct quo_record *record, enum quo_lineage lineage
         return quo_ring_complete_keyed(from, quo_version_ms((struct quo_version){.hlc = since}),
                                        retention_s);
     return from.hlc < since;
+}
+
+bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid,
+                               struct quo_version floor)
+{
+    struct quo_version from;
+
+    if (quo_opid_is_atomic(opid) && quo_version_compare(record->keyed_from, floor) > 0 &&
+        !QUO_MUTANT(BATCH_NEEDS_KEEPSAKE))
+        return true;
+    return quo_opid_is_keyed(opid) && quo_ring_has_notes(record->ring, record->keyed_from, &from);
 }

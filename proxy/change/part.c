@@ -2,6 +2,7 @@
 
 #include "proxy/change/change_internal.h"
 #include "proxy/change/intent.h"
+#include "proxy/change/lineage.h"
 #include "quorate/testpoints.h"
 
 bool quo_part_has_own_intent(const struct quo_changing *a)
@@ -215,7 +216,6 @@ static enum quo_decision replay_applied_intent(const struct quo_changing *a)
 {
     const struct quo_notes *notes = &a->context->notes;
     struct quo_ring_entry entry;
-    struct quo_version from;
 
     if (quo_ring_find(a->identity->ring, &a->change->opid, &entry))
         return quo_changing_replay(a, &entry);
@@ -224,7 +224,7 @@ static enum quo_decision replay_applied_intent(const struct quo_changing *a)
     if (notes->recall == QUO_RECALL_FOUND)
         return quo_changing_replay(a, &notes->entry);
     if (notes->recall == QUO_RECALL_NOT_ASKED &&
-        quo_ring_has_notes(a->identity->ring, a->identity->keyed_from, &from))
+        quo_lineage_may_have_note(a->identity, &a->change->opid, a->context->floor))
         return QUO_DECISION_RECALL;
     a->result->changed = QUO_VERSION_NONE;
     return QUO_DECISION_KEEP;

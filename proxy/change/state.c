@@ -5,12 +5,11 @@ bool quo_change_may_be_noted(const struct quo_record *record, const struct quo_o
                              uint64_t since, uint32_t retention_s)
 {
     struct quo_ring_entry entry;
-    struct quo_version from;
 
-    return record != NULL && quo_opid_is_keyed(opid) &&
-           quo_ring_has_notes(record->ring, record->keyed_from, &from) &&
+    return record != NULL && quo_lineage_may_have_note(record, opid, QUO_VERSION_NONE) &&
            !quo_ring_find(record->ring, opid, &entry) &&
-           !quo_lineage_shows(record, QUO_LINEAGE_RING, opid, QUO_VERSION_NONE, since, retention_s);
+           (quo_opid_is_atomic(opid) || !quo_lineage_shows(record, QUO_LINEAGE_RING, opid,
+                                                           QUO_VERSION_NONE, since, retention_s));
 }
 
 enum quo_operation_state quo_change_decided_state(const struct quo_ring_entry *entry)

@@ -1,4 +1,5 @@
 /* A convoy reads and stores notes beside its steps, so that they cost it no round trip [X4]. */
+#include "proxy/change/lineage.h"
 #include "proxy/service/atomic/internal.h"
 #include "proxy/service/intents/decided.h"
 #include "quorate/note.h"
@@ -47,10 +48,10 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
 void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo_record *record)
 {
     uint8_t key[QUO_NOTE_KEY_SIZE];
-    struct quo_version from;
+    struct quo_ring_entry entry;
 
     if (quo_version_compare(record->keyed_from, slot->asked_from) <= 0 ||
-        !quo_ring_has_notes(record->ring, record->keyed_from, &from) ||
+        !quo_lineage_may_have_note(record, &slot->convoy->id, slot->floor) ||
         slot->convoy->phase != QUO_CONVOY_HOLDING ||
         (QUO_MUTANT(RECALL_TOO_EARLY) && slot->has_proposed))
         return;
@@ -58,7 +59,16 @@ void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo
     struct quo_request request = quo_convoy_slot_make_quorum_read(slot, quo_slice(key, sizeof key));
     request.collection = QUO_COLLECTION_NOTES;
     for (uint8_t i = 0; i < slot->intent.count && !QUO_MUTANT(NOTES_UNASKED); i++) {
-        quo_note_encode_key(slot->ns->id, slot->key->name.key, &slot->lines[i].note.opid, key);
+        const struct quo_opid *opid = &slot->lines[i].note.opid;
+
+        /* Batches outlast newer single writes, so such an entry can still become a note without
+         * raising keyed_from. The next record then has to be checked again. */
+        if (quo_ring_find(record->ring, opid, &entry) &&
+            quo_version_compare(entry.at, record->keyed_from) < 0) {
+            slot->asked_from = QUO_VERSION_NONE;
+            continue;
+        }
+        quo_note_encode_key(slot->ns->id, slot->key->name.key, opid, key);
         quo_convoy_slot_submit_request(slot, &request, on_idempotency_note_read, &slot->lines[i]);
     }
 }

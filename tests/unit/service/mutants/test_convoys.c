@@ -335,6 +335,48 @@ TEST(no_batch_is_forgotten_between_ring_and_notes)
     expect_rule(recalls_newer_notes, 2, QUO_MUTANT_RECALL_TOO_EARLY);
 }
 
+static void add_with_key(int service, const char *key, uint64_t id)
+{
+    struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, key, NULL);
+
+    add.write.has_opid = true;
+    add.write.opid = quo_opid_of_key(quo_slice(&id, sizeof id));
+    world_do(&w, service, &add, &answer);
+    assert_int_equal(answer.response.verdict, QUO_VERDICT_WRITTEN);
+}
+
+/* A single write has aged out above the batch, so keyed_from does not rise when that is noted. */
+TEST(a_batch_is_found_that_becomes_a_note_during_its_repetition)
+{
+    struct quo_ring_entry entry;
+
+    begin_world(2, 1, QUO_MUTANT_NONE);
+    w.refuse_seat = QUO_UNAVAILABLE;
+    age_accounts(4);
+    const struct quo_opid id = quo_ring_at(stored_record("b").ring, 0).opid;
+    for (uint64_t hour = 0; hour < 2; hour++) {
+        world_wait(&w, 3600000);
+        w.services[0].service->settled.ms = w.wall_ms;
+        add_with_key(0, "a", hour);
+        add_with_key(0, "b", hour);
+    }
+    /* The repetition starts warm. Its recalls arrive at once, and its holds only later. */
+    submit_lines(0, 9, 0, 2);
+    struct world_frame holds[2 * WORLD_REPLICAS];
+    for (size_t i = 0; i < QUO_COUNT(holds); i++)
+        holds[i] = world_take(&w, world_find(&w, QUO_MESSAGE_ACC));
+    world_run(&w);
+    w.services[1].service->keyed_max = 2;
+    world_skip(&w, 1);
+    add_with_key(1, "a", 2);
+    add_with_key(1, "b", 2);
+    assert_false(quo_ring_find(stored_record("b").ring, &id, &entry));
+    for (size_t i = 0; i < QUO_COUNT(holds); i++)
+        world_arrive(&w, &holds[i]);
+    assert_int_equal(await_batch(9), QUO_ATOMIC_WRITTEN);
+    assert_int_equal(balance_of("b"), 4);
+}
+
 /* ---- deciding ---- */
 
 /* Returns whether the batch in `lines` is answered only by the round trip after its holds. */
