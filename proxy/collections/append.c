@@ -334,22 +334,34 @@ static void take_claim(struct append *a, const struct quo_response *response)
         succeed(a, true);
 }
 
+/* A claim expires with its entry, but the append is remembered for the retention all the same [N4].
+ */
+static bool is_claim_forgotten(const struct append *a, const struct quo_record *record)
+{
+    const uint64_t now_ms = quo_service_now_ms(a->job.service);
+
+    return quo_record_expired(record, now_ms) &&
+           quo_claim_is_past_retention(a->ns, record->version, now_ms);
+}
+
 static void on_claim_read(void *context, const struct quo_response *response)
 {
     struct append *a = context;
+    const bool is_found = response->verdict == QUO_VERDICT_FOUND;
+    const bool is_free = is_found ? is_claim_forgotten(a, &response->record)
+                                  : response->verdict == QUO_VERDICT_ABSENT;
 
-    if (response->verdict == QUO_VERDICT_FOUND && !QUO_MUTANT(CLAIM_NOT_SOUGHT)) {
+    if (is_found && !is_free && !QUO_MUTANT(CLAIM_NOT_SOUGHT)) {
         take_claim(a, response);
         return;
     }
     /* A weak write goes on alone if it has to: of two entries the claims leave one. */
-    if (response->verdict != QUO_VERDICT_ABSENT && response->verdict != QUO_VERDICT_FOUND &&
-        (!is_weak(a) || a->only_replays)) {
+    if (!is_free && !is_found && (!is_weak(a) || a->only_replays)) {
         fail(a, response, QUO_NOT_APPLIED);
         return;
     }
     /* The new claim has to replace one that has expired or was deleted. */
-    if (response->verdict == QUO_VERDICT_ABSENT)
+    if (is_free)
         a->above = QUO_MAX(a->above, response->receipt.version.hlc);
     store_unclaimed(a, response->receipt.round_trips);
 }
@@ -361,6 +373,7 @@ static enum quo_status look_for_claim(struct append *a)
         .type = QUO_REQUEST_GET,
         .key = quo_slice(key, quo_claim_key(name_of(a), &a->id.opid, key)),
         .consistency = read_want(a),
+        .shows_expired = !QUO_MUTANT(EXPIRED_CLAIM_IGNORED),
     };
 
     return submit(a, &request, on_claim_read);

@@ -107,11 +107,10 @@ static void write_tombstone(struct quo_claim_closing *c)
 void quo_claim_close(struct quo_claim_closing *c)
 {
     const uint64_t now_ms = quo_service_now_ms(c->job->service);
-    const uint64_t until_ms =
-        quo_version_ms(c->claim.version) + c->ns->retention_s * UINT64_C(1000);
+    const bool is_over = quo_claim_is_past_retention(c->ns, c->claim.version, now_ms);
     uint8_t key[QUO_TIMELINE_KEY_MAX];
 
-    if ((c->is_by_clock || now_ms < until_ms) && !QUO_MUTANT(CLAIM_DELETED_EARLY)) {
+    if ((c->is_by_clock || !is_over) && !QUO_MUTANT(CLAIM_DELETED_EARLY)) {
         write_tombstone(c);
         return;
     }

@@ -40,6 +40,13 @@ struct quo_claim_closing {
     void *context;
 };
 
+/* Returns whether the retention of a claim with this version is over by every proxy's clock. */
+static inline bool quo_claim_is_past_retention(const struct quo_namespace *ns,
+                                               struct quo_version version, uint64_t now_ms)
+{
+    return quo_ring_complete_keyed(version, now_ms, ns->retention_s);
+}
+
 /* Makes the claim go away, but not before the namespace's retention has passed. Calls `answer`
  * once, perhaps before it returns, as for one blind write. */
 void quo_claim_close(struct quo_claim_closing *closing);

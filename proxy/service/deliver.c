@@ -140,7 +140,8 @@ static void fill_record(struct quo_service *service, const struct quo_op *op,
     if (response->verdict == QUO_VERDICT_ABSENT && quo_version_is_none(response->receipt.version))
         return;
     /* A convoy judges by the moment at which it began. */
-    if (quo_collection_of(op->ns) != QUO_COLLECTION_NOTES && !quo_op_is_of_convoy(op))
+    if (quo_collection_of(op->ns) != QUO_COLLECTION_NOTES && !quo_op_is_of_convoy(op) &&
+        !op->shows_expired)
         judge_life(service, response, &record);
     response->record = record;
     response->receipt.version = record.changed;

@@ -141,6 +141,7 @@ struct quo_request {
     /* GET: the record is shown as it is, and nobody looks up whether its intent has taken effect.
      */
     bool shows_intent;
+    bool shows_expired; /* This GET finds a record even if it has expired. */
     /* It finishes or looks up an atomic batch whose keys may be in other namespaces, so nodes serve
      * it even if this namespace has been removed. */
     bool settles_batch;

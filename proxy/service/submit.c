@@ -211,6 +211,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->may_be_deferred = request->may_be_deferred;
     op->shows_intent = request->shows_intent;
     op->settles_removed = quo_request_settles_removed(request);
+    op->shows_expired = request->shows_expired;
     op->uses_reserve = request->is_for_delete ||
                        (request->type != QUO_REQUEST_PUT && request->type != QUO_REQUEST_PATCH &&
                         request->type != QUO_REQUEST_ADD);

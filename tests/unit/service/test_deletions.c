@@ -36,8 +36,8 @@ TEST(only_the_claim_of_a_deleted_entry_is_closed)
 
 TEST(a_claim_is_simply_deleted_once_the_retention_is_over)
 {
-    plant_entry(NOW - RETENTION_MS + 20, 1, 0, "old");
-    plant_claim(NOW - RETENTION_MS + 20, 1);
+    plant_entry(NOW - RETENTION_MS - 2 * (int)QUO_SKEW_MAX_MS, 1, 0, "old");
+    plant_claim(NOW - RETENTION_MS - 2 * (int)QUO_SKEW_MAX_MS, 1);
     EXPECT("1", 4, CLEAR, .of = TIMELINE);
     assert_int_equal(replica_records(w.replicas), 2);
     plant_entry(-900000, 0, 0, "older");

@@ -18,7 +18,7 @@ static struct quo_namespace *the_namespace(void)
 
 static void pass_retention(void)
 {
-    world_wait(&w, the_namespace()->retention_s * 1000 + 1);
+    world_wait(&w, the_namespace()->retention_s * 1000 + 2 * QUO_SKEW_MAX_MS + 1);
 }
 
 static struct replica_key *held_key(int replica, const uint8_t *key, size_t len)
@@ -214,7 +214,8 @@ TEST(a_reader_deletes_the_leftover_but_not_the_entry)
 static bool is_remembered(enum way way)
 {
     delete_entry(way);
-    world_wait(&w, the_namespace()->retention_s * 1000 - 100);
+    /* The proxy that gets the repetition may have a faster clock. */
+    world_wait(&w, the_namespace()->retention_s * 1000 + 2 * QUO_SKEW_MAX_MS - 100);
     const struct cw_appended again = append_value("a");
     if (!again.is_replayed)
         return false;
