@@ -44,7 +44,9 @@
 #define QUO_PROTOCOL_DEFERRED 7u   /* From here on, all know deferred additions (deferred.h). */
 /* From here on, a node that has taken over an Idempotency-Key seeks its note on other nodes too. */
 #define QUO_PROTOCOL_MOVED_NOTES 8u
-#define QUO_PROTOCOL_NEWEST 8u
+/* From here on, nodes know FLOOR_BY_KIND and QUO_KIND_OTHER_FLOORS. */
+#define QUO_PROTOCOL_FLOOR_SETS 9u
+#define QUO_PROTOCOL_NEWEST 9u
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
 #define QUO_PROTOCOL_WITNESSES                                                                     \
@@ -58,6 +60,10 @@
 /* This bit in the kind of a SLOT says that the addition `only_replays`. If it is new, the node
  * answers OUT_OF_BOUNDS; an older release always answers BAD_KIND. */
 #define QUO_KIND_ONLY_REPLAYS 0x20u
+/* With this bit in the kind of a QUERY or SCAN, the reply shows the partition's other set of
+ * floors: the one that does not apply to the namespace. The map may have no namespace for that set.
+ */
+#define QUO_KIND_OTHER_FLOORS 0x10u
 #define QUO_USED_ITEM_SIZE 16u
 
 enum quo_store_flag {

@@ -206,10 +206,7 @@ static struct quorum make_quorum(const struct quo_data_request *request, const u
  * matters most while it is cut off, so its last greeting counts, and one never met may be older. */
 static bool may_read_only_own_notes(const struct quo_server *server, uint64_t replica)
 {
-    if (server->mesh == NULL || server->mesh_knows == NULL)
-        return false;
-    const int peer = quo_exchanges_peer(server, replica);
-    return peer < 0 || !server->mesh_knows(server->mesh, (uint64_t)peer, QUO_PROTOCOL_MOVED_NOTES);
+    return !quo_ask_replica_knows(server, replica, QUO_PROTOCOL_MOVED_NOTES);
 }
 
 /* Writes the replicas that can be reached, this node first. Returns false if they are too few. */

@@ -43,23 +43,24 @@ static enum quo_collect_effect start(struct quo_collect *collect,
 {
     const struct quo_floors *floors = event->floors;
     collect->expires_us = event->now_us + collect->options.timeout_us;
-    collect->sealed = floors->sealed;
-    if (quo_version_compare(floors->sealed, floors->cleared) <= 0)
+    for (size_t set = 0; set < QUO_FLOOR_SETS; set++)
+        collect->sealed[set] = floors[set].sealed;
+    if (!quo_floors_await_drop(floors))
         return enter(collect, QUO_FLOOR_READY);
-    collect->floor = floors->sealed;
+    memcpy(collect->floor, collect->sealed, sizeof collect->floor);
     return enter(collect, QUO_FLOOR_SEAL);
 }
 
 /* All clocks are in. */
 static enum quo_collect_effect choose_floor(struct quo_collect *collect)
 {
-    uint64_t grace_ms = collect->options.grace_ms;
-    if (collect->earliest_ms <= grace_ms)
-        return QUO_COLLECT_DONE;
-    collect->floor = quo_floor_of_ms(collect->earliest_ms - grace_ms);
-    if (quo_version_compare(collect->floor, collect->sealed) <= 0)
-        return QUO_COLLECT_DONE;
-    return enter(collect, QUO_FLOOR_GATE);
+    bool rises = false;
+    for (size_t set = 0; set < QUO_FLOOR_SETS; set++) {
+        collect->floor[set] = quo_floor_of_ms(
+            quo_collect_floor_ms(collect->options.reach[set], collect->earliest_ms));
+        rises |= quo_version_compare(collect->floor[set], collect->sealed[set]) > 0;
+    }
+    return rises ? enter(collect, QUO_FLOOR_GATE) : QUO_COLLECT_DONE;
 }
 
 /* All have answered that they have done it. */

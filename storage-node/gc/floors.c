@@ -26,36 +26,61 @@ enum quo_status quo_floors_take(struct quo_floors *floors, enum quo_floor_stage 
     QUO_UNREACHABLE();
 }
 
-bool quo_floors_unseal(struct quo_floors *floors)
+bool quo_floors_unseal(struct quo_floors floors[QUO_FLOOR_SETS])
 {
-    bool sealed = !quo_version_is_none(floors->sealed);
-    floors->sealed = floors->cleared = QUO_VERSION_NONE;
+    bool sealed = false;
+    for (size_t set = 0; set < QUO_FLOOR_SETS; set++) {
+        sealed |= !quo_version_is_none(floors[set].sealed);
+        floors[set].sealed = floors[set].cleared = QUO_VERSION_NONE;
+    }
     return sealed;
 }
 
-void quo_floors_encode(const struct quo_floors *floors, uint64_t namespaces,
+bool quo_floors_have_gate(const struct quo_floors floors[QUO_FLOOR_SETS])
+{
+    return !quo_version_is_none(floors[QUO_FLOORS_PLAIN].gate) ||
+           !quo_version_is_none(floors[QUO_FLOORS_CAS].gate);
+}
+
+bool quo_floors_await_drop(const struct quo_floors floors[QUO_FLOOR_SETS])
+{
+    for (size_t set = 0; set < QUO_FLOOR_SETS; set++)
+        if (quo_version_compare(floors[set].sealed, floors[set].cleared) > 0)
+            return true;
+    return false;
+}
+
+void quo_floors_encode(const struct quo_floors floors[QUO_FLOOR_SETS], uint64_t namespaces,
                        uint8_t out[QUO_FLOORS_SIZE])
 {
     quo_put_u64(out, namespaces);
-    quo_version_encode(floors->gate, out + 8);
-    quo_version_encode(floors->sealed, out + 8 + QUO_VERSION_SIZE);
-    quo_version_encode(floors->cleared, out + 8 + 2 * QUO_VERSION_SIZE);
+    for (size_t set = 0; set < QUO_FLOOR_SETS; set++) {
+        uint8_t *at = out + 8 + set * QUO_FLOOR_SET_SIZE;
+        quo_version_encode(floors[set].gate, at);
+        quo_version_encode(floors[set].sealed, at + QUO_VERSION_SIZE);
+        quo_version_encode(floors[set].cleared, at + 2 * QUO_VERSION_SIZE);
+    }
 }
 
-enum quo_status quo_floors_decode(struct quo_slice bytes, struct quo_floors *ret,
+enum quo_status quo_floors_decode(struct quo_slice bytes, struct quo_floors ret[QUO_FLOOR_SETS],
                                   uint64_t *ret_namespaces)
 {
-    if (bytes.len != QUO_FLOORS_SIZE)
+    const bool has_one_set = bytes.len == 8 + QUO_FLOOR_SET_SIZE;
+    struct quo_floors floors[QUO_FLOOR_SETS];
+    if (bytes.len != QUO_FLOORS_SIZE && !has_one_set)
         return QUO_MALFORMED;
-    struct quo_floors floors = {
-        .gate = quo_version_decode(bytes.data + 8),
-        .sealed = quo_version_decode(bytes.data + 8 + QUO_VERSION_SIZE),
-        .cleared = quo_version_decode(bytes.data + 8 + 2 * QUO_VERSION_SIZE),
-    };
-    if (quo_version_compare(floors.cleared, floors.sealed) > 0 ||
-        quo_version_compare(floors.sealed, floors.gate) > 0)
-        return QUO_MALFORMED;
-    *ret = floors;
+    for (size_t set = 0; set < QUO_FLOOR_SETS; set++) {
+        const uint8_t *at = bytes.data + 8 + (has_one_set ? 0 : set * QUO_FLOOR_SET_SIZE);
+        floors[set] = (struct quo_floors){
+            .gate = quo_version_decode(at),
+            .sealed = quo_version_decode(at + QUO_VERSION_SIZE),
+            .cleared = quo_version_decode(at + 2 * QUO_VERSION_SIZE),
+        };
+        if (quo_version_compare(floors[set].cleared, floors[set].sealed) > 0 ||
+            quo_version_compare(floors[set].sealed, floors[set].gate) > 0)
+            return QUO_MALFORMED;
+    }
+    memcpy(ret, floors, sizeof floors);
     *ret_namespaces = quo_get_u64(bytes.data);
     return QUO_OK;
 }

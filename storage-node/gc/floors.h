@@ -23,6 +23,10 @@ struct quo_floors {
     struct quo_version gate, sealed, cleared;
 };
 
+/* A partition has two sets of floors [F6]. Kind cas has its own, which may lag behind, because its
+ * notes and tombstones remember atomic batches. The plain set serves all other kinds. */
+enum quo_floor_set { QUO_FLOORS_PLAIN, QUO_FLOORS_CAS, QUO_FLOOR_SETS };
+
 /* Does what a stage of a collection does to them. QUO_OK; QUO_NACK: the stage before it was not
  * reached here, and nothing changes. */
 enum quo_status quo_floors_take(struct quo_floors *floors, enum quo_floor_stage stage,
@@ -33,14 +37,20 @@ enum quo_status quo_floors_take(struct quo_floors *floors, enum quo_floor_stage 
 bool quo_floors_outlive(const struct quo_entry *previous, const struct quo_entry *next);
 /* The partition has other replicas, or its namespaces have: what is sealed says nothing of those.
  * The gate stays. Returns whether anything was forgotten. */
-bool quo_floors_unseal(struct quo_floors *floors);
+bool quo_floors_unseal(struct quo_floors floors[QUO_FLOOR_SETS]);
+/* Returns whether any collection has left a gate. */
+bool quo_floors_have_gate(const struct quo_floors floors[QUO_FLOOR_SETS]);
+/* Returns whether a collection has sealed something that it has not cleared. */
+bool quo_floors_await_drop(const struct quo_floors floors[QUO_FLOOR_SETS]);
 
-/* In storage: be64 digest of the namespaces that `sealed` speaks of | gate | sealed | cleared. */
-#define QUO_FLOORS_SIZE (8u + 3u * QUO_VERSION_SIZE)
-void quo_floors_encode(const struct quo_floors *floors, uint64_t namespaces,
+/* In storage: be64 digest of the namespaces that `sealed` speaks of | for each set: gate,
+ * sealed, cleared. Releases up to 0.4.0 stored a single set, which is read as both. */
+#define QUO_FLOOR_SET_SIZE (3u * QUO_VERSION_SIZE)
+#define QUO_FLOORS_SIZE (8u + QUO_FLOOR_SETS * QUO_FLOOR_SET_SIZE)
+void quo_floors_encode(const struct quo_floors floors[QUO_FLOOR_SETS], uint64_t namespaces,
                        uint8_t out[QUO_FLOORS_SIZE]);
 /* QUO_OK, or QUO_MALFORMED (length, order). */
-enum quo_status quo_floors_decode(struct quo_slice bytes, struct quo_floors *ret,
+enum quo_status quo_floors_decode(struct quo_slice bytes, struct quo_floors ret[QUO_FLOOR_SETS],
                                   uint64_t *ret_namespaces);
 
 /* When an encoded record, or the first QUO_RECORD_EXPIRY_HEAD bytes of one, is gone, ms: of one

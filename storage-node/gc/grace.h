@@ -13,4 +13,9 @@ uint64_t quo_grace_min_ms(const struct quo_map *map);
  * the map's retentions require it. */
 uint64_t quo_grace_default_ms(const struct quo_map *map);
 
+/* Returns the grace period for kind cas, which also has to outlast an atomic batch [N4]. A period
+ * so short that only allow_short_delete_grace permits it stays as it is, since that is for tests.
+ */
+uint64_t quo_grace_for_batches_ms(uint64_t grace_ms);
+
 #endif

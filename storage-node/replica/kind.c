@@ -30,7 +30,9 @@ enum quo_status quo_replica_kind(const struct quo_namespace *ns, uint8_t carried
         return QUO_BAD_KIND;
     if (QUO_MUTANT(NO_KIND_MASK))
         return QUO_OK;
-    return (carried & ~(QUO_KIND_SETTLES_REMOVED | QUO_KIND_USES_RESERVE)) == (unsigned)ns->kind &&
+    const unsigned flags = QUO_KIND_SETTLES_REMOVED | QUO_KIND_USES_RESERVE |
+                           (op == QUO_OP_QUERY ? QUO_KIND_OTHER_FLOORS : 0);
+    return (carried & ~flags) == (unsigned)ns->kind &&
                    ((allowed(ns->kind) | QUO_OP_DROP | QUO_OP_HEAL) & op) != 0
                ? QUO_OK
                : QUO_BAD_KIND;

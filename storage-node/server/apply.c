@@ -290,7 +290,7 @@ static struct quo_held show_bounds(const struct quo_server *server,
 {
     struct quo_held shown = *held;
     *view = *held->view;
-    quo_partition_add_gc_floors_to_view(server, request->partition, view);
+    quo_partition_add_gc_floors_to_view(server, request, view);
     quo_horizon_add_promises_to_view(server, request, view);
     if (server->partitions[request->partition].has_forgotten)
         *view = quo_replica_nonvoting_view(view);

@@ -176,11 +176,11 @@ struct quo_partition {
     struct quo_group *adopting; /* the group that makes it durable; NULL when it is */
     /* What the disk has, if that group is to replace it: reads by it do not wait. Else NULL. */
     const struct quo_entry *former;
-    bool unstored;            /* the map's, still to be adopted at start */
-    bool moved;               /* likewise, and what was sealed before is so no more */
-    struct quo_floors floors; /* in force */
-    uint64_t horizon;         /* promised for all keys since a crash: an hlc; 0: nothing is */
-    bool has_moved;           /* the entry before the one in force was joint */
+    bool unstored; /* the map's, still to be adopted at start */
+    bool moved;    /* likewise, and what was sealed before is so no more */
+    struct quo_floors floors[QUO_FLOOR_SETS]; /* in force */
+    uint64_t horizon; /* promised for all keys since a crash: an hlc; 0: nothing is */
+    bool has_moved;   /* the entry before the one in force was joint */
     /* Why it has no vote. Of single keys that have none holes.h tells. */
     bool has_forgotten; /* the store may have forgotten something: proxies get no answers */
     bool has_leftovers; /* it is new here, and what is held of it from earlier is deleted first:
@@ -374,8 +374,15 @@ static inline bool quo_partition_fills(const struct quo_server *server,
  * our own and no leftovers are in the way. */
 bool quo_partition_may_answer_request(const struct quo_server *server,
                                       const struct quo_data_request *request);
-/* What the floors of the partition say, for a view of one of its keys. */
-void quo_partition_add_gc_floors_to_view(const struct quo_server *server, uint32_t partition,
+/* Returns the set of floors for a namespace and its collections and notes. An unknown id gets the
+ * set of kind cas, which keeps more. */
+enum quo_floor_set quo_floor_set_of(const struct quo_server *server, uint32_t ns_id);
+/* Returns the floors that apply to a request. */
+const struct quo_floors *quo_request_gc_floors(const struct quo_server *server,
+                                               const struct quo_data_request *request);
+/* Shows those floors in a view of the request's key. */
+void quo_partition_add_gc_floors_to_view(const struct quo_server *server,
+                                         const struct quo_data_request *request,
                                          struct quo_replica_view *view);
 
 /* What is promised beside the record is kept apart from it, and shown with it. */

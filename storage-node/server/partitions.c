@@ -1,4 +1,5 @@
 /* Applies what the background tasks know about a partition to the replies to requests. */
+#include "quorate/collection.h"
 #include "storage-node/server/internal.h"
 
 bool quo_partition_may_answer_request(const struct quo_server *server,
@@ -19,16 +20,37 @@ bool quo_partition_may_answer_request(const struct quo_server *server,
     return quo_request_is_from_node(server, request->peer);
 }
 
-void quo_partition_add_gc_floors_to_view(const struct quo_server *server, uint32_t partition,
+enum quo_floor_set quo_floor_set_of(const struct quo_server *server, uint32_t ns_id)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, quo_collection_base(ns_id));
+    return ns == NULL || ns->kind == QUO_KIND_CAS ? QUO_FLOORS_CAS : QUO_FLOORS_PLAIN;
+}
+
+const struct quo_floors *quo_request_gc_floors(const struct quo_server *server,
+                                               const struct quo_data_request *request)
+{
+    /* Most requests are spared the lookup. Notes need it, because they count as kind lww. */
+    bool is_cas = request->ns == NULL || quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES
+                      ? quo_floor_set_of(server, request->ns_id) == QUO_FLOORS_CAS
+                      : request->ns->kind == QUO_KIND_CAS;
+    if ((request->kind & QUO_KIND_OTHER_FLOORS) != 0)
+        is_cas = !is_cas;
+    return &server->partitions[request->partition]
+                .floors[is_cas ? QUO_FLOORS_CAS : QUO_FLOORS_PLAIN];
+}
+
+void quo_partition_add_gc_floors_to_view(const struct quo_server *server,
+                                         const struct quo_data_request *request,
                                          struct quo_replica_view *view)
 {
-    const struct quo_floors *floors = &server->partitions[partition].floors;
+    const struct quo_floors *floors = quo_request_gc_floors(server, request);
     view->floor = floors->gate;
     view->sealed = floors->sealed;
     view->cleared = floors->cleared;
 }
 
-struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, uint16_t partition)
+struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, uint16_t partition,
+                                              uint32_t ns_id)
 {
-    return server->partitions[partition].floors.sealed;
+    return server->partitions[partition].floors[quo_floor_set_of(server, ns_id)].sealed;
 }

@@ -9,7 +9,7 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
         quo_reply_status(server, request->peer, request->id, QUO_CORRUPT);
         return;
     }
-    quo_partition_add_gc_floors_to_view(server, request->partition, &shown);
+    quo_partition_add_gc_floors_to_view(server, request, &shown);
     quo_horizon_add_promises_to_view(server, request, &shown);
     struct quo_replica_verdict verdict = quo_replica_query(&shown, request->value_max);
     uint8_t flags = QUO_REPLY_DURABLE;

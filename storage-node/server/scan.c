@@ -106,7 +106,7 @@ static void send_record(const struct quo_page_scan *scanning)
     quo_range_next(&scanning->range, &at, &entry);
     view.record_size = entry.value_len;
     /* The gate tells the reader whether an absent record may be a collected delete. */
-    quo_partition_add_gc_floors_to_view(scanning->server, scanning->request.partition, &view);
+    quo_partition_add_gc_floors_to_view(scanning->server, &scanning->request, &view);
     quo_reply_record(scanning->server, &scanning->request, QUO_REPLY_DURABLE | QUO_REPLY_VALUE,
                      &view, entry.value);
 }
@@ -256,7 +256,7 @@ static void start(struct quo_page_scan *scanning)
         .bytes_max = request->value_max > 0 ? QUO_SCAN_BYTES_MAX : QUO_SCAN_READ_MAX,
         .value_max = QUO_MAX(request->value_max, QUO_RECORD_OVERHEAD_MAX),
     };
-    scanning->sealed = quo_server_sealed_gc_floor(server, request->partition);
+    scanning->sealed = quo_request_gc_floors(server, request)->sealed;
     if (scanning->snapshot != NULL) {
         scanning->range.snapshot = scanning->snapshot->of;
         scanning->sealed = QUO_VERSION_NONE;

@@ -123,9 +123,10 @@ bool quo_server_writable(const struct quo_server *server);
  * the server again: then also the batch of a commit under way is freed. NULL is fine. */
 void quo_server_free(struct quo_server *server);
 
-/* All that any replica holds of the partition at or below this version, all of them hold, or
- * something newer; and nothing at or below it will be accepted by any. */
-struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, uint16_t partition);
+/* All that any replica holds of the namespace in the partition at or below this version, all of
+ * them hold, or something newer; and nothing at or below it will be accepted by any. */
+struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, uint16_t partition,
+                                              uint32_t ns_id);
 
 /* Written by the server's thread, read by any (relaxed). */
 struct quo_server_stats {

@@ -928,6 +928,9 @@ static struct quo_version version_of(const struct sim_blob *blob)
 static const struct sim_cell *find_key(const struct sim_disk *disk, enum quo_family family,
                                        uint32_t key)
 {
+    /* A world of repetitions has thousands of cells, and none of the oracle's keys. */
+    if (sim_world->swarm.repeats)
+        return NULL;
     for (uint32_t i = 0; i < disk->cell_count; i++)
         if (disk->cells[i].family == family && disk->cells[i].index == key)
             return &disk->cells[i];
@@ -967,14 +970,14 @@ struct quo_version sim_disk_version(const struct sim_disk *disk, uint32_t key)
 struct quo_version sim_disk_sealed(const struct sim_disk *disk, uint32_t partition)
 {
     uint8_t key[] = {'f', 'l', 'o', 'o', 'r', 0, 0};
-    struct quo_floors floors;
+    struct quo_floors floors[QUO_FLOOR_SETS];
     uint64_t namespaces;
     quo_put_u16(key + 5, (uint16_t)partition);
     const struct sim_cell *cell = find(disk, QUO_FAMILY_META, quo_slice(key, sizeof key));
     if (cell == NULL || cell->durable == NULL ||
-        quo_floors_decode(blob_slice(cell->durable), &floors, &namespaces) != QUO_OK)
+        quo_floors_decode(blob_slice(cell->durable), floors, &namespaces) != QUO_OK)
         return QUO_VERSION_NONE;
-    return floors.sealed;
+    return floors[sim_world->swarm.kind == QUO_KIND_CAS ? QUO_FLOORS_CAS : QUO_FLOORS_PLAIN].sealed;
 }
 
 /* The entry that the node has stored. */

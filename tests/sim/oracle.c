@@ -36,6 +36,7 @@ static const char *type_name(uint8_t type)
     case QUO_MESSAGE_HINT: /* of no key's replica */
         return "HINT";
     case QUO_MESSAGE_FLOOR: /* of no key at all */
+    case QUO_MESSAGE_FLOOR_BY_KIND:
         return "FLOOR";
     case QUO_MESSAGE_BOOT:
         return "BOOT";

@@ -95,6 +95,7 @@
 /* Two more values of enum quo_kind name worlds of shops: with some features, and with all. */
 #define SIM_KIND_SHOPS ((enum quo_kind)6)
 #define SIM_KIND_EVERYTHING ((enum quo_kind)7)
+#define SIM_KIND_REPEATS ((enum quo_kind)8) /* repeats.h */
 
 /* How a seed ended. The values are exit codes. */
 enum sim_class { SIM_HELD = 0, SIM_CRASH = 127, SIM_LIVENESS = 128, SIM_CONSISTENCY = 129 };
@@ -184,7 +185,7 @@ struct sim_cell {
     struct sim_blob *durable;
 };
 
-#define SIM_CELLS_MAX 4096u
+#define SIM_CELLS_MAX 8192u
 #define SIM_UNSYNCED_MAX 64u
 #define SIM_LOADS_MAX 1024u /* a healed partition lets hundreds of queries in at once */
 
@@ -538,6 +539,7 @@ struct sim_swarm {
     uint32_t counters;
     uint8_t n, rs, ws;
     uint32_t retention_s;
+    bool repeats; /* This is a world of repetitions (repeats.h). */
     /* network */
     uint32_t latency_min_us, latency_max_us, tail_permille, tail_factor;
     /* If there are distant places, the round trips a-b, a-c and b-c; otherwise 0. `latency_max_us`

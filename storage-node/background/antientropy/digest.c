@@ -17,7 +17,7 @@ struct quo_digesting {
     uint16_t partition;
     uint8_t replicas;
     struct quo_entry entry;
-    struct quo_version sealed;
+    struct quo_floors floors[QUO_FLOOR_SETS];
     uint64_t root; /* of the hash trees when it began: they change with everything */
     uint64_t records, bytes;
     XXH3_state_t hash;
@@ -56,10 +56,13 @@ static void finish(struct quo_digesting *digesting)
 {
     struct quo_server *server = digesting->server;
     const XXH128_hash_t hash = XXH3_128bits_digest(&digesting->hash);
+    /* The asker only compares the replicas' seals, so one version can stand for both sets. */
+    struct quo_version sealed = digesting->floors[QUO_FLOORS_PLAIN].sealed;
+    sealed.node += sealed.hlc - digesting->floors[QUO_FLOORS_CAS].sealed.hlc;
     const struct quo_msg_digested answer = {
         .status = QUO_OK,
         .steady = quo_trees_root_hash(server, digesting->partition, 1) == digesting->root,
-        .sealed = digesting->sealed,
+        .sealed = sealed,
         .records = digesting->records,
         .bytes = digesting->bytes,
         .high = hash.high64,
@@ -79,7 +82,8 @@ static void add(struct quo_digesting *digesting, const struct quo_range_entry *e
     uint8_t lengths[8];
     /* Deletes that are being collected are gone on some replicas before others. */
     if (ns == NULL || ns->n != digesting->replicas ||
-        quo_floors_cover(digesting->sealed, entry->value))
+        quo_floors_cover(digesting->floors[quo_floor_set_of(digesting->server, ns->id)].sealed,
+                         entry->value))
         return;
     quo_put_u32(lengths, (uint32_t)entry->key.len);
     quo_put_u32(lengths + 4, entry->value_len);
@@ -141,7 +145,8 @@ static void begin(struct quo_digesting *digesting, const struct quo_msg_digest *
 {
     digesting->partition = asked->partition;
     digesting->replicas = asked->replicas;
-    digesting->sealed = quo_server_sealed_gc_floor(digesting->server, asked->partition);
+    memcpy(digesting->floors, digesting->server->partitions[asked->partition].floors,
+           sizeof digesting->floors);
     digesting->root = quo_trees_root_hash(digesting->server, asked->partition, 1);
     XXH3_128bits_reset(&digesting->hash);
     quo_put_u16(digesting->lo, asked->partition);

@@ -9,11 +9,11 @@ static bool may_compare_keys(struct quo_copy *copy)
 
 /* Judges a record that the peer lacks: either the peer has not received it yet, or all other
  * replicas have dropped it. In the second case a tombstone stays until it is collected. */
-static enum quo_mend choose_mend_if_peer_lacks(const struct quo_copy *copy,
+static enum quo_mend choose_mend_if_peer_lacks(const struct quo_copy *copy, struct quo_slice key,
                                                const struct quo_listed *ours)
 {
-    if (!quo_returning_is_covered_by_peer_gc_seal(copy->server, copy->partition,
-                                                  copy->sides[0].replica, ours->version))
+    if (!quo_returning_is_covered_by_peer_gc_seal(copy->server, key, copy->sides[0].replica,
+                                                  ours->version))
         return QUO_MEND_PUSH;
     return (ours->flags & QUO_RECORD_TOMBSTONE) != 0 ? QUO_MEND_NOTHING : QUO_MEND_DROP;
 }
@@ -29,7 +29,7 @@ static void queue_mend_if_key_differs(struct quo_copy *copy, struct quo_slice ke
     enum quo_mend mend = is_there ? QUO_MEND_PULL : QUO_MEND_NOTHING;
     if (is_here)
         mend = is_there ? quo_exchange_mend(ours.version, theirs.version)
-                        : choose_mend_if_peer_lacks(copy, &ours);
+                        : choose_mend_if_peer_lacks(copy, key, &ours);
     if (mend == QUO_MEND_NOTHING)
         return;
     if (quo_copy_queue_key(copy, key, mend, of->peer, QUO_VERSION_NONE)) {

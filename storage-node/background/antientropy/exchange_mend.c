@@ -111,10 +111,11 @@ static void note_record_in_flight(struct quo_copying *copying, struct quo_versio
                                   struct quo_slice record)
 {
     struct quo_copy *copy = copying->copy;
+    const uint32_t ns_id = quo_get_u32(quo_copying_storage_key(copying).data + 2);
     quo_copy_adjust_window(copy, record.len);
     copying->version = version;
-    copying->dropped =
-        quo_floors_cover(copy->server->partitions[copy->partition].floors.sealed, record);
+    copying->dropped = quo_floors_cover(
+        quo_server_sealed_gc_floor(copy->server, (uint16_t)copy->partition, ns_id), record);
 }
 
 /* Returns whether the peer knows a newer entry of the partition: that ends the comparison. */
@@ -220,8 +221,8 @@ static void drop_stale_record(struct quo_copying *copying, const struct quo_foun
     struct quo_data_request request = quo_write_own(copy->server, copying->question.id, QUO_OP_DROP,
                                                     &copy->entry, quo_copying_storage_key(copying));
     request.version = found->view.version;
-    if (quo_returning_is_covered_by_peer_gc_seal(copy->server, copy->partition,
-                                                 copy->sides[0].replica, request.version))
+    if (quo_returning_is_covered_by_peer_gc_seal(copy->server, request.key, copy->sides[0].replica,
+                                                 request.version))
         quo_write_start(copy->server, &request, 0);
     else
         end_mend_as_failed(copying);

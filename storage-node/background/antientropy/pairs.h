@@ -12,6 +12,7 @@
 #define QUORATE_NODE_BACKGROUND_PAIRS_H
 
 #include "quorate/cluster.h"
+#include "storage-node/gc/floors.h"
 #include "storage-node/server/tasks.h"
 
 struct quo_server;
@@ -21,9 +22,9 @@ struct quo_server;
 
 /* What a replica has told of the floors of a partition, to one that catches up (told_floors.c). */
 struct quo_told_floors {
-    uint32_t epoch; /* true under this one only */
-    bool has_sealed, has_gate;
-    struct quo_version sealed, gate;
+    uint32_t epoch;       /* true under this one only */
+    uint8_t seals, gates; /* The first so many of the following are known. */
+    struct quo_version sealed[QUO_FLOOR_SETS], gate[QUO_FLOOR_SETS];
 };
 
 /* What is known of one pair. */

@@ -73,8 +73,7 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
         key.len >= QUO_STORAGE_KEY_PREFIX
             ? quo_request_namespace(copy->server, quo_get_u32(key.data + 2))
             : NULL;
-    struct quo_heal_votes votes = {
-        .sealed = quo_server_sealed_gc_floor(copy->server, (uint16_t)copy->partition)};
+    struct quo_heal_votes votes = {.holders = 0};
     struct quo_listed listed;
     uint32_t peer = 0;
     uint8_t flags;
@@ -82,6 +81,7 @@ static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
         h->incomplete = true;
     if (ns == NULL || !holds_namespace(copy, copy->server->replica, ns))
         return;
+    votes.sealed = quo_server_sealed_gc_floor(copy->server, (uint16_t)copy->partition, ns->id);
     for (uint32_t i = 0; i < copy->side_count; i++) {
         const struct quo_copy_side *side = &copy->sides[i];
         if (!holds_namespace(copy, side->replica, ns) ||

@@ -108,9 +108,10 @@ static bool is_blocked_by_promise_horizon(const struct quo_server *server,
                                           const struct quo_msg_reply *reply)
 {
     const struct quo_partition *ours = &server->partitions[slot->lane->partition];
+    const enum quo_floor_set set = quo_floor_set_of(server, quo_get_u32(slot->item.key.data + 2));
     return slot->version.hlc <= ours->horizon &&
            quo_version_compare(slot->version, reply->version) > 0 &&
-           quo_version_compare(slot->version, ours->floors.sealed) > 0;
+           quo_version_compare(slot->version, ours->floors[set].sealed) > 0;
 }
 
 /* If the proxy has failed, the comparison that follows finds the key again. */

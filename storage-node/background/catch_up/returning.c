@@ -12,12 +12,20 @@ bool quo_returning_is_ready_to_vote(const struct quo_server *server, uint32_t pa
            server->background->voting->returning[partition].is_due;
 }
 
-bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server, uint32_t partition,
-                                              uint64_t replica, struct quo_version version)
+bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server,
+                                              struct quo_slice storage_key, uint64_t replica,
+                                              struct quo_version version)
 {
+    const uint16_t partition = quo_get_u16(storage_key.data);
+    const enum quo_floor_set set = quo_floor_set_of(server, quo_get_u32(storage_key.data + 2));
     const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
-    return server->partitions[partition].has_forgotten && told.has_sealed &&
-           quo_version_compare(version, told.sealed) <= 0;
+    return server->partitions[partition].has_forgotten && set < told.seals &&
+           quo_version_compare(version, told.sealed[set]) <= 0;
+}
+
+static bool has_told_all(const struct quo_told_floors *told)
+{
+    return told->seals == QUO_FLOOR_SETS && told->gates == QUO_FLOOR_SETS;
 }
 
 /* Voting again */
@@ -26,7 +34,8 @@ bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server, uint32_
  * what all have sealed is cleared. The first replica does not clear: the others clear only when it
  * tells them to, and only its own floor shows that it has yet to do so. Returns false if the floors
  * cannot be written now. */
-static bool adopt_peer_gc_floors(struct quo_server *server, uint32_t partition)
+static bool adopt_peer_gc_floors(struct quo_server *server, uint32_t partition,
+                                 enum quo_floor_set set)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_floors theirs = {.cleared = {UINT64_MAX, UINT64_MAX}};
@@ -35,14 +44,14 @@ static bool adopt_peer_gc_floors(struct quo_server *server, uint32_t partition)
             continue;
         const struct quo_told_floors told =
             quo_peer_gc_floors_get(server, partition, entry->replicas[i]);
-        theirs.gate = quo_version_max(theirs.gate, told.gate);
-        theirs.sealed = quo_version_max(theirs.sealed, told.sealed);
-        if (quo_version_compare(told.sealed, theirs.cleared) < 0)
-            theirs.cleared = told.sealed;
+        theirs.gate = quo_version_max(theirs.gate, told.gate[set]);
+        theirs.sealed = quo_version_max(theirs.sealed, told.sealed[set]);
+        if (quo_version_compare(told.sealed[set], theirs.cleared) < 0)
+            theirs.cleared = told.sealed[set];
     }
     if (entry->replicas[0] == server->replica)
         theirs.cleared = QUO_VERSION_NONE;
-    return entry->n == 1 || quo_floors_catch_up(server, partition, &theirs);
+    return entry->n == 1 || quo_floors_catch_up(server, partition, set, &theirs);
 }
 
 void quo_returning_resume_voting(struct quo_server *server, uint32_t partition)
@@ -66,7 +75,8 @@ static void resume_voting_if_caught_up(struct quo_server *server, uint32_t parti
 {
     if (!quo_return_has_caught_up_with_all(&server->background->voting->returning[partition].caught,
                                            &server->partitions[partition].entry, server->replica) ||
-        !adopt_peer_gc_floors(server, partition))
+        !adopt_peer_gc_floors(server, partition, QUO_FLOORS_PLAIN) ||
+        !adopt_peer_gc_floors(server, partition, QUO_FLOORS_CAS))
         return;
     quo_returning_resume_voting(server, partition);
 }
@@ -80,8 +90,7 @@ void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partiti
         return;
     struct quo_returning *r = &server->background->voting->returning[partition];
     const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
-    if (entry->epoch != server->partitions[partition].entry.epoch || !told.has_sealed ||
-        !told.has_gate)
+    if (entry->epoch != server->partitions[partition].entry.epoch || !has_told_all(&told))
         return;
     quo_return_mark_caught_up_with(&r->caught, entry, replica);
     bool lacks = false;
@@ -109,10 +118,10 @@ static bool request_needed_comparisons(struct quo_server *server, uint32_t parti
             continue;
         any = true;
         const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
-        if (told.has_sealed && told.has_gate)
+        if (has_told_all(&told))
             quo_exchanges_hurry(server, partition, replica);
         else
-            quo_peer_gc_floors_ask(server, partition, replica, told.has_sealed);
+            quo_peer_gc_floors_ask(server, partition, replica, told.seals == QUO_FLOOR_SETS);
     }
     return any;
 }

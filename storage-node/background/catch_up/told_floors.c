@@ -45,6 +45,14 @@ static bool is_question_pending(const struct quo_server *server, uint32_t partit
     return false;
 }
 
+/* The answer is ignored if those before it have been discarded since it was requested. */
+static void record_for_sets(const struct quo_floor_question *asked, struct quo_version floor,
+                            struct quo_version known[QUO_FLOOR_SETS], uint8_t *count)
+{
+    while (*count >= asked->set && *count < asked->set_end)
+        known[(*count)++] = floor;
+}
+
 /* Any scanned page shows the partition's seal, and any reply shows its gate. A replica whose first
  * keys are damaged reports no gate. A partition that has forgotten data does without it; a new
  * replica waits, because no partition moves before those keys are healed. */
@@ -61,12 +69,10 @@ static void record_peer_gc_floor(struct quo_server *server, struct quo_question 
     struct quo_told_floors told = quo_peer_gc_floors_get(server, asked->partition, asked->replica);
     if (answer->type == QUO_MESSAGE_SCANNED &&
         quo_msg_scanned_decode(answer->body, &scanned) == QUO_OK) {
-        told.has_sealed = true;
-        told.sealed = scanned.sealed;
-    } else if (reply != NULL &&
+        record_for_sets(asked, scanned.sealed, told.sealed, &told.seals);
+    } else if (reply != NULL && asked->is_of_gate &&
                (reply->status == QUO_OK || (reply->status == QUO_CORRUPT && ours->has_forgotten))) {
-        told.has_gate = true;
-        told.gate = reply->floor;
+        record_for_sets(asked, reply->floor, told.gate, &told.gates);
     } else {
         return;
     }
@@ -87,10 +93,17 @@ void quo_peer_gc_floors_ask(struct quo_server *server, uint32_t partition, uint6
     if (asked == NULL || server->namespace_count == 0 ||
         is_question_pending(server, partition, replica))
         return;
+    const struct quo_told_floors told = quo_peer_gc_floors_get(server, partition, replica);
+    const struct quo_namespace *ns = server->namespaces[0];
+    /* An older release has a single set, which stands for both. */
+    const bool has_sets = quo_ask_replica_knows(server, replica, QUO_PROTOCOL_FLOOR_SETS);
+    const uint8_t set = is_of_gate ? told.gates : told.seals;
+    const bool is_other = has_sets && set != quo_floor_set_of(server, ns->id);
+    QUO_REQUIRE(set < QUO_FLOOR_SETS);
     const struct quo_msg_scan scan = {
         .partition = (uint16_t)partition,
-        .ns = server->namespaces[0]->id,
-        .kind = (uint8_t)server->namespaces[0]->kind,
+        .ns = ns->id,
+        .kind = (uint8_t)(ns->kind | (is_other ? QUO_KIND_OTHER_FLOORS : 0)),
         .entry = quo_entry_encode_to_slice(entry, carried),
         .count_max = 1,
     };
@@ -101,6 +114,9 @@ void quo_peer_gc_floors_ask(struct quo_server *server, uint32_t partition, uint6
     asked->partition = partition;
     asked->epoch = entry->epoch;
     asked->replica = replica;
+    asked->is_of_gate = is_of_gate;
+    asked->set = set;
+    asked->set_end = (uint8_t)(has_sets ? set + 1 : QUO_FLOOR_SETS);
     if ((is_of_gate ? quo_send_query(server->mesh, peer, id, &query)
                     : quo_send_scan(server->mesh, peer, id, &scan)) != QUO_OK)
         quo_ask_end_question(server, &asked->question);

@@ -54,6 +54,8 @@ struct quo_floor_question {
     struct quo_question question; /* SCAN or QUERY */
     uint64_t replica;
     uint32_t partition, epoch;
+    bool is_of_gate;
+    uint8_t set, set_end; /* The answer holds for the sets of floors in this range. */
 };
 
 /* The state of a node that numbers its boots. Any other node has none, and always votes. */
@@ -117,8 +119,9 @@ void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partiti
                                      const struct quo_entry *entry, uint64_t replica,
                                      uint64_t began_us);
 /* Whether the replica lacks a record of this version because it has collected the key's delete. */
-bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server, uint32_t partition,
-                                              uint64_t replica, struct quo_version version);
+bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server,
+                                              struct quo_slice storage_key, uint64_t replica,
+                                              struct quo_version version);
 /* Lets a partition vote again, because it has caught up or was emptied. */
 void quo_returning_resume_voting(struct quo_server *server, uint32_t partition);
 void quo_returning_advance_catch_up(struct quo_server *server);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
+#include "storage-node/gc/grace.h"
 
 #define MS UINT64_C(1000)
 #define ANSWER_US (5000u * MS) /* for each answer */
@@ -97,18 +98,36 @@ void quo_collector_stop(struct quo_server *server)
     }
 }
 
-/* Returns the latest clock by which a floor may be chosen. Such a floor stays below the oldest
- * intent of the cluster [X12], by a margin for holds that are still on their way. */
-static uint64_t latest_clock_ms(struct quo_server *server)
+static struct quo_collect_reach reach_of_grace(const struct quo_server *server)
+{
+    return (struct quo_collect_reach){server->background->collector->grace_ms, UINT64_MAX};
+}
+
+/* The floors of kind cas stay below every batch that may be repeated [N4]. They also stay below the
+ * oldest intent of the cluster [X12], by a margin for holds that are still on their way. */
+static struct quo_collect_reach reach_of_cas(struct quo_server *server)
 {
     const struct quo_collector *collector = server->background->collector;
     const uint64_t settled_ms = quo_settled_in_cluster_ms(
         server, QUO_MIN(collector->every_us, collector->grace_ms * MS / 4));
     const uint64_t margin_ms = QUO_MIN(collector->grace_ms / 2, QUO_TIMEOUT_MAX_MS);
 
-    if (settled_ms == UINT64_MAX || QUO_MUTANT(FLOOR_OUTRUNS_INTENT))
-        return UINT64_MAX;
-    return settled_ms + collector->grace_ms - margin_ms;
+    if (settled_ms == UINT64_MAX)
+        return reach_of_grace(server);
+    return (struct quo_collect_reach){quo_grace_for_batches_ms(collector->grace_ms),
+                                      QUO_MUTANT(FLOOR_OUTRUNS_INTENT)
+                                          ? UINT64_MAX
+                                          : settled_ms - QUO_MIN(settled_ms, margin_ms)};
+}
+
+/* A replica of an older release has one set of floors, so all kinds have to wait as cas does. */
+static bool may_floors_differ(const struct quo_server *server, const struct quo_entry *entry)
+{
+    for (uint8_t i = 0; i < entry->n; i++)
+        if (entry->replicas[i] != server->replica &&
+            !quo_ask_replica_knows(server, entry->replicas[i], QUO_PROTOCOL_FLOOR_SETS))
+            return false;
+    return !QUO_MUTANT(INTENT_KEEPS_ALL_KINDS);
 }
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
@@ -122,18 +141,28 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
         .now_us = quo_mono_us(server->env),
         .member = (uint8_t)(asked - asked->of->asked),
         .status = reply != NULL ? (enum quo_status)reply->status : QUO_UNAVAILABLE,
-        .clock_ms = reply != NULL ? QUO_MIN(reply->now_ms, latest_clock_ms(server)) : 0,
+        .clock_ms = reply != NULL ? reply->now_ms : 0,
     };
     step(server, asked->of, &event);
 }
 
 /* What cannot be sent has expired already. */
 static void send(struct quo_server *server, struct quo_collecting *c, uint8_t member,
-                 const struct quo_msg_floor *message)
+                 const struct quo_msg_floor_by_kind *message)
 {
     const int peer = quo_exchanges_peer(server, c->entry.replicas[member]);
     struct quo_question *question = &c->asked[member].question;
-    if (peer < 0 || quo_send_floor(server->mesh, (uint64_t)peer, question->id, message) != QUO_OK)
+    const struct quo_msg_floor one = {.partition = message->partition,
+                                      .entry = message->entry,
+                                      .namespaces = message->namespaces,
+                                      .stage = message->stage,
+                                      .floor = message->floor};
+    enum quo_status status = QUO_UNAVAILABLE;
+    if (peer >= 0 && quo_version_equal(message->floor, message->cas_floor))
+        status = quo_send_floor(server->mesh, (uint64_t)peer, question->id, &one);
+    else if (peer >= 0 && may_floors_differ(server, &c->entry))
+        status = quo_send_floor_by_kind(server->mesh, (uint64_t)peer, question->id, message);
+    if (status != QUO_OK)
         question->expires_us = 0;
 }
 
@@ -143,12 +172,13 @@ static void ask(struct quo_server *server, struct quo_collecting *c)
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
     const uint8_t asks = c->machine.asks;
     const struct quo_entry entry = c->entry;
-    const struct quo_msg_floor message = {
+    const struct quo_msg_floor_by_kind message = {
         .partition = (uint16_t)c->partition,
         .entry = quo_entry_encode_to_slice(&entry, bytes),
         .namespaces = server->background->namespaces_digest,
         .stage = (uint8_t)c->machine.stage,
-        .floor = c->machine.floor,
+        .floor = c->machine.floor[QUO_FLOORS_PLAIN],
+        .cas_floor = c->machine.floor[QUO_FLOORS_CAS],
     };
     for (uint8_t i = 0; i < entry.n; i++) {
         if ((asks >> i & 1) == 0)
@@ -190,9 +220,9 @@ static void step(struct quo_server *server, struct quo_collecting *c,
 }
 
 static void start_collection(struct quo_server *server, struct quo_collecting *c,
-                             uint32_t partition)
+                             uint32_t partition, struct quo_collect_reach plain,
+                             struct quo_collect_reach cas)
 {
-    const struct quo_collector *collector = server->background->collector;
     *c = (struct quo_collecting){
         .active = true,
         .partition = partition,
@@ -201,14 +231,14 @@ static void start_collection(struct quo_server *server, struct quo_collecting *c
     quo_collect_init(&c->machine, &(struct quo_collect_options){
                                       .n = c->entry.n,
                                       .self = 0,
-                                      .grace_ms = collector->grace_ms,
+                                      .reach = {[QUO_FLOORS_PLAIN] = plain, [QUO_FLOORS_CAS] = cas},
                                       .pause_us = QUO_COLLECT_PAUSE_MS * MS,
                                       .timeout_us = QUO_COLLECT_TIMEOUT_MS * MS,
                                   });
     struct quo_collect_event event = {
         .type = QUO_COLLECT_START,
         .now_us = quo_mono_us(server->env),
-        .floors = &server->partitions[partition].floors,
+        .floors = server->partitions[partition].floors,
     };
     step(server, c, &event);
 }
@@ -228,13 +258,14 @@ static bool all_up(const struct quo_server *server, const struct quo_entry *entr
 
 /* Returns whether something can be dropped, or a collection is unfinished. Records that merge are
  * sealed in any case, because their readers ask up to where they have all of them. */
-static bool is_due(const struct quo_server *server, uint32_t partition, uint64_t now_ms)
+static bool is_due(const struct quo_server *server, uint32_t partition,
+                   struct quo_collect_reach reach)
 {
-    const struct quo_floors *floors = &server->partitions[partition].floors;
+    const struct quo_floors *floors = server->partitions[partition].floors;
     const struct quo_forest *forest = &server->background->trees->partitions[partition];
-    const uint64_t past_ms = now_ms - QUO_MIN(now_ms, server->background->collector->grace_ms);
-    return quo_version_compare(floors->sealed, floors->cleared) > 0 || forest->gone_ms < past_ms ||
-           (forest->merging > 0 && quo_version_ms(floors->sealed) < past_ms);
+    const uint64_t past_ms = quo_collect_floor_ms(reach, quo_wall_ms(server->env));
+    return quo_floors_await_drop(floors) || forest->gone_ms < past_ms ||
+           (forest->merging > 0 && quo_version_ms(floors[QUO_FLOORS_PLAIN].sealed) < past_ms);
 }
 
 static bool may_control(struct quo_server *server, uint32_t partition)
@@ -285,6 +316,19 @@ static bool start_next_sweep(struct quo_server *server, uint64_t now_us)
     return is_wanted || collector->sweep.active;
 }
 
+static void start_collection_if_due(struct quo_server *server, struct quo_collecting *slot,
+                                    uint32_t partition)
+{
+    /* Other nodes are asked for their intents only if something is due, so idle ones stay quiet. */
+    if (!is_due(server, partition, reach_of_grace(server)))
+        return;
+    const struct quo_collect_reach cas = reach_of_cas(server);
+    const bool may_differ = may_floors_differ(server, &server->partitions[partition].entry);
+    /* Their answers are worth a moment's wait, or kind cas would miss this collection. */
+    if (is_due(server, partition, cas) || (may_differ && !quo_settled_is_expected(server)))
+        start_collection(server, slot, partition, may_differ ? reach_of_grace(server) : cas, cas);
+}
+
 static void start_next_collections(struct quo_server *server, uint64_t now_us)
 {
     struct quo_collector *collector = server->background->collector;
@@ -294,13 +338,9 @@ static void start_next_collections(struct quo_server *server, uint64_t now_us)
          i++) {
         const uint32_t partition = (first + i) % server->partition_count;
         collector->next_collected = partition + 1;
-        /* Other nodes are asked for their intents only if something is due, so idle ones stay
-         * quiet. */
         if (now_us >= collector->collect_us[partition] && may_control(server, partition) &&
-            !is_under_way(collector, partition) &&
-            is_due(server, partition, quo_wall_ms(server->env)) &&
-            is_due(server, partition, latest_clock_ms(server)))
-            start_collection(server, slot, partition);
+            !is_under_way(collector, partition))
+            start_collection_if_due(server, slot, partition);
     }
 }
 
@@ -372,6 +412,7 @@ static bool is_idle(const struct quo_server *server)
 
 static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_FLOOR, quo_handle_floor},
+    {QUO_MESSAGE_FLOOR_BY_KIND, quo_handle_floor_by_kind},
     {0, NULL},
 };
 

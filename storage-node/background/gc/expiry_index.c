@@ -66,7 +66,8 @@ void quo_expiry_page_store(struct quo_expiry_page *page, struct quo_group *group
     const uint64_t first_ms = quo_expiry_page_first_ms(page);
     if (first_ms != UINT64_MAX) {
         const struct quo_slice key =
-            quo_expiry_index_key(quo_get_u16(page->bytes + QUO_EXPIRY_ENTRY_HEAD), first_ms, bytes);
+            quo_expiry_index_key(quo_get_u16(page->bytes + QUO_EXPIRY_ENTRY_HEAD),
+                                 first_ms | (page->is_postponed ? QUO_EXPIRY_POSTPONED : 0), bytes);
         quo_put_u64(bytes + TIME_AT + 8, quo_random(group->server->env));
         quo_group_put(group, QUO_FAMILY_META, key, quo_slice(page->bytes, page->len));
         page->sequence = group->sequence;
@@ -96,5 +97,6 @@ struct quo_slice quo_expiry_index_key(uint32_t partition, uint64_t first_ms,
 
 uint64_t quo_expiry_index_key_ms(struct quo_slice key)
 {
-    return key.len == QUO_EXPIRY_KEY_LEN ? quo_get_u64(key.data + TIME_AT) : 0;
+    return key.len == QUO_EXPIRY_KEY_LEN ? quo_get_u64(key.data + TIME_AT) & ~QUO_EXPIRY_POSTPONED
+                                         : 0;
 }

@@ -10,6 +10,9 @@
  * A write adds no row: its entry joins the partition's open page in memory, which the journal of
  * the trees restores after a crash. That page is stored when it is full or due, or the trees are
  * saved.
+ *
+ * The floors of kind cas may lag behind the others by days. So that sweeps do not read the entries
+ * in between again and again, they move them to postponed pages, which sort after all others.
  */
 #ifndef QUORATE_NODE_BACKGROUND_EXPIRY_INDEX_H
 #define QUORATE_NODE_BACKGROUND_EXPIRY_INDEX_H
@@ -20,6 +23,8 @@
 #define QUO_EXPIRY_ENTRY_HEAD 10u /* the bytes of an entry before its key */
 #define QUO_EXPIRY_PAGE_BYTES (QUO_EXPIRY_ENTRY_HEAD + QUO_STORAGE_KEY_MAX)
 #define QUO_EXPIRY_KEY_LEN 24u
+/* A postponed page has this bit in the time of its key. */
+#define QUO_EXPIRY_POSTPONED (UINT64_C(1) << 63)
 
 enum quo_expiry_index_state {
     QUO_EXPIRY_INDEX_INCOMPLETE, /* The next sweep reads the partition, and builds the index. */
@@ -31,6 +36,7 @@ enum quo_expiry_index_state {
 struct quo_expiry_page {
     uint64_t sequence; /* The group that stored it last. */
     size_t len;
+    bool is_postponed;
     uint8_t bytes[QUO_EXPIRY_PAGE_BYTES];
 };
 

@@ -35,7 +35,7 @@ static void put_floors(struct quo_group *group, uint32_t partition)
 {
     const struct quo_server *server = group->server;
     uint8_t key[KEY_LEN], value[QUO_FLOORS_SIZE];
-    quo_floors_encode(&server->partitions[partition].floors, server->background->namespaces_digest,
+    quo_floors_encode(server->partitions[partition].floors, server->background->namespaces_digest,
                       value);
     quo_group_put(group, QUO_FAMILY_META, key_of(partition, key), quo_slice(value, sizeof value));
 }
@@ -43,7 +43,8 @@ static void put_floors(struct quo_group *group, uint32_t partition)
 void quo_floors_forget(struct quo_group *group, uint32_t partition)
 {
     uint8_t key[KEY_LEN];
-    group->server->partitions[partition].floors = (struct quo_floors){.gate = QUO_VERSION_NONE};
+    struct quo_partition *ours = &group->server->partitions[partition];
+    memset(ours->floors, 0, sizeof ours->floors);
     quo_group_delete(group, QUO_FAMILY_META, key_of(partition, key));
 }
 
@@ -55,7 +56,7 @@ void quo_floors_follow_namespaces(struct quo_server *server)
     /* On disk they stand beside the old digest, and count for nothing there either. */
     server->background->namespaces_digest = digest;
     for (uint32_t i = 0; i < server->partition_count; i++)
-        quo_floors_unseal(&server->partitions[i].floors);
+        quo_floors_unseal(server->partitions[i].floors);
     quo_collector_stop(server);
 }
 
@@ -68,17 +69,17 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct opening *opening = context;
     struct quo_server *server = opening->server;
-    struct quo_floors floors;
+    struct quo_floors floors[QUO_FLOOR_SETS];
     uint64_t namespaces;
     opening->status = QUO_CORRUPT;
-    if (key.len != KEY_LEN || quo_floors_decode(value, &floors, &namespaces) != QUO_OK)
+    if (key.len != KEY_LEN || quo_floors_decode(value, floors, &namespaces) != QUO_OK)
         return false;
     uint16_t partition = quo_get_u16(key.data + PREFIX_LEN);
     if (partition >= server->partition_count)
         return false;
     if (namespaces != server->background->namespaces_digest || server->partitions[partition].moved)
-        quo_floors_unseal(&floors);
-    server->partitions[partition].floors = floors;
+        quo_floors_unseal(floors);
+    memcpy(server->partitions[partition].floors, floors, sizeof floors);
     opening->status = QUO_OK;
     return true;
 }
@@ -98,21 +99,21 @@ enum quo_status quo_floors_open(struct quo_server *server, char *why, size_t why
 void quo_floors_follow(struct quo_group *group, uint32_t partition,
                        const struct quo_entry *previous, const struct quo_entry *next)
 {
-    struct quo_floors *floors = &group->server->partitions[partition].floors;
+    struct quo_floors *floors = group->server->partitions[partition].floors;
     if (!quo_floors_outlive(previous, next) && quo_floors_unseal(floors))
         put_floors(group, partition);
 }
 
 void quo_floors_start(struct quo_group *group, uint32_t partition)
 {
-    if (!quo_version_is_none(group->server->partitions[partition].floors.gate))
+    if (quo_floors_have_gate(group->server->partitions[partition].floors))
         put_floors(group, partition);
 }
 
-bool quo_floors_catch_up(struct quo_server *server, uint32_t partition,
+bool quo_floors_catch_up(struct quo_server *server, uint32_t partition, enum quo_floor_set set,
                          const struct quo_floors *theirs)
 {
-    struct quo_floors *floors = &server->partitions[partition].floors;
+    struct quo_floors *floors = &server->partitions[partition].floors[set];
     const size_t need = KEY_LEN + QUO_FLOORS_SIZE;
     const struct quo_floors raised = {
         .gate = quo_version_max(floors->gate, quo_version_max(theirs->gate, theirs->sealed)),
@@ -136,16 +137,17 @@ bool quo_floors_catch_up(struct quo_server *server, uint32_t partition,
 }
 
 uint64_t quo_floors_take_gate(struct quo_server *server, uint32_t partition,
-                              struct quo_version gate)
+                              struct quo_version plain, struct quo_version cas)
 {
-    struct quo_floors *floors = &server->partitions[partition].floors;
+    struct quo_floors *floors = server->partitions[partition].floors;
     const size_t need = KEY_LEN + QUO_FLOORS_SIZE;
     struct quo_group *group = NULL;
     if (quo_request_may_write(server, need) == QUO_OK)
         group = quo_group_gather(server, need);
     if (group == NULL)
         return 0;
-    floors->gate = quo_version_max(floors->gate, gate);
+    floors[QUO_FLOORS_PLAIN].gate = quo_version_max(floors[QUO_FLOORS_PLAIN].gate, plain);
+    floors[QUO_FLOORS_CAS].gate = quo_version_max(floors[QUO_FLOORS_CAS].gate, cas);
     put_floors(group, partition);
     quo_group_account(group, need);
     return group->sequence;
@@ -156,7 +158,7 @@ uint64_t quo_floors_take_gate(struct quo_server *server, uint32_t partition,
 /* As for trees: only among those who agree on who holds the partition, and what of it, and never
  * during a move. */
 static enum quo_status admit(struct quo_server *server, const struct quo_data_request *request,
-                             const struct quo_msg_floor *asked)
+                             const struct quo_msg_floor_by_kind *asked)
 {
     const struct quo_partition *ours = &server->partitions[request->partition];
     struct quo_fence_verdict fence = quo_epochs_fence(server, request->partition, &request->entry);
@@ -209,13 +211,15 @@ static enum quo_status ready(struct quo_server *server, uint32_t partition)
 /* Every two replicas must be found equal, by the one of them that asks, and not before all had the
  * gate, which they have when they are asked to confirm. */
 static enum quo_status confirm(struct quo_server *server, uint32_t partition,
-                               struct quo_version floor)
+                               const struct quo_version floor[QUO_FLOOR_SETS])
 {
     struct quo_confirming *confirming = &server->background->collector->confirming[partition];
     uint32_t epoch = server->partitions[partition].entry.epoch;
-    if (confirming->epoch != epoch || !quo_version_equal(confirming->floor, floor))
-        *confirming = (struct quo_confirming){
-            .floor = floor, .epoch = epoch, .since_us = quo_mono_us(server->env)};
+    if (confirming->epoch != epoch ||
+        memcmp(confirming->floor, floor, sizeof confirming->floor) != 0) {
+        *confirming = (struct quo_confirming){.epoch = epoch, .since_us = quo_mono_us(server->env)};
+        memcpy(confirming->floor, floor, sizeof confirming->floor);
+    }
     const struct quo_entry *entry = &server->partitions[partition].entry;
     const uint64_t from_us = QUO_MAX(confirming->since_us + 1, unheld_us(server, partition));
     bool equal = true;
@@ -228,73 +232,94 @@ static enum quo_status confirm(struct quo_server *server, uint32_t partition,
 }
 
 static void answer(struct quo_server *server, const struct quo_data_request *request,
-                   enum quo_status status)
+                   enum quo_status status, struct quo_group *after)
 {
     struct quo_waiter waiter = {.status = status};
-    quo_partition_add_gc_floors_to_view(server, request->partition, &waiter.view);
-    quo_reply_after(server, request, &waiter, NULL, false);
+    waiter.view.floor = server->partitions[request->partition].floors[QUO_FLOORS_PLAIN].gate;
+    quo_reply_after(server, request, &waiter, after, after != NULL);
 }
 
 /* Answered when it is on disk. In force it is at once, so that nothing slips in below it; and what
  * was accepted before is on disk with it. */
 static void raise_floors(struct quo_server *server, const struct quo_data_request *request,
-                         const struct quo_floors *floors)
+                         const struct quo_floors floors[QUO_FLOOR_SETS])
 {
     size_t need = KEY_LEN + QUO_FLOORS_SIZE;
     enum quo_status status = quo_request_may_write(server, need);
     struct quo_group *group = status == QUO_OK ? quo_group_gather(server, need) : NULL;
     if (group == NULL) {
-        answer(server, request, status == QUO_OK ? QUO_BUSY : status);
+        answer(server, request, status == QUO_OK ? QUO_BUSY : status, NULL);
         return;
     }
-    server->partitions[request->partition].floors = *floors;
+    memcpy(server->partitions[request->partition].floors, floors, QUO_FLOOR_SETS * sizeof *floors);
     put_floors(group, request->partition);
     quo_group_account(group, need);
     quo_collector_wake(server);
-    struct quo_waiter waiter = {.status = QUO_OK};
-    quo_partition_add_gc_floors_to_view(server, request->partition, &waiter.view);
-    quo_reply_after(server, request, &waiter, group, true);
+    answer(server, request, QUO_OK, group);
 }
 
 void quo_floors_ask(struct quo_server *server, struct quo_data_request *request,
-                    const struct quo_msg_floor *asked)
+                    const struct quo_msg_floor_by_kind *asked)
 {
     if (!server->serving) {
         quo_reply_status(server, request->peer, request->id, QUO_BUSY);
         return;
     }
     enum quo_floor_stage stage = (enum quo_floor_stage)asked->stage;
-    struct quo_floors floors = server->partitions[request->partition].floors;
+    const struct quo_version floor[] = {
+        [QUO_FLOORS_PLAIN] = asked->floor, [QUO_FLOORS_CAS] = asked->cas_floor};
+    struct quo_floors floors[QUO_FLOOR_SETS];
+    memcpy(floors, server->partitions[request->partition].floors, sizeof floors);
     enum quo_status status = admit(server, request, asked);
     if (status == QUO_WRONG_EPOCH) {
         quo_reply_wrong_epoch(server, request);
         return;
     }
-    if (status == QUO_OK)
-        status = quo_floors_take(&floors, stage, asked->floor);
+    for (size_t set = 0; set < QUO_FLOOR_SETS && status == QUO_OK; set++)
+        status = quo_floors_take(&floors[set], stage, floor[set]);
     if (status == QUO_OK && (stage == QUO_FLOOR_READY || stage == QUO_FLOOR_CONFIRM) &&
         unheld_us(server, request->partition) > quo_mono_us(server->env))
         status = QUO_BUSY;
     if (status == QUO_OK && stage == QUO_FLOOR_READY)
         status = ready(server, request->partition);
     if (status == QUO_OK && stage == QUO_FLOOR_CONFIRM)
-        status = confirm(server, request->partition, asked->floor);
+        status = confirm(server, request->partition, floor);
     if (status == QUO_OK && stage != QUO_FLOOR_READY && stage != QUO_FLOOR_CONFIRM)
-        raise_floors(server, request, &floors);
+        raise_floors(server, request, floors);
     else
-        answer(server, request, status);
+        answer(server, request, status, NULL);
+}
+
+static void check_and_ask(struct quo_server *server, uint64_t peer, uint64_t id,
+                          enum quo_status decoded, const struct quo_msg_floor_by_kind *asked)
+{
+    struct quo_data_request request = {.peer = peer, .id = id};
+    if (decoded != QUO_OK || asked->partition >= server->partition_count ||
+        asked->stage < QUO_FLOOR_READY || asked->stage > QUO_FLOOR_DROP ||
+        quo_entry_decode(asked->entry, &request.entry) != QUO_OK) {
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+        return;
+    }
+    request.partition = asked->partition;
+    quo_floors_ask(server, &request, asked);
 }
 
 void quo_handle_floor(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
-    struct quo_data_request request = {.peer = peer, .id = id};
-    struct quo_msg_floor asked;
-    if (quo_msg_floor_decode(body, &asked) != QUO_OK ||
-        asked.partition >= server->partition_count || asked.stage < QUO_FLOOR_READY ||
-        asked.stage > QUO_FLOOR_DROP || quo_entry_decode(asked.entry, &request.entry) != QUO_OK) {
-        quo_reply_status(server, peer, id, QUO_MALFORMED);
-        return;
-    }
-    request.partition = asked.partition;
-    quo_floors_ask(server, &request, &asked);
+    struct quo_msg_floor one = {0};
+    const enum quo_status status = quo_msg_floor_decode(body, &one);
+    const struct quo_msg_floor_by_kind both = {.partition = one.partition,
+                                               .entry = one.entry,
+                                               .namespaces = one.namespaces,
+                                               .stage = one.stage,
+                                               .floor = one.floor,
+                                               .cas_floor = one.floor};
+    check_and_ask(server, peer, id, status, &both);
+}
+
+void quo_handle_floor_by_kind(struct quo_server *server, uint64_t peer, uint64_t id,
+                              struct quo_slice body)
+{
+    struct quo_msg_floor_by_kind asked = {0};
+    check_and_ask(server, peer, id, quo_msg_floor_by_kind_decode(body, &asked), &asked);
 }

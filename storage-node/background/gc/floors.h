@@ -22,7 +22,7 @@
 
 /* A CONFIRM that a partition was asked for. */
 struct quo_confirming {
-    struct quo_version floor;
+    struct quo_version floor[QUO_FLOOR_SETS];
     uint32_t epoch;
     uint64_t since_us; /* when that was for the first time: all had the gate */
 };
@@ -54,16 +54,18 @@ enum quo_sweep_phase {
 /* The partition being swept. It is read in parts, each of which is one `range`. */
 struct quo_sweep {
     bool active;
-    bool abandoned;   /* of no use any more, wait for the reads only */
-    bool has_part;    /* The part has been read, and is not finished. */
-    bool must_repeat; /* Something in the part is due, and was not dropped. */
+    bool abandoned;       /* of no use any more, wait for the reads only */
+    bool has_part;        /* The part has been read, and is not finished. */
+    bool must_repeat;     /* Something in the part is due, and was not dropped. */
+    bool is_at_postponed; /* It has reached the postponed pages of the index. */
     enum quo_sweep_phase phase;
     uint32_t reads; /* `range` and `loads` that are under way */
     uint32_t partition;
     uint64_t due_ms;              /* Entries of the index up to this time are looked up. */
+    uint64_t cas_due_ms;          /* Those of kind cas are due only up to this time. */
     uint64_t before_ms;           /* of the partition, at the start */
     uint64_t gone_ms;             /* of what has to stay, the earliest that is gone */
-    uint64_t part_ms;             /* of what is due in the part, likewise */
+    uint64_t part_ms;             /* The earliest time of what is due in the part. */
     struct quo_question dropping; /* what is dropped and not answered yet */
     uint64_t wake_us;
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1]; /* the next part is of keys from here on */
@@ -76,7 +78,8 @@ struct quo_sweep {
     /* The new entries of what has to stay. Each page is for four times as distant a time as the one
      * before, or one early entry would have all others copied again. */
     struct quo_expiry_page kept[QUO_SWEEP_KEPT_PAGES];
-    uint64_t kept_sequence; /* The last group that stored one of them. */
+    struct quo_expiry_page postponed; /* These entries wait only for the floor of kind cas. */
+    uint64_t kept_sequence;           /* The last group that stored one of them. */
 };
 
 struct quo_collector {
@@ -84,7 +87,7 @@ struct quo_collector {
     bool alone;                          /* partitions have one replica: there are no peers */
     struct quo_confirming *confirming;   /* by partition */
     uint64_t *collect_us;                /* by partition: no collection before */
-    uint64_t *sweep_us;                  /* likewise, no sweep */
+    uint64_t *sweep_us;                  /* by partition: no sweep before */
     uint32_t next_collected, next_swept; /* The partitions whose turn is next. */
     uint64_t wake_us;                    /* the next look for something to do */
     struct quo_collecting collecting[QUO_COLLECTS_MAX];
@@ -109,18 +112,18 @@ void quo_floors_follow(struct quo_group *group, uint32_t partition,
                        const struct quo_entry *previous, const struct quo_entry *next);
 /* Nothing is missing here any more that the other replicas have: raises our floors to theirs.
  * Returns false if that cannot be written now. */
-bool quo_floors_catch_up(struct quo_server *server, uint32_t partition,
+bool quo_floors_catch_up(struct quo_server *server, uint32_t partition, enum quo_floor_set set,
                          const struct quo_floors *theirs);
-/* Raises the gate of one that has come. Returns the sequence of the group that brings it to disk;
- * 0: it cannot be written now. */
+/* Raises the gates of one that has come. Returns the sequence of the group that brings them to
+ * disk; 0: it cannot be written now. */
 uint64_t quo_floors_take_gate(struct quo_server *server, uint32_t partition,
-                              struct quo_version gate);
+                              struct quo_version plain, struct quo_version cas);
 /* Nothing is held of the partition any more: deletes them with the group. */
 void quo_floors_forget(struct quo_group *group, uint32_t partition);
-quo_message_fn quo_handle_floor;
+quo_message_fn quo_handle_floor, quo_handle_floor_by_kind;
 /* A FLOOR of our own or of another node's, decoded. Answered by a reply. */
 void quo_floors_ask(struct quo_server *server, struct quo_data_request *request,
-                    const struct quo_msg_floor *asked);
+                    const struct quo_msg_floor_by_kind *asked);
 
 /* collector.c */
 

@@ -35,7 +35,7 @@ bool quo_sweep_wanted(const struct quo_server *server, uint32_t partition)
     const struct quo_partition *ours = &server->partitions[partition];
     return quo_trees_are_ready(server, partition) && ours->entry.state == QUO_ENTRY_NORMAL &&
            (server->background->trees->partitions[partition].gone_ms <=
-                quo_version_ms(ours->floors.cleared) ||
+                quo_version_ms(ours->floors[QUO_FLOORS_PLAIN].cleared) ||
             (QUO_MUTANT(DROP_UNSEALED) &&
              server->background->trees->partitions[partition].gone_ms != UINT64_MAX));
 }
@@ -46,8 +46,9 @@ static bool may_drop(const struct quo_server *server, const struct quo_range_ent
     uint32_t partition = server->background->collector->sweep.partition;
     const struct quo_namespace *ns =
         quo_request_namespace(server, quo_get_u32(entry->key.data + 2));
+    const struct quo_floors *floors = server->partitions[partition].floors;
     return ns != NULL && is_ours(server, partition, ns) &&
-           (quo_floors_cover(server->partitions[partition].floors.cleared, entry->value) ||
+           (quo_floors_cover(floors[quo_floor_set_of(server, ns->id)].cleared, entry->value) ||
             QUO_MUTANT(DROP_UNSEALED));
 }
 
@@ -76,6 +77,19 @@ static void on_dropped(struct quo_server *server, struct quo_question *question,
 }
 
 /* Keeping the index */
+
+static uint64_t due_ms_of_key(const struct quo_server *server, struct quo_slice key)
+{
+    const struct quo_sweep *sweep = &server->background->collector->sweep;
+    const bool is_cas = quo_floor_set_of(server, quo_get_u32(key.data + 2)) == QUO_FLOORS_CAS;
+    return is_cas ? sweep->cas_due_ms : sweep->due_ms;
+}
+
+static bool is_page_due(const struct quo_sweep *sweep, struct quo_slice key)
+{
+    return quo_expiry_index_key_ms(key) <=
+           (sweep->is_at_postponed ? sweep->cas_due_ms : sweep->due_ms);
+}
 
 /* Returns NULL if nothing can be written now. */
 static struct quo_group *gather_sweep_write(struct quo_server *server, size_t bytes)
@@ -107,14 +121,18 @@ static void keep_entry(struct quo_server *server, struct quo_expiry_entry entry)
 {
     struct quo_collector *collector = server->background->collector;
     struct quo_sweep *sweep = &collector->sweep;
-    const uint64_t cleared_ms = quo_version_ms(server->partitions[sweep->partition].floors.cleared);
+    const uint64_t cleared_ms =
+        quo_version_ms(server->partitions[sweep->partition].floors[QUO_FLOORS_PLAIN].cleared);
     size_t at = 0;
     for (uint64_t ms = collector->every_us / 1000;
          at + 1 < QUO_SWEEP_KEPT_PAGES && entry.gone_ms > cleared_ms + ms; ms *= 4)
         at++;
     sweep->gone_ms = QUO_MIN(sweep->gone_ms, entry.gone_ms);
-    while (!quo_expiry_page_add(&sweep->kept[at], entry))
-        store_kept(server, &sweep->kept[at]);
+    const bool postpones = sweep->phase == QUO_SWEEP_INDEX && entry.gone_ms <= sweep->due_ms &&
+                           entry.gone_ms > due_ms_of_key(server, entry.key);
+    struct quo_expiry_page *page = postpones ? &sweep->postponed : &sweep->kept[at];
+    while (!quo_expiry_page_add(page, entry))
+        store_kept(server, page);
 }
 
 static void delete_pages_of_part(struct quo_server *server)
@@ -122,7 +140,7 @@ static void delete_pages_of_part(struct quo_server *server)
     struct quo_sweep *sweep = &server->background->collector->sweep;
     struct quo_range_entry page;
     for (size_t at = 0; !sweep->must_repeat && quo_range_next(&sweep->range, &at, &page) &&
-                        quo_expiry_index_key_ms(page.key) <= sweep->due_ms;) {
+                        is_page_due(sweep, page.key);) {
         struct quo_group *group = gather_sweep_write(server, page.key.len);
         if (group != NULL)
             quo_group_delete(group, QUO_FAMILY_META, page.key);
@@ -142,7 +160,7 @@ static void take_record(struct quo_server *server, const struct quo_range_entry 
     if (may_drop(server, record)) {
         sweep->part_ms = QUO_MIN(sweep->part_ms, gone_ms);
         drop(server, record, version);
-    } else if (sweep->phase == QUO_SWEEP_INDEX && gone_ms <= sweep->due_ms) {
+    } else if (sweep->phase == QUO_SWEEP_INDEX && gone_ms <= due_ms_of_key(server, record->key)) {
         /* This sweep would meet a new entry again, so the old one stays. */
         sweep->must_repeat = true;
     } else if (sweep->phase == QUO_SWEEP_RECORDS || !QUO_MUTANT(EXPIRY_NOT_RENEWED)) {
@@ -159,7 +177,7 @@ static bool next_due_entry(struct quo_server *server, struct quo_expiry_entry *r
     struct quo_range_entry page;
     for (;;) {
         while (quo_expiry_page_next(sweep->page, &sweep->page_at, ret)) {
-            if (ret->gone_ms <= sweep->due_ms)
+            if (ret->gone_ms <= due_ms_of_key(server, ret->key))
                 return true;
             if (ret->gone_ms != UINT64_MAX)
                 keep_entry(server, *ret);
@@ -167,7 +185,7 @@ static bool next_due_entry(struct quo_server *server, struct quo_expiry_entry *r
         if (!quo_range_next(&sweep->range, &sweep->range_at, &page))
             return false;
         const uint64_t first_ms = quo_expiry_index_key_ms(page.key);
-        if (first_ms > sweep->due_ms) {
+        if (!is_page_due(sweep, page.key)) {
             sweep->gone_ms = QUO_MIN(sweep->gone_ms, first_ms);
             sweep->lo_len = 0;
             return false;
@@ -272,6 +290,7 @@ static void finish_part(struct quo_server *server, struct quo_forest *forest)
     struct quo_sweep *sweep = &server->background->collector->sweep;
     for (size_t i = 0; i < QUO_SWEEP_KEPT_PAGES; i++)
         store_kept(server, &sweep->kept[i]);
+    store_kept(server, &sweep->postponed);
     if (sweep->phase == QUO_SWEEP_INDEX ||
         (sweep->phase == QUO_SWEEP_OLD_INDEX && forest->index == QUO_EXPIRY_INDEX_BUILDING))
         delete_pages_of_part(server);
@@ -320,6 +339,8 @@ void quo_sweep_start(struct quo_server *server, uint32_t partition)
         .phase = QUO_SWEEP_OLD_INDEX,
         .partition = partition,
         .due_ms = UINT64_MAX - 1,
+        .cas_due_ms = UINT64_MAX - 1,
+        .postponed.is_postponed = true,
         .before_ms = forest->gone_ms,
         .gone_ms = UINT64_MAX,
     };
@@ -331,8 +352,12 @@ void quo_sweep_start(struct quo_server *server, uint32_t partition)
         return;
     }
     sweep->phase = QUO_SWEEP_OPEN_PAGE;
-    if (!QUO_MUTANT(DROP_UNSEALED))
-        sweep->due_ms = quo_version_ms(server->partitions[partition].floors.cleared);
+    quo_expiry_index_key(partition, QUO_EXPIRY_POSTPONED, sweep->hi);
+    if (QUO_MUTANT(DROP_UNSEALED))
+        return;
+    const struct quo_floors *floors = server->partitions[partition].floors;
+    sweep->due_ms = quo_version_ms(floors[QUO_FLOORS_PLAIN].cleared);
+    sweep->cas_due_ms = QUO_MIN(quo_version_ms(floors[QUO_FLOORS_CAS].cleared), sweep->due_ms);
 }
 
 static bool may_read(const struct quo_server *server)
@@ -377,6 +402,10 @@ static void take_next_step(struct quo_server *server, struct quo_forest *forest)
         quo_put_u16(sweep->lo, (uint16_t)sweep->partition);
         sweep->lo_len = 2;
         sweep->hi_len = quo_partition_end_key(sweep->partition, sweep->hi);
+    } else if (sweep->phase == QUO_SWEEP_INDEX && sweep->lo_len == 0 && !sweep->is_at_postponed) {
+        sweep->is_at_postponed = true;
+        sweep->lo_len = quo_expiry_index_key(sweep->partition, QUO_EXPIRY_POSTPONED, sweep->lo).len;
+        quo_expiry_index_key(sweep->partition, UINT64_MAX, sweep->hi);
     } else if (sweep->phase != QUO_SWEEP_OPEN_PAGE && sweep->lo_len > 0) {
         read_part(server);
     } else if (sweep->lo_len == 0 && !awaits_pages) {

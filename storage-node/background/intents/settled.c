@@ -13,6 +13,8 @@ static void end_round_if_complete(struct quo_server *server)
     if (settled->question.waits > 0)
         return;
     settled->ms = settled->round_ms;
+    settled->done_us = quo_mono_us(server->env);
+    settled->has_failed = false;
     quo_collector_wake(server);
 }
 
@@ -25,7 +27,7 @@ static void on_gauges(struct quo_server *server, struct quo_question *question,
 
     (void)question;
     if (answer->type == 0) {
-        settled->asked_us = 0;
+        settled->has_failed = true;
         return;
     }
     if (answer->type == QUO_MESSAGE_GAUGES &&
@@ -58,7 +60,6 @@ static void ask_all_nodes(struct quo_server *server)
     const uint64_t id =
         quo_ask_begin_question(server, &settled->question, QUO_MESH_SETTLED, on_gauges, ANSWER_US);
 
-    settled->asked_us = quo_mono_us(server->env);
     settled->round_ms = quo_intents_settled_ms(server);
     for (uint32_t i = 0; i < exchanges->peer_count; i++) {
         if (!must_ask(server, &exchanges->peers[i]))
@@ -83,11 +84,18 @@ uint64_t quo_settled_in_cluster_ms(struct quo_server *server, uint64_t every_us)
 {
     const struct quo_settled *settled = &server->background->settled;
     const bool is_due =
-        settled->asked_us == 0 || quo_mono_us(server->env) >= settled->asked_us + every_us;
+        settled->done_us == 0 || quo_mono_us(server->env) >= settled->done_us + every_us;
 
     if (server->background->exchanges == NULL || !may_have_batches(server))
         return UINT64_MAX;
     if (is_due && settled->question.waits == 0 && reaches_all_nodes(server))
         ask_all_nodes(server);
     return settled->ms;
+}
+
+bool quo_settled_is_expected(const struct quo_server *server)
+{
+    const struct quo_settled *settled = &server->background->settled;
+
+    return settled->question.waits > 0 && !settled->has_failed;
 }

@@ -49,12 +49,16 @@ static void adopt_highest_gc_gate(struct quo_server *server, uint32_t partition,
                                   struct quo_arrival *arrival)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    struct quo_version gate = QUO_VERSION_NONE;
-    for (uint8_t i = 0; i < quo_replica_count_fill_sources(entry); i++)
-        gate = quo_version_max(gate,
-                               quo_peer_gc_floors_get(server, partition, entry->replicas[i]).gate);
-    if (arrival->sequence == 0 && !quo_version_is_none(gate) && !QUO_MUTANT(GATE_LEFT_BEHIND))
-        arrival->sequence = quo_floors_take_gate(server, partition, gate);
+    struct quo_floors theirs[QUO_FLOOR_SETS] = {0};
+    for (uint8_t i = 0; i < quo_replica_count_fill_sources(entry); i++) {
+        const struct quo_told_floors told =
+            quo_peer_gc_floors_get(server, partition, entry->replicas[i]);
+        for (size_t set = 0; set < QUO_FLOOR_SETS; set++)
+            theirs[set].gate = quo_version_max(theirs[set].gate, told.gate[set]);
+    }
+    if (arrival->sequence == 0 && quo_floors_have_gate(theirs) && !QUO_MUTANT(GATE_LEFT_BEHIND))
+        arrival->sequence = quo_floors_take_gate(server, partition, theirs[QUO_FLOORS_PLAIN].gate,
+                                                 theirs[QUO_FLOORS_CAS].gate);
     else
         arrival->ready = arrival->sequence <= server->stored_sequence;
 }
@@ -99,8 +103,9 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
         *witnesses |= (uint8_t)(was_found_equal_with_replica(server, partition, replica) << i);
         const bool is_same =
             ((*witnesses | current_arrival_state(server, partition)->covered) >> i & 1) != 0;
-        const bool gate = quo_peer_gc_floors_get(server, partition, replica).has_gate ||
-                          server->namespace_count == 0;
+        const bool gate =
+            quo_peer_gc_floors_get(server, partition, replica).gates == QUO_FLOOR_SETS ||
+            server->namespace_count == 0;
         count++;
         equal += is_same;
         known += gate;

@@ -252,7 +252,7 @@ static void read_next_page_or_finish(struct quo_server *server)
     else if (has_reads_of_deleted_keys(server, emptying->partition))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else if (emptying->found || ours->has_leftovers || ours->has_strays ||
-             !quo_version_is_none(ours->floors.gate))
+             quo_floors_have_gate(ours->floors))
         queue_final_metadata_deletes(server);
     else {
         emptying->active = false;

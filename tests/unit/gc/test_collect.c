@@ -9,11 +9,12 @@ static struct quo_collect begin(uint8_t n, const struct quo_floors *floors,
                                 enum quo_collect_effect *ret)
 {
     struct quo_collect collect;
-    struct quo_collect_event event = {.type = QUO_COLLECT_START, .now_us = 1, .floors = floors};
+    const struct quo_floors both[] = {*floors, *floors};
+    struct quo_collect_event event = {.type = QUO_COLLECT_START, .now_us = 1, .floors = both};
     quo_collect_init(&collect, &(struct quo_collect_options){
                                    .n = n,
                                    .self = n > 1 ? SELF : 0,
-                                   .grace_ms = GRACE_MS,
+                                   .reach = {{GRACE_MS, UINT64_MAX}, {GRACE_MS, UINT64_MAX}},
                                    .pause_us = PAUSE_US,
                                    .timeout_us = TIMEOUT_US,
                                });
@@ -62,10 +63,10 @@ TEST(test_the_stages_in_their_order)
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(3, &floors, &effect);
     expect_ask(&collect, effect, QUO_FLOOR_READY, ALL);
-    assert_true(quo_version_is_none(collect.floor));
+    assert_true(quo_version_is_none(collect.floor[QUO_FLOORS_PLAIN]));
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_GATE, ALL);
     /* The earliest clock less the grace. */
-    assert_int_equal(quo_version_ms(collect.floor), 1000 - GRACE_MS);
+    assert_int_equal(quo_version_ms(collect.floor[QUO_FLOORS_PLAIN]), 1000 - GRACE_MS);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_CONFIRM, ALL);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_SEAL, ITSELF);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_SEAL, OTHERS);
@@ -149,7 +150,7 @@ TEST(test_there_may_be_nothing_to_do)
     struct quo_collect collect = begin(3, &floors, &effect);
     assert_int_equal(all_ok(&collect), QUO_COLLECT_DONE);
     collect = begin(3, &floors, &effect);
-    collect.options.grace_ms = 1000;
+    collect.options.reach[0].grace_ms = collect.options.reach[1].grace_ms = 1001;
     assert_int_equal(all_ok(&collect), QUO_COLLECT_DONE);
 }
 
@@ -161,9 +162,23 @@ TEST(test_what_was_confirmed_is_ended_later)
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(3, &floors, &effect);
     expect_ask(&collect, effect, QUO_FLOOR_SEAL, ITSELF);
-    assert_int_equal(collect.floor.hlc, 8);
+    assert_int_equal(collect.floor[QUO_FLOORS_PLAIN].hlc, 8);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_SEAL, OTHERS);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_DROP, OTHERS);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_DROP, ITSELF);
     assert_int_equal(all_ok(&collect), QUO_COLLECT_DONE);
+}
+
+TEST(test_either_set_of_floors_may_rise_alone)
+{
+    const struct quo_version old = quo_floor_of_ms(500);
+    const struct quo_floors floors = {old, old, old};
+    for (size_t stuck = 0; stuck < QUO_FLOOR_SETS; stuck++) {
+        enum quo_collect_effect effect;
+        struct quo_collect collect = begin(3, &floors, &effect);
+        collect.options.reach[stuck].limit_ms = 500;
+        expect_ask(&collect, all_ok(&collect), QUO_FLOOR_GATE, ALL);
+        assert_int_equal(quo_version_ms(collect.floor[stuck]), 500);
+        assert_int_equal(quo_version_ms(collect.floor[1 - stuck]), 1000 - GRACE_MS);
+    }
 }

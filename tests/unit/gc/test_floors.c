@@ -43,29 +43,35 @@ TEST(test_floors_never_fall)
 
 TEST(test_other_replicas_have_sealed_nothing)
 {
-    struct quo_floors floors = {at(9), at(8), at(7)};
-    assert_true(quo_floors_unseal(&floors));
-    expect(&floors, 9, 0, 0);
-    assert_false(quo_floors_unseal(&floors));
+    struct quo_floors floors[] = {{at(9), at(8), at(8)}, {at(6), at(5), at(4)}};
+    assert_true(quo_floors_await_drop(floors));
+    assert_true(quo_floors_unseal(floors));
+    expect(&floors[0], 9, 0, 0);
+    expect(&floors[1], 6, 0, 0);
+    assert_false(quo_floors_await_drop(floors));
+    assert_false(quo_floors_unseal(floors));
 }
 
 TEST(test_what_is_stored_is_read_again)
 {
     uint8_t bytes[QUO_FLOORS_SIZE];
-    struct quo_floors floors = {{9, 1}, {8, 2}, {7, 3}}, read;
+    struct quo_floors floors[] = {{{9, 1}, {8, 2}, {7, 3}}, {{6, 4}, {5, 5}, {4, 6}}}, read[2];
     uint64_t namespaces;
-    quo_floors_encode(&floors, 77, bytes);
-    assert_int_equal(quo_floors_decode(quo_slice(bytes, sizeof bytes), &read, &namespaces), QUO_OK);
+    quo_floors_encode(floors, 77, bytes);
+    assert_int_equal(quo_floors_decode(quo_slice(bytes, sizeof bytes), read, &namespaces), QUO_OK);
     assert_int_equal(namespaces, 77);
-    assert_true(quo_version_equal(read.gate, floors.gate));
-    assert_true(quo_version_equal(read.sealed, floors.sealed));
-    assert_true(quo_version_equal(read.cleared, floors.cleared));
-    assert_int_equal(quo_floors_decode(quo_slice(bytes, sizeof bytes - 1), &read, &namespaces),
+    assert_memory_equal(read, floors, sizeof floors);
+    /* Releases up to 0.4.0 stored these 56 bytes, for all kinds. */
+    assert_int_equal(quo_floors_decode(quo_slice(bytes, 56), read, &namespaces), QUO_OK);
+    floors[1] = floors[0];
+    assert_memory_equal(read, floors, sizeof floors);
+    assert_int_equal(quo_floors_decode(quo_slice(bytes, sizeof bytes - 1), read, &namespaces),
                      QUO_MALFORMED);
-    struct quo_floors wrong[] = {{{7, 0}, {8, 0}, {7, 0}}, {{9, 0}, {7, 0}, {8, 0}}};
+    struct quo_floors wrong[][2] = {{{{7, 0}, {8, 0}, {7, 0}}, floors[0]},
+                                    {floors[0], {{9, 0}, {7, 0}, {8, 0}}}};
     for (size_t i = 0; i < QUO_COUNT(wrong); i++) {
-        quo_floors_encode(&wrong[i], 77, bytes);
-        assert_int_equal(quo_floors_decode(quo_slice(bytes, sizeof bytes), &read, &namespaces),
+        quo_floors_encode(wrong[i], 77, bytes);
+        assert_int_equal(quo_floors_decode(quo_slice(bytes, sizeof bytes), read, &namespaces),
                          QUO_MALFORMED);
     }
 }

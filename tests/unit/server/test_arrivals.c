@@ -402,7 +402,7 @@ static void leave_something(struct cluster *c)
     cluster_run(c, 10000);
     assert_int_equal(count_index_pages(c), 1);
     assert_int_equal(c->refusals, 0);
-    quo_floors_take_gate(c->nodes[COMER].server, MOVED, version_of(3));
+    quo_floors_take_gate(c->nodes[COMER].server, MOVED, version_of(3), version_of(3));
     moves_set_normal(c, THIRD);
     moves_tell_all(c);
     assert_int_equal(count_in(c, COMER, QUO_FAMILY_DATA), 1);
@@ -459,7 +459,7 @@ TEST(test_it_begins_with_nothing)
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 0);
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_PROMISE), 0);
     assert_int_equal(count_index_pages(&c), 0);
-    assert_true(quo_version_is_none(c.nodes[COMER].server->partitions[MOVED].floors.gate));
+    assert_true(!quo_floors_have_gate(c.nodes[COMER].server->partitions[MOVED].floors));
     write_at(&c, COMER, "new", 4);
     cluster_run(&c, SECOND_US);
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 1);
@@ -555,19 +555,20 @@ TEST(test_it_takes_over_the_highest_gate_at_last)
     for (uint32_t i = 0; i < COMER; i++)
         client_acc(&c, i, MOVED, NS_CAS, "below it", 1, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
-    quo_floors_take_gate(c.nodes[0].server, MOVED, version_of(2));
-    quo_floors_take_gate(c.nodes[1].server, MOVED, version_of(3));
+    quo_floors_take_gate(c.nodes[0].server, MOVED, version_of(5), version_of(2));
+    quo_floors_take_gate(c.nodes[1].server, MOVED, version_of(3), version_of(3));
     moves_publish(&c, QUO_ENTRY_JOINT);
     moves_tell_all(&c);
     links_set(&c, true);
     assert_true(moves_reach(&c, QUO_MOVING_READY));
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 1);
-    assert_true(
-        quo_version_equal(c.nodes[COMER].server->partitions[MOVED].floors.gate, version_of(3)));
-    node_close(&c.nodes[COMER]);
-    node_open(&c.nodes[COMER]);
-    assert_true(
-        quo_version_equal(c.nodes[COMER].server->partitions[MOVED].floors.gate, version_of(3)));
+    for (int life = 0; life < 2; life++) {
+        const struct quo_floors *floors = c.nodes[COMER].server->partitions[MOVED].floors;
+        assert_true(quo_version_equal(floors[QUO_FLOORS_PLAIN].gate, version_of(5)));
+        assert_true(quo_version_equal(floors[QUO_FLOORS_CAS].gate, version_of(3)));
+        node_close(&c.nodes[COMER]);
+        node_open(&c.nodes[COMER]);
+    }
     cluster_stop(&c);
 }
 

@@ -193,13 +193,16 @@ TEST(new_replicas_cost_the_vote_but_are_not_reported_as_lost_data)
     TAKE_AFTER(500 * MS, THIRD, BOOT);
 }
 
+/* The floors of kind cas are asked for second, and are half as high. */
 static void tell_floors(uint64_t replica, uint64_t sealed, uint8_t status, uint64_t gate)
 {
     assert_int_equal(SENT(replica, SCAN), 1);
     ANSWER(TAKE(replica, SCAN), scanned, .sealed = version_of(sealed));
+    ANSWER(TAKE(replica, SCAN), scanned, .sealed = version_of(sealed / 2));
     ANSWER(TAKE(replica, QUERY), reply, .status = QUO_BUSY);
     ANSWER(TAKE_AFTER(100 * MS, replica, QUERY), reply, .status = status,
            .floor = version_of(gate));
+    ANSWER(TAKE(replica, QUERY), reply, .status = status, .floor = version_of(gate / 2));
 }
 
 TEST(a_copy_votes_after_it_has_the_floors_and_records_of_each_replica)
@@ -233,7 +236,9 @@ TEST(a_copy_votes_after_it_has_the_floors_and_records_of_each_replica)
     assert_int_equal(shown->status, QUO_OK);
     assert_int_equal(shown->record_size, 0);
     assert_int_equal(shown->floor.hlc, HLC(30));
-    assert_int_equal(quo_server_sealed_gc_floor(h.server, OURS).hlc, HLC(20));
+    assert_int_equal(quo_server_sealed_gc_floor(h.server, OURS, NS_LWW).hlc, HLC(20));
+    assert_int_equal(quo_server_sealed_gc_floor(h.server, OURS, NS_CAS).hlc, HLC(10));
+    assert_int_equal(h.server->partitions[OURS].floors[QUO_FLOORS_CAS].gate.hlc, HLC(15));
     /* Neither floors nor comparisons count after another loss. */
     script.frame_count = 0;
     greet_peer(STRANGER, QUO_NACK, 8);
@@ -241,6 +246,6 @@ TEST(a_copy_votes_after_it_has_the_floors_and_records_of_each_replica)
     ANSWER(TAKE(SMALLER, SCAN), scanned, 0);
     raise_epoch();
     ANSWER(scan, scanned, 0);
-    assert_false(quo_peer_gc_floors_get(h.server, OURS, SMALLER).has_sealed);
+    assert_int_equal(quo_peer_gc_floors_get(h.server, OURS, SMALLER).seals, 0);
     TAKE_AFTER(100 * MS, THIRD, SCAN);
 }

@@ -139,8 +139,8 @@ TEST(records_that_merge_are_sealed_although_nothing_is_deleted)
     for (uint32_t i = 0; i < NODES; i++)
         client_put(&c, i, 2, NS_CRDT, "k", version_now(), quo_slice_of("v"));
     RUN_UNTIL(SUM(&c, collections_done) > 0);
-    assert_false(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 2)));
-    assert_true(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 3)));
+    assert_false(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 2, NS_CRDT)));
+    assert_true(quo_version_is_none(quo_server_sealed_gc_floor(c.nodes[2].server, 3, NS_CRDT)));
 }
 
 /* Each sweep here ends with more to drop, and takes longer than a partition has to rest. */
@@ -196,6 +196,60 @@ TEST(only_batches_make_a_partition_wait_for_other_nodes)
     delete_keys(1, 2, 1);
     cluster_run(&c, 15 * SECOND_US);
     assert_int_equal(count_records(0), 0);
+}
+
+static void skip_hours(uint64_t hours)
+{
+    c.mono_us += hours * 3600 * SECOND_US;
+    cluster_run(&c, 30 * SECOND_US);
+}
+
+/* Deletes many keys of kind cas and one of kind mixed, with a grace period of four hours. */
+static void delete_in_two_kinds(void)
+{
+    c.options.delete_grace_ms = 4 * UINT64_C(3600000);
+    start_nodes();
+    for (int i = 0; i < 10; i++)
+        delete_keys(ALL_NODES, 2, 100);
+    for (uint32_t i = 0; i < NODES; i++)
+        client_acc(&c, i, 2, NS_MIXED, "k", version_now(), quo_slice(NULL, 0));
+    cluster_run(&c, 10000);
+}
+
+TEST(kind_cas_keeps_its_deletes_for_a_day_and_sweeps_do_not_read_them_meanwhile)
+{
+    delete_in_two_kinds();
+    skip_hours(5);
+    assert_int_equal(count_records(1), 1000);
+    node_close(&c.nodes[1]);
+    node_open(&c.nodes[1]);
+    links_set(&c, true);
+    skip_hours(19);
+    assert_int_equal(count_records(1), 1000);
+    RUN_UNTIL(!collector_of(1)->sweep.active);
+    RUN_UNTIL(collector_of(1)->sweep.active);
+    struct quo_store_faults *faults = quo_store_memory_faults(c.nodes[1].store);
+    faults->load_in = 10000; /* It counts the reads down. */
+    RUN_UNTIL(!collector_of(1)->sweep.active);
+    assert_in_range(10000 - faults->load_in, 1, 2);
+    skip_hours(1);
+    assert_int_equal(count_records(0) + count_records(1) + count_records(2), 0);
+}
+
+static bool knows_one_set_of_floors(struct quo_transport *mesh, uint64_t peer, uint32_t version)
+{
+    (void)mesh;
+    return peer != 2 || version < QUO_PROTOCOL_FLOOR_SETS;
+}
+
+TEST(beside_an_older_replica_all_kinds_wait_as_long_as_cas)
+{
+    delete_in_two_kinds();
+    c.nodes[0].server->mesh_knows = knows_one_set_of_floors;
+    skip_hours(24);
+    assert_int_equal(count_records(2), 1001);
+    skip_hours(1);
+    assert_int_equal(count_records(2), 0);
 }
 
 TEST(an_only_replica_needs_no_peer)

@@ -94,7 +94,7 @@ static void bury(struct harness *h, uint32_t ns, const char *key, uint64_t n)
 
 static struct quo_version sealed_of(const struct harness *h)
 {
-    return quo_server_sealed_gc_floor(h->server, h->partition);
+    return quo_server_sealed_gc_floor(h->server, h->partition, NS_LWW);
 }
 
 TEST(test_the_gate_is_answered_when_it_is_on_disk)
@@ -434,7 +434,7 @@ TEST(test_who_takes_no_writes_raises_nothing)
 
 static struct quo_floors floors_of(const struct harness *h)
 {
-    return h->server->partitions[h->partition].floors;
+    return h->server->partitions[h->partition].floors[QUO_FLOORS_CAS];
 }
 
 TEST(test_each_floor_of_the_others_is_taken_and_kept)
@@ -445,20 +445,20 @@ TEST(test_each_floor_of_the_others_is_taken_and_kept)
     struct harness h;
     start(&h);
     for (size_t i = 0; i < QUO_COUNT(steps); i++) {
-        assert_true(quo_floors_catch_up(h.server, h.partition, &steps[i]));
+        assert_true(quo_floors_catch_up(h.server, h.partition, QUO_FLOORS_CAS, &steps[i]));
         restart(&h, false);
         const struct quo_floors floors = floors_of(&h);
         assert_memory_equal(&floors, &steps[i], sizeof floors);
     }
-    assert_int_not_equal(quo_floors_take_gate(h.server, h.partition, higher), 0);
-    assert_int_not_equal(quo_floors_take_gate(h.server, h.partition, FLOOR), 0);
+    assert_int_not_equal(quo_floors_take_gate(h.server, h.partition, higher, higher), 0);
+    assert_int_not_equal(quo_floors_take_gate(h.server, h.partition, FLOOR, FLOOR), 0);
     restart(&h, false);
     assert_true(quo_version_equal(floors_of(&h).gate, higher));
     quo_server_drain(h.server);
-    assert_true(quo_floors_catch_up(h.server, h.partition, &steps[2]));
-    assert_false(
-        quo_floors_catch_up(h.server, h.partition, &(struct quo_floors){.sealed = higher}));
-    assert_int_equal(quo_floors_take_gate(h.server, h.partition, higher), 0);
+    assert_true(quo_floors_catch_up(h.server, h.partition, QUO_FLOORS_CAS, &steps[2]));
+    assert_false(quo_floors_catch_up(h.server, h.partition, QUO_FLOORS_CAS,
+                                     &(struct quo_floors){.sealed = higher}));
+    assert_int_equal(quo_floors_take_gate(h.server, h.partition, higher, higher), 0);
     harness_stop(&h);
 }
 

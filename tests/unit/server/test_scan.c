@@ -309,7 +309,7 @@ TEST(what_is_not_on_disk_is_not_shown)
 TEST(sealed_is_what_was_so_before_it_read)
 {
     put_some(NS_LWW, "a");
-    struct quo_version *sealed = &h.server->partitions[h.partition].floors.sealed;
+    struct quo_version *sealed = &h.server->partitions[h.partition].floors[QUO_FLOORS_PLAIN].sealed;
     *sealed = version_of(5);
     send(scan_of(NS_LWW, ""));
     *sealed = version_of(9);

@@ -505,7 +505,7 @@ TEST(a_list_counts_only_under_the_proxys_entries)
 static void drop_key(const char *key, uint64_t version)
 {
     uint8_t bytes[QUO_STORAGE_KEY_PREFIX + 1] = {[QUO_STORAGE_KEY_PREFIX] = (uint8_t)key[0]};
-    struct quo_floors *floors = &h.server->partitions[h.partition].floors;
+    struct quo_floors *floors = &h.server->partitions[h.partition].floors[QUO_FLOORS_PLAIN];
 
     quo_put_u16(bytes, h.partition);
     quo_put_u32(bytes + 2, NS_LWW);

@@ -659,7 +659,8 @@ static uint32_t race(struct world *w)
     const struct quo_server *server = w->c.nodes[0].server;
     while (SUM(&w->c, collected) < NODES)
         cluster_run(&w->c, MS);
-    assert_true(quo_version_compare(quo_server_sealed_gc_floor(server, key->partition), low) < 0);
+    assert_true(
+        quo_version_compare(quo_server_sealed_gc_floor(server, key->partition, key->ns), low) < 0);
     uint32_t first = give(w, key, issue(w, key, 0, low, 0), ALL_NODES, 0);
     uint32_t second = give(w, key, issue(w, key, 0, high, 0), ALL_NODES, 0);
     cluster_stop(&w->c);

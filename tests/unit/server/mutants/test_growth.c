@@ -117,7 +117,7 @@ TEST(records_below_the_gate_and_the_horizon_are_copied)
         client_acc(&c, node, MOVED, NS_CAS, "old", 1, quo_slice_of("v"));
     client_prep(&c, COMER, MOVED, NS_MIXED, "promised", 2);
     cluster_run(&c, SECOND_US / 100);
-    quo_floors_take_gate(c.nodes[COMER].server, MOVED, version_of(9));
+    quo_floors_take_gate(c.nodes[COMER].server, MOVED, version_of(9), version_of(9));
     quo_server_end_turn(c.nodes[COMER].server);
     cluster_run(&c, SECOND_US / 100);
     restart_comer(&c);

@@ -76,7 +76,7 @@ static bool old_writes_are_refused(void)
 {
     struct cluster c;
     cluster_start(&c, 4);
-    quo_floors_take_gate(c.nodes[1].server, MOVED, version_of(9));
+    quo_floors_take_gate(c.nodes[1].server, MOVED, version_of(9), version_of(9));
     moves_publish(&c, QUO_ENTRY_JOINT);
     moves_tell_all(&c);
     links_set(&c, true);
