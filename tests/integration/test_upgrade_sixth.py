@@ -6,6 +6,7 @@ This stays in the gate: no later release forgets a batch's outcome, which `relea
 """
 import unittest
 
+import test_late_repeats
 import test_release
 import test_upgrade_fifth
 from cluster import BIN, Cluster, wait_until
@@ -32,6 +33,11 @@ class IntentsLeftBehind(test_upgrade_fifth.IntentsLeftBehind):
                                f"bank/{payer}")
         self.assertEqual((status, self.client.get(payer).status), (1, 503), said)
         return "--batch", self.look(payer)["held"]["operation"].rsplit("/")[-1][:32]
+
+
+class TransfersAnsweredBefore(test_late_repeats.LateRepeats):
+    def first_programs(self):
+        return build(SIXTH)
 
 
 class DeferredAdditionsLeftBehind(unittest.TestCase):

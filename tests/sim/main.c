@@ -166,8 +166,10 @@ static enum quo_kind parse_kind(struct argp_state *state, const char *name)
         return SIM_KIND_SHOPS;
     if (strcmp(name, "everything") == 0)
         return SIM_KIND_EVERYTHING;
+    if (strcmp(name, "repeats") == 0)
+        return SIM_KIND_REPEATS;
     if (strcmp(name, "each") != 0 && !quo_kind_parse(quo_slice_of(name), &kind))
-        argp_error(state, "--kind wants lww, cas, mixed, crdt, each, shops or everything");
+        argp_error(state, "--kind wants lww, cas, mixed, crdt, each, shops, everything or repeats");
     return kind;
 }
 
@@ -249,7 +251,8 @@ static const struct argp_option known[] = {
     {"seconds", KEY_SECONDS, "T", 0, "stop after this time", 0},
     {"kind", KEY_KIND, "KIND", 0,
      "lww, cas, mixed or crdt; each (the default): the seed says which; shops: several features on "
-     "the same keys; everything: all of them",
+     "the same keys; everything: all of them; repeats: writes that are sent again, up to days "
+     "later",
      0},
     {"mutant", KEY_MUTANT, "NAME", 0, "switch one rule off", 0},
     {"unsafe", KEY_UNSAFE, "WHAT", 0,

@@ -1,6 +1,7 @@
 /* The maps, each published in the place of the one before, and read from its text. */
 #include "api/map/io/map_memory.h"
 #include "quorate/map_file.h"
+#include "repeats.h"
 #include "shops.h"
 
 static void name_node(struct quo_node_info *node, uint32_t number, uint64_t seed)
@@ -72,6 +73,12 @@ void sim_maps_make(struct sim *sim)
         likes->id = SIM_LIKES_ID;
         likes->kind = QUO_KIND_CRDT;
         snprintf(likes->name, sizeof likes->name, "likes");
+    }
+    if (s->repeats) {
+        make_namespace(&all->namespaces[all->namespace_count++], REPEAT_MIXED, "cache",
+                       QUO_KIND_MIXED, s);
+        make_namespace(&all->namespaces[all->namespace_count++], REPEAT_CRDT, "social",
+                       QUO_KIND_CRDT, s);
     }
     char why[256];
     enum quo_status status = quo_map_check(all, why, sizeof why);

@@ -34,6 +34,7 @@ BUDGET_CLIENTS = 10000
 LWW, CAS, MIXED, CRDT, SHOPS = (["--kind", kind]
                                 for kind in ("lww", "cas", "mixed", "crdt", "shops"))
 BANK = CAS + ["--accounts"]
+REPEATS = ["--kind", "repeats"]
 OLDER_BANK = BANK + ["--older"]
 SPECIAL = {
     "DEFERRED_REFUSED_AGAIN": (SHOPS, 300, 300),
@@ -176,6 +177,10 @@ SPECIAL = {
     "CONVOY_OF_ANY_NAMESPACES": (SHOPS, 600, 600),
     "RING_OUTRUNS_INTENT": (SHOPS, 100, 100),
     "FLOOR_OUTRUNS_INTENT": (SHOPS, 100, 100),
+    "INTENT_KEEPS_ALL_KINDS": (REPEATS, 100, 100),
+    "BATCH_COLLECTED_EARLY": (REPEATS, 100, 100),
+    "BATCH_NEEDS_KEEPSAKE": (REPEATS, 100, 100),
+    "EXPIRED_CLAIM_IGNORED": (REPEATS, 100, 100),
     "REMOVAL_OUTRUNS_INTENT": (["--kind", "everything"], 500, 500),
     "SNAPSHOT_OF_ANY_GROWTH": (SHOPS, 300, 300),
 }

@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "repeats.h"
 #include "shops.h"
 
 #define SAFETY_US_MAX (30 * SIM_S)
@@ -303,8 +304,8 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     struct sim_swarm swarm = sim_swarm_draw(seed, kind);
     sim->kind = kind;
     sim_begin(sim, seed, &swarm);
-    if (swarm.features != 0) {
-        sim_shops_play(sim);
+    if (swarm.features != 0 || swarm.repeats) {
+        (swarm.repeats ? sim_repeats_play : sim_shops_play)(sim);
         sim_end(sim);
         return;
     }

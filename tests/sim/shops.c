@@ -224,8 +224,7 @@ static void play_faults_and_plans(struct sim *sim)
 
 /* ---- the outage ---- */
 
-/* The processes that still run die and start again. Much of what proxies were sending is lost. */
-static void restart_processes(struct sim *sim, bool nodes_too)
+void shop_restart_processes(struct sim *sim, bool nodes_too)
 {
     for (uint32_t i = nodes_too ? 0 : SIM_NODES_MAX; i < SIM_PROCESSES_MAX; i++) {
         struct sim_process *process = &sim->processes[i];
@@ -256,7 +255,7 @@ static void let_days_pass(struct sim *sim)
 {
     sim_note(sim, "shops: days pass");
     sim->skipped_ms += DAYS_MS;
-    restart_processes(sim, true);
+    shop_restart_processes(sim, true);
     sim_advance(sim, sim->now + SIM_S);
     sim_feature_used(SIM_DAYS, SHOP_LIKES, 1);
     demand_likes(sim);
@@ -283,7 +282,7 @@ static void remove_wide_shop(struct sim *sim)
     sim_note(sim, "shops: the wide one is removed");
     is_removed = true;
     sim_feature_used(SIM_REMOVAL, SHOP_WIDE, SHOP_ALL_KEYS);
-    restart_processes(sim, true);
+    shop_restart_processes(sim, true);
     sim_advance(sim, sim->now + (QUO_FORGOTTEN_MS + 3000) * SIM_MS);
 }
 
@@ -325,7 +324,7 @@ static void play_outage(struct sim *sim)
     sim_note(sim, "shops: the outage begins");
     stop_two_nodes(sim);
     if (sim_chance(&sim->rng, 700))
-        restart_processes(sim, false);
+        shop_restart_processes(sim, false);
     shop_writes_give_up();
     shop_likes_give_up();
     await_answers(sim);

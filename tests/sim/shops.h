@@ -96,6 +96,8 @@ const struct quo_namespace *shop_begin_call(struct shop_call *call, uint32_t sho
 bool shop_send_call(struct shop_call *call, struct sim_process *proxy, enum quo_status status);
 /* Returns whether an answer is still to come; it is not if the proxy has died. */
 bool shop_awaits(struct shop_call *call);
+/* The processes that still run die and start again. Much of what proxies were sending is lost. */
+void shop_restart_processes(struct sim *sim, bool nodes_too);
 /* Draws whether a proxy takes a namespace for full. Each has its own estimate, which changes. */
 bool shop_seems_full(struct sim *sim, bool is_repeated);
 

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "older.h"
+#include "repeats.h"
 #include "shops.h"
 #include "storage-node/engine/cache/store_cached.h"
 
@@ -537,6 +538,8 @@ static enum quo_kind kind_of(uint64_t seed)
 
 struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
 {
+    if (kind == SIM_KIND_REPEATS)
+        return sim_repeats_draw(seed);
     if (kind == SIM_KIND_SHOPS || kind == SIM_KIND_EVERYTHING)
         return sim_shops_draw(seed, kind == SIM_KIND_EVERYTHING);
     struct sim_rng rng;
