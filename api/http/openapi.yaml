@@ -85,7 +85,8 @@ info:
     ## Idempotent retries
 
     A write with an `Idempotency-Key` takes effect once, even if it is sent several times and through
-    several proxies, within the namespace's retention (default 600 s). Later attempts get the answer of
+    several proxies, within the namespace's retention (default 600 s); an atomic batch within a day, if that is
+    longer. After that time it can take effect again. Until then, further attempts get the answer of
     the first one, with `Idempotent-Replayed: ?1`. This includes failures that were decided (412, 409,
     413, 422). If the same `Idempotency-Key` is sent with other content, the request is refused
     (`idempotency-key-reused`). An `Idempotency-Key` belongs to one path: under another path it is another
@@ -126,7 +127,7 @@ info:
     the newest entry first, by the clocks of the proxies. Every entry has an id, by which it can be read
     and deleted. A late entry may belong to a page that was already read, but no further entry will appear
     at or before `complete-before`. An append with an `Idempotency-Key` makes one entry, however late it
-    is repeated; only when that entry is deleted and the namespace's `idempotency_retention` has passed is
+    is repeated; only when that entry is deleted or has expired, and the namespace's `idempotency_retention` has passed is
     the key free again. While attempts overlap, the entry may still move to a newer place. If an append is
     answered with 504, `operation` names its entry: GET says whether it exists.
 
@@ -2262,7 +2263,8 @@ paths:
         (`put`, `delete`, `patch`, `add`), all of them take effect or none: a condition or bound that does
         not hold is answered with 412, and the member `line` says whose. Such a batch needs an
         Idempotency-Key, by which it takes effect once, however often and through whichever proxy it is
-        sent. A `check` line has only a condition, `if-match` or `if-none-match`: it guards the other lines,
+        sent within a day. Later it can take effect again, unless it creates a key with `if-none-match`.
+        A `check` line has only a condition, `if-match` or `if-none-match`: it guards the other lines,
         and leaves the value, ETag and expiry of its key as they are. If the lines are all `get`, they show
         the keys as of one moment.
 
@@ -3722,8 +3724,8 @@ components:
       required: false
       description: |
         The client's name for the write (draft-ietf-httpapi-idempotency-key-header): 1 to 255 characters,
-        an RFC 9651 String in quotes, or bare if they are a token. Kinds `cas` and `mixed`, and appends
-        to timelines.
+        an RFC 9651 String in quotes, or bare if they are a token. Kinds `cas` and `mixed`, appends
+        to timelines, and additions. It is remembered for the namespace's `idempotency_retention` (default 600 s).
       schema: {type: string, minLength: 1}
       example: '"8e03978e-40d5-43dd-bc93-6894a57f9324"'
     As:
@@ -3756,7 +3758,7 @@ components:
       required: false
       description: |
         The name of the whole, as for single requests. With `atomic=1`, writes need one; other batches have
-        the names of their writes in the lines.
+        the names of their writes in the lines. It is remembered for at least a day.
       schema: {type: string, minLength: 1}
       example: '"8e03978e-40d5-43dd-bc93-6894a57f9324"'
     Prefer:
@@ -4146,7 +4148,7 @@ components:
               write_within_ms: {type: integer, description: Likewise of writes.}
               value_max: {type: integer, description: Bytes of a value.}
               idempotency_retention:
-                description: For how many seconds an Idempotency-Key is remembered.
+                description: For how many seconds an Idempotency-Key is remembered; that of an atomic batch for at least a day.
                 type: integer
               require_idempotency_key: {type: boolean, description: 'Whether writes without one are refused.'}
               weight: {type: integer, description: 'Its share of the cluster under overload; 1 if it is missing.'}

@@ -40,7 +40,8 @@ export interface SnapshotOptions extends ReadOptions {
 export interface WriteOptions extends ReadOptions {
     /** Writes only if the current value has this ETag, else throws ConditionFailed. */
     ifMatch?: string;
-    /** Pass an error's key to continue a call that threw OutcomeUnknown, from any process. */
+    /** Pass an error's key to continue a call that threw OutcomeUnknown, from any process. It is
+     * remembered for the namespace's idempotency_retention, ten minutes by default. */
     idempotencyKey?: string;
 }
 
@@ -87,6 +88,7 @@ export interface AddOptions extends ReadOptions {
      * as it does with `else`. A browser sends such an addition again by itself, so there it may
      * count twice. */
     isExact?: boolean;
+    /** It is remembered for the namespace's idempotency_retention, ten minutes by default. */
     idempotencyKey?: string;
 }
 
@@ -318,7 +320,8 @@ export class Quorate {
      * line, such as its ETag or sum; that is null if the call is repeated after a day and the key
      * has forgotten it. If a condition or bound does not hold, throws ConditionFailed with
      * `failedLine`. If all lines are `get`, they show the values as of one moment. Sessions do not
-     * track transactions: to see one at once, read at level "strong". */
+     * track transactions: to see one at once, read at level "strong". A transaction is remembered
+     * for a day, and can take effect again if it is repeated later. */
     transaction(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
     transaction<Lines extends readonly (Line | TypedLine)[]>(lines: readonly [...Lines],

@@ -10,6 +10,10 @@
  * NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
  * argument that makes no sense throws TypeError before anything is sent.
  *
+ * "Once" holds while the cluster remembers the write: for its namespace's idempotency_retention,
+ * ten minutes by default, or for a day if it is a transaction. A later repetition can take effect
+ * again.
+ *
  * An object is one session: at level 'session' it reads what it wrote, through any proxy. What each
  * method takes and returns stands in quorate.d.ts. Times are in milliseconds.
  *

@@ -10,6 +10,9 @@ sent again, to another proxy if one is gone, and takes effect once. A call that 
 NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
 argument that makes no sense raises TypeError or ValueError before anything is sent.
 
+"Once" holds while the cluster remembers the write: for its namespace's idempotency_retention, ten
+minutes by default, or for a day if it is a transaction. A later repetition can take effect again.
+
 An object may be used by several threads, and after fork(). Its threads are one session: at level
 "session" they read what any of them wrote, through any proxy.
 """

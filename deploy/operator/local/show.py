@@ -114,7 +114,7 @@ class Show:
 
     def counter(self) -> None:
         say("A counter needs no reading first: take 50, not below 0, and once however often it is "
-            "sent.")
+            "sent in ten minutes.")
         # Bob's account and the Idempotency-Key are new in each run, so that the results repeat.
         self.ask("/v1/kv/bank/bob", "DELETE")
         path, cheque = "/v1/counters/bank/bob:add", f"cheque-{time.time_ns() // 1000000}"
