@@ -30,7 +30,8 @@ enum quo_line_flag {
     QUO_LINE_FORGOT = 1u << 2, /* a gap: its store may have forgotten something */
     QUO_LINE_BREAK = 1u << 3,  /* the list may lack anything before this line */
     /* Records of the namespace have come without lines. The key names their witnesses, be64 each
-     * [Y12]. The line has BREAK too, so that older releases do not pass it. */
+     * [Y12], and the version's hlc is the entry's epoch, or 0 from release 0.4.0. The line has
+     * BREAK too, so that older releases do not pass it. */
     QUO_LINE_FILLED = 1u << 4,
     /* On the last line of an answer: the node has been without a vote since the position's last
      * complete page, so its list may lack what it had as a witness. */

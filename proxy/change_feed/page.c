@@ -206,6 +206,15 @@ static void retry_round_or_give_up(struct quo_changes_page *page, bool pauses)
         start_node_query_round(page);
 }
 
+/* [Y13] Returns whether the position is new, or has passed every node's list to its end. */
+static bool is_past_all_fills(const struct quo_changes_page *page, const bool *is_at_end)
+{
+    if (page->request.mode != QUO_CHANGES_FOLLOW)
+        return page->request.mode != QUO_CHANGES_SETTLE;
+    return !quo_changes_is_snapshot_tail(page) &&
+           find_missing_required_node(page, is_at_end) == page->node_count;
+}
+
 void quo_changes_on_records_read(struct quo_changes_page *page)
 {
     const enum quo_changes_mode mode = page->request.mode;
@@ -230,6 +239,8 @@ void quo_changes_on_records_read(struct quo_changes_page *page)
     if (mode == QUO_CHANGES_FOLLOW ? is_complete && !quo_changes_is_snapshot_tail(page)
                                    : mode != QUO_CHANGES_SETTLE)
         page->position.complete_ms = page->now_ms;
+    if (is_past_all_fills(page, is_at_end))
+        page->position.filled_epoch = QUO_MAX(page->position.filled_epoch, page->filled_epoch);
     if (is_complete && quo_changes_is_snapshot_tail(page))
         QUO_PROBE(TAIL_COMPLETE);
     /* Only a complete page drops the cursors of unknown nodes, which this proxy may otherwise have
@@ -566,6 +577,7 @@ static enum quo_status ask_for_change_lines_or_fail(struct quo_changes_page *pag
             page->sources[i].status = QUO_UNSUPPORTED;
     }
     page->epochs = quo_cover_sum_epochs(page->job.service);
+    page->filled_epoch = quo_changes_find_filled_epoch(page->job.map);
     page->lacking = 0;
     if (are_nodes_enough(page, is_asked))
         return ask_nodes_for_change_lines(page, is_asked);

@@ -78,6 +78,7 @@ static void decode_node(const uint8_t *bytes, struct quo_position *position)
 
     if (number == EXTRA) {
         position->skipped = id;
+        position->filled_epoch = cursor.boot;
     } else if ((number & EXTRA) == 0) {
         if ((node = find_or_add_node(position, id)) != NULL)
             node->cursor = cursor;
@@ -96,8 +97,9 @@ size_t quo_position_format(const struct quo_position *position,
 
     bytes[HASH_SIZE] = quo_version_is_none(scope->snapshot) ? FORMAT_ORDINARY : FORMAT_TAIL;
     put_u48(bytes + HASH_SIZE + 1, position->complete_ms);
-    if (position->skipped != 0)
-        len += encode_node(bytes + len, position->skipped, EXTRA, (struct quo_line_cursor){0});
+    if (position->skipped != 0 || position->filled_epoch != 0)
+        len += encode_node(bytes + len, position->skipped, EXTRA,
+                           (struct quo_line_cursor){.boot = position->filled_epoch});
     for (uint32_t i = 0; i < position->count; i++) {
         const struct quo_position_node *node = &position->nodes[i];
         const uint64_t flags = (node->is_ahead ? AHEAD : 0) | (node->is_witness ? WITNESS : 0);
@@ -120,7 +122,7 @@ bool quo_position_parse(struct quo_slice text, const struct quo_position_scope *
         bytes[HASH_SIZE] > FORMAT_TAIL || quo_get_u64(bytes) != hash_position(scope, bytes, len))
         return false;
     ret->complete_ms = get_u48(bytes + HASH_SIZE + 1);
-    ret->skipped = ret->count = 0;
+    ret->skipped = ret->filled_epoch = ret->count = 0;
     for (const uint8_t *at = bytes + HEAD; at < bytes + len; at += NODE_SIZE)
         decode_node(at, ret);
     return true;

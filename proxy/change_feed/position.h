@@ -6,6 +6,7 @@
  *
  * A cursor that runs ahead, the mark of a witness and `skipped` are written like further nodes,
  * with the top bit of the line set. Older releases take them for nodes that have left.
+ * `filled_epoch` takes the place of the boot beside `skipped`.
  *
  * The hash covers the rest and the scope, so a damaged or foreign position is refused.
  */
@@ -27,8 +28,9 @@ struct quo_position_node {
 };
 
 struct quo_position {
-    uint64_t complete_ms; /* The time of the last complete page, by the nodes' clocks. */
-    uint64_t skipped;     /* A digest of the partitions that the cursors ahead leave out, or 0. */
+    uint64_t complete_ms;  /* The time of the last complete page, by the nodes' clocks. */
+    uint64_t skipped;      /* A digest of the partitions that the cursors ahead leave out, or 0. */
+    uint32_t filled_epoch; /* Fills up to this epoch hold no news for the follower [Y13]. */
     uint32_t count;
     struct quo_position_node nodes[QUO_NODES_MAX];
 };

@@ -126,7 +126,7 @@ static enum step choose_step(struct quo_changes_page *page, const struct quo_lin
     struct quo_changes_record *record = find_record_of_line(page, line);
     struct quo_changed item;
 
-    if ((line->flags & QUO_LINE_FILLED) != 0 && !QUO_MUTANT(FILL_UNWITNESSED))
+    if (quo_changes_needs_witness(page, line))
         return page->lacking > 0 || quo_changes_call_witness(page, node, line) ? STEP_SKIP
                                                                                : STEP_STOP;
     if (record == NULL)

@@ -16,7 +16,13 @@ void sim_followed_judge(struct sim *sim, const struct quo_changes_answer *page);
 /* Whether a delete of the item has reached its quorum so late that the feed may miss it. */
 bool sim_followed_is_late(const struct quo_changed *item);
 
-/* followers.c: fails the run unless something has happened that may end a position. */
-void sim_followers_judge_too_old(struct sim *sim);
+/* When a position was asked for, and the epoch of the map that its proxy had then. */
+struct sim_position_origin {
+    uint64_t us;
+    uint32_t epoch;
+};
+
+/* followers.c: fails the run unless something has happened that may end this position. */
+void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin origin);
 
 #endif

@@ -17,6 +17,7 @@
 #define FROZEN_MS                                                                                  \
     6000u /* by which a proxy that stands still may put off the last read of a wait                \
            */
+#define ROUNDING_US (4 * SIM_MS) /* Nodes reckon ages in whole milliseconds. */
 #define QUIET_PAGES 3u
 #define DEMAND_US (60 * SIM_S)
 #define DEMAND_TIMEOUT_MS 2000u
@@ -53,6 +54,7 @@ struct client {
     uint32_t quiet_pages;
     bool has_position, has_tail;
     struct quo_position saved, position, tail_position;
+    struct sim_position_origin origin;
     struct quo_version snapshot;
     /* By thing. A value is a hash of what a read shows, and 0 if it shows nothing. */
     uint64_t copy[THINGS_MAX], read[THINGS_MAX];
@@ -334,26 +336,43 @@ static void on_ended(void *context, const struct quo_snapshot_answer *answer)
 
 /* ---- pages ---- */
 
-/* [Y12] A fill has all old replicas as witnesses, but fewer in a growth or beside full disks, and
- * none if the new replica has gone back to a copy. */
-static bool may_witnesses_be_lost(const struct sim *sim)
+/* Returns whether plans from this epoch on may have moved a key whose former replicas have all left
+ * or lost data. In a growth or beside full disks, just one of them may have had its last write. */
+static bool may_former_replicas_be_lost(const struct sim *sim, uint32_t epoch)
 {
     const struct sim_swarm *s = &sim->swarm;
-    uint32_t unfit = sim_map_newest(sim)->removed_count;
+    uint32_t lost = 0;
     bool is_one_enough = s->grows;
     for (uint32_t n = 0; n < s->nodes; n++) {
-        unfit += sim->disks[n].forgot;
+        bool has_left = false;
+        for (uint32_t e = epoch; e < sim->map_count; e++)
+            has_left |= sim_map_has_node(sim, e, n) && !sim_map_has_node(sim, e + 1, n);
+        lost += has_left || sim->disks[n].forgot;
         is_one_enough |= sim->disks[n].was_full;
-        is_one_enough |= sim->disks[n].forgot && sim->disks[n].copy != NULL;
     }
-    return s->move && unfit >= (is_one_enough ? 1 : s->n);
+    return epoch < sim->map_count && lost >= (is_one_enough ? 1 : s->n);
 }
 
-void sim_followers_judge_too_old(struct sim *sim)
+/* A list is interrupted if its node goes back to a copy from the middle of a move. */
+static bool may_list_lack_lines(const struct sim *sim, uint32_t node)
 {
-    bool may_be = sim->swarm.grace_ms > 0 || may_witnesses_be_lost(sim);
-    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
-        may_be |= sim->disks[n].is_trimmed;
+    const struct sim_disk *disk = &sim->disks[node];
+    return disk->is_trimmed || (sim->swarm.move && disk->forgot && disk->copy != NULL);
+}
+
+/* These are the reasons of api/docs/changes.md, "Starting again". Plans that were over when the
+ * position was taken are none, and neither are the nodes that had left by then. */
+void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin origin)
+{
+    const uint64_t grace_us = sim->swarm.grace_ms * SIM_MS;
+    uint32_t epoch = origin.epoch;
+    while (epoch > 1 && !sim_map_is_at_rest(sim, epoch))
+        epoch--;
+    bool may_be = may_former_replicas_be_lost(sim, epoch) ||
+                  (grace_us > 0 && sim->now - origin.us + ROUNDING_US > grace_us / 4 * 3);
+    for (; epoch <= sim->map_count; epoch++)
+        for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+            may_be |= sim_map_has_node(sim, epoch, n) && may_list_lack_lines(sim, n);
     if (!may_be)
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "a position is too old without a reason");
 }
@@ -365,7 +384,7 @@ static void on_page(void *context, const struct quo_changes_answer *page)
              client->is_chain ? "chain" : "follower", (int)client->step, (int)page->verdict,
              quo_status_text(page->refusal), page->count, page->is_complete ? ", complete" : "");
     if (page->refusal == QUO_TOO_OLD) {
-        sim_followers_judge_too_old(sim_world);
+        sim_followers_judge_too_old(sim_world, client->origin);
         restart_client(client);
     } else if (page->verdict != QUO_VERDICT_FOUND) {
         retry_step(client);
@@ -411,6 +430,8 @@ static enum quo_status ask_page(struct sim_process *proxy, struct client *client
     };
     struct quo_job *job;
     quo_ticket ticket;
+    if (client->step == STEP_BEGIN)
+        client->origin = (struct sim_position_origin){sim->now, proxy->map->epoch};
     if (!client->is_chain)
         sim_followed_ask();
     if (!is_tail && request.mode != QUO_CHANGES_NOW && sim_chance(&sim->rng, 150)) {

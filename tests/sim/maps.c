@@ -186,3 +186,17 @@ const struct quo_entry *sim_map_entry_of(const struct sim *sim, uint32_t partiti
     const bool is_deferred = next->state == QUO_ENTRY_JOINT && next->epoch == epoch + 1;
     return is_deferred ? &sim->maps[epoch - 1]->map.entries[partition] : NULL;
 }
+
+bool sim_map_has_node(const struct sim *sim, uint32_t epoch, uint32_t node)
+{
+    return quo_map_node(&sim->maps[epoch - 1]->map, sim->all->nodes[node].replica) >= 0;
+}
+
+bool sim_map_is_at_rest(const struct sim *sim, uint32_t epoch)
+{
+    const struct quo_map *map = &sim->maps[epoch - 1]->map;
+    bool rest = map->plan.id == 0;
+    for (uint32_t i = 0; i < sim->swarm.partitions; i++)
+        rest &= map->entries[i].state == QUO_ENTRY_NORMAL;
+    return rest;
+}

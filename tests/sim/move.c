@@ -199,10 +199,7 @@ static void make_last_plan(struct sim *sim)
 
 static bool all_rest(const struct sim *sim)
 {
-    const struct quo_map *last = sim_map_newest(sim);
-    bool rest = last->plan.id == 0;
-    for (uint32_t i = 0; i < sim->swarm.partitions; i++)
-        rest &= last->entries[i].state == QUO_ENTRY_NORMAL;
+    bool rest = sim_map_is_at_rest(sim, sim->map_count);
     for (uint32_t i = 0; i < SIM_PROCESSES_MAX; i++)
         rest &= !sim->processes[i].alive || sim->processes[i].map->epoch == sim->map_count ||
                 (i < SIM_NODES_MAX && sim->disks[i].wiped);

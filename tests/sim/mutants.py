@@ -163,6 +163,7 @@ SPECIAL = {
     "SKIPPING_STOPS": (["--followers"], 3000, 3000),
     "SKIPPED_FORGOTTEN": (["--followers"], 3000, 3000),
     "FILL_UNWITNESSED": (["--followers"], 30000, 30000),
+    "OLD_FILL_ENDS_POSITION": (["--followers"], 10000, 10000),
     "LOSS_UNSHARED": (LWW, 3000, 3000),
     "VOID_QUORUM_PASSES": (LWW, 3000, 3000),
     "VOID_BESIDE_SILENT": (LWW, 10000, 10000),

@@ -1,6 +1,9 @@
 /* A late phase of seeds with a follower: some partitions lose their quorum while the follower is
  * behind. Whatever has its quorum makes progress, so it must hear of every later write that
- * succeeds. When the nodes are back, it must hear of the rest. */
+ * succeeds. When the nodes are back, it must hear of the rest.
+ *
+ * Where there are enough spare nodes, all nodes are then replaced. A position that is taken
+ * afterwards, while one node is away, must go on when that node is back. */
 #include "followed.h"
 #include "proxy/service/intents/decided.h"
 
@@ -12,6 +15,7 @@ static const char names[KEYS] = {'A', 'B', 'C', 'D', 'E', 'F', 'G', 'H'};
 static struct sim_rng rng;
 static struct {
     struct quo_position position;
+    struct sim_position_origin origin;
     bool is_answered, is_done, is_complete, is_too_old;
     struct quo_version written[KEYS], heard[KEYS];
 } client;
@@ -97,7 +101,7 @@ static void demand_keys(struct sim *sim, const struct quo_version *written, cons
         sim_advance(sim, sim->now + (client.is_done ? 1 : 200) * SIM_MS);
     }
     if (client.is_too_old)
-        sim_followers_judge_too_old(sim);
+        sim_followers_judge_too_old(sim, client.origin);
     else if (find_unheard(written) < KEYS)
         sim_violate(sim, client.is_complete ? SIM_CONSISTENCY : SIM_LIVENESS, SIM_KEYS_MAX,
                     "the follower does not hear of key %c %s", names[find_unheard(written)], when);
@@ -128,22 +132,33 @@ static void cut_off_nodes(struct sim *sim, uint32_t victims, bool is_blocked)
     sim_advance(sim, sim->now + 2 * SIM_S);
 }
 
-void sim_outages_play(struct sim *sim)
+static bool is_world_fit(const struct sim *sim)
 {
     const struct sim_swarm *s = &sim->swarm;
-    struct quo_version later[KEYS] = {{0}};
-    bool is_fit = !sim_failed(sim) && s->follow_us != 0 && s->nodes > s->n && s->partitions > 1;
+    bool is_fit = !sim_failed(sim) && s->follow_us != 0 && s->nodes > s->n && !s->reuses_name;
     for (uint32_t n = 0; n < s->nodes; n++)
         is_fit &= !sim->disks[n].wiped;
-    if (!is_fit || s->reuses_name)
+    return is_fit;
+}
+
+static bool take_position(struct sim *sim)
+{
+    memset(&client, 0, sizeof client);
+    client.origin = (struct sim_position_origin){sim->now, sim_proxy(sim, 0)->map->epoch};
+    ask_page(sim, QUO_CHANGES_NOW);
+    client.is_complete = false;
+    return client.is_done;
+}
+
+void sim_outages_play(struct sim *sim)
+{
+    struct quo_version later[KEYS] = {{0}};
+    if (!is_world_fit(sim) || sim->swarm.partitions == 1)
         return;
     sim_rng_seed(&rng, sim->seed ^ 0x6f757461);
-    memset(&client, 0, sizeof client);
     sim->is_oracle_off = true;
-    ask_page(sim, QUO_CHANGES_NOW);
-    if (!client.is_done)
+    if (!take_position(sim))
         return;
-    client.is_complete = false;
     write_keys(sim, client.written);
     const uint32_t victims = choose_victims(sim);
     cut_off_nodes(sim, victims, true);
@@ -151,4 +166,39 @@ void sim_outages_play(struct sim *sim)
     demand_keys(sim, later, "while other partitions lack their quorum");
     cut_off_nodes(sim, victims, false);
     demand_keys(sim, client.written, "when its quorum is back");
+}
+
+/* Replaces the nodes one after the other. Returns a bit for the first new one. */
+static uint32_t replace_all_nodes(struct sim *sim)
+{
+    const uint32_t epoch = sim->map_count;
+    uint32_t first = 0;
+    for (uint32_t old = 0, spare = 0; old < sim->swarm.nodes && !sim_failed(sim); old++) {
+        if (!sim_map_has_node(sim, epoch, old))
+            continue;
+        while (sim_map_has_node(sim, epoch, spare))
+            spare++;
+        first = first != 0 ? first : 1u << spare;
+        sim_operator_replaces(sim, old, spare++);
+        sim_move_await(sim);
+    }
+    return first;
+}
+
+void sim_outages_play_after_renewal(struct sim *sim)
+{
+    const struct sim_swarm *s = &sim->swarm;
+    if (!is_world_fit(sim) || !s->move || s->rs == s->n ||
+        2 * sim_map_newest(sim)->node_count > s->nodes || sim->map_count + 150 > SIM_MAPS_MAX)
+        return;
+    sim_rng_seed(&rng, sim->seed ^ 0x72656e65);
+    sim->is_oracle_off = true;
+    const uint32_t absent = replace_all_nodes(sim);
+    cut_off_nodes(sim, absent, true);
+    const bool has_position = !sim_failed(sim) && take_position(sim);
+    cut_off_nodes(sim, absent, false);
+    if (!has_position)
+        return;
+    write_keys(sim, client.written);
+    demand_keys(sim, client.written, "after all nodes were replaced");
 }

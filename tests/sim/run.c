@@ -339,6 +339,7 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     sim_listing_demand(sim, "fruit");
     sim_periods_play(sim);
     sim_outages_play(sim);
+    sim_outages_play_after_renewal(sim);
     sim_losses_play(sim);
     sim_deferred_play(sim);
     if (swarm.reuses_name)

@@ -34,7 +34,7 @@
  *   order.c    judges the one order across keys, and snapshots
  *   followers.c  a follower of changes, and a chain of backups
  *   followed.c   judges what the follower is told
- *   outages.c  takes the quorum of some partitions away under a follower
+ *   outages.c  cuts nodes off under a follower, or while it takes its position
  *   losses.c   takes a write quorum back in time under a follower
  *   periods.c  holds up writes that were given up, while later ones are made
  *   deferred.c  silences a replica of a counter, which must go on taking keyed additions
@@ -1119,6 +1119,7 @@ void sim_demand_votes(struct sim *sim);
 void sim_periods_play(struct sim *sim);
 void sim_losses_play(struct sim *sim);
 void sim_outages_play(struct sim *sim);
+void sim_outages_play_after_renewal(struct sim *sim);
 void sim_deferred_play(struct sim *sim);
 
 /* idle.c */
@@ -1133,6 +1134,9 @@ void sim_progress_demand(struct sim *sim);
 void sim_maps_make(struct sim *sim);
 /* The number of a node; -1: there is none of this id. */
 int sim_node_of(const struct sim *sim, uint64_t replica);
+bool sim_map_has_node(const struct sim *sim, uint32_t epoch, uint32_t node);
+/* Returns whether the map of this epoch has neither a plan nor a moving partition. */
+bool sim_map_is_at_rest(const struct sim *sim, uint32_t epoch);
 void sim_maps_free(struct sim *sim);
 /* Returns the snapshot of a text, which lasts until the seed ends. */
 struct quo_map_snapshot *sim_map_parse(struct sim *sim, struct quo_slice text);

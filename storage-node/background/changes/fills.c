@@ -131,8 +131,10 @@ static void name_witnesses(struct quo_line_writer *w, const struct quo_entry *en
 {
     const uint8_t count = count_old_holders(entry, quo_entry_count_holders(entry, ns));
     uint8_t witnesses[8 * QUO_REPLICAS_MAX];
-    struct quo_line line = {
-        .flags = QUO_LINE_FILLED | QUO_LINE_BREAK, .ns = ns->id, .key.data = witnesses};
+    struct quo_line line = {.flags = QUO_LINE_FILLED | QUO_LINE_BREAK,
+                            .ns = ns->id,
+                            .version.hlc = entry->epoch,
+                            .key.data = witnesses};
     for (uint8_t i = 0; i < count; i++) {
         quo_put_u64(witnesses + line.key.len, entry->replicas[i]);
         line.key.len += (equal >> i & 1) != 0 ? 8 : 0;

@@ -55,6 +55,20 @@ TEST(the_text_has_cursors_that_run_ahead_and_witnesses)
     assert_int_equal(quo_position_get_cursor(&parsed, 102).number, 3);
 }
 
+TEST(the_text_has_the_epoch_of_past_fills)
+{
+    static struct quo_position later;
+
+    later = written;
+    later.filled_epoch = 41;
+    assert_true(quo_position_parse(quo_slice(text, quo_position_format(&later, &usual, text)),
+                                   &usual, &parsed));
+    assert_int_equal(parsed.filled_epoch, 41);
+    assert_true(parsed.skipped == 0 && parsed.count == written.count);
+    assert_true(is_accepted(usual, usual));
+    assert_int_equal(parsed.filled_epoch, 0);
+}
+
 TEST(a_position_is_bound_to_its_scope)
 {
     const struct quo_position_scope tail = {.cluster = 7, .ns = 1, .snapshot = snapshot};

@@ -1,4 +1,5 @@
 /* Which answers of the nodes make a page of changes, and when it is complete. */
+#include "proxy/change_feed/page.h"
 #include "tests/unit/changes/lists.h"
 
 static void lose_node(uint64_t node)
@@ -179,6 +180,59 @@ TEST(a_position_ends_when_all_witnesses_have_left_or_have_forgotten)
     lists[0].items =
         quo_slice(bytes, put_line(bytes, 0, &(struct quo_line){.flags = QUO_LINE_NO_WITNESS}));
     expect_refusal(QUO_TOO_OLD, 2);
+}
+
+/* Takes a new position while node 2 is silent, under a map of epoch 20 that plans have made. */
+static uint32_t take_position_after_plans(void)
+{
+    w.map.epoch = 20;
+    w.map.entries_digest = 1;
+    lists[2].is_silent = true;
+    request.mode = QUO_CHANGES_NOW;
+    expect_page("", true);
+    request.mode = QUO_CHANGES_FOLLOW;
+    lists[2].is_silent = false;
+    return position.filled_epoch;
+}
+
+TEST(only_a_fill_from_before_the_position_needs_no_witness)
+{
+    add_fill(2, 0, 0);
+    take_position_after_plans();
+    expect_refusal(QUO_TOO_OLD, 2); /* A line without an epoch may be of any age. */
+    lists[2].lines[0].version.hlc = 21;
+    expect_refusal(QUO_TOO_OLD, 2);
+    lists[2].lines[0].version.hlc = 20;
+    expect_page("", true);
+    assert_int_equal(cursor_of(2), 1);
+}
+
+TEST(a_fill_is_not_past_while_its_plan_or_its_move_goes_on)
+{
+    w.map.plan.id = 15;
+    assert_int_equal(take_position_after_plans(), 14);
+    w.map.cancelled = 10;
+    w.map.entries[3].epoch = 12;
+    w.map.entries[3].state = QUO_ENTRY_JOINT;
+    assert_int_equal(quo_changes_find_filled_epoch(&w.map), 11);
+    w.map.entries[3].state = QUO_ENTRY_GONE;
+    assert_int_equal(quo_changes_find_filled_epoch(&w.map), 0);
+}
+
+TEST(later_fills_are_past_once_all_lists_were_read)
+{
+    take_position_after_plans();
+    w.map.epoch = 30;
+    lists[2].is_silent = true;
+    expect_page("", true);
+    assert_int_equal(position.filled_epoch, 20);
+    lists[2].is_silent = false;
+    request.mode = QUO_CHANGES_SETTLE;
+    expect_page("", true);
+    assert_int_equal(position.filled_epoch, 20);
+    request.mode = QUO_CHANGES_FOLLOW;
+    expect_page("", true);
+    assert_int_equal(position.filled_epoch, 30);
 }
 
 TEST(a_page_is_not_complete_while_a_quorum_has_more)
