@@ -25,6 +25,7 @@
 #include "storage-node/settings.h"
 #include "storage-node/store_setting.h"
 
+#define RECENT_KEY_BYTES (4u << 20)
 #define WHY_MAX 2048u
 #define DRAIN_US 10000000u
 #define CACHE_BYTES_PER_TABLE 32768u
@@ -369,6 +370,7 @@ static void make_server(bool new_replicas)
         .mark = quo_node_uses_rocksdb() ? &node.mark : NULL,
         .accepts_loss = quo_mark_has_accept_loss_file(settings->data),
         .keeps_changes = settings->changes_bytes > 0,
+        .recent_key_bytes = RECENT_KEY_BYTES,
         .forgotten_ms = (uint32_t)settings->vote_wait_ms,
         .delete_grace_ms = settings->delete_grace_ms,
         .collect_every_ms = settings->collect_every_ms,

@@ -65,6 +65,9 @@ struct quo_server_options {
     const struct quo_mark *mark;
     bool accepts_loss;  /* the operator lets the node vote without recovering what it forgot */
     bool keeps_changes; /* the node keeps a list of changes */
+    /* Without that list, it remembers at least so many bytes of the keys written last, for replicas
+     * that catch up. This takes up to twice as much memory. */
+    uint32_t recent_key_bytes;
     /* Returns whether a connection was opened by a node. If this is NULL, none was. */
     bool (*is_node)(struct quo_transport *transport, uint64_t peer);
     /* The newest QUO_PROTOCOL_... that all connected proxies and nodes know (net.h). NULL: they

@@ -337,5 +337,22 @@ class Faults(ChangesTest):
         self.assertEqual(follower.copy, {"a": "1"})
 
 
+class WithoutList(ChangesTest):
+    options = {"node_settings": "changes_bytes = 0;"}
+
+    def test_a_restarted_node_still_fetches_just_the_keys_that_it_missed(self):
+        """If the others read their stores instead, they send pages, and get no queries."""
+        def count_queries():
+            return sum(metric(node, "quorate_node_queries_total") for node in others)
+
+        *others, restarted = self.cluster.nodes
+        restarted.terminate()
+        for number in range(20):
+            self.assertLess(self.client.put(f"k{number}", b"x", "", "bank").status, 300)
+        before = count_queries()
+        restarted.start()
+        wait_until(lambda: count_queries() >= before + 20, 30, "each key is asked for")
+
+
 if __name__ == "__main__":
     unittest.main()

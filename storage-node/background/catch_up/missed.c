@@ -461,7 +461,9 @@ static enum quo_status init_missed_task(struct quo_server *server,
     for (uint32_t i = 0; i < server->partition_count; i++)
         missed->wanted[i] = true;
     missed->next = server->partition_count; /* until another node can be reached */
-    return QUO_OK;
+    if (options->keeps_changes || options->recent_key_bytes == 0)
+        return QUO_OK;
+    return quo_written_keep_recent(server, options->recent_key_bytes);
 }
 
 static void free_missed_task(struct quo_server *server)

@@ -71,7 +71,8 @@ struct quo_missed {
     struct quo_missed_answer *answers; /* the answers that are being prepared */
     uint32_t answer_count;
 
-    struct quo_written *written; /* NULL unless a replica has asked lately. */
+    /* On a node with a list of changes, this is NULL unless a replica has asked lately. */
+    struct quo_written *written;
 };
 
 /* missed.c */
@@ -103,6 +104,9 @@ uint64_t quo_missed_first_unshared_line(const struct quo_server *server, uint32_
 
 /* written.c */
 
+/* For a node without a list: keeps at least so many bytes of the latest keys in memory from now on.
+ * Returns QUO_OK or QUO_NO_MEMORY. */
+enum quo_status quo_written_keep_recent(struct quo_server *server, uint32_t bytes);
 /* Returns QUO_OK if the keys written since that line are at hand, QUO_MORE while the list is being
  * read, and otherwise QUO_UNAVAILABLE. With `needs_all`, the list must reach back that far.
  */

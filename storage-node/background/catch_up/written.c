@@ -1,6 +1,8 @@
 /* Sorts the end of the list of changes by partition, for replicas that ask what they have missed.
  * The list is read once for all partitions, and later writes are added as they come. If the keys do
- * not fit into memory, it is read again for each run of partitions that does. */
+ * not fit into memory, it is read again for each run of partitions that does.
+ *
+ * A node without a list adds its writes all the time, and drops the older half now and then. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
@@ -22,6 +24,12 @@ struct quo_written {
     bool is_reading, is_full, was_used;
     uint64_t lost;     /* Lines up to this one may be missing. */
     uint64_t asked_us; /* When a partition of the run was last asked for. */
+    struct {
+        uint32_t bytes;    /* The size of a half; 0 if the node has a list. */
+        uint32_t older;    /* The older half ends at this offset. */
+        uint64_t older_us; /* When that half was full. */
+        uint64_t lost_us;  /* Keys that were written until then may be missing. */
+    } recent;
     struct quo_range range;
     uint8_t bounds[16];
     uint8_t *items;
@@ -67,6 +75,28 @@ static void add_key(struct quo_written *w, struct quo_slice key)
     w->len += ITEM_HEAD + (uint32_t)key.len;
 }
 
+/* Items begin at offset 1, so a link to one that is dropped becomes 0, which ends its chain. */
+static uint32_t shift_offset(uint32_t offset, uint32_t dropped)
+{
+    return offset - QUO_MIN(offset, dropped);
+}
+
+static void drop_older_half(struct quo_written *w)
+{
+    const uint32_t dropped = w->recent.older;
+    w->len -= dropped;
+    memmove(w->items + 1, w->items + 1 + dropped, w->len - 1);
+    for (uint32_t at = 1; at < w->len; at += ITEM_HEAD + (uint32_t)key_at(w, at).len)
+        quo_put_u32(w->items + at, shift_offset(quo_get_u32(w->items + at), dropped));
+    for (uint32_t p = 0; p < w->count; p++)
+        w->last[p] = shift_offset(w->last[p], dropped);
+    /* A key that is written again must get into the new half too. */
+    memset(w->seen, 0, sizeof w->seen);
+    w->recent.older = w->len - 1;
+    w->recent.lost_us = w->recent.older_us;
+    w->recent.older_us = quo_mono_us(w->server->env);
+}
+
 void quo_written_add_group(struct quo_group *group)
 {
     struct quo_written *w = group->server->background->missed.written;
@@ -74,6 +104,8 @@ void quo_written_add_group(struct quo_group *group)
          at = at->next_in_group)
         if (at->is_change)
             add_key(w, at->entry.key);
+    if (w != NULL && w->recent.bytes != 0 && w->len - w->recent.older > w->recent.bytes)
+        drop_older_half(w);
 }
 
 /* ---- reading the list ---- */
@@ -137,7 +169,7 @@ void quo_written_free(struct quo_server *server)
 void quo_written_take_turn(struct quo_server *server)
 {
     struct quo_written *w = server->background->missed.written;
-    if (w == NULL || w->is_reading)
+    if (w == NULL || w->is_reading || w->recent.bytes != 0)
         return;
     if (quo_mono_us(server->env) >= w->asked_us + KEEP_US) {
         quo_written_free(server);
@@ -160,7 +192,7 @@ void quo_written_take_turn(struct quo_server *server)
 uint64_t quo_written_deadline(const struct quo_server *server)
 {
     const struct quo_written *w = server->background->missed.written;
-    if (w == NULL || w->is_reading)
+    if (w == NULL || w->is_reading || w->recent.bytes != 0)
         return UINT64_MAX;
     if (!must_read(w))
         return w->asked_us + KEEP_US;
@@ -192,6 +224,23 @@ static void start_run(struct quo_server *server, uint64_t from, uint32_t partiti
     w->len = 1;
 }
 
+enum quo_status quo_written_keep_recent(struct quo_server *server, uint32_t bytes)
+{
+    start_run(server, 0, 0, server->partition_count);
+    if (server->background->missed.written == NULL)
+        return QUO_NO_MEMORY;
+    server->background->missed.written->recent.bytes = bytes;
+    return QUO_OK;
+}
+
+static bool are_recent_keys_enough(const struct quo_written *w, uint32_t partition,
+                                   uint64_t replica, bool needs_all)
+{
+    return w != NULL && !w->is_full &&
+           (!needs_all ||
+            quo_pairs_find(w->server, partition, replica)->mono_us > w->recent.lost_us);
+}
+
 /* Returns the earliest line that the replica is likely to ask about in any partition. */
 static uint64_t find_earliest_line(const struct quo_server *server, uint64_t replica, uint64_t line)
 {
@@ -215,7 +264,7 @@ enum quo_status quo_written_prepare(struct quo_server *server, uint32_t partitio
     const uint64_t line = quo_missed_first_unshared_line(server, partition, replica);
     const uint64_t now_us = quo_mono_us(server->env);
     if (server->background->changes.entry == NULL)
-        return QUO_UNAVAILABLE;
+        return are_recent_keys_enough(w, partition, replica, needs_all) ? QUO_OK : QUO_UNAVAILABLE;
     if (w != NULL && ((w->is_full && count_fitting(w) == 0) || (needs_all && w->lost > line)))
         return QUO_UNAVAILABLE;
     const bool is_elsewhere = w != NULL && partition - w->first >= w->count;

@@ -49,11 +49,8 @@ static void write_keys(uint32_t nodes, uint32_t from, uint32_t to)
     assert_int_equal(c.refusals, 0);
 }
 
-static void start_filled(uint32_t keys, uint64_t rate)
+static void open_and_fill(uint32_t keys)
 {
-    cluster_prepare(&c, 1);
-    c.options.mend_rate = rate;
-    c.options.keeps_changes = true;
     for (uint32_t i = 0; i < NODES; i++)
         count_reads(c.nodes[i].store);
     cluster_open(&c);
@@ -61,6 +58,14 @@ static void start_filled(uint32_t keys, uint64_t rate)
     cluster_run(&c, SECOND_US);
     write_keys(7, 0, keys);
     cluster_run(&c, 30 * SECOND_US);
+}
+
+static void start_filled(uint32_t keys, uint64_t rate)
+{
+    cluster_prepare(&c, 1);
+    c.options.mend_rate = rate;
+    c.options.keeps_changes = true;
+    open_and_fill(keys);
 }
 
 static bool is_proven(void)
@@ -114,6 +119,26 @@ TEST(a_short_outage_reads_no_partition)
         assert_int_equal(records_read[0] + records_read[1] + records_read[2], 0);
         assert_true(c.bytes < PARTITIONS * (QUO_MISSED_LEAVES_SIZE + 2000) + 100 * 2 * VALUE_LEN);
     }
+    cluster_stop(&c);
+}
+
+TEST(nor_does_it_without_a_list_of_changes)
+{
+    cluster_prepare(&c, 1);
+    c.options.recent_key_bytes = 10000; /* That is room for 450 keys. */
+    open_and_fill(2000);
+    /* Half of the keys are written again, and older ones are dropped during most outages. */
+    for (uint32_t from = 1800; from < 3000; from += 200) {
+        node_close(&c.nodes[2]);
+        write_keys(3, from, from + 400);
+        rejoin_node(2);
+        assert_int_equal(records_read[0] + records_read[1] + records_read[2], 0);
+    }
+    /* After a longer outage, one replica reads each partition once. */
+    node_close(&c.nodes[2]);
+    write_keys(3, 0, 3200);
+    rejoin_node(2);
+    assert_int_equal(records_read[0] + records_read[1] + records_read[2], 3200);
     cluster_stop(&c);
 }
 
@@ -383,6 +408,7 @@ TEST(faults_only_delay_it)
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         cluster_prepare(&c, seed);
         c.options.keeps_changes = seed % 2 == 0;
+        c.options.recent_key_bytes = 20000;
         cluster_open(&c);
         write_keys(3, 0, (uint32_t)below(&c, 5000));
         links_set(&c, true);
