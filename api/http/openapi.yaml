@@ -3565,7 +3565,8 @@ components:
       required: false
       description: |
         The write gets a version later than this moment, so no write that had the same moment as `not-after`
-        can replace it. The write waits for that moment. One that is beyond its timeout gets 503, and one
+        can replace it. The write waits for that moment, and `within` and the default timeout begin
+        afterwards. A moment that is beyond a stated `timeout` gets 503, and one
         that is 5 s ahead or more gets 409 (`too-early`). Deleting a counter of
         kind `crdt` then needs all replicas. Not for atomic batches; in others it applies to each line that
         writes.

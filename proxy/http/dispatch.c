@@ -3,6 +3,7 @@
 #include "proxy/http/common/cors.h"
 #include "proxy/http/server/exchange.h"
 #include "proxy/http/server/traffic.h"
+#include "proxy/service/awaited.h"
 
 /* Several routes may name the same handler. */
 #pragma GCC diagnostic ignored "-Wredundant-decls"
@@ -210,14 +211,60 @@ static uint32_t estimate_admission_cost(const struct quo_parsed *parsed)
     return cost;
 }
 
+/* Returns how far ahead a moment is, or 0 if it is so far that the service will refuse it. */
+static uint64_t find_wait_ms(const struct quo_http *http, uint64_t hlc, uint32_t limit_ms)
+{
+    const uint64_t ms = hlc != 0 ? quo_awaited_ms_left(http->options.service, hlc) : 0;
+
+    return ms < QUO_MIN(limit_ms, QUO_SKEW_MAX_MS) ? ms : 0;
+}
+
+/* [B10] Returns whether the write has to wait for a moment that it names, and was set aside. */
+static bool put_off_if_early(struct quo_http_exchange *exchange, const struct quo_parsed *parsed)
+{
+    const struct quo_http *http = exchange->http;
+    const struct quo_consistency *want = &parsed->consistency;
+    const uint32_t limit_ms = parsed->ask.timeout_ms != 0 ? want->timeout_ms : QUO_SKEW_MAX_MS;
+    struct quo_problem problem;
+
+    if (!quo_method_is_write(parsed->method) || exchange->admission.has_waited ||
+        !quo_http_exchange_read_token(exchange, &problem))
+        return false;
+    const uint64_t start = quo_period_last_hlc_before_start(want->period);
+    const uint64_t start_ms = find_wait_ms(http, QUO_MAX(start, want->awaited_hlc), limit_ms);
+    /* A delete does not wait long for an entry's id, because it can look the entry up instead. */
+    const uint64_t id_ms =
+        find_wait_ms(http, QUO_MAX(parsed->entry.version.hlc, parsed->write.since),
+                     parsed->route == QUO_ROUTE_ENTRY ? want->timeout_ms : limit_ms);
+    const uint64_t wait_ms = QUO_MAX(start_ms, id_ms);
+
+    /* The shortest waits are left to the service, whose timers are exact. */
+    if (wait_ms < QUO_MIN(QUO_FAIR_SWEEP_US / 1000, (want->timeout_ms + 1) / 2))
+        return false;
+    quo_admission_put_off(exchange, wait_ms);
+    return true;
+}
+
+/* A client that states a timeout expects its answer by then, so that one includes the wait. */
+static void deduct_wait_from_timeout(struct quo_consistency *want, uint64_t waited_us)
+{
+    want->timeout_ms -= (uint32_t)QUO_MIN(waited_us / 1000, want->timeout_ms - QUO_TIMEOUT_MIN_MS);
+    if (want->within_ms >= want->timeout_ms)
+        want->within_ms = (want->timeout_ms + 1) / 2;
+}
+
 /* Only data requests have a consistency. All others, health checks among them, never wait. */
 static bool admit_or_queue(struct quo_http_exchange *exchange, struct quo_parsed *parsed)
 {
     struct quo_consistency *want = &parsed->consistency;
-    const uint32_t timeout_ms = want->timeout_ms;
 
-    if (timeout_ms == 0)
+    if (want->timeout_ms == 0)
         return true;
+    if (put_off_if_early(exchange, parsed))
+        return false;
+    if (exchange->admission.early_us != 0 && parsed->ask.timeout_ms != 0)
+        deduct_wait_from_timeout(want, exchange->admission.early_us);
+    const uint32_t timeout_ms = want->timeout_ms;
     if (!quo_admission_admit_or_queue(exchange, parsed->ns, estimate_admission_cost(parsed),
                                       &want->timeout_ms))
         return false;

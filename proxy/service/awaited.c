@@ -1,5 +1,6 @@
 #include "proxy/service/awaited.h"
 
+#include "proxy/service/state.h"
 #include "proxy/service/submit.h"
 
 /* An hlc up to this count leaves room for further versions within its millisecond. */
@@ -27,17 +28,27 @@ uint64_t quo_awaited_hlc(const struct quo_service *service, const struct quo_req
     return QUO_MAX(want->awaited_hlc, QUO_MAX(start, since));
 }
 
-/* Returns the later of our physical clock and that of the node last heard. Like quo_hlc_observe,
- * it ignores a node that is far ahead. That is also measured from the wall clock, because ours may
- * have been set back to follow a slow node. */
+/* Returns the latest of our physical clock and those of the nodes, since versions follow the
+ * fastest node anyway. Like quo_hlc_observe, it ignores a node that is far ahead. That is also
+ * measured from the wall clock, because ours may have been set back to follow a slow node. */
 static uint64_t real_time_ms(const struct quo_service *service)
 {
-    const uint64_t own_ms = quo_physical_ms(service);
-    const uint64_t node_ms =
-        service->heard_ms + (quo_mono_us(service->env) - service->heard_us) / 1000;
-    const uint64_t latest_ms = QUO_MAX(own_ms, quo_wall_ms(service->env)) + QUO_SKEW_MAX_MS;
+    const uint64_t own_ms = quo_physical_ms(service), now_us = quo_mono_us(service->env);
+    const uint64_t heard_ms = service->heard_ms + (now_us - service->heard_us) / 1000;
+    const uint64_t limit_ms = QUO_MAX(own_ms, quo_wall_ms(service->env)) + QUO_SKEW_MAX_MS;
+    uint64_t ms =
+        service->heard_us != 0 && heard_ms <= limit_ms ? QUO_MAX(own_ms, heard_ms) : own_ms;
 
-    return service->heard_us != 0 && node_ms <= latest_ms ? QUO_MAX(own_ms, node_ms) : own_ms;
+    for (uint32_t i = 0; service->node_clocks != NULL && i < service->map->node_count; i++) {
+        int64_t lead_ms;
+
+        /* A node that is down moves no clock any more, so no client may do that in its name. */
+        if (service->liveness.peers[i].up &&
+            quo_node_clocks_get_offset(service->node_clocks, i, ms, now_us, &lead_ms) &&
+            lead_ms > 0 && ms + (uint64_t)lead_ms <= limit_ms)
+            ms += (uint64_t)lead_ms;
+    }
+    return ms;
 }
 
 uint64_t quo_awaited_ms_left(const struct quo_service *service, uint64_t hlc)

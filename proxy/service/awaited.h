@@ -4,7 +4,7 @@
 #ifndef QUORATE_SERVICE_AWAITED_H
 #define QUORATE_SERVICE_AWAITED_H
 
-#include "proxy/service/state.h"
+#include "proxy/service/service.h"
 
 /* Returns the hlc that the request has to wait for, or 0. */
 uint64_t quo_awaited_hlc(const struct quo_service *service, const struct quo_request *request);

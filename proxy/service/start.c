@@ -306,6 +306,9 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
     op->awaits_clock = early_ms > 0;
     if (op->awaits_clock) {
         const uint64_t due_us = quo_mono_us(service->env) + early_ms * 1000;
+        /* The time for the requested level begins after the wait. */
+        if (op->want.fallback != 0 && op->want.within_ms + early_ms < op->want.timeout_ms)
+            op->want.within_ms += (uint32_t)early_ms;
         quo_deadlines_set(&service->deadlines, op, QUO_MIN(due_us, end_us(op)));
         return QUO_OK;
     }

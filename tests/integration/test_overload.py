@@ -12,6 +12,7 @@ import unittest
 import beat
 import http2
 from cluster import Cluster, wait_until
+from test_periods import moment
 
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas"}, {"id": 2, "name": "feed", "kind": "crdt"}]
 LINES = "Content-Type: application/x-ndjson\r\n"
@@ -211,6 +212,36 @@ class Overload(unittest.TestCase):
             self.assertLessEqual(self.metric("quo_http_batch_lines_total") - before[1], 2)
             self.resume_nodes()
         self.assertIn('{"summary":{"lines":300,"succeeded":300,', self.answer(batch))
+
+    def test_writes_that_wait_for_their_moment_leave_the_window_free(self):
+        """Their own queue has room for 4 MiB of one namespace, and refuses the rest."""
+        with beat.standing():
+            query = f"timeout=50s&not-before={moment(0.5)}"
+            early, queued = self.flood(60, query, "x" * 100_000)
+            self.assertEqual(queued, 0)
+            self.resume_nodes()
+            self.assertEqual(self.client.get("0", "timeout=50s").status, 404)
+            bank = self.send("PUT", f"/v1/kv/bank/k?{query}", "x" * 100_000)
+            gone = [self.send("PUT", f"/v1/kv/bank/gone?{query}"),
+                    self.send("POST", f"/v1/batch?not-before={moment(0.5)}",
+                              lines("bank", "put", "abc", value="x"), LINES)]
+            self.wait_for_waiting(62)
+            for link in gone:
+                link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                link.close()
+        self.assertRegex(self.answer(bank), "^HTTP/1.1 20")
+        answers = [self.answer(link) for link in early]
+        written = sum(one.startswith("HTTP/1.1 20") for one in answers)
+        self.assertIn(written, range(38, 43))
+        self.assertEqual(sum("too many wait for the time" in one for one in answers), 60 - written)
+        wait_until(lambda: self.metric("quo_http_requests_waiting") <= 1, 30, "all have ended")
+
+    def test_a_stated_timeout_includes_the_wait_for_a_moment(self):
+        with beat.standing():
+            (link,), _ = self.flood(1, f"timeout=600ms&not-before={moment(0.55)}")
+        answer = self.answer(link)
+        self.assertRegex(answer, "^HTTP/1.1 504")
+        self.assertLess(int(re.search(r"answered within (\d+) ms", answer)[1]), 600)
 
     def test_clients_that_go_away_while_they_wait_leave_nothing_behind(self):
         with beat.standing():

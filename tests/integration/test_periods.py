@@ -2,6 +2,7 @@
 # labels: integration sanitized
 """A write with not-after never replaces one with the same moment as not-before."""
 import base64
+import contextlib
 import datetime
 import hmac
 import json
@@ -9,7 +10,7 @@ import time
 import unittest
 
 from client import new_key
-from cluster import ClusterTest, wait_until
+from cluster import ClusterTest, in_threads, wait_until
 from test_batch import LINES
 
 JSON = {"Content-Type": "application/json"}
@@ -146,6 +147,38 @@ class Periods(PeriodTest):
             self.assertIn("neither not-before nor not-after", answer.problem["detail"])
         self.assertEqual(self.client.put(self.prefix, b"", "not-after=soon").slug, "bad-query")
         self.assertEqual(self.client.get(self.prefix, f"not-after={FUTURE}").slug, "bad-query")
+
+
+class Waiting(PeriodTest):
+    options = {"timeout_ms": 1000}
+
+    def test_the_wait_counts_against_neither_within_nor_a_default_timeout(self):
+        key, timeline = f"/v1/kv/default/{self.prefix}", f"/v1/timelines/social/{self.prefix}"
+        session = self.client.put(self.prefix, b"", "level=session").headers["Session-Token"]
+        cluster = self.client.request("GET", "/v1/namespaces").json["cluster"]
+        start = moment(1.5)
+        hlc = milliseconds(start) << 16
+        token = {"Session-Token": forge(session, cluster, hlc)}
+        line = json.dumps({"op": "put", "ns": "bank", "key": self.prefix, "value": ""}) + "\n"
+        fallback = f"not-before={start}&else=eventual&within=900ms"
+        requests = [("PUT", f"{key}-1?{fallback}", b"", {}),
+                    ("PUT", f"{key}-2?{fallback}&timeout=9s", b"", {}),
+                    ("PUT", key, b"", token),
+                    ("POST", f"{timeline}?id={hlc:016x}{1:016x}", b"x", {}),
+                    ("POST", f"{key}-3/operations/{'0' * 31}1{hlc:016x}:resolve", None, {}),
+                    ("POST", f"/v1/batch?not-before={start}", 3 * line.encode(), LINES)]
+        answers = {}
+
+        def send(number):
+            with contextlib.closing(self.cluster.client()) as client:
+                answers[number] = client.request(*requests[number])
+            self.assertLess(answers[number].status, 300, answers[number])
+            self.assertGreaterEqual(moment(0), start)
+
+        in_threads(send, len(requests))
+        for number in 0, 1:
+            self.assertIn("level=strong", answers[number].headers["Consistency-Receipt"])
+        self.assertEqual(answers[5].body.count(b'"status":20'), 3, answers[5])
 
 
 class NodeDown(PeriodTest):

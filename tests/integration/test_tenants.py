@@ -92,15 +92,23 @@ class Tenants(AccessTest):
 
         plain = path("0" * 31 + "1" + version_ahead()[:16] if "/operations/" in template
                      else version_ahead())
-        yield plain, {}
+        # Without a stated timeout, a write would wait until its moment has come.
+        brief = {one["name"]: "1s" for one in parameters if one["name"] == "timeout"}
+
+        def target(start, query):
+            return f"{start}?{urllib.parse.urlencode({**brief, **query})}".rstrip("?")
+
+        yield target(plain, {}), {}
         for parameter in parameters:
             for value in self.values_of(parameter, known):
                 if parameter["in"] == "query":
-                    yield f"{plain}?{urllib.parse.urlencode({parameter['name']: value})}", {}
+                    yield target(plain, {parameter["name"]: value}), {}
+                elif parameter["name"] == "Consistency":
+                    yield plain, {"Consistency": value}
                 elif parameter["in"] == "header":
-                    yield plain, {parameter["name"]: value}
+                    yield target(plain, {}), {parameter["name"]: value}
                 elif parameter["name"] == "id" and method != "DELETE":
-                    yield path(value), {}
+                    yield target(path(value), {}), {}
 
     def fill_other_tenant(self):
         """Returns what a tenant might have picked up of the other one's, by parameter."""
@@ -170,7 +178,7 @@ class Tenants(AccessTest):
                 own = {"op": op, "ns": f"own-{kind}", "key": "k", **needs}
                 lines = [own, {**own, "not-before": moment(AHEAD)}, {**own, "session_token": token},
                          {**own, "id": version_ahead()}]
-                self.batch(kind, "", lines)
+                self.batch(kind, "", [{**one, "timeout": "1s"} for one in lines])
                 foreign = {**own, "ns": BANK if kind == "cas" else FEED, "key": f"{SECRET}-lock"}
                 self.assertNotIn(b'"status":20', self.batch(kind, "", [foreign]).body)
                 self.assertGreaterEqual(self.batch(kind, "?atomic=1", [own, foreign]).status, 400)

@@ -51,8 +51,9 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
 
 static uint32_t time_left_ms(const struct quo_http_exchange *exchange)
 {
+    const uint64_t began_us = exchange->started_us + exchange->admission.early_us;
     const uint64_t spent_ms =
-        (quo_mono_us(exchange->http->env) - exchange->started_us) / 1000 + QUO_TIMEOUT_MIN_MS;
+        (quo_mono_us(exchange->http->env) - began_us) / 1000 + QUO_TIMEOUT_MIN_MS;
     const uint32_t timeout_ms = exchange->operation.consistency.timeout_ms;
 
     return spent_ms < timeout_ms ? timeout_ms - (uint32_t)spent_ms : QUO_TIMEOUT_MIN_MS;

@@ -8,6 +8,7 @@
 #include "quorate/net.h"
 
 #define ANSWER_AVERAGE 8u /* The number of answers over which their size is averaged. */
+#define EARLY_SHARE 4u    /* Early writes may take this fraction of the memory for bodies. */
 
 static struct quo_http_exchange *exchange_of_queue_item(struct quo_fair_item *item)
 {
@@ -61,6 +62,9 @@ void quo_admission_release_request(struct quo_http_exchange *exchange, size_t an
         quo_fair_remove(&queue->fair, &admission->item);
         count_queued_body(queue, &admission->item, -1);
         free(admission->request);
+    } else if (admission->state == QUO_ADMISSION_EARLY) {
+        quo_fair_remove(&queue->early, &admission->item);
+        free(admission->request);
     } else if (admission->state == QUO_ADMISSION_REFUSED) {
         remove_delayed_refusal(queue, admission);
     }
@@ -104,7 +108,8 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
 {
     struct quo_http_queue *queue = &exchange->http->server->queue;
     struct quo_admission *admission = &exchange->admission;
-    const uint64_t end_us = exchange->started_us + admission->timeout_ms * UINT64_C(1000);
+    const uint64_t end_us =
+        exchange->started_us + admission->early_us + admission->timeout_ms * UINT64_C(1000);
 
     admission->refusal = why;
     if (exchange->connection->http1 == NULL || exchange->line != NULL) {
@@ -136,10 +141,11 @@ static void send_delayed_refusals(struct quo_http_queue *queue, uint64_t now_us)
     }
 }
 
-/* [B6] A request that has used half of its timeout is refused rather than begun, because it could
- * run out of time with an unknown outcome. A line of a batch waits, and holds up the later ones.
- * Its memory is not counted, since the body of the batch is. */
-static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout_ms)
+/* Keeps a copy of the request in `queue` for at most `wait_us`. Returns false if it has refused the
+ * request instead. A line of a batch holds up the later ones. Its memory is not counted, since the
+ * body of the batch is. */
+static bool keep_request(struct quo_http_exchange *exchange, struct quo_fair_queue *queue,
+                         uint64_t wait_us, const char *why_not)
 {
     struct quo_http *http = exchange->http;
     struct quo_admission *admission = &exchange->admission;
@@ -147,26 +153,53 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
     size_t size;
 
     if (!quo_http_check_operation_limit(exchange))
-        return;
-    admission->timeout_ms = timeout_ms;
+        return false;
     admission->request = quo_request_copy(http->parsed.request, &size);
     admission->item.bytes = is_line ? 0 : (uint32_t)(size + sizeof *exchange);
-    admission->item.expires_us = quo_mono_us(http->env) + (is_line ? QUO_TIMEOUT_MAX_MS * 1000u
-                                                                   : timeout_ms * UINT64_C(500));
-    if (admission->request == NULL || !quo_fair_add(&http->server->queue.fair, &admission->item)) {
+    admission->item.expires_us = quo_mono_us(http->env) + wait_us;
+    if (admission->request == NULL || !quo_fair_add(queue, &admission->item)) {
         free(admission->request);
-        refuse_for_overload(exchange, "their queue in this proxy is full", quo_mono_us(http->env));
-        return;
+        refuse_for_overload(exchange, why_not, quo_mono_us(http->env));
+        return false;
     }
-    admission->state = QUO_ADMISSION_QUEUED;
-    count_queued_body(&http->server->queue, &admission->item, 1);
     if (is_line)
         admission->batch->admission.has_queued_line = true;
-    http->server->queue.windows->has_news = true;
+    quo_http_exchange_suspend(exchange);
+    return true;
+}
+
+/* [B6] A request that has used half of its timeout is refused rather than begun, because it could
+ * run out of time with an unknown outcome. A line of a batch waits. */
+static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout_ms)
+{
+    struct quo_http_queue *queue = &exchange->http->server->queue;
+    struct quo_admission *admission = &exchange->admission;
+    const bool is_line = exchange->line != NULL;
+    const uint64_t wait_us = is_line ? QUO_TIMEOUT_MAX_MS * 1000u : timeout_ms * UINT64_C(500);
+
+    admission->timeout_ms = timeout_ms;
+    if (!keep_request(exchange, &queue->fair, wait_us, "their queue in this proxy is full"))
+        return;
+    admission->state = QUO_ADMISSION_QUEUED;
+    count_queued_body(queue, &admission->item, 1);
+    queue->windows->has_news = true;
     /* If its body had to wait, it was counted then. */
     if (is_line || admission->queued_us == 0)
-        quo_count(&http->stats.queued, 1);
-    quo_http_exchange_suspend(exchange);
+        quo_count(&exchange->http->stats.queued, 1);
+}
+
+void quo_admission_put_off(struct quo_http_exchange *exchange, uint64_t wait_ms)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_admission *admission = &exchange->admission;
+
+    admission->item.flow = (uint16_t)(http->parsed.ns - http->options.map->namespaces);
+    admission->timeout_ms = http->parsed.consistency.timeout_ms;
+    if (!keep_request(exchange, &http->server->queue.early, wait_ms * 1000,
+                      "too many wait for the time of their not-before, session token or id"))
+        return;
+    admission->state = QUO_ADMISSION_EARLY;
+    admission->early_us = wait_ms * 1000;
 }
 
 /* The lines of a batch share one turn. If each waited for its own, each would be parsed twice and
@@ -206,7 +239,7 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
         queue->uploads[item->flow].next_us = 0;
         queue->windows->has_news = true;
     }
-    if (!admission->has_waited && !try_bypass_queue(exchange, now_us)) {
+    if (!admission->has_turn && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;
     }
@@ -234,9 +267,10 @@ static void serve_or_expire_request(struct quo_http *http, struct quo_fair_item 
         free(request);
         return;
     }
-    exchange->admission.has_waited = true;
+    exchange->admission.has_waited = exchange->admission.has_turn = true;
     exchange->admission.queued_us =
-        QUO_MAX(exchange->admission.queued_us, now_us - exchange->started_us);
+        QUO_MAX(exchange->admission.queued_us,
+                now_us - exchange->started_us - exchange->admission.early_us);
     if (batch != NULL)
         batch->admission.queued_us = exchange->admission.queued_us;
     if (item->expires_us <= now_us || exchange->connection->cut)
@@ -254,6 +288,25 @@ static void serve_or_expire_request(struct quo_http *http, struct quo_fair_item 
     http->server->queue.batch_in_turn = NULL;
 }
 
+/* From here on, a write whose moment has come is like one that has just arrived. */
+static void serve_early_write(struct quo_http_exchange *exchange, uint64_t now_us)
+{
+    struct quo_admission *admission = &exchange->admission;
+    struct quo_http_request *request = admission->request;
+
+    admission->state = QUO_ADMISSION_NONE;
+    admission->has_waited = true;
+    admission->early_us += now_us - admission->item.expires_us;
+    if (quo_http_exchange_resume(exchange, NULL)) {
+        if (admission->batch != NULL) {
+            admission->batch->admission.has_queued_line = false;
+            quo_pieces_wake_producer(admission->batch);
+        }
+        exchange->http->ops->serve(exchange, request);
+    }
+    free(request);
+}
+
 static void serve_queued_requests(struct quo_timed *timed, uint64_t now_us)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, queue.timed)->http;
@@ -263,6 +316,10 @@ static void serve_queued_requests(struct quo_timed *timed, uint64_t now_us)
     for (; item != NULL; item = next) {
         next = item->next;
         serve_or_expire_request(http, item, now_us);
+    }
+    for (item = quo_fair_take_expired(&queue->early, now_us); item != NULL; item = next) {
+        next = item->next;
+        serve_early_write(exchange_of_queue_item(item), now_us);
     }
     send_delayed_refusals(queue, now_us);
     while ((item = quo_fair_take_next(&queue->fair, false, now_us, inflight_window_has_room,
@@ -280,11 +337,12 @@ static uint64_t next_queue_wakeup_us(struct quo_timed *timed)
     const bool has_uploads = quo_counted(&server->http.stats.uploads_waiting) > 0;
     const uint64_t held_us =
         queue->held_count > 0 ? (queue->tick + 1) * QUO_FAIR_SWEEP_US : UINT64_MAX;
+    const uint64_t expiry_us = QUO_MIN(quo_fair_next_expiry_check_us(&queue->fair),
+                                       quo_fair_next_expiry_check_us(&queue->early));
 
     if ((queue->fair.count > 0 || has_uploads) && queue->windows->has_news)
         return 0;
-    return QUO_MIN(QUO_MIN(quo_fair_next_expiry_check_us(&queue->fair), held_us),
-                   has_uploads ? queue->uploads_sweep_us : UINT64_MAX);
+    return QUO_MIN(QUO_MIN(expiry_us, held_us), has_uploads ? queue->uploads_sweep_us : UINT64_MAX);
 }
 
 void quo_admission_adjust_inflight_windows(struct quo_http *http)
@@ -306,7 +364,8 @@ void quo_admission_init(struct quo_http *http)
     struct quo_http_queue *queue = &http->server->queue;
 
     queue->fair.bytes_max = http->options.shared->bodies_max / http->options.sources->loops;
-    queue->fair.guaranteed = QUO_COST_GUARANTEED;
+    queue->early.bytes_max = queue->fair.bytes_max / EARLY_SHARE;
+    queue->fair.guaranteed = queue->early.guaranteed = QUO_COST_GUARANTEED;
     queue->windows = quo_service_get_congestion_windows(http->options.service);
     queue->timed =
         (struct quo_timed){.deadline = next_queue_wakeup_us, .expire = serve_queued_requests};

@@ -85,16 +85,19 @@ struct quo_pieces_ops {
 struct quo_admission {
     enum {
         QUO_ADMISSION_NONE,
+        QUO_ADMISSION_EARLY, /* It waits for a moment that it names, and not yet for its turn. */
         QUO_ADMISSION_QUEUED,
         QUO_ADMISSION_RUNNING,
         QUO_ADMISSION_REFUSED, /* Its refusal is held back. */
     } state;
     bool has_waited;      /* It is being parsed for the second time, or has been. */
+    bool has_turn;        /* Its turn in the queue has come. */
     bool has_queued_line; /* This is a batch, and must not begin further lines yet. */
     bool is_long_batch;   /* This is a batch whose lines count as large requests. */
     bool keeps_turn;      /* This is a long batch that has begun, and goes before later ones. */
     /* How long it has waited. A batch passes its longest wait on to its lines. */
     uint64_t queued_us;
+    uint64_t early_us;                /* How long it has waited for its moment. */
     uint32_t timeout_ms;              /* Set when it is queued. */
     const char *refusal;              /* The reason, while its refusal is held back. */
     struct quo_http_request *request; /* Its copy, while it is queued. */
@@ -128,10 +131,11 @@ struct quo_http_exchange {
     struct quo_pieces *pieces;
     uint64_t answered_us;
     struct quo_slice method, target, identity, waited_for; /* In the pool, for the log. */
-    const char *traceparent; /* In the pool, for the log; NULL if there is no valid one. */
-    bool is_delayed;         /* It has waited long for its turn, or behind a line that has. */
-    uint8_t namespace_count; /* The entries of `namespaces`. */
-    struct quo_slice origin; /* The origin that may read the response; empty if none. */
+    const char *traceparent;       /* In the pool, for the log; NULL if there is no valid one. */
+    bool is_token_read, has_token; /* `token` is valid, and the request has brought one. */
+    bool is_delayed;               /* It has waited long for its turn, or behind a line that has. */
+    uint8_t namespace_count;       /* The entries of `namespaces`. */
+    struct quo_slice origin;       /* The origin that may read the response; empty if none. */
     char request_id[QUO_REQUEST_ID_MAX + 1]; /* The members from here on are not zeroed. */
     uint8_t namespaces[QUO_ATOMIC_MAX];      /* The indices of those that the answer counts for. */
     struct quo_token token;
@@ -149,6 +153,9 @@ struct quo_slice quo_http_exchange_copy_to_pool(struct quo_http_exchange *exchan
 bool quo_http_is_at_operation_limit(const struct quo_http_exchange *exchange);
 /* Refuses the request and returns false if the connection is full in that sense. */
 bool quo_http_check_operation_limit(struct quo_http_exchange *exchange);
+/* Reads the session token of the request in http->parsed. If it could be forged, a write has to
+ * wait for it [W9]. Returns false with the problem. */
+bool quo_http_exchange_read_token(struct quo_http_exchange *exchange, struct quo_problem *problem);
 /* Admits a data request: checks that the connection has room, reads the session token, and saves in
  * `operation` what the response will need, except the key. Returns false if it refused the request.
  */
@@ -160,6 +167,9 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange);
 bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
                                   const struct quo_namespace *ns, uint32_t cost,
                                   uint32_t *timeout_ms);
+/* Sets the request in http->parsed aside, and serves it anew after `wait_ms`. If there is no room
+ * for it, it is refused. */
+void quo_admission_put_off(struct quo_http_exchange *exchange, uint64_t wait_ms);
 
 /* Returns whether the namespace is not hidden and the sender may read something in it. */
 bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_namespace *ns);

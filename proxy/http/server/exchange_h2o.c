@@ -232,26 +232,38 @@ static struct quo_slice copy_request_header(struct quo_http_exchange *exchange, 
     return quo_slice(out, len > 0 ? quo_request_join_header_values(input, name, out, len) : 0);
 }
 
+bool quo_http_exchange_read_token(struct quo_http_exchange *exchange, struct quo_problem *problem)
+{
+    struct quo_parsed *parsed = &exchange->http->parsed;
+    const struct quo_token_secret *secret = exchange->http->options.secret;
+
+    if (!exchange->is_token_read &&
+        !quo_session_parse(parsed->request, secret, &exchange->has_token, &exchange->token,
+                           problem))
+        return false;
+    exchange->is_token_read = true;
+    if (exchange->has_token && secret->is_derived)
+        parsed->consistency.awaited_hlc = exchange->token.max_hlc;
+    return true;
+}
+
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
 {
     struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
-    bool has_token;
 
     if (!quo_http_check_operation_limit(exchange))
         return false;
-    if (!quo_session_parse(parsed->request, exchange->http->options.secret, &has_token,
-                           &exchange->token, &problem)) {
+    if (!quo_http_exchange_read_token(exchange, &problem)) {
         quo_http_refuse(exchange, &problem);
         return false;
     }
     /* A session begins without a token. It learns nothing from a snapshot, which may show a write
      * that failed afterwards. */
-    exchange->in_session = (has_token && quo_version_is_none(parsed->consistency.snapshot)) ||
-                           parsed->consistency.level == QUO_LEVEL_SESSION ||
-                           parsed->consistency.fallback == QUO_LEVEL_SESSION;
-    if (has_token && exchange->http->options.secret->is_derived)
-        parsed->consistency.awaited_hlc = exchange->token.max_hlc;
+    exchange->in_session =
+        (exchange->has_token && quo_version_is_none(parsed->consistency.snapshot)) ||
+        parsed->consistency.level == QUO_LEVEL_SESSION ||
+        parsed->consistency.fallback == QUO_LEVEL_SESSION;
     exchange->session_key = quo_token_key(parsed->ns->id, quo_slice(parsed->key, parsed->key_len));
     exchange->operation = quo_operation_from_parsed(parsed);
     if (!quo_method_is_write(parsed->method)) {

@@ -121,6 +121,7 @@ struct quo_http_queue {
     struct quo_windows *windows;
     const struct quo_http_exchange *batch_in_turn;
     struct quo_fair_queue fair;
+    struct quo_fair_queue early; /* These writes take no turns, but expire at their moments. */
     /* Refusals that are held back, in a timing wheel whose ticks are QUO_FAIR_SWEEP_US long. */
     struct quo_fair_item *held[QUO_HELD_TICKS];
     uint64_t tick; /* The first one whose refusals have not been sent. */

@@ -152,6 +152,43 @@ TEST(a_retry_succeeds_after_following_a_slow_clock)
     assert_true(a.response.change.changed.hlc > put.above);
 }
 
+TEST(waiting_for_a_moment_does_not_make_a_write_fall_back)
+{
+    struct quo_request put = world_request(&w, 1, QUO_REQUEST_PUT, "k", "one");
+
+    put.consistency.fallback = QUO_LEVEL_EVENTUAL;
+    put.consistency.within_ms = 5;
+    put.consistency.period.not_before_ms = w.wall_ms + 8;
+    world_submit(&w, 0, &put, &a);
+    world_wait(&w, 9);
+    world_end_turn(&w);
+    world_pass(&w, 2);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.receipt.level, QUO_LEVEL_STRONG);
+}
+
+TEST(a_write_does_not_wait_for_the_time_of_the_fastest_node)
+{
+    static struct quo_node_clocks clocks;
+    struct quo_service *service = w.services[0].service;
+    struct quo_transport *transport = &w.services[0].transport;
+    struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
+
+    service->node_clocks = &clocks;
+    put.consistency.timeout_ms = 100;
+    put.consistency.awaited_hlc = (w.wall_ms + 3000) << 16;
+    /* Other loops have heard these nodes. One is too far ahead to count, and the other is down. */
+    quo_node_clocks_record_time(&clocks, 0, w.wall_ms + QUO_SKEW_MAX_MS + 1, w.mono_us);
+    quo_node_clocks_record_time(&clocks, 1, w.wall_ms + 3000, w.mono_us);
+    quo_node_clocks_record_time(&clocks, 2, w.wall_ms, w.mono_us);
+    transport->events->on_down(transport->receiver, 1);
+    assert_int_equal(quo_service_submit(service, &put, NULL, NULL, NULL), QUO_SKEW);
+    transport->events->on_up(transport->receiver, 1);
+    world_do(&w, 0, &put, &a);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_true(a.response.change.changed.hlc > put.consistency.awaited_hlc);
+}
+
 TEST(what_is_too_far_ahead_is_refused)
 {
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
