@@ -404,7 +404,7 @@ void repeat_write_again(struct sim *sim, uint32_t count)
 
 /* ---- audits ---- */
 
-static int64_t effect_on(const struct write *read, const struct write *w)
+static int64_t count_in_balance(const struct write *read, const struct write *w)
 {
     if (w->ns != read->ns || w->first.code != QUO_CHANGE_DONE)
         return 0;
@@ -422,7 +422,7 @@ static void audit_key(struct sim *sim, enum type type, uint32_t ns, uint32_t key
 
     demand_answers(sim, &read, 1);
     for (const struct write *w = writes; w < read; w++)
-        due += effect_on(read, w);
+        due += count_in_balance(read, w);
     if (!sim_failed(sim) && read->first.sums[0] != due)
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "key %u of namespace %u has %lld, not %lld",
                     key, ns, (long long)read->first.sums[0], (long long)due);
