@@ -113,11 +113,14 @@ function(quo_heap_tests)
     endforeach()
 endfunction()
 
-# The clock of integration tests and of the programs that they start, which have sanitizers or not.
-add_library(test-clock MODULE support/clock.c)
-set_target_properties(test-clock PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-target_compile_definitions(test-clock PRIVATE _GNU_SOURCE)
-target_compile_options(test-clock PRIVATE -Wall -Wextra -Wshadow -Werror)
+# These are preloaded into tests and the programs that they start, which have sanitizers or not.
+foreach(name clock jitter)
+    add_library(test-${name} MODULE support/${name}.c)
+    set_target_properties(test-${name} PROPERTIES PREFIX ""
+        LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+    target_compile_definitions(test-${name} PRIVATE _GNU_SOURCE)
+    target_compile_options(test-${name} PRIVATE -Wall -Wextra -Wshadow -Werror)
+endforeach()
 
 quo_tests(unit/support quo_rpc)
 quo_tests(unit/api quo_rpc)
