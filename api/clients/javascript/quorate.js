@@ -78,7 +78,7 @@ const IS_BROWSER = 'document' in globalThis || 'WorkerNavigator' in globalThis;
 
 export class QuorateError extends Error {
     slug; status; outcome; title; detail; remedy; receipt; etag; value; line; failedLine;
-    earlierOutcome; operation; idempotencyKey;
+    earlierOutcome; operation; idempotencyKey; retryAfter;
 
     constructor(facts) {
         super(`${facts.title} (${facts.status || 'no answer'}, ${facts.slug}). ${facts.detail}\n` +
@@ -86,7 +86,8 @@ export class QuorateError extends Error {
         for (const name of Object.keys(this))
             this[name] = facts[name];
         this.name = new.target.name;
-        Object.defineProperty(this, 'retryAfter', { value: facts.retryAfter ?? 0 });
+        Object.defineProperty(this, 'retryAfter', { value: facts.retryAfter ?? 0,
+            enumerable: false });
     }
 }
 export class NotApplied extends QuorateError {}
@@ -263,7 +264,7 @@ class Call {
 
     async sleep(time) {
         this.check();
-        let forget;
+        let forget = () => {};
         await new Promise((resolve) => { forget = this.watch(time, resolve); });
         forget();
         this.check();
@@ -448,10 +449,11 @@ export class Quorate {
         }
     }
 
-    /* An update's writes have the Idempotency-Keys NAME/0, NAME/1 and so on, each only after the
+    /** An update's writes have the Idempotency-Keys NAME/0, NAME/1 and so on, each only after the
      * one before was refused. This sends writes that cannot succeed with those keys, up to the
      * first unused one, which a late write of an earlier call then cannot use either. Returns the
-     * next turn, and whether an earlier one took effect. */
+     * next turn, and whether an earlier one took effect.
+     * @returns {Promise<[number, boolean]>} */
     async #closeTurns(write, name, call, fail) {
         const probe = { ...write, headers: { 'If-Match': '"never"' }, body: newKey() };
         for (let turn = 0; ; turn++) {
@@ -668,7 +670,8 @@ export class Quorate {
     }
 
     /* Reads the entry, element or counter that a page of changes names. */
-    async #stateOf(namespace, kind, { entry, element, found, [kind]: name }, call) {
+    async #stateOf(namespace, kind, change, call) {
+        const { entry, element, found } = change, name = change[kind];
         const request = aboutListed(`${kind}s`, namespace, name, { level: 'quorum' });
         if (kind === 'counter')
             return this.#read({ ...request, query: { numbers: 'text' } }, call)
@@ -1078,7 +1081,8 @@ export class Quorate {
 
     /* Returns whether the write gets an Idempotency-Key. Last-writer-wins writes do not, since the
      * cluster would not remember it. Nor do writes that may fall back to a weaker level. */
-    async #needsKey(operation, { namespace, ask = {} }, hasCondition, call) {
+    async #needsKey(operation, request, hasCondition, call) {
+        const { namespace, ask = {} } = request;
         if (ask.else || !['put', 'delete', 'append'].includes(operation))
             return !ask.else && ['patch', 'add', 'transaction'].includes(operation);
         const known = await this.#namespace(namespace, call);
@@ -1315,7 +1319,8 @@ export class Quorate {
             });
     }
 
-    #reliesOnSession({ namespace, ask = {}, isWrite }) {
+    #reliesOnSession(request) {
+        const { namespace, ask = {}, isWrite } = request;
         const isAsked = ['level', 'r', 'w', 'dw'].some((name) => name in ask);
         const known = isAsked ? {} : this.#namespaces.get(namespace) ?? {};
         const way = isWrite ? 'write' : 'read';
@@ -1350,7 +1355,8 @@ function matching(name, value, pattern, expected) {
     return value;
 }
 
-/* Checks the options, and returns those that were given. */
+/** Checks the options, and returns those that were given.
+ *  @returns {any} */
 function optionsOf(options, names) {
     need('the last argument', options, options === undefined || options === null ||
         (typeof options === 'object' && !(Symbol.iterator in options)), 'an object with options');
@@ -1542,6 +1548,7 @@ function aboutListed(kind, namespace, name, ask) {
         line: DOTS.test(name) ? { op, ns: namespace, key: name } : undefined };
 }
 
+/** @returns {[string, RequestInit]} */
 function asBatch(line, { 'Session-Token': token, ...headers }) {
     return ['/v1/batch', { method: 'POST', body: JSON.stringify({ ...line, 'session-token': token }),
         headers: { ...headers, 'Content-Type': 'application/x-ndjson' } }];

@@ -53,7 +53,7 @@ export class Feed {
 
     /* The newest posts of the user and of all whom they follow, in three requests. `before`: the
      * id of the last post of the previous page. */
-    async home(user, { limit = 20, before } = {}) {
+    async home(user, { limit = 20, before = undefined } = {}) {
         const authors = [...new Set([user, ...await this.#elements(`following/${user}`)])];
         // One replica is enough for other people's posts. Users miss their own at once.
         const pages = await this.#batch(authors.map((author) => ({ op: 'entries', limit, before,

@@ -51,8 +51,10 @@ async function answer(request, response) {
 const server = createServer((request, response) => answer(request, response).catch((error) =>
     response.writeHead(error instanceof TypeError ? 400 : 503, { 'Content-Type': 'text/plain' })
         .end(error.message)));
-server.listen(Number(process.argv[2] ?? 3000), '127.0.0.1',
-    () => console.log(`Open http://127.0.0.1:${server.address().port}`));
+server.listen(Number(process.argv[2] ?? 3000), '127.0.0.1', () => {
+    const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+    console.log(`Open http://127.0.0.1:${port}`);
+});
 
 // One waiting read serves all pages.
 for await (const author of feed.news())

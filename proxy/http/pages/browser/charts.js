@@ -42,7 +42,8 @@ function drawTimes({colour, p99_us: times}, top) {
 // The namespaces on top of each other, so that the uppermost line is their sum
 function drawStack(lines, member, top) {
   let below = lines[0][member].map(() => 0);
-  return lines.flatMap(({colour, [member]: values}) => {
+  return lines.flatMap(line => {
+    const colour = line.colour, values = line[member];
     const above = below.map((value, i) => value + values[i]);
     const [upper, lower] = [above, below].map(points => points.map(placeOf(top)));
     below = above;

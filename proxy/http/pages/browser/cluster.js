@@ -179,7 +179,7 @@ async function showNamespaces() {
   if (!answer.ok) return;
   ({namespaces} = await answer.json());
   $('kinds').hidden = $('browsing').hidden = false;
-  document.querySelectorAll('#try button').forEach(button => { button.disabled = false; });
+  document.querySelectorAll('#try button').forEach(button => button.removeAttribute('disabled'));
   $('namespaces').replaceChildren(...namespaces.map(ns => row(ns.name, ns.kind, ns.read, ns.write,
     `read ${ns.rs}, write ${ns.ws} of ${ns.n}`, wide(`${ns.timeout_ms} ms`))));
   for (const id of ['ns', 'keys-ns'])

@@ -1,5 +1,6 @@
 'use strict';
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all'];
+/** @type {(id: string) => HTMLElement & {value?: string, disabled?: boolean}} */
 const $ = id => document.getElementById(id);
 
 // Whatever goes wrong here is shown, not only logged.
@@ -14,7 +15,7 @@ addEventListener('unhandledrejection', event => complain(`This page failed: ${ev
 function make(tag, attributes, ...children) {
   const of = ['svg', 'path', 'line'].includes(tag) ? 'http://www.w3.org/2000/svg'
     : 'http://www.w3.org/1999/xhtml';
-  const node = document.createElementNS(of, tag);
+  const node = /** @type {HTMLElement | SVGElement} */ (document.createElementNS(of, tag));
   for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
   node.append(...children);
   return node;
@@ -50,7 +51,7 @@ function size(bytes) {
   return `${bytes.toFixed(units[at] === 'TB' ? 1 : 0)} ${units[at]}`;
 }
 function duration(seconds) {
-  for (const [word, length] of [['day', 86400], ['hour', 3600], ['minute', 60]])
+  for (const [word, length] of Object.entries({day: 86400, hour: 3600, minute: 60}))
     if (seconds >= 2 * length) return plural(Math.floor(seconds / length), word);
   return `${seconds} s`;
 }

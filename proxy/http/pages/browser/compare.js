@@ -25,7 +25,7 @@ function showPrices(prices) {
     const of = read.receipt;
     const line = row(name, cell(write, longest('write')), cell(read, longest('read')),
       wide(of ? `${of.replies} of ${of.n}` : '–'));
-    line.className = name;
+    line.setAttribute('class', name);
     return line;
   }));
 }
@@ -64,7 +64,7 @@ async function measureStaleness(place, found) {
     const value = random();
     await send(place, 'PUT', 'eventual', value);
     const read = await send(place, 'GET', 'eventual');
-    stale += read.text !== value;
+    stale += Number(read.text !== value);
     way += read.way / STALE_ROUNDS;
     n = Number(read.receipt.n) || n;
   }

@@ -11,7 +11,7 @@ function readable(key) {
 }
 
 async function listKeys(ns, prefix, cursor = '') {
-  const query = new URLSearchParams({prefix, cursor, order: 'key', limit: 50, level: 'quorum'});
+  const query = new URLSearchParams({prefix, cursor, order: 'key', limit: '50', level: 'quorum'});
   const answer = await ask(`/v1/kv/${ns}?${query}`), page = await answer.json();
   const keys = page.keys || [];
   $('keys').replaceChildren(...keys.map(one => row(readable(one.key), size(one.size),

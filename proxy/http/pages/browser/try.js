@@ -12,7 +12,9 @@ const PROMISES = {
 };
 
 const chosen = () => namespaces.find(one => one.name === $('ns').value) || {n: 3, rs: 2, ws: 2};
-const level = () => document.querySelector('#levels :checked').value;
+/** @type {() => HTMLInputElement} */
+const checkedLevel = () => document.querySelector('#levels :checked');
+const level = () => checkedLevel().value;
 
 // How many nodes a request at this level waits for.
 function waitsFor(name) {
@@ -22,7 +24,7 @@ function waitsFor(name) {
 
 function showLevels() {
   const {n} = chosen();
-  const checked = document.querySelector('#levels :checked');
+  const checked = checkedLevel();
   const before = checked ? checked.value : 'strong';
   const cards = Object.entries(PROMISES).map(([name, promise]) => {
     const count = waitsFor(name);
@@ -155,7 +157,7 @@ function showAnswer(method, name, answer) {
 
 $('try').addEventListener('submit', async event => {
   event.preventDefault();
-  const method = event.submitter ? event.submitter.value : 'GET', name = level();
+  const method = event.submitter?.getAttribute('value') ?? 'GET', name = level();
   showAnswer(method, name, await send(formKey(), method, name, $('value').value));
 });
 
