@@ -50,13 +50,14 @@ _quorate_keys() {
 
 _quorate() {
     local word given help commands quote at option='' is_literal='' arguments=0
-    local names='s/^    ([a-z][a-z-]*)  .*/\1/p' connection='^(--(url|header|cacert|cert|key)|-H)(=|$)'
+    local list_commands='s/^    ([a-z][a-z-]*)  .*/\1/p'
+    local connection='^(--(url|header|cacert|cert|key)|-H)(=|$)'
     local -a words path=() options=()
     COMPREPLY=()
     _quorate_split "${COMP_LINE:0:COMP_POINT}"
     word=${words[-1]}
     help=$("$1" --help 2>/dev/null) || return 0
-    commands=" $(sed -nE "$names" <<<"$help" | tr '\n' ' ')"
+    commands=" $(sed -nE "$list_commands" <<<"$help" | tr '\n' ' ')"
     for ((at = 1; at + 1 < ${#words[@]}; at++)); do
         given=${words[at]}
         if [[ -n $option ]]; then # and this word is its value
@@ -70,7 +71,7 @@ _quorate() {
         elif [[ -n $given && $commands = *" $given "* ]]; then
             path+=("$given") # which may have commands of its own
             help=$("$1" "${path[@]}" --help 2>/dev/null)
-            commands=" $(sed -nE "$names" <<<"$help" | tr '\n' ' ')"
+            commands=" $(sed -nE "$list_commands" <<<"$help" | tr '\n' ' ')"
         else
             arguments=$((arguments + 1))
         fi

@@ -140,7 +140,7 @@ def latency(site: Site, node: Process, count: int) -> dict[str, float]:
 
 def lost_disk(site: Site, node: Process) -> dict[str, float]:
     node.terminate()
-    shutil.rmtree(node.data / "store")
+    shutil.rmtree(getattr(node, "data") / "store")
     emptied = come_back(site, node)
     settle(site)
     new = site.start_waiting_node(len(site.nodes) + 1)

@@ -52,7 +52,8 @@ class Chain:
         self.client = Client(urls[0], timeout=4)
         self.expected: dict[str, State] = {}
         self.counts: collections.Counter[str] = collections.Counter()
-        self.one_moment, taking.one_moment = taking.one_moment, self.read_snapshot_too
+        self.one_moment = taking.one_moment
+        setattr(taking, "one_moment", self.read_snapshot_too)
 
     @contextlib.contextmanager
     def read_snapshot_too(self, connections: Any, *more: Any) -> Iterator[Any]:

@@ -10,7 +10,7 @@ import string
 import threading
 from typing import Any, Callable, Iterator
 
-import yaml  # type: ignore[import]
+import yaml
 
 import javascript
 from cluster import in_threads, wait_until

@@ -307,7 +307,7 @@ class Backups(GuardTest):
                         for _ in range(5):
                             writer.write(data, kinds)
             return path
-        kinds = {one["name"]: str(one["kind"]) for one in self.namespaces}
+        kinds = {str(one["name"]): str(one["kind"]) for one in self.namespaces}
         self.q.batch({"op": "add", "ns": "social", "key": f"likes/{i}", "by": 1} for i in range(99))
         self.q.batch({"op": "put", "ns": "cache", "key": f"{i}", "value": "1"} for i in range(999))
         data, writer = read_cluster(self.q, list(kinds)), Writer(self.q, random.Random(1))

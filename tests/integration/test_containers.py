@@ -12,7 +12,7 @@ import tempfile
 import unittest
 from typing import Any
 
-import yaml  # type: ignore[import]
+import yaml
 
 from cluster import BIN, PATIENCE, ROOT, Cluster, Ports, die_with_parent, wait_until
 

@@ -34,6 +34,7 @@ def find_holders(answer: Any) -> set[str]:
 
 
 class ManyNodes(ClusterTest):
+    cluster: Any
     options = {"nodes": 12, "replicas": 3}
     # Whole pages would be 1,200 records, and the keys have 300.
     records_max, waits = 800, 300

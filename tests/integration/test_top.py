@@ -19,6 +19,7 @@ TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 
 class TwoProxies(ClusterTest):
+    cluster: Any
     options = {"proxies": 2, "proxy_settings": "loops = 2; stop_delay = 0; access_log = true;"}
 
     def send_batch(self, query: str, *lines: dict[str, Any]) -> None:
@@ -111,6 +112,7 @@ class TwoProxies(ClusterTest):
 
 
 class Overload(ClusterTest):
+    cluster: Any
     options = {"nodes": 1}
 
     def test_requests_that_wait_count_once_as_delayed_or_overloaded(self) -> None:

@@ -3,7 +3,7 @@ set(lint ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py
     --root ${CMAKE_SOURCE_DIR} --build ${CMAKE_BINARY_DIR})
 
 foreach(check layers libraries banned shape text headers format deflists remedies scripts
-        links citations events pages reference plain python)
+        links citations events pages reference plain python javascript unlinted)
     quo_add_test(lint.${check} COMMAND ${lint} ${check} LABELS lint
         PROPERTIES COST 25 SKIP_RETURN_CODE 77)
 endforeach()
@@ -20,9 +20,9 @@ quo_add_test(lint.tidy_deep COMMAND ${lint} tidy --deep NEEDS quo_build_name LAB
 quo_add_test(lint.selftest COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/selftest.py -q
     LABELS lint PROPERTIES COST 100)
 
-# Their linters come from npm's registry; without it these tests are skipped.
+# Their linters come from npm's registry.
 foreach(check openapi types)
     quo_add_test(lint.${check}
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_${check}.py LABELS lint
-        PROPERTIES COST 100 SKIP_REGULAR_EXPRESSION "skipped=[1-9]")
+        PROPERTIES COST 100)
 endforeach()

@@ -18,6 +18,7 @@ import deflists
 import events
 import formatting
 import headers
+import javascript_style
 import layers
 import libraries
 import links
@@ -31,6 +32,7 @@ import shape
 import symbols
 import text
 import tidy
+import unlinted
 from tree import CannotRun, DoesNotApply, Tree
 
 CHECKS = {
@@ -52,6 +54,8 @@ CHECKS = {
     "reference": reference.check,
     "plain": plain.check,
     "python": python_style.check,
+    "javascript": javascript_style.check,
+    "unlinted": unlinted.check,
     "tidy": tidy.check,
 }
 

@@ -2,23 +2,19 @@
 import fcntl
 import hashlib
 import pathlib
-import re
 import shutil
 import subprocess
-import unittest
 
 from cache import cache_folder
+from tree import CannotRun
 
 LOCK = "package-lock.json"
-# Also where it answers that it cannot serve anybody now.
-UNREACHABLE = re.compile(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUNREACH|EHOSTUNREACH|"
-                         r"ETIMEDOUT|ENOTCACHED|ERR_SOCKET_TIMEOUT|E429|E5\d\d|socket hang up)\b")
 
 
 def install(source: pathlib.Path) -> pathlib.Path:
-    """The folder with the linters that `source` names; raises SkipTest if it cannot get them."""
+    """The folder with the linters that `source` names; raises CannotRun if it cannot get them."""
     if not shutil.which("npm"):
-        raise unittest.SkipTest("npm is not installed")
+        raise CannotRun("npm is missing: run deploy/install-packages gate")
     folder = cache_folder("npm") / hashlib.sha256((source / LOCK).read_bytes()).hexdigest()[:16]
     folder.mkdir(parents=True, exist_ok=True)
     with open(folder / "lock", "w", encoding="utf-8") as lock:
@@ -36,9 +32,6 @@ def _fetch(source: pathlib.Path, folder: pathlib.Path) -> None:
         run = subprocess.run(["npm", "ci", "--ignore-scripts", "--omit=optional", "--no-audit",
                               "--no-fund", "--fetch-retries=1"], cwd=folder, capture_output=True,
                              text=True, check=False)
-        if run.returncode == 0 or UNREACHABLE.search(run.stderr):
-            break
-    if run.returncode and UNREACHABLE.search(run.stderr):
-        raise unittest.SkipTest("npm's registry cannot be reached")
-    if run.returncode:
-        raise AssertionError(run.stderr)
+        if run.returncode == 0:
+            return
+    raise CannotRun(f"npm could not fetch the linters of {source} from its registry:\n{run.stderr}")

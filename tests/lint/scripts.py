@@ -5,6 +5,7 @@ import subprocess
 from tree import CannotRun
 
 FOLDERS = ("deploy", "tests", ".ci")
+PACKAGE_SCRIPTS = {".postinst", ".prerm", ".postrm"}
 
 
 def check(tree):
@@ -19,9 +20,10 @@ def check(tree):
 
 
 def shell_scripts(tree):
-    """Files that begin with a shell's name, whatever they are called."""
-    return [path for path in all_scripts(tree)
-            if tree.text(path).startswith(("#!/usr/bin/env bash", "#!/bin/sh", "#!/bin/bash"))]
+    """Files that begin with a shell's name, and those that bash reads with `source`."""
+    return tree.files({".bash"}, FOLDERS) + [
+        path for path in all_scripts(tree) + tree.files(PACKAGE_SCRIPTS, FOLDERS)
+        if tree.text(path).startswith(("#!/usr/bin/env bash", "#!/bin/sh", "#!/bin/bash"))]
 
 
 def all_scripts(tree):

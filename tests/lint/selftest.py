@@ -16,6 +16,7 @@ import deflists
 import events
 import formatting
 import headers
+import javascript_style
 import layers
 import libraries
 import links
@@ -30,6 +31,7 @@ import shape
 import symbols
 import text
 import tidy
+import unlinted
 from tree import CannotRun, DoesNotApply, NoHistory, Tree
 
 CMAKE = """
@@ -342,6 +344,8 @@ class ScriptsTest(Planted):
 
     def test_found(self):
         self.assert_found(scripts, "deploy/go", "#!/usr/bin/env bash\nrm $1\n", "SC2086")
+        self.assert_found(scripts, "deploy/a.postrm", "#!/bin/sh\nrm $1\n", "SC2086")
+        self.assert_found(scripts, "deploy/a.bash", "rm $1\n", "SC2086")
 
     def test_text_rules_apply(self):
         self.assert_found(text, "deploy/go", "#!/usr/bin/env bash\necho \n", "trailing")
@@ -538,6 +542,40 @@ class NewFilesTest(Planted):
         for path, part in (("new.py", "F401"), ("script", "return-value")):
             self.assertTrue(any(path in f and part in f for f in findings), findings)
         self.assertFalse(any("moved.py" in f for f in findings), findings)
+
+    def test_python_calls_between_modules(self):
+        self.plant_new("deploy/operator/terminal/ages.py", "def show(age: int) -> None:\n    ...\n")
+        self.plant_new("deploy/operator/commands/top.py",
+                       "import gone\nfrom terminal import ages\nages.show('five')\ngone.call()\n")
+        findings = "\n".join(self.findings(python_style))
+        self.assertRegex(findings, r'top.py:1: .*"gone"')
+        self.assertRegex(findings, r"top.py:3: .*arg-type")
+
+    def test_javascript(self):
+        self.plant_new(javascript_style.PAGE + "a.js", "const twice = n => 2 * n;\n")
+        offences = {javascript_style.PAGE + "b.js": ("twice(gone);", "Cannot find name 'gone'"),
+                    "api/a.js": ("Math.abs('a');", "TS2345"),
+                    "api/a.html": ("<script>gone();</script>", "no-undef"),
+                    "tests/a.mjs": ("const unused = process.pid;", "no-unused-vars")}
+        for path, (content, _) in offences.items():
+            self.plant_new(path, content)
+        findings = self.findings(javascript_style)
+        self.assertEqual(len(findings), len(offences), findings)
+        for path, (_, part) in offences.items():
+            self.assertRegex("\n".join(findings), f"{path}:1: .*{part}")
+
+    def test_a_missing_linter_is_a_failure(self):
+        for module in javascript_style, python_style, scripts, formatting, tidy:
+            with unittest.mock.patch("shutil.which", return_value=None), \
+                    self.assertRaises(CannotRun) as caught:
+                module.check(Tree(self.root))
+            self.assertNotIsInstance(caught.exception, DoesNotApply)
+
+    def test_unlinted(self):
+        for path in "api/a.c", "a.py", "a.mjs", "a.md", "deploy/go", "a.go", "api/go":
+            self.plant_new(path, "#!/bin/sh\n")
+        self.assertEqual([finding.split(":")[0] for finding in self.findings(unlinted)],
+                         ["a.go", "api/go"])
 
     def set_up_tidy(self):
         self.enterContext(unittest.mock.patch.dict("os.environ",

@@ -2,7 +2,6 @@
 """redocly and spectral have nothing to say about api/http/openapi.yaml.
 
 They are installed into the user's cache, in the versions that openapi/package-lock.json names.
-Without npm, or where its registry cannot be reached, this is skipped.
 """
 import os
 import pathlib

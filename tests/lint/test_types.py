@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """The types of the client for JavaScript fit the program, and what others write with it.
 
-TypeScript is installed into the user's cache. Without npm, or where its registry cannot be
-reached, this is skipped.
+TypeScript is installed into the user's cache.
 """
 import pathlib
 import shutil
@@ -23,7 +22,7 @@ class Types(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.folder = install(HERE / "types")
+        cls.folder = install(HERE / "javascript")
 
     def check(self, declaration: str) -> str:
         """What the compiler says of the program with these types."""
@@ -32,7 +31,7 @@ class Types(unittest.TestCase):
             (folder / "package.json").write_text('{"type": "module"}')
             (folder / "quorate.d.ts").write_text(declaration)
             shutil.copy(CLIENT / "quorate.js", folder / "made.js")
-            shutil.copy(HERE / "types" / "uses.ts", folder)
+            shutil.copy(HERE / "javascript" / "uses.ts", folder)
             compiler = self.folder / "node_modules" / ".bin" / "tsc"
             run = subprocess.run([compiler, *OPTIONS, "uses.ts"], cwd=folder, text=True,
                                  stdout=subprocess.PIPE, check=False)

@@ -2,8 +2,6 @@
 
 Only this file knows the library's insides.
 """
-# The type checker takes the module quorate for the command's script, which has the same name.
-# mypy: disable-error-code="attr-defined"
 import pathlib
 import ssl
 import sys

@@ -4,7 +4,7 @@ import math
 import sys
 import threading
 import time
-from typing import Dict, Generator, Iterable, Iterator, Optional, Tuple
+from typing import Dict, Generator, Iterable, Iterator, Optional, Tuple, cast
 
 from cluster.client import Client, Misuse, Refused, printable, urls_of
 from cluster.connections import connect
@@ -91,7 +91,8 @@ class Watcher:
                 for page in pages:
                     alarm.cancel()
                     position = page.position
-                    states = [(one.name, one.value) for one in page.changes if one.kind == "key"]
+                    states = [(one.name, cast(Optional[Value], one.value))
+                              for one in page.changes if one.kind == "key"]
                     unseen.difference_update(name for name, _ in states)
                     while position and unseen:
                         states.append((unseen.pop(), None))
