@@ -7,6 +7,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -50,6 +51,25 @@ static void child_for_ever(struct pump *pump, struct quo_store *store, struct qu
     }
 }
 
+/* A commit that begins a second log also starts a flush in the background. Only once that has
+ * written its table is the MANIFEST sure to know the first log (see wal_check.h). */
+static void child_await_flush(struct quo_store *store, const char *directory)
+{
+    const time_t until = time(NULL) + PATIENCE_S;
+    struct quo_store_figures figures = {0};
+    char pattern[512];
+    glob_t logs;
+
+    snprintf(pattern, sizeof(pattern), "%s/*.log", directory);
+    assert_int_equal(glob(pattern, 0, NULL, &logs), 0);
+    while (logs.gl_pathc > 1 && (figures.table_bytes == 0 || figures.flushes_running > 0)) {
+        assert_true(time(NULL) < until);
+        nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+        quo_store_rocksdb_get_metrics(store, &figures);
+    }
+    globfree(&logs);
+}
+
 /* child DIRECTORY COUNT VALUE_LEN: commits 1 to COUNT and dies. COUNT 0: for ever. */
 static int child(char **arguments)
 {
@@ -66,8 +86,10 @@ static int child(char **arguments)
     batch = store->ops->batch_new(store);
     if (count == 0)
         child_for_ever(&pump, store, batch);
-    for (uint32_t number = 1; number <= count; number++)
+    for (uint32_t number = 1; number <= count; number++) {
         child_commit(&pump, store, batch, number, value_len, true);
+        child_await_flush(store, arguments[0]);
+    }
     kill(getpid(), SIGKILL);
     return 5;
 }
@@ -516,95 +538,62 @@ TEST(refuses_a_missing_batch)
     expect_refused(w, "a missing batch");
 }
 
-/* Enough for the data family to be flushed while the older logs still back the meta family. */
-#define OLDER_LOGS 20, 60000
+/* These batches fill the data family's half of the buffer once, but never the whole buffer. So the
+ * meta family is never flushed, and the older log stays for its sake. */
+#define BATCHES_OF_TWO_LOGS 12
+
+static void make_two_logs(struct world *w, struct log *ret_older)
+{
+    make_killed_store(w, BATCHES_OF_TWO_LOGS, 60000);
+    assert_int_equal(read_log(w, 0, ret_older), 2);
+}
 
 TEST(opens_several_logs)
 {
-    struct world *w = *state;
     struct log log;
 
-    make_killed_store(w, OLDER_LOGS);
-    assert_true(read_log(w, 0, &log) >= 2);
+    make_two_logs(*state, &log);
     free(log.bytes);
-    assert_int_equal(open_and_count(w), 20);
+    assert_int_equal(open_and_count(*state), BATCHES_OF_TWO_LOGS);
 }
 
 /* RocksDB's recovery mode alone accepts it: an incomplete end of any log. */
 TEST(refuses_an_older_log_cut_within_a_batch)
 {
-    struct world *w = *state;
     struct log log;
 
-    make_killed_store(w, OLDER_LOGS);
-    assert_true(read_log(w, 0, &log) >= 2);
+    make_two_logs(*state, &log);
     write_log(&log, log.len - 1000);
-    expect_refused(w, "the log before it was cut");
-}
-
-static void empty_log(struct log *log)
-{
-    write_log(log, 0);
-}
-
-static void remove_log(struct log *log)
-{
-    free(log->bytes);
-    assert_int_equal(unlink(log->path), 0);
-}
-
-static bool is_refused(struct world *w, void (*lose)(struct log *log), const char *words)
-{
-    struct log log;
-    struct quo_store *store = NULL;
-    char why[512] = "";
-
-    make_killed_store(w, OLDER_LOGS);
-    assert_true(read_log(w, 0, &log) >= 2);
-    lose(&log);
-    if (open_rocksdb(&w->pump, w->scratch.store, SMALL_BUFFER, &store, why, sizeof(why)) ==
-        QUO_OK) {
-        store->ops->close(store);
-        return false;
-    }
-    assert_non_null(strstr(why, words));
-    return true;
-}
-
-/* The MANIFEST knows a closed log once a table is written after it. The kill may come before that,
- * and then nothing shows that the oldest log is lost (see wal_check.h): another attempt. */
-static void expect_loss_refused(struct world *w, void (*lose)(struct log *log), const char *words)
-{
-    bool refused = is_refused(w, lose, words);
-
-    for (int attempt = 1; !refused && attempt < 10; attempt++) {
-        scratch_remove(&w->scratch);
-        scratch_make(&w->scratch);
-        refused = is_refused(w, lose, words);
-    }
-    assert_true(refused);
+    expect_refused(*state, "the log before it was cut");
 }
 
 TEST(refuses_an_older_log_cut_between_batches)
 {
-    expect_loss_refused(*state, empty_log, "Size mismatch: WAL");
+    struct log log;
+
+    make_two_logs(*state, &log);
+    write_log(&log, 0);
+    expect_refused(*state, "Size mismatch: WAL");
 }
 
 TEST(refuses_a_missing_older_log)
 {
-    expect_loss_refused(*state, remove_log, "Missing WAL");
+    struct log log;
+
+    make_two_logs(*state, &log);
+    free(log.bytes);
+    assert_int_equal(unlink(log.path), 0);
+    expect_refused(*state, "Missing WAL");
 }
 
 TEST(refuses_a_changed_byte_in_an_older_log)
 {
-    struct world *w = *state;
     struct log log;
 
-    make_killed_store(w, OLDER_LOGS);
-    assert_true(read_log(w, 0, &log) >= 2);
+    make_two_logs(*state, &log);
     log.bytes[log.len - 100] ^= 1;
     write_log(&log, log.len);
-    expect_refused(w, "a wrong checksum");
+    expect_refused(*state, "a wrong checksum");
 }
 
 static void damage_largest_table(struct world *w)
