@@ -231,7 +231,7 @@ class Uploads(ClusterTest):
         self.assertEqual(connection.getresponse().status, 413)
 
     def test_many_over_http_2_are_no_flood(self):
-        """Who still sends three seconds after the refusal is told to stop, without an error."""
+        """A client that takes too long after the refusal is told to stop, without an error."""
         uploads, begin = 15, time.monotonic()
         with http2.connect(self.proxy.http_port) as s:
             for stream in range(1, 2 * uploads, 2):

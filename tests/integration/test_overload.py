@@ -195,6 +195,7 @@ class Overload(unittest.TestCase):
 
         self.assertEqual(next_frame()[::2], (http2.HEADERS, 1))
         self.assertIn(b"waited too long", next_frame()[3])
+        self.assertEqual(next_frame()[::2], (window_update, 1))
         self.resume_nodes()
         self.assertEqual(next_frame()[::2], (window_update, 3))
         link.sendall(http2.frame(http2.DATA, 0, 3, b"x" * 16000) * 10

@@ -11,8 +11,14 @@
 #include "proxy/http/server/server_h2o.h"
 
 #define NO_ERROR 0
-/* A client may go on sending a refused body for this long. */
-#define REFUSED_PATIENCE_US 3000000u
+/* A refused body is given up once its client has sent none of it for this long. */
+#define REFUSED_SILENCE_US 3000000u
+/* [B11] A loop asks for refused bodies at this rate. It may run ahead by one sweep of its
+ * connections, since only that wakes the bodies that wait. Its debt is limited, because many
+ * clients never send what they have announced. */
+#define DISCARD_BYTES_PER_US 64u
+#define DISCARD_AHEAD_US 1000000u
+#define DISCARD_DEBT_MAX_US 3000000u
 
 static void on_socket_read(h2o_socket_t *socket, const char *err);
 
@@ -119,7 +125,7 @@ static void account_body_memory(struct quo_connection *connection, const h2o_htt
 struct stream_upload {
     struct quo_upload upload;
     bool is_window_open;
-    uint64_t refused_us;
+    uint64_t discarding_us, heard_us; /* When discarding began, and last found bytes. */
 };
 
 static struct stream_upload *upload_of(const h2o_http2_stream_t *stream)
@@ -237,7 +243,6 @@ static void refuse_stream(struct quo_connection *connection, const h2o_http2_con
     request->_ostr_top = early;
     stream->_expected_content_length = SIZE_MAX;
     quo_guard_refused(connection->guard, stream->stream_id);
-    connection->refused_us = quo_mono_us(http->env);
     h2o_req_bind_conf(request, conn->super.hosts[0], &conn->super.hosts[0]->fallback_path);
     quo_http_refuse_unparsed(http, request, &input, problem, plain_upload_of(stream));
 }
@@ -255,20 +260,38 @@ static void reset_stream(h2o_http2_stream_t *stream, int error)
  * without an error, so that the response still counts (RFC 9113 section 8.1). */
 static void discard_refused_body(struct quo_connection *connection, h2o_http2_stream_t *stream)
 {
-    const struct stream_upload *own = upload_of(stream);
-    const uint64_t refused_us =
-        own != NULL && own->refused_us != 0 ? own->refused_us : connection->refused_us;
+    const uint64_t now_us = quo_mono_us(connection->http->env);
+    const uint64_t whole_us = (uint64_t)connection->http->options.request_timeout_ms * 1000;
+    struct stream_upload *own = upload_of(stream);
 
+    if (own->discarding_us == 0 || !own->is_window_open)
+        own->discarding_us = own->heard_us = now_us;
+    if (stream->_req_body->size > 0)
+        own->heard_us = now_us;
     h2o_buffer_consume(&stream->_req_body, stream->_req_body->size);
-    if (quo_mono_us(connection->http->env) - refused_us > REFUSED_PATIENCE_US) {
+    if (now_us - own->heard_us > REFUSED_SILENCE_US || now_us - own->discarding_us > whole_us) {
         quo_guard_stopped(connection->guard, stream->stream_id);
         reset_stream(stream, NO_ERROR);
     }
 }
 
-/* Opens the stream's window once its body may be read, or refuses it. A body that was refused for
- * another reason gets its window too, because some clients look for an answer only after sending.
- */
+/* [B11] Returns whether a refused body may be sent now, and if so, charges the loop for it. A
+ * connection waits only after a body of its own, so a flood does not delay a single refusal. */
+static bool take_discard_turn(struct quo_connection *connection, size_t size)
+{
+    struct quo_http *http = connection->http;
+    const uint64_t now_us = quo_mono_us(http->env);
+    const uint64_t begin_us = QUO_MAX(http->server->discard_due_us, now_us);
+
+    if (connection->discard_due_us > now_us + DISCARD_AHEAD_US && !http->draining)
+        return false;
+    connection->discard_due_us = http->server->discard_due_us =
+        QUO_MIN(begin_us + size / DISCARD_BYTES_PER_US, now_us + DISCARD_DEBT_MAX_US);
+    return true;
+}
+
+/* Opens the stream's window once its body may be read, or refuses it. A refused body gets its
+ * window too, because some clients look for an answer only after sending. */
 static void admit_upload(struct quo_connection *connection, h2o_http2_conn_t *conn,
                          h2o_http2_stream_t *stream)
 {
@@ -279,7 +302,7 @@ static void admit_upload(struct quo_connection *connection, h2o_http2_conn_t *co
     enum quo_upload_state state = QUO_UPLOAD_IS_READ;
     struct quo_problem problem;
 
-    if (own == NULL && size <= QUO_HTTP2_FIRST_WINDOW &&
+    if (own == NULL && !is_stream_answered(stream) && size <= QUO_HTTP2_FIRST_WINDOW &&
         window - (size_t)stream->input_window._avail < QUO_HTTP2_FIRST_WINDOW / 2)
         return;
     if (own == NULL) {
@@ -287,17 +310,18 @@ static void admit_upload(struct quo_connection *connection, h2o_http2_conn_t *co
         *own = (struct stream_upload){.is_window_open = false};
         stream->req.env.entries = (void *)own;
     }
-    if (own->is_window_open || own->refused_us != 0)
+    if (own->is_window_open)
         return;
     if (!is_stream_answered(stream) && (length == SIZE_MAX || size > QUO_HTTP2_FIRST_WINDOW)) {
         const struct quo_http_request head =
             convert_request_from_h2o(connection->http, &stream->req);
         state = quo_upload_judge(&own->upload, connection, &head, size, &problem);
     }
-    if (state == QUO_UPLOAD_IS_REFUSED) {
-        own->refused_us = quo_mono_us(connection->http->env);
+    if (state == QUO_UPLOAD_IS_REFUSED)
         refuse_stream(connection, conn, stream, &problem);
-    } else if (state == QUO_UPLOAD_IS_READ) {
+    if (is_stream_answered(stream)
+            ? take_discard_turn(connection, length != SIZE_MAX ? length : window)
+            : state == QUO_UPLOAD_IS_READ) {
         own->is_window_open = true;
         h2o_http2_encode_window_update_frame(&conn->_write.buf, stream->stream_id,
                                              (int32_t)(window - QUO_HTTP2_FIRST_WINDOW));

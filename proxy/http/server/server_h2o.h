@@ -58,7 +58,7 @@ struct quo_connection {
     uint64_t goodbye_us;                 /* When the first GOAWAY was sent; 0 if none was. */
     bool takes_no_more;                  /* Requests above last_stream are refused. */
     uint32_t last_stream;
-    uint64_t refused_us; /* When a body was last refused. */
+    uint64_t discard_due_us; /* The server's, when a refused body here last got its window. */
 };
 
 /* head_h2o.c */
@@ -159,7 +159,8 @@ struct quo_http_server {
     uint64_t body_bytes; /* The sum of quo_guard_buffered_size() over HTTP/2 connections. */
     uint64_t id_base;    /* The random start of the request ids. */
     uint64_t id_next;
-    uint32_t access_table; /* A generation number; raising it voids cached identities. */
+    uint64_t discard_due_us; /* [B11] When the refused bodies so far have used up their time. */
+    uint32_t access_table;   /* A generation number; raising it voids cached identities. */
     struct quo_log_gate flood_log, handshake_log, slow_log, refusal_log;
     struct quo_head_names names;
     struct quo_http_header headers[QUO_HTTP_HEADER_COUNT_MAX]; /* For the current request. */
