@@ -254,6 +254,25 @@ cases:
     - {update: [bank, $k, !appends [c]], content_type: a/c, ttl: none}
     - {get: [bank, $k], gives: {value: abc, content_type: a/c, ttl: ~}}
 
+  a server that compresses answers does not spoil ETags:
+    in: *all
+    relay: true
+    steps:
+    - {put: [bank, $k, a], as: tag}
+    - {relay: [weak-etag]}
+    - {put: [bank, $k, b], only_new: true, raises: ConditionFailed, error: {etag: $tag}}
+    - &with_changed_etags
+      repeat: 1
+      steps:
+      - {get: [bank, $k], gives: {etag: $tag}}
+      - {update: [bank, $k, !appends [b]], gives: ab}
+      - {put: [bank, $k, a], as: tag}
+      - {items: [bank, $k], gives: [[$k, {etag: $tag}]]}
+    - {relay: [longer-etag]}
+    - *with_changed_etags
+    - {relay: [no-etag]}
+    - *with_changed_etags
+
   an update takes effect once:
     relay: true
     steps:

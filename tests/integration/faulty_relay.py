@@ -31,6 +31,8 @@ REFUSALS: dict[str, Answer] = {
     "page-404": (404, {"content-type": "text/html"}, b"<p>x"),
     "foreign-problem": (400, {"content-type": "application/problem+json"}, b"{"),
 }
+# Servers that compress answers do this to an ETag.
+ETAGS = {"weak-etag": 'W/"{}"', "longer-etag": '"{}-gzip"', "no-etag": ""}
 
 
 class _Handler(http.server.BaseHTTPRequestHandler):
@@ -55,6 +57,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if fault == "mixed-up":
             status, text = 200, b'{"value":"999"}'
             headers.update({"request-id": "quorate-0123456789abcdef", "etag": '"other"'})
+        if fault in ETAGS and (tag := headers.pop("etag", "")) and ETAGS[fault]:
+            headers["etag"] = ETAGS[fault].format(tag.split('"')[1])
         if "Origin" in self.headers:
             headers.setdefault("access-control-expose-headers", "*")
             headers["access-control-allow-origin"] = self.headers["Origin"]

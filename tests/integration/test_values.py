@@ -10,6 +10,7 @@ import unittest
 
 from client import ROOT
 from cluster import PATIENCE, Cluster
+from faulty_relay import ETAGS, FaultyRelay
 from preloaded import COMMAND, run_preloaded
 from printed import examples_of
 
@@ -66,6 +67,15 @@ class Values(unittest.TestCase):
                          json.loads(self.run_it("get", "--prefix", "default/by", "--json").stdout))
         self.assertEqual(self.run_it("ls", "default/bytes/").stdout,
                          b"default/bytes/\\xff %2F+?\\x1b\n")
+
+    def test_an_etag_survives_a_server_that_compresses(self):
+        relay = FaultyRelay(self.client.port)
+        self.addCleanup(relay.close)
+        for fault in ETAGS:
+            tag = self.client.put("compressed", b"a").headers["ETag"]
+            relay.plan([], fault)
+            run = self.run_it("--url", relay.url, "get", "default/compressed", "--json")
+            self.assertEqual(json.loads(run.stdout)["etag"], tag, fault)
 
     def test_a_terminal_is_not_steered(self):
         self.client.put("terminal", b"a\x1b[2J\tb\n")

@@ -397,7 +397,7 @@ export class Quorate {
     async #change(method, namespace, key, body, headers, call) {
         const request = { ...about(method, 'kv', namespace, key, call.ask), body,
             query: ttlOf(call.options.ttl), headers: { ...headers, ...conditionOf(call.options) } };
-        return (await this.#write(method.toLowerCase(), request, call, key)).headers.get('ETag');
+        return etagOf(await this.#write(method.toLowerCase(), request, call, key));
     }
 
     async update(namespace, key, change, options) {
@@ -552,7 +552,7 @@ export class Quorate {
             const answer = await this.#read({ ...request, headers }, call)
                 .catch(unlessNotFound(null));
             if (answer?.status === 200) {
-                headers = { 'If-None-Match': answer.headers.get('ETag') };
+                headers = { 'If-None-Match': etagOf(answer) };
                 yield valueOf(answer);
             } else if (!answer && headers) {
                 headers = undefined;
@@ -1697,9 +1697,18 @@ function receiptOf(text) {
     return text ? Receipt.parse(text) : undefined;
 }
 
-function valueOf({ body, headers, receipt }) {
+/* Returns a value's ETag as the proxy wrote it. A server that compresses answers weakens, extends or
+ * drops it, and it would then fail in If-Match, or compare wrongly with those in listings. */
+function etagOf({ status, headers, receipt }) {
+    const tag = headers.get('ETag');
+    const version = tag === null ? status < 300 && receipt?.version : /[0-9a-f]{32}/.exec(tag)?.[0];
+    return version ? `"${version}"` : tag;
+}
+
+function valueOf(answer) {
+    const { body, headers, receipt } = answer;
     const ttl = headers.get('Quorate-Ttl');
-    return new Value(body, headers.get('ETag'), headers.get('Content-Type'),
+    return new Value(body, etagOf(answer), headers.get('Content-Type'),
         ttl === null ? null : Math.max(1000 * Number(ttl), 1), receipt);
 }
 
@@ -1877,6 +1886,6 @@ function failureOf(request, answer) {
     const outcome = !request.isWrite ? 'not-applied' :
         problem.outcome ?? (isRefused ? 'not-applied' : 'unknown');
     return errorOf(problem, answer.status, outcome, { receipt: answer.receipt,
-        etag: answer.headers.get('ETag') ?? undefined,
+        etag: etagOf(answer) ?? undefined,
         retryAfter: 1000 * (Number(answer.headers.get('Retry-After')) || 0) });
 }

@@ -642,6 +642,7 @@ class _Proxy:
                 self._idle.append((time.monotonic(), sock))
             else:
                 sock.close()
+        _restore_etag(response)
         return _Answer(response.status, response.headers, body,
                        _receipt(response.headers["Consistency-Receipt"]))
 
@@ -1948,6 +1949,20 @@ def _portions(lines: List[_Line]) -> Iterator[List[_Line]]:
 
 
 # Answers
+
+def _restore_etag(response: http.client.HTTPResponse) -> None:
+    """A server that compresses answers weakens, extends or drops their ETag, and some do so even if
+    the client wants no compression. It would then fail in If-Match, or compare wrongly with those
+    in listings."""
+    headers = response.headers
+    if "ETag" in headers or response.status >= 300:
+        version = re.search('"([0-9a-f]{32})', headers.get("ETag", ""))
+    else:
+        version = re.search('version="([0-9a-f]{32})', headers.get("Consistency-Receipt", ""))
+    if version:
+        del headers["ETag"]
+        headers["ETag"] = f'"{version[1]}"'
+
 
 def _receipt(text: Optional[str]) -> Optional[Receipt]:
     return Receipt.parse(text) if text else None

@@ -13,6 +13,8 @@ import ssl
 import urllib.parse
 from typing import Any, Dict, Iterable, Iterator, List, Mapping, NoReturn, Optional, Union
 
+from cluster.library import restore_etag
+
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
 CONNECT_SECONDS = 3.0  # after this time the next proxy is tried, if there is one
@@ -315,6 +317,7 @@ class Client:
         self._connection.request(method, self._path + path, body,
                                  {**self.headers, **(headers or {})})
         answer = self._connection.getresponse()
+        restore_etag(answer)
         self._has_answered = True
         return answer
 

@@ -14,9 +14,11 @@ sys.path.insert(0, str(MODULES if (MODULES / "quorate.py").exists() else
 from quorate import NotFound, Quorate, QuorateError, Value, _Proxy
 from quorate import _Backoff as Backoff
 from quorate import _is_passing as is_passing
+from quorate import _restore_etag as restore_etag
 from quorate import _Rotation as Rotation
 
-__all__ = ["Backoff", "Library", "NotFound", "QuorateError", "Rotation", "Value", "is_passing"]
+__all__ = ["Backoff", "Library", "NotFound", "QuorateError", "Rotation", "Value", "is_passing",
+           "restore_etag"]
 
 
 class Library(Quorate):
