@@ -271,7 +271,11 @@ cases:
     - {relay: [longer-etag]}
     - *with_changed_etags
     - {relay: [no-etag]}
-    - *with_changed_etags
+    - {get: [bank, $k], gives: {etag: $tag}}
+    - {update: [bank, $k, !appends [b]], gives: ab}
+    - {put: [bank, $k, mine], idempotency_key: $k}
+    - {put: [bank, $k, theirs]}
+    - {put: [bank, $k, mine], idempotency_key: $k, gives: ~}
 
   an update takes effect once:
     relay: true

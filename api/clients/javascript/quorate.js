@@ -552,7 +552,7 @@ export class Quorate {
             const answer = await this.#read({ ...request, headers }, call)
                 .catch(unlessNotFound(null));
             if (answer?.status === 200) {
-                headers = { 'If-None-Match': etagOf(answer) };
+                headers = { 'If-None-Match': etagOfRead(answer) };
                 yield valueOf(answer);
             } else if (!answer && headers) {
                 headers = undefined;
@@ -1699,16 +1699,22 @@ function receiptOf(text) {
 
 /* Returns a value's ETag as the proxy wrote it. A server that compresses answers weakens, extends or
  * drops it, and it would then fail in If-Match, or compare wrongly with those in listings. */
-function etagOf({ status, headers, receipt }) {
+function etagOf({ headers }) {
     const tag = headers.get('ETag');
-    const version = tag === null ? status < 300 && receipt?.version : /[0-9a-f]{32}/.exec(tag)?.[0];
+    const version = /[0-9a-f]{32}/.exec(tag ?? '')?.[0];
     return version ? `"${version}"` : tag;
+}
+
+/* Only a read can take a dropped ETag from its receipt. That of a repeated write has the key's
+ * current version, which may be somebody else's. */
+function etagOfRead(answer) {
+    return etagOf(answer) ?? (answer.receipt?.version ? `"${answer.receipt.version}"` : null);
 }
 
 function valueOf(answer) {
     const { body, headers, receipt } = answer;
     const ttl = headers.get('Quorate-Ttl');
-    return new Value(body, etagOf(answer), headers.get('Content-Type'),
+    return new Value(body, etagOfRead(answer), headers.get('Content-Type'),
         ttl === null ? null : Math.max(1000 * Number(ttl), 1), receipt);
 }
 

@@ -642,7 +642,7 @@ class _Proxy:
                 self._idle.append((time.monotonic(), sock))
             else:
                 sock.close()
-        _restore_etag(response)
+        _restore_etag(request.method, response)
         return _Answer(response.status, response.headers, body,
                        _receipt(response.headers["Consistency-Receipt"]))
 
@@ -1950,12 +1950,13 @@ def _portions(lines: List[_Line]) -> Iterator[List[_Line]]:
 
 # Answers
 
-def _restore_etag(response: http.client.HTTPResponse) -> None:
+def _restore_etag(method: str, response: http.client.HTTPResponse) -> None:
     """A server that compresses answers weakens, extends or drops their ETag, and some do so even if
     the client wants no compression. It would then fail in If-Match, or compare wrongly with those
     in listings."""
     headers = response.headers
-    if "ETag" in headers or response.status >= 300:
+    # The receipt of a repeated write has the key's current version, which may be somebody else's.
+    if "ETag" in headers or response.status >= 300 or method not in ("GET", "HEAD"):
         version = re.search('"([0-9a-f]{32})', headers.get("ETag", ""))
     else:
         version = re.search('version="([0-9a-f]{32})', headers.get("Consistency-Receipt", ""))

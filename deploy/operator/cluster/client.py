@@ -317,7 +317,7 @@ class Client:
         self._connection.request(method, self._path + path, body,
                                  {**self.headers, **(headers or {})})
         answer = self._connection.getresponse()
-        restore_etag(answer)
+        restore_etag(method, answer)
         self._has_answered = True
         return answer
 
