@@ -236,10 +236,14 @@ static bool put_off_if_early(struct quo_http_exchange *exchange, const struct qu
     const uint64_t id_ms =
         find_wait_ms(http, QUO_MAX(parsed->entry.version.hlc, parsed->write.since),
                      parsed->route == QUO_ROUTE_ENTRY ? want->timeout_ms : limit_ms);
-    const uint64_t wait_ms = QUO_MAX(start_ms, id_ms);
+    const uint64_t sweep_ms = QUO_FAIR_SWEEP_US / 1000;
+    uint64_t wait_ms = QUO_MAX(start_ms, id_ms);
 
+    /* The queue may wake a write one sweep late, which a tight timeout cannot afford. */
+    if (parsed->ask.timeout_ms != 0 && want->timeout_ms < wait_ms + 10 * sweep_ms)
+        wait_ms -= QUO_MIN(wait_ms, sweep_ms);
     /* The shortest waits are left to the service, whose timers are exact. */
-    if (wait_ms < QUO_MIN(QUO_FAIR_SWEEP_US / 1000, (want->timeout_ms + 1) / 2))
+    if (wait_ms < QUO_MIN(sweep_ms, (want->timeout_ms + 1) / 2))
         return false;
     quo_admission_put_off(exchange, wait_ms);
     return true;

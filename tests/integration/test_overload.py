@@ -215,10 +215,10 @@ class Overload(unittest.TestCase):
         self.assertIn('{"summary":{"lines":300,"succeeded":300,', self.answer(batch))
 
     def test_writes_that_wait_for_their_moment_leave_the_window_free(self):
-        """Their own queue has room for 4 MiB of one namespace, and refuses the rest."""
+        """Their own queue has room for 16 MiB of one namespace, and refuses the rest."""
         with beat.standing():
             query = f"timeout=50s&not-before={moment(0.5)}"
-            early, queued = self.flood(60, query, "x" * 100_000)
+            early, queued = self.flood(180, query, "x" * 100_000)
             self.assertEqual(queued, 0)
             self.resume_nodes()
             self.assertEqual(self.client.get("0", "timeout=50s").status, 404)
@@ -226,15 +226,15 @@ class Overload(unittest.TestCase):
             gone = [self.send("PUT", f"/v1/kv/bank/gone?{query}"),
                     self.send("POST", f"/v1/batch?not-before={moment(0.5)}",
                               lines("bank", "put", "abc", value="x"), LINES)]
-            self.wait_for_waiting(62)
+            self.wait_for_waiting(182)
             for link in gone:
                 link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 link.close()
         self.assertRegex(self.answer(bank), "^HTTP/1.1 20")
         answers = [self.answer(link) for link in early]
         written = sum(one.startswith("HTTP/1.1 20") for one in answers)
-        self.assertIn(written, range(38, 43))
-        self.assertEqual(sum("too many wait for the time" in one for one in answers), 60 - written)
+        self.assertIn(written, range(152, 169))
+        self.assertEqual(sum("too many wait for the time" in one for one in answers), 180 - written)
         wait_until(lambda: self.metric("quo_http_requests_waiting") <= 1, 30, "all have ended")
 
     def test_a_stated_timeout_includes_the_wait_for_a_moment(self):

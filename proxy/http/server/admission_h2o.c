@@ -8,7 +8,6 @@
 #include "quorate/net.h"
 
 #define ANSWER_AVERAGE 8u /* The number of answers over which their size is averaged. */
-#define EARLY_SHARE 4u    /* Early writes may take this fraction of the memory for bodies. */
 
 static struct quo_http_exchange *exchange_of_queue_item(struct quo_fair_item *item)
 {
@@ -364,7 +363,7 @@ void quo_admission_init(struct quo_http *http)
     struct quo_http_queue *queue = &http->server->queue;
 
     queue->fair.bytes_max = http->options.shared->bodies_max / http->options.sources->loops;
-    queue->early.bytes_max = queue->fair.bytes_max / EARLY_SHARE;
+    queue->early.bytes_max = queue->fair.bytes_max;
     queue->fair.guaranteed = queue->early.guaranteed = QUO_COST_GUARANTEED;
     queue->windows = quo_service_get_congestion_windows(http->options.service);
     queue->timed =
