@@ -47,6 +47,8 @@ def is_like(got: Any, expected: Any) -> bool:
     if isinstance(expected, Tagged):
         if expected.tag == "between":
             return got is not None and bool(expected.value[0] <= got <= expected.value[1])
+        if expected.tag == "unlike":
+            return not is_like(got, expected.value[0])
         if expected.tag == "matches":
             return isinstance(got, str) and bool(re.search(expected.value, got))
         return is_like(sorted(got), sorted(expected.value[0]))

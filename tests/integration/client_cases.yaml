@@ -21,7 +21,7 @@
 # Tags make values: !hex, !bytes, !iterator, !times [N, TEXT], !each [N, VALUE with $i], !joined, !function, !undefined.
 #   !line {OP: ARGUMENTS, OPTIONS} is a Line. !appends [TEXT, STEPS] is a function for update(): it plays its next step,
 #   and returns the old value with the text behind it.
-# Others compare: !between [LEAST, MOST], !matches PATTERN, !unordered [LIST].
+# Others compare: !between [LEAST, MOST], !matches PATTERN, !unordered [LIST], !unlike [VALUE].
 
 namespaces:
   default: {kind: mixed}
@@ -270,12 +270,12 @@ cases:
       - {items: [bank, $k], gives: [[$k, {etag: $tag}]]}
     - {relay: [longer-etag]}
     - *with_changed_etags
+    - {put: [bank, $k, mine], idempotency_key: $k}
+    - {put: [bank, $k, a], as: tag}
     - {relay: [no-etag]}
+    - {put: [bank, $k, mine], idempotency_key: $k, gives: !unlike [$tag]}
     - {get: [bank, $k], gives: {etag: $tag}}
     - {update: [bank, $k, !appends [b]], gives: ab}
-    - {put: [bank, $k, mine], idempotency_key: $k}
-    - {put: [bank, $k, theirs]}
-    - {put: [bank, $k, mine], idempotency_key: $k, gives: ~}
 
   an update takes effect once:
     relay: true

@@ -432,8 +432,8 @@ export class Quorate {
                 headers: { ...headers, ...conditionOf({ ifMatch: old?.etag, onlyNew: !old }) } };
             call.key = `${name}/${turn}`;
             try {
-                const made = valueOf(await this.#write('put', request, call, key));
-                return Object.assign(made,
+                const answer = await this.#write('put', request, call, key);
+                return Object.assign(valueOf(answer, etagOf(answer)),
                     { bytes: body, contentType: headers['Content-Type'] ?? null });
             } catch (error) {
                 // Without a key, the conflict may be with the browser's own first attempt.
@@ -1711,10 +1711,10 @@ function etagOfRead(answer) {
     return etagOf(answer) ?? (answer.receipt?.version ? `"${answer.receipt.version}"` : null);
 }
 
-function valueOf(answer) {
+function valueOf(answer, etag = etagOfRead(answer)) {
     const { body, headers, receipt } = answer;
     const ttl = headers.get('Quorate-Ttl');
-    return new Value(body, etagOfRead(answer), headers.get('Content-Type'),
+    return new Value(body, etag, headers.get('Content-Type'),
         ttl === null ? null : Math.max(1000 * Number(ttl), 1), receipt);
 }
 
