@@ -216,7 +216,7 @@ static bool has_to_recall(const struct quo_changing *a)
         return false;
     if (seeks_decision(a) && !quo_part_would_see_batch_decision(a))
         return true;
-    return quo_lineage_may_have_note(a->identity, opid, a->context->floor) &&
+    return quo_lineage_may_have_note(a->identity, opid) &&
            (quo_opid_is_atomic(opid) || !sees_earlier_requests(a) || may_be_hidden(a));
 }
 

@@ -24,13 +24,13 @@ bool quo_lineage_shows(const struct quo_record *record, enum quo_lineage lineage
     return from.hlc < since;
 }
 
-bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid,
-                               struct quo_version floor)
+bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid)
 {
+    /* Until an entry leaves, the watermark is none or a floor, and neither has a node. */
+    const bool has_lost_entry = record->keyed_from.node != 0;
     struct quo_version from;
 
-    if (quo_opid_is_atomic(opid) && quo_version_compare(record->keyed_from, floor) > 0 &&
-        !QUO_MUTANT(BATCH_NEEDS_KEEPSAKE))
+    if (quo_opid_is_atomic(opid) && has_lost_entry && !QUO_MUTANT(BATCH_NEEDS_KEEPSAKE))
         return true;
     return quo_opid_is_keyed(opid) && quo_ring_has_notes(record->ring, record->keyed_from, &from);
 }

@@ -27,9 +27,8 @@ bool quo_lineage_shows(const struct quo_record *record, enum quo_lineage lineage
                        uint32_t retention_s);
 
 /* Returns whether an operation that is not in the ring may have a note. A batch is remembered for
- * longer than the ring's keepsake, so any entry that has left the ring may have been its own,
- * unless the floor has passed them all [N5]. */
-bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid,
-                               struct quo_version floor);
+ * longer than the ring's keepsake, so any entry that has left the ring may have been its own [N5].
+ */
+bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid);
 
 #endif

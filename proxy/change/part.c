@@ -224,7 +224,7 @@ static enum quo_decision replay_applied_intent(const struct quo_changing *a)
     if (notes->recall == QUO_RECALL_FOUND)
         return quo_changing_replay(a, &notes->entry);
     if (notes->recall == QUO_RECALL_NOT_ASKED &&
-        quo_lineage_may_have_note(a->identity, &a->change->opid, a->context->floor))
+        quo_lineage_may_have_note(a->identity, &a->change->opid))
         return QUO_DECISION_RECALL;
     a->result->changed = QUO_VERSION_NONE;
     return QUO_DECISION_KEEP;

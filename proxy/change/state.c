@@ -6,7 +6,7 @@ bool quo_change_may_be_noted(const struct quo_record *record, const struct quo_o
 {
     struct quo_ring_entry entry;
 
-    return record != NULL && quo_lineage_may_have_note(record, opid, QUO_VERSION_NONE) &&
+    return record != NULL && quo_lineage_may_have_note(record, opid) &&
            !quo_ring_find(record->ring, opid, &entry) &&
            (quo_opid_is_atomic(opid) || !quo_lineage_shows(record, QUO_LINEAGE_RING, opid,
                                                            QUO_VERSION_NONE, since, retention_s));

@@ -51,7 +51,7 @@ void quo_convoy_slot_recall_notes(struct quo_convoy_slot *slot, const struct quo
     struct quo_ring_entry entry;
 
     if (quo_version_compare(record->keyed_from, slot->asked_from) <= 0 ||
-        !quo_lineage_may_have_note(record, &slot->convoy->id, slot->floor) ||
+        !quo_lineage_may_have_note(record, &slot->convoy->id) ||
         slot->convoy->phase != QUO_CONVOY_HOLDING ||
         (QUO_MUTANT(RECALL_TOO_EARLY) && slot->has_proposed))
         return;

@@ -112,8 +112,6 @@ static struct quo_collect_reach reach_of_cas(struct quo_server *server)
         server, QUO_MIN(collector->every_us, collector->grace_ms * MS / 4));
     const uint64_t margin_ms = QUO_MIN(collector->grace_ms / 2, QUO_TIMEOUT_MAX_MS);
 
-    if (settled_ms == UINT64_MAX)
-        return reach_of_grace(server);
     return (struct quo_collect_reach){quo_grace_for_batches_ms(collector->grace_ms),
                                       QUO_MUTANT(FLOOR_OUTRUNS_INTENT)
                                           ? UINT64_MAX

@@ -236,6 +236,20 @@ TEST(kind_cas_keeps_its_deletes_for_a_day_and_sweeps_do_not_read_them_meanwhile)
     assert_int_equal(count_records(0) + count_records(1) + count_records(2), 0);
 }
 
+/* A namespace that is taken out of the map keeps its records, and may come back. */
+TEST(the_floors_of_kind_cas_lag_even_while_the_map_has_no_such_namespace)
+{
+    c.map->namespaces[3].kind = QUO_KIND_LWW;
+    c.options.delete_grace_ms = 4 * UINT64_C(3600000);
+    start_nodes();
+    for (uint32_t i = 0; i < NODES; i++)
+        client_put(&c, i, 2, NS_CRDT, "k", version_now(), quo_slice_of("v"));
+    skip_hours(5);
+    const struct quo_floors *floors = c.nodes[1].server->partitions[2].floors;
+    assert_true(quo_version_ms(floors[QUO_FLOORS_CAS].gate) + 20 * UINT64_C(3600000) <
+                quo_version_ms(floors[QUO_FLOORS_PLAIN].gate));
+}
+
 static bool knows_one_set_of_floors(struct quo_transport *mesh, uint64_t peer, uint32_t version)
 {
     (void)mesh;
