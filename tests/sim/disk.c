@@ -969,7 +969,7 @@ struct quo_version sim_disk_version(const struct sim_disk *disk, uint32_t key)
 
 struct quo_version sim_disk_sealed(const struct sim_disk *disk, uint32_t partition)
 {
-    uint8_t key[] = {'f', 'l', 'o', 'o', 'r', 0, 0};
+    uint8_t key[] = {'k', 'i', 'n', 'd', 's', 0, 0};
     struct quo_floors floors[QUO_FLOOR_SETS];
     uint64_t namespaces;
     quo_put_u16(key + 5, (uint16_t)partition);

@@ -1,6 +1,9 @@
 /* The floors of every partition: stored under META, raised by FLOOR, heeded by every write.
  *
- *   "floor" be16 partition  ->  quo_floors_encode
+ *   "floor" be16 partition  ->  the set of kind cas alone, in the format of releases up to 0.4.0
+ *   "kinds" be16 partition  ->  both sets (quo_floors_encode)
+ *
+ * An older release knows only the first key. If it has changed that, the second is out of date.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,8 +11,11 @@
 #include "storage-node/background/internal.h"
 
 #define PREFIX "floor"
+#define BOTH_PREFIX "kinds"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
+#define ONE_SET_SIZE (QUO_FLOORS_SIZE - QUO_FLOOR_SET_SIZE)
+#define STORED_BYTES (2 * KEY_LEN + ONE_SET_SIZE + QUO_FLOORS_SIZE)
 
 /* Storage */
 
@@ -24,9 +30,9 @@ static uint64_t digest_of_namespaces(const struct quo_server *server)
     return quo_overlay_digest(quo_slice(bytes, 5 * (size_t)server->namespace_count));
 }
 
-static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
+static struct quo_slice key_of(const char *prefix, uint32_t partition, uint8_t out[KEY_LEN])
 {
-    memcpy(out, PREFIX, PREFIX_LEN);
+    memcpy(out, prefix, PREFIX_LEN);
     quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
     return quo_slice(out, KEY_LEN);
 }
@@ -34,10 +40,15 @@ static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
 static void put_floors(struct quo_group *group, uint32_t partition)
 {
     const struct quo_server *server = group->server;
+    const struct quo_floors *both = server->partitions[partition].floors;
+    const struct quo_floors lower[] = {both[QUO_FLOORS_CAS], both[QUO_FLOORS_CAS]};
     uint8_t key[KEY_LEN], value[QUO_FLOORS_SIZE];
-    quo_floors_encode(server->partitions[partition].floors, server->background->namespaces_digest,
-                      value);
-    quo_group_put(group, QUO_FAMILY_META, key_of(partition, key), quo_slice(value, sizeof value));
+    quo_floors_encode(lower, server->background->namespaces_digest, value);
+    quo_group_put(group, QUO_FAMILY_META, key_of(PREFIX, partition, key),
+                  quo_slice(value, ONE_SET_SIZE));
+    quo_floors_encode(both, server->background->namespaces_digest, value);
+    quo_group_put(group, QUO_FAMILY_META, key_of(BOTH_PREFIX, partition, key),
+                  quo_slice(value, sizeof value));
 }
 
 void quo_floors_forget(struct quo_group *group, uint32_t partition)
@@ -45,7 +56,8 @@ void quo_floors_forget(struct quo_group *group, uint32_t partition)
     uint8_t key[KEY_LEN];
     struct quo_partition *ours = &group->server->partitions[partition];
     memset(ours->floors, 0, sizeof ours->floors);
-    quo_group_delete(group, QUO_FAMILY_META, key_of(partition, key));
+    quo_group_delete(group, QUO_FAMILY_META, key_of(PREFIX, partition, key));
+    quo_group_delete(group, QUO_FAMILY_META, key_of(BOTH_PREFIX, partition, key));
 }
 
 void quo_floors_follow_namespaces(struct quo_server *server)
@@ -79,7 +91,10 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
         return false;
     if (namespaces != server->background->namespaces_digest || server->partitions[partition].moved)
         quo_floors_unseal(floors);
-    memcpy(server->partitions[partition].floors, floors, sizeof floors);
+    struct quo_floors *known = server->partitions[partition].floors;
+    if (value.len == ONE_SET_SIZE ||
+        memcmp(&known[QUO_FLOORS_CAS], &floors[QUO_FLOORS_CAS], sizeof *known) == 0)
+        memcpy(known, floors, sizeof floors);
     opening->status = QUO_OK;
     return true;
 }
@@ -89,6 +104,8 @@ enum quo_status quo_floors_open(struct quo_server *server, char *why, size_t why
     struct opening opening = {.server = server, .status = QUO_OK};
     server->background->namespaces_digest = digest_of_namespaces(server);
     enum quo_status status = quo_tasks_scan_meta_prefix(server, PREFIX, visit, &opening);
+    if (status == QUO_OK && opening.status == QUO_OK)
+        status = quo_tasks_scan_meta_prefix(server, BOTH_PREFIX, visit, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status != QUO_OK)
@@ -114,7 +131,7 @@ bool quo_floors_catch_up(struct quo_server *server, uint32_t partition, enum quo
                          const struct quo_floors *theirs)
 {
     struct quo_floors *floors = &server->partitions[partition].floors[set];
-    const size_t need = KEY_LEN + QUO_FLOORS_SIZE;
+    const size_t need = STORED_BYTES;
     const struct quo_floors raised = {
         .gate = quo_version_max(floors->gate, quo_version_max(theirs->gate, theirs->sealed)),
         .sealed = quo_version_max(floors->sealed, theirs->sealed),
@@ -140,7 +157,7 @@ uint64_t quo_floors_take_gate(struct quo_server *server, uint32_t partition,
                               struct quo_version plain, struct quo_version cas)
 {
     struct quo_floors *floors = server->partitions[partition].floors;
-    const size_t need = KEY_LEN + QUO_FLOORS_SIZE;
+    const size_t need = STORED_BYTES;
     struct quo_group *group = NULL;
     if (quo_request_may_write(server, need) == QUO_OK)
         group = quo_group_gather(server, need);
@@ -244,7 +261,7 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
 static void raise_floors(struct quo_server *server, const struct quo_data_request *request,
                          const struct quo_floors floors[QUO_FLOOR_SETS])
 {
-    size_t need = KEY_LEN + QUO_FLOORS_SIZE;
+    size_t need = STORED_BYTES;
     enum quo_status status = quo_request_may_write(server, need);
     struct quo_group *group = status == QUO_OK ? quo_group_gather(server, need) : NULL;
     if (group == NULL) {

@@ -475,6 +475,23 @@ TEST(test_floors_that_are_forgotten_stay_so)
     harness_stop(&h);
 }
 
+TEST(test_floors_that_an_older_release_has_changed_count_for_all_kinds)
+{
+    const struct quo_floors unsealed[] = {{.gate = FLOOR}, {.gate = FLOOR}};
+    uint8_t key[7] = "floor", value[QUO_FLOORS_SIZE];
+    struct harness h;
+    start(&h);
+    take_floor(&h, QUO_FLOOR_GATE, FLOOR);
+    take_floor(&h, QUO_FLOOR_SEAL, FLOOR);
+    quo_put_u16(key + 5, h.partition);
+    quo_floors_encode(unsealed, namespaces_of(&h), value);
+    quo_group_put(quo_group_gather(h.server, 0), QUO_FAMILY_META, quo_slice(key, sizeof key),
+                  quo_slice(value, sizeof value - QUO_FLOOR_SET_SIZE));
+    restart(&h, false);
+    assert_memory_equal(h.server->partitions[h.partition].floors, unsealed, sizeof unsealed);
+    harness_stop(&h);
+}
+
 /* Without its floors a node would take back what was deleted. */
 TEST(test_damaged_floors_keep_the_node_from_starting)
 {
