@@ -86,6 +86,10 @@ struct quo_range {
     /* The caller sets it at any time when nobody waits for the entries any more. The engine may
      * then stop early. */
     _Atomic bool is_abandoned;
+    /* A client wants a few entries of DATA, and others will probably want them too. The engine may
+     * cache them, read them together with other short ranges, and clear this if that fails. It
+     * requires a range without snapshot and heads. */
+    bool is_short;
     struct quo_slice lo, hi; /* lo <= key < hi */
     /* Not NULL: the keys of several runs at once, each of which has a head of its own. Then lo and
      * hi are of what follows the heads (hi empty: up to the end of the run), and the entries come

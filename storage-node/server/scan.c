@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "quorate/collection.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"
@@ -239,6 +240,18 @@ static void narrow_to_key(struct quo_page_scan *scanning)
     scanning->range.value_max = QUO_RECORD_MAX;
 }
 
+/* Returns whether it reads a little of one collection. A counter is always requested whole, but has
+ * few records. Backups read snapshots, and listings have no collection. */
+static bool is_short(const struct quo_page_scan *scanning)
+{
+    const struct quo_data_request *request = &scanning->request;
+    const uint8_t collection = quo_collection_of(request->ns_id);
+
+    return scanning->snapshot == NULL && request->now_ms == 0 &&
+           collection != QUO_COLLECTION_NONE &&
+           (request->count_max <= QUO_PAGE_DEFAULT || collection == QUO_COLLECTION_COUNTER);
+}
+
 /* Without records in the answer little of each is needed, but where its value begins depends on
  * the length of its ring. */
 static void start(struct quo_page_scan *scanning)
@@ -250,6 +263,7 @@ static void start(struct quo_page_scan *scanning)
     scanning->to = quo_slice(scanning->hi, past(request->key, scanning->hi));
     scanning->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = scanning},
+        .is_short = is_short(scanning),
         .lo = scanning->from,
         .hi = scanning->to,
         .count_max = request->count_max,

@@ -253,6 +253,58 @@ TEST(loads_of_one_turn_come_back_together)
 
 /* Ranges */
 
+/* Reads the first `count` partitions in one turn, as short ranges, and expects `records` in each.
+ * Returns how often the loop was woken. */
+static uint32_t read_short_ranges(uint32_t count, uint32_t records)
+{
+    struct quo_range ranges[PARTITIONS];
+    uint32_t done = 0, wakes = 0;
+
+    for (uint32_t i = count; i-- > 0;) {
+        ranges[i] = (struct quo_range){.load = {.done = count_done, .context = &done},
+                                       .is_short = true,
+                                       .lo = quo_slice(w.heads[i], 2),
+                                       .hi = quo_slice(w.heads[i + 1], 2),
+                                       .count_max = records,
+                                       .bytes_max = MIB};
+        w.store->ops->range(w.store, &ranges[i]);
+    }
+    quo_store_end_turn(w.store);
+    while (done < count) {
+        pump_one(&w.pump);
+        wakes++;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        assert_int_equal(ranges[i].load.status, QUO_OK);
+        assert_int_equal(ranges[i].count, records);
+        assert_false(ranges[i].more);
+        w.store->ops->range_release(w.store, &ranges[i]);
+    }
+    return wakes;
+}
+
+TEST(short_ranges_come_back_together_and_show_the_latest_commit)
+{
+    w.options.has_turns = true;
+    w.options.reader_threads = 4;
+    open_anew();
+    change_records(PUT, 0, PARTITIONS);
+    assert_int_equal(read_short_ranges(20, 1), 1);
+    change_records(PUT, PARTITIONS, 2 * PARTITIONS);
+    read_short_ranges(20, 2);
+}
+
+TEST(a_short_range_among_many_deletion_marks_is_read_on_its_own)
+{
+    w.options.has_turns = true;
+    w.options.write_buffer_bytes = 16 * MIB;
+    open_anew();
+    change_records(PUT, 0, PARTITIONS);
+    change_records(DELETE, PARTITIONS, 300 * PARTITIONS);
+    change_records(PUT, 300 * PARTITIONS, 301 * PARTITIONS);
+    assert_true(read_short_ranges(3, 2) > 1);
+}
+
 /* A range over all partitions, whose filter can keep the reader waiting at the first entry. */
 struct listing {
     struct quo_range range;

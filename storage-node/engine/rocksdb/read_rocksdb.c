@@ -111,6 +111,7 @@ bool quo_rocks_surely_lacks_key(struct quo_store *store, enum quo_family family,
 void quo_rocks_end_turn(struct quo_store *store)
 {
     quo_readers_submit_staged_loads(&rocks_of(store)->key_readers);
+    quo_readers_submit_staged_loads(&rocks_of(store)->range_readers);
 }
 
 void quo_rocks_start_key_load(struct quo_store *store, struct quo_load *load)
@@ -133,7 +134,8 @@ void quo_rocks_start_range_load(struct quo_store *store, struct quo_range *range
     range->load.range = range;
     s->loads_under_way++;
     quo_readers_stage_load(&s->range_readers, &range->load);
-    quo_readers_submit_staged_loads(&s->range_readers);
+    if (!range->is_short || !s->has_turns)
+        quo_readers_submit_staged_loads(&s->range_readers);
 }
 
 void quo_rocks_range_release(struct quo_store *store, struct quo_range *range)
@@ -317,12 +319,26 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         range->load.status = status;
 }
 
-void quo_rocks_run_range_load(struct quo_readers *readers, struct quo_load *load)
+/* A range that the shared iterator cannot read gets QUO_WOULD_BLOCK, and is started again. */
+static void read_short_ranges(struct rocks_store *s, struct quo_load *first)
+{
+    struct quo_short_scans scans = {.iterator = NULL};
+
+    for (struct quo_load *load = first; load != NULL; load = load->engine) {
+        if (s->database.db == NULL || !quo_short_scans_read(&scans, &s->database, load->range))
+            load->status = QUO_WOULD_BLOCK;
+    }
+    quo_short_scans_close(&scans);
+}
+
+void quo_rocks_run_range_loads(struct quo_readers *readers, struct quo_load *load)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, range_readers);
 
     pthread_rwlock_rdlock(&s->gate);
-    if (atomic_load(&load->range->is_abandoned))
+    if (load->range->is_short)
+        read_short_ranges(s, load);
+    else if (atomic_load(&load->range->is_abandoned))
         load->status = QUO_BUSY;
     else if (load->range->snapshot != NULL && native_snapshot_of(load->range) == NULL)
         load->status = QUO_GONE;
@@ -350,6 +366,12 @@ static void run_finished_load_callbacks(struct rocks_store *s, struct quo_reader
     for (; load != NULL; load = next) {
         next = load->engine;
         s->loads_under_way--;
+        if (load->range != NULL && load->range->is_short && load->status == QUO_WOULD_BLOCK) {
+            load->range->is_short = false;
+            quo_range_free(load->range);
+            quo_rocks_start_range_load(&s->store, load->range);
+            continue;
+        }
         atomic_fetch_add_explicit(&s->loads_served, 1, memory_order_relaxed);
         load->done(load);
     }

@@ -23,7 +23,7 @@ enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, 
 
 /* The `serve` functions run in reader threads, and the `finish` functions then run on the loop. */
 void quo_rocks_run_key_loads(struct quo_readers *readers, struct quo_load *first);
-void quo_rocks_run_range_load(struct quo_readers *readers, struct quo_load *load);
+void quo_rocks_run_range_loads(struct quo_readers *readers, struct quo_load *load);
 void quo_rocks_finish_key_loads(struct quo_task *task);
 void quo_rocks_finish_range_loads(struct quo_task *task);
 

@@ -2,6 +2,8 @@
 
 #include <sys/resource.h>
 
+#define LOADS_AT_ONCE 32u /* loads that a reader takes at once */
+
 /* Moves the first `count` loads, at least one, to the end of another list. */
 static void move_loads_between_lists(struct quo_load_list *from, uint32_t count,
                                      struct quo_load_list *to)
@@ -22,10 +24,16 @@ static void move_loads_between_lists(struct quo_load_list *from, uint32_t count,
 }
 
 /* A device serves several threads at once, so while reads go to the device each thread takes only
- * one load. Requires the mutex. */
-static uint32_t max_loads_per_thread(const struct quo_readers *readers)
+ * one load. A range that may be long is also taken alone. Requires the mutex and a waiting load. */
+static uint32_t count_next_group(const struct quo_readers *readers)
 {
-    return readers->is_from_disk ? 1 : readers->group_max;
+    const struct quo_load *load = readers->waiting.first;
+    const uint32_t max = readers->is_from_disk ? 1 : QUO_MIN(readers->waiting.count, LOADS_AT_ONCE);
+    uint32_t count = 0;
+
+    for (; count < max && (load->range == NULL || load->range->is_short); load = load->engine)
+        count++;
+    return QUO_MAX(count, 1u);
 }
 
 /* How much this thread has read from devices, as opposed to the kernel's cache. */
@@ -46,8 +54,7 @@ static bool wait_and_take_loads(struct quo_readers *readers, struct quo_load_lis
         pthread_cond_wait(&readers->came, &readers->mutex);
     readers->idle--;
     if (readers->waiting.count > 0)
-        move_loads_between_lists(
-            &readers->waiting, QUO_MIN(readers->waiting.count, max_loads_per_thread(readers)), ret);
+        move_loads_between_lists(&readers->waiting, count_next_group(readers), ret);
     const bool wakes_next = readers->waiting.count > 0 && readers->idle > 0;
     pthread_mutex_unlock(&readers->mutex);
     if (wakes_next)

@@ -20,14 +20,13 @@ struct quo_load_list {
     uint32_t count;
 };
 
-/* The owner sets the members down to `group_max`, and zeros the others. */
+/* The owner sets the members down to `done_task`, and zeros the others. */
 struct quo_readers {
     void (*begin)(void); /* called in each reader thread when it starts */
     /* Runs in a reader, and performs the list of loads, which are linked through ->engine. */
     void (*serve)(struct quo_readers *readers, struct quo_load *first);
     struct quo_mailbox *mailbox;
     struct quo_task done_task; /* posted when quo_readers_take_finished_loads() has something */
-    uint32_t group_max;        /* loads that a reader takes at once */
 
     pthread_t threads[QUO_READERS_MAX];
     uint32_t thread_count;

@@ -1,5 +1,12 @@
 #include "storage-node/engine/rocksdb/scan_rocksdb.h"
 
+#include "storage-node/engine/ordered.h"
+#include "storage-node/engine/range.h"
+
+/* A short range must not hold up the others of its group. */
+#define SHORT_MARKS_MAX 256u
+#define SHORT_VALUE_MAX (128u * 1024)
+
 /* Advances `at` past a key that has been visited. */
 static void set_position_after_key(struct quo_rocksdb_scan *scan, struct quo_slice key)
 {
@@ -10,27 +17,28 @@ static void set_position_after_key(struct quo_rocksdb_scan *scan, struct quo_sli
     scan->at = quo_slice(scan->next, key.len + 1);
 }
 
-static rocksdb_readoptions_t *make_read_options(const struct quo_rocksdb_scan *scan)
+static rocksdb_readoptions_t *make_read_options(uint64_t marks_max)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
 
-    rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_slice_to_chars(scan->hi),
-                                                scan->hi.len);
-    rocksdb_readoptions_set_max_skippable_internal_keys(options, scan->marks_max);
-    rocksdb_readoptions_set_fill_cache(options, 0);
+    rocksdb_readoptions_set_max_skippable_internal_keys(options, marks_max);
     /* An iterator that heeds range deletions drops the error when it enters a file whose first
      * block is unreadable, so the scan would end early as if it were complete. We never write range
      * deletions, and tests/lint checks that. */
     rocksdb_readoptions_set_ignore_range_deletions(options, 1);
     rocksdb_readoptions_set_total_order_seek(options, 1);
-    if (scan->snapshot != NULL)
-        rocksdb_readoptions_set_snapshot(options, scan->snapshot);
     return options;
 }
 
 char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
 {
-    rocksdb_readoptions_t *options = make_read_options(scan);
+    rocksdb_readoptions_t *options = make_read_options(scan->marks_max);
+
+    rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_slice_to_chars(scan->hi),
+                                                scan->hi.len);
+    rocksdb_readoptions_set_fill_cache(options, 0);
+    if (scan->snapshot != NULL)
+        rocksdb_readoptions_set_snapshot(options, scan->snapshot);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(scan->db, options, scan->family);
     char *message = NULL;
     bool more = true;
@@ -52,4 +60,44 @@ char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(options);
     return message;
+}
+
+bool quo_short_scans_read(struct quo_short_scans *scans, const struct quo_database *database,
+                          struct quo_range *range)
+{
+    char *message = NULL;
+
+    if (scans->iterator == NULL) {
+        scans->options = make_read_options(SHORT_MARKS_MAX);
+        scans->iterator = rocksdb_create_iterator_cf(database->db, scans->options,
+                                                     database->families[QUO_FAMILY_DATA]);
+    }
+    rocksdb_iter_seek(scans->iterator, quo_database_slice_to_chars(range->lo), range->lo.len);
+    for (; rocksdb_iter_valid(scans->iterator); rocksdb_iter_next(scans->iterator)) {
+        struct quo_slice key, value;
+
+        key.data = (const uint8_t *)rocksdb_iter_key(scans->iterator, &key.len);
+        value.data = (const uint8_t *)rocksdb_iter_value(scans->iterator, &value.len);
+        if (quo_key_compare(key, range->hi) >= 0)
+            break;
+        if (value.len > SHORT_VALUE_MAX)
+            return false;
+        if (!quo_range_add(range, key, value))
+            break;
+    }
+    rocksdb_iter_get_error(scans->iterator, &message);
+    if (message == NULL)
+        return true;
+    rocksdb_free(message);
+    quo_short_scans_close(scans);
+    return false;
+}
+
+void quo_short_scans_close(struct quo_short_scans *scans)
+{
+    if (scans->iterator == NULL)
+        return;
+    rocksdb_iter_destroy(scans->iterator);
+    rocksdb_readoptions_destroy(scans->options);
+    scans->iterator = NULL;
 }

@@ -21,4 +21,18 @@ struct quo_rocksdb_scan {
  * failed at `at`. Free the message with rocksdb_free. */
 char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan);
 
+/* An iterator that short ranges share, and that fills the block cache. It shows the moment at which
+ * it was opened, so it must serve only ranges that were requested before that. */
+struct quo_short_scans {
+    rocksdb_readoptions_t *options;
+    rocksdb_iterator_t *iterator; /* NULL while it is closed. */
+};
+
+/* Fills the range, and opens the iterator first if necessary. Returns false if the range needs a
+ * scan of its own, because it has a large value, or the iterator met an error or many deletion
+ * marks, perhaps beyond the range. */
+bool quo_short_scans_read(struct quo_short_scans *scans, const struct quo_database *database,
+                          struct quo_range *range);
+void quo_short_scans_close(struct quo_short_scans *scans);
+
 #endif

@@ -13,8 +13,6 @@
 
 #define READ_CACHED_ONLY 1 /* kBlockCacheTier: the C header has no name for it */
 
-#define LOADS_AT_ONCE 32u /* loads that a reader takes at once */
-
 /* The default for range_steps_max. A reader takes about two million steps a second. */
 #define RANGE_STEPS_DEFAULT 500000u
 
@@ -305,13 +303,11 @@ static struct rocks_store *allocate_store(const struct quo_engine_options *optio
     s->key_readers = (struct quo_readers){.begin = disable_perf_counters,
                                           .serve = quo_rocks_run_key_loads,
                                           .mailbox = s->mailbox,
-                                          .done_task.run = quo_rocks_finish_key_loads,
-                                          .group_max = LOADS_AT_ONCE};
+                                          .done_task.run = quo_rocks_finish_key_loads};
     s->range_readers = (struct quo_readers){.begin = disable_perf_counters,
-                                            .serve = quo_rocks_run_range_load,
+                                            .serve = quo_rocks_run_range_loads,
                                             .mailbox = s->mailbox,
-                                            .done_task.run = quo_rocks_finish_range_loads,
-                                            .group_max = 1};
+                                            .done_task.run = quo_rocks_finish_range_loads};
     quo_readers_init(&s->key_readers);
     quo_readers_init(&s->range_readers);
     return s;
