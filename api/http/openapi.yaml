@@ -958,6 +958,80 @@ paths:
         '204': {$ref: '#/components/responses/Options'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
 
+  /v1/timelines/{ns}:merge:
+    parameters:
+      - $ref: '#/components/parameters/Namespace'
+      - $ref: '#/components/parameters/Consistency'
+      - $ref: '#/components/parameters/SessionToken'
+      - $ref: '#/components/parameters/RequestId'
+    post:
+      tags: [data]
+      operationId: mergeTimelines
+      summary: Read the newest entries of several timelines
+      description: |
+        This only reads: it needs the right to read each name, and each name counts against a rate. Entries
+        with the same id come in the order of their names. The receipt holds for all timelines. If one cannot
+        be read, the request fails, and the problem's `detail` names it.
+      parameters:
+        - $ref: '#/components/parameters/ScanLevel'
+        - $ref: '#/components/parameters/Else'
+        - $ref: '#/components/parameters/Within'
+        - $ref: '#/components/parameters/R'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/EntryValues'
+        - $ref: '#/components/parameters/Older'
+        - $ref: '#/components/parameters/Newer'
+        - $ref: '#/components/parameters/Snapshot'
+        - name: cursor
+          in: query
+          required: false
+          description: The `cursor` of the previous page. The names may differ from that page's.
+          schema: {type: string}
+      requestBody:
+        required: true
+        description: The timelines. A repeated name is read once.
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TimelineNames'}
+      responses:
+        '200':
+          description: The entries, newest first. If there is a `cursor`, more may follow, even after a short page.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/MergedPage'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '415': {$ref: '#/components/responses/BodyTypeUnsupported'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    options:
+      tags: [data]
+      operationId: optionsMergeTimelines
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
   /v1/timelines/{ns}/{key}:
     parameters:
       - $ref: '#/components/parameters/Namespace'
@@ -3930,11 +4004,40 @@ components:
             there is no such id yet.
           type: [string, 'null']
           pattern: '^[0-9a-f]{32}$'
+    TimelineNames:
+      type: object
+      required: [names]
+      additionalProperties: false
+      properties:
+        names:
+          type: array
+          minItems: 1
+          maxItems: 1000
+          items: {type: string, minLength: 1}
+      example: {names: [ada, grace]}
+    MergedPage:
+      type: object
+      required: [entries, cursor, complete-before]
+      additionalProperties: false
+      properties:
+        entries:
+          type: array
+          items: {$ref: '#/components/schemas/Entry'}
+        cursor:
+          description: Where the next page starts; null if there is none.
+          type: [string, 'null']
+        complete-before:
+          description: The lowest `complete-before` of the timelines.
+          type: [string, 'null']
+          pattern: '^[0-9a-f]{32}$'
     Entry:
       type: object
       required: [id, time, size]
       additionalProperties: false
       properties:
+        timeline:
+          description: The name of its timeline, in every entry of a merged page and nowhere else.
+          type: string
         id: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
         time:
           description: When it was appended, by the proxy's clock.

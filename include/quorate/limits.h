@@ -156,7 +156,7 @@
 #define QUO_NODE_LISTS_MAX 1024u                 /* answers to LIST in the making on one node */
 #define QUO_LIST_PASSED_MAX (8u * 1024 * 1024)   /* bytes of deleted records passed for one */
 #define QUO_LIST_ENTRIES_MAX (256u * 1024)       /* bytes of entries in one that is refused */
-#define QUO_SCANS_MAX 256u                       /* scans under way on one loop of a proxy */
+#define QUO_SCANS_MAX 512u                       /* scans under way on one loop of a proxy */
 #define QUO_SCAN_ROUNDS_MAX 64u                  /* times that one of them asks replicas */
 #define QUO_SCAN_PAGE_MAX (4u * 1024 * 1024)     /* bytes found, after which it asks no more */
 #define QUO_SCAN_MEMORY_MAX (128u * 1024 * 1024) /* bytes that those of one loop hold */
@@ -169,6 +169,7 @@
 #define QUO_PAGE_DEFAULT 100u   /* entries of a page unless the request says more */
 #define QUO_PAGE_VALUE_MAX (64u * 1024) /* bytes of a value that is shown in a page */
 #define QUO_PAGE_SCANS_MAX 8u           /* scans after which a page that has begun ends */
+#define QUO_MERGE_NAMES_MAX 1000u       /* timelines in one merged page */
 #define QUO_ELEMENT_MAX 1024u           /* bytes of an element of a set */
 #define QUO_ELEMENTS_MAX 256u           /* elements in one request */
 #define QUO_SET_BODY_MAX (1024u * 1024) /* bytes of the JSON that names them */

@@ -27,7 +27,6 @@ struct candidate {
     struct page *page;
     struct quo_page_entry entry;
     uint8_t *record;
-    bool needs_claim;           /* it has an operation, and was not restored */
     struct quo_version claimed; /* by its operation; none: not at all */
     enum claimed fate;          /* of the entry that is claimed */
 };
@@ -38,7 +37,7 @@ struct page {
     void *context;
     const struct quo_namespace *ns;
     uint16_t partition;
-    uint32_t limit;
+    uint32_t limit, record_max;
     struct quo_version newer_than; /* none: any entry will do */
     struct quo_consistency want;
 
@@ -94,12 +93,11 @@ static void answer(struct page *p, const struct quo_page_entry *entries)
         .count = p->kept,
         .sealed = p->sealed,
     };
-    struct quo_entry_id last;
 
     ret.receipt.version = QUO_VERSION_NONE;
     ret.receipt.level = p->want.level;
-    if (p->more && quo_entry_key_parse(quo_slice(p->after, p->after_len), &last))
-        ret.before = last.version;
+    if (p->more && quo_entry_key_parse(quo_slice(p->after, p->after_len), &ret.reached))
+        ret.before = ret.reached.version;
     quo_count(&p->job.stats->pages, 1);
     if (quo_job_answers(&p->job))
         p->answer(p->context, &ret);
@@ -146,7 +144,7 @@ static const struct candidate *find_first(const struct page *p, const struct can
 
     for (uint32_t i = 0; &p->list[i] != candidate; i++) {
         const struct quo_entry_id *other = &p->list[i].entry.id;
-        if (p->list[i].needs_claim && quo_opid_equal(&other->opid, &id->opid))
+        if (p->list[i].entry.needs_claim && quo_opid_equal(&other->opid, &id->opid))
             return &p->list[i];
     }
     return NULL;
@@ -178,7 +176,7 @@ static bool lacks_claimed(const struct page *p, const struct candidate *candidat
 {
     struct quo_entry_id id = candidate->entry.id;
 
-    if (!candidate->needs_claim || quo_version_is_none(candidate->claimed) ||
+    if (!candidate->entry.needs_claim || quo_version_is_none(candidate->claimed) ||
         quo_version_equal(candidate->claimed, id.version))
         return false;
     id.version = candidate->claimed;
@@ -189,7 +187,7 @@ static bool is_shown(const struct page *p, const struct candidate *candidate)
 {
     const struct quo_entry_id *id = &candidate->entry.id;
 
-    if (!candidate->needs_claim || QUO_MUTANT(CLAIM_IGNORED) ||
+    if (!candidate->entry.needs_claim || QUO_MUTANT(CLAIM_IGNORED) ||
         quo_version_equal(candidate->claimed, id->version))
         return true;
     /* Better this one than none. */
@@ -247,7 +245,8 @@ static void go_on(struct page *p)
 static void share_claims(struct page *p)
 {
     for (uint32_t i = p->kept; i < p->count; i++) {
-        const struct candidate *first = p->list[i].needs_claim ? find_first(p, &p->list[i]) : NULL;
+        const struct candidate *first =
+            p->list[i].entry.needs_claim ? find_first(p, &p->list[i]) : NULL;
         if (first != NULL)
             p->list[i].claimed = first->claimed;
     }
@@ -341,7 +340,7 @@ static enum quo_status ask_for(struct page *p, struct candidate *candidate)
 
 static bool must_ask(const struct page *p, const struct candidate *candidate)
 {
-    return candidate->needs_claim && find_first(p, candidate) == NULL &&
+    return candidate->entry.needs_claim && find_first(p, candidate) == NULL &&
            (!p->has_claims || lacks_claimed(p, candidate));
 }
 
@@ -393,7 +392,7 @@ static enum quo_status take_item(struct page *p, const struct quo_scan_item *ite
     const struct quo_entry_id *id = &candidate->entry.id;
     if (quo_version_compare(id->version, p->newer_than) <= 0)
         return QUO_OK;
-    candidate->needs_claim = id->is_keyed && quo_version_equal(id->version, item->version);
+    candidate->entry.needs_claim = id->is_keyed && quo_version_equal(id->version, item->version);
     if (item->record.len > 0) {
         if (!quo_job_hold(&p->job, item->record.len))
             return QUO_BUSY;
@@ -458,7 +457,7 @@ static enum quo_status scan(struct page *p)
         .prefix = quo_slice(prefix, quo_entry_prefix(name_of(p), prefix)),
         .after = quo_slice(p->after, p->after_len),
         .limit = p->limit - p->kept,
-        .value_max = QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX,
+        .value_max = p->record_max,
         .consistency = p->want,
     };
 
@@ -484,12 +483,15 @@ enum quo_status quo_service_page(struct quo_service *service,
     p->context = context;
     p->ns = request->ns;
     p->limit = request->limit;
+    p->record_max = request->record_max != 0 ? request->record_max : QUO_PAGE_RECORD_MAX;
     p->newer_than = request->after;
     p->want = request->consistency;
     p->verdict = QUO_VERDICT_FOUND;
     p->name_len = request->name.len;
     memcpy(p->name, request->name.data, request->name.len);
-    if (!quo_version_is_none(request->before))
+    if (!quo_version_is_none(request->reached.version))
+        p->after_len = quo_entry_key(request->name, &request->reached, p->after);
+    else if (!quo_version_is_none(request->before))
         p->after_len = quo_entry_bound(request->name, request->before, p->after);
     uint8_t prefix[QUO_TIMELINE_KEY_MAX];
     const struct quo_slice key = quo_slice(prefix, quo_entry_prefix(request->name, prefix));

@@ -41,12 +41,16 @@ enum quo_status quo_service_append(struct quo_service *service,
 
 /* Reading */
 
+#define QUO_PAGE_RECORD_MAX (QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX)
+
 struct quo_page_request {
     const struct quo_namespace *ns;
-    struct quo_slice name;              /* copied */
-    struct quo_version before;          /* entries older than this; none: from the newest */
-    struct quo_version after;           /* and newer than this; none: down to the oldest */
-    uint32_t limit;                     /* 1 to QUO_SCAN_COUNT_MAX */
+    struct quo_slice name;       /* copied */
+    struct quo_version before;   /* entries older than this; none: from the newest */
+    struct quo_version after;    /* and newer than this; none: down to the oldest */
+    struct quo_entry_id reached; /* If it is set, it replaces `before`; see the answer. */
+    uint32_t record_max;         /* Longer records are left out; 0 means QUO_PAGE_RECORD_MAX. */
+    uint32_t limit;              /* 1 to QUO_SCAN_COUNT_MAX */
     struct quo_consistency consistency; /* of quo_scan_resolve */
 };
 
@@ -55,6 +59,7 @@ struct quo_page_entry {
     uint32_t value_len;
     struct quo_slice record; /* empty: too long to be shown in a page */
     uint64_t expires_ms;     /* UINT64_MAX: never */
+    bool needs_claim;        /* It has an operation, and was not restored. */
 };
 
 struct quo_page_answer {
@@ -69,6 +74,8 @@ struct quo_page_answer {
     uint32_t count;
     struct quo_version before; /* there may be entries older than this; none: there are none */
     struct quo_version sealed; /* no entry at or below it will yet turn up */
+    /* The whole id behind `before`, which tells restored entries with one version apart. */
+    struct quo_entry_id reached;
 };
 typedef void quo_page_fn(void *context, const struct quo_page_answer *answer);
 

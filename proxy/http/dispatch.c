@@ -58,6 +58,7 @@ static const struct {
      " To write an entry with this id, POST it to the timeline with ?id=. If /entries/ is a part "
      "of "
      "the name, write its slashes as %2F."},
+    {QUO_ROUTE_MERGED_PAGE, QUO_METHODS_READ, " Send the names with POST: {\"names\": [...]}"},
     {QUO_ROUTE_BATCH, QUO_METHOD_PUT, " Send it with POST."},
     {QUO_ROUTE_SNAPSHOTS, QUO_METHODS_READ, " They are listed at /v1/cluster/snapshots."},
     {QUO_ROUTE_SNAPSHOT, QUO_METHODS_READ, " To read from it, add snapshot=ID to any read."},
@@ -208,7 +209,7 @@ static uint32_t estimate_admission_cost(const struct quo_parsed *parsed)
         cost += QUO_JOB_WINDOW * QUO_COST_REQUEST;
     else if (parsed->route == QUO_ROUTE_SET_ADD || parsed->route == QUO_ROUTE_SET_REMOVE)
         cost += QUO_MIN(bytes / 16, QUO_JOB_WINDOW) * QUO_COST_REQUEST;
-    return cost;
+    return cost + parsed->name_count * QUO_COST_REQUEST;
 }
 
 /* Returns how far ahead a moment is, or 0 if it is so far that the service will refuse it. */

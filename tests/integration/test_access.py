@@ -34,6 +34,7 @@ PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation"
 BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}',
           "/v1/batch": b"", "/v1/sessions:merge": b"",
           "/v1/counters/{ns}/{key}:add": b'{"by":1}',
+          "/v1/timelines/{ns}:merge": b'{"names":["shop/x"]}',
           "/v1/sets/{ns}/{key}:add": b'{"elements":["e"]}',
           "/v1/sets/{ns}/{key}:remove": b'{"elements":["e"]}'}
 
@@ -124,7 +125,7 @@ def fill(template):
 
 def who_may(method, template, guarded):
     """Names of TOKENS that are let in."""
-    reads = method in ("GET", "HEAD")
+    reads = method in ("GET", "HEAD") or template == "/v1/timelines/{ns}:merge"
     if not guarded or template in ("/v1/batch", "/v1/sessions:merge", "/v1/namespaces"):
         return set(TOKENS) - {"gone"}
     if template.startswith("/v1/snapshots"):
@@ -186,6 +187,19 @@ class Rights(AccessTest):
             for line, one in zip(lines, found, strict=True):
                 with self.subTest(f"{line['op']} as {name}"):
                     self.assertEqual(one["status"] != 403, line["op"] in allowed.split(), one)
+
+    def test_each_name_of_a_merged_page_is_checked_and_counted(self):
+        def merge(who, names, ns="social"):
+            return self.client.request("POST", f"/v1/timelines/{ns}:merge",
+                                       json.dumps({"names": names}), headers=bearer(TOKENS[who]))
+        self.guard(*IDENTITIES, identity("gone", 'read = "social/shop/"; rate = 3;'))
+        self.assertIn('gone may not read "social" at "secret"',
+                      merge("gone", ["shop/a", "secret", "shop/b"]).problem["detail"])
+        self.assertEqual(merge("reader", []).status, 400)
+        self.assertEqual(*(merge("namespace", ["a"], ns).problem["detail"].replace(ns, "NS")
+                           for ns in ("social", "nowhere")))
+        self.assertEqual(merge("gone", [f"shop/{number}" for number in range(300)]).status, 200)
+        self.assertEqual(merge("gone", ["shop/a"]).status, 429)
 
     def test_what_is_there_is_not_told(self):
         """The same answer for a namespace and for none, however the request is wrong."""

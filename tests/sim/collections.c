@@ -1,6 +1,7 @@
 /* Clients of a timeline, a set and a counter that merges: what they do, and what they are shown.
  * Many of their reads wait for a change. collections_verdict.c judges them. */
 #include "proxy/collections/deferred.h"
+#include "proxy/collections/merge.h"
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
@@ -16,11 +17,17 @@
 
 static const char *const elements[ELEMENTS] = {"\0\1x", "\0\1y", "\0\1z"};
 static const char *const names[] = {"?", "timeline", "counter", "set"};
+static const char *const timelines[] = {"timeline", "second", "third", "empty", "void", "unused"};
 static const char *const deeds[] = {"read", "add to", "remove from", "delete"};
 
 static struct quo_slice name_of(enum quo_collection collection)
 {
     return quo_slice_of(names[collection]);
+}
+
+static struct quo_slice name_written_by(const struct sim_collection_op *op)
+{
+    return op->timeline > 0 ? quo_slice_of(timelines[op->timeline]) : name_of(op->collection);
 }
 
 static struct quo_slice prefix_of(enum quo_collection collection)
@@ -99,7 +106,8 @@ static void end_read(struct sim_collection_op *op, const struct sim_shown *shown
     op->outcome = QUO_HISTORY_OK;
     op->shown = *shown;
     op->is_news = !is_same(shown, &op->known);
-    sim->shown[op->collection] = *shown;
+    if (!op->is_merged)
+        sim->shown[op->collection] = *shown;
     if (op->wait_ms > 0 && !op->is_news &&
         sim->now < op->called_at + op->wait_ms * (uint64_t)SIM_MS)
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
@@ -117,18 +125,25 @@ static void show(struct sim_shown *shown, uint32_t item)
         shown->items[item / 64] |= UINT64_C(1) << item % 64;
 }
 
+/* `last` is the version of the entry before it, or none. */
+static void show_entry(struct sim_shown *shown, const struct quo_page_entry *entry,
+                       struct quo_version *last)
+{
+    struct quo_record record;
+    bool is_whole =
+        quo_record_decode(entry->record, &record) == QUO_OK && record.value.len == sizeof(uint32_t);
+    show(shown, is_whole ? quo_get_u32(record.value.data) : UINT32_MAX);
+    if (!quo_version_is_none(*last) && quo_version_compare(*last, entry->id.version) <= 0)
+        sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX, "entries are not in their order");
+    *last = entry->id.version;
+}
+
 static struct sim_shown shown_by_page(const struct quo_page_answer *page)
 {
     struct sim_shown shown = {.is_partial = !quo_version_is_none(page->before)};
-    struct quo_record record;
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct quo_page_entry *entry = &page->entries[i];
-        bool is_whole = quo_record_decode(entry->record, &record) == QUO_OK &&
-                        record.value.len == sizeof(uint32_t);
-        show(&shown, is_whole ? quo_get_u32(record.value.data) : UINT32_MAX);
-        if (i > 0 && quo_version_compare(entry[-1].id.version, entry->id.version) <= 0)
-            sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX, "entries are not in their order");
-    }
+    struct quo_version last = QUO_VERSION_NONE;
+    for (uint32_t i = 0; i < page->count; i++)
+        show_entry(&shown, &page->entries[i], &last);
     return shown;
 }
 
@@ -209,7 +224,7 @@ static enum quo_status delete_collection(struct quo_service *service,
     const struct quo_deletion_request request = {
         .ns = ns,
         .collection = op->collection,
-        .name = name_of(op->collection),
+        .name = name_written_by(op),
         .before = op->version,
         .keep = op->keep,
         .consistency = op->consistency,
@@ -225,7 +240,7 @@ static enum quo_status append(struct quo_service *service, const struct quo_name
     quo_put_u32(value, op->id);
     const struct quo_append_request request = {
         .ns = ns,
-        .name = name_of(op->collection),
+        .name = name_written_by(op),
         .consistency = op->consistency,
         .value = quo_slice(value, sizeof value),
         .has_opid = op->is_keyed,
@@ -290,6 +305,38 @@ static enum quo_status count(struct quo_service *service, const struct quo_names
     return quo_service_submit(service, &request, on_first_attempt, op, &ticket);
 }
 
+static quo_merge_fn on_merged;
+
+static enum quo_status read_merged(struct sim_collection_op *op, struct quo_merge_place cursor)
+{
+    const struct sim_process *proxy = sim_proxy(sim_world, op->proxy);
+    struct quo_slice all[QUO_COUNT(timelines)];
+    struct quo_job *job;
+    for (size_t i = 0; i < QUO_COUNT(all); i++)
+        all[i] = quo_slice_of(timelines[i]);
+    const struct quo_merge_request request = {
+        .ns = quo_map_namespace_by_id(proxy->map, NAMESPACE),
+        .names = all,
+        .name_count = QUO_COUNT(all),
+        .cursor = cursor,
+        .limit = 2 + op->id % 4,
+        .consistency = op->consistency,
+    };
+    return quo_service_merge_timelines(proxy->service, &request, on_merged, op, &job);
+}
+
+static void on_merged(void *context, const struct quo_merge_answer *page)
+{
+    struct sim_collection_op *op = context;
+    for (uint32_t i = 0; i < page->count; i++)
+        show_entry(&op->shown, &page->entries[i]->entry, &op->version);
+    const struct sim_shown shown = op->shown;
+    if (page->verdict == QUO_VERDICT_FOUND && page->cursor.name.len == 0)
+        end_read(op, &shown);
+    else if (page->verdict != QUO_VERDICT_FOUND || read_merged(op, page->cursor) != QUO_OK)
+        end_read(op, NULL);
+}
+
 static enum quo_status read_timeline(struct quo_service *service, const struct quo_namespace *ns,
                                      struct sim_collection_op *op)
 {
@@ -304,6 +351,8 @@ static enum quo_status read_timeline(struct quo_service *service, const struct q
     if (op->wait_ms > 0)
         return quo_service_long_poll_timeline(service, &request, op->wait_ms, is_other_page,
                                               on_page, op, &ticket);
+    if (op->is_merged)
+        return read_merged(op, (struct quo_merge_place){.name.len = 0});
     return quo_service_page(service, &request, on_page, op, &job);
 }
 
@@ -392,6 +441,10 @@ static struct sim_collection_op *start(struct sim *sim, enum quo_collection coll
                                      .ret = QUO_HISTORY_NEVER,
                                      .outcome = QUO_HISTORY_UNKNOWN};
     op->of = op->id;
+    if (sim->swarm.merges_timelines && collection == QUO_COLLECTION_TIMELINE && !sim->healing) {
+        op->is_merged = deed == SIM_READ && wait_ms == 0;
+        op->timeline = deed != SIM_READ && sim_chance(&sim->rng, 600) ? op->element : 0;
+    }
     if (sim->swarm.deletes_collections)
         op->by = next_amount(sim, op);
     char why[256];

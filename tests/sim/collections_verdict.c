@@ -68,11 +68,13 @@ static bool is_meant(const struct sight *s, const struct sim_collection_op *dele
                      const struct sim_collection_op *add, bool in_doubt)
 {
     uint32_t newer = 0;
+    if (deletion->timeline != add->timeline)
+        return false;
     if (!quo_version_is_none(deletion->version))
         return quo_version_compare(add->version, deletion->version) < 0;
     for (const struct sim_collection_op *w = NULL; in_doubt && (w = next_write(s, w)) != NULL;)
         newer +=
-            w->deed == SIM_ADD && may_show(w, deletion->ret) &&
+            w->deed == SIM_ADD && w->timeline == add->timeline && may_show(w, deletion->ret) &&
             (quo_version_is_none(w->version) || quo_version_compare(w->version, add->version) > 0);
     return newer >= deletion->keep;
 }
@@ -113,7 +115,7 @@ static void judge_timeline(const struct sight *s)
     const struct sim_shown *shown = &s->read->shown;
     struct sim_shown known = {0};
     for (const struct sim_collection_op *w = NULL; (w = next_write(s, w)) != NULL;) {
-        if (w->deed != SIM_ADD)
+        if (w->deed != SIM_ADD || (!s->read->is_merged && w->timeline != s->read->timeline))
             continue;
         known.items[w->id / 64] |= UINT64_C(1) << w->id % 64;
         judge_addition(s, w, sim_shows(shown, w->id));

@@ -454,10 +454,12 @@ struct sim_collection_op {
     enum sim_deed deed;
     struct quo_consistency consistency;
     uint32_t proxy, proxy_life;
-    uint32_t element; /* of a set */
-    int64_t by;       /* of an addition to a counter */
-    bool is_keyed;    /* it has an Idempotency-Key, which is that of operation `of` */
-    uint32_t of;      /* its first attempt */
+    uint32_t timeline; /* Which of them it is about, unless it reads them all. */
+    bool is_merged;    /* It pages through all timelines; `version` is the last one shown. */
+    uint32_t element;  /* of a set */
+    int64_t by;        /* of an addition to a counter */
+    bool is_keyed;     /* it has an Idempotency-Key, which is that of operation `of` */
+    uint32_t of;       /* its first attempt */
     /* Of the entry that was appended, if known; of a deletion, what it stays below. */
     struct quo_version version;
     uint32_t keep;      /* entries that a deletion leaves */
@@ -592,6 +594,7 @@ struct sim_swarm {
     uint32_t bounded_permille;           /* of reads, that may be old by some time */
     uint32_t collection_ops;             /* on collections; 0: there are none */
     bool deletes_collections;            /* they also delete, trim, and repeat keyed additions */
+    bool merges_timelines;               /* they use several timelines, and read them merged */
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
     /* For so long, each proxy with a bit here takes the nodes for those of an older release. */

@@ -578,6 +578,8 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_crowd(seed, &s);
     draw_overload(seed, &s);
     draw_followers(seed, &s);
+    /* Followers know only one timeline. */
+    s.merges_timelines = s.collection_ops > 0 && s.follow_us == 0 && seed % 4 == 0;
     return s;
 }
 
@@ -627,8 +629,8 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     if (s->bounded_permille > 0)
         fprintf(out, ", %" PRIu32 "/1000 of reads are bounded", s->bounded_permille);
     if (s->collection_ops > 0)
-        fprintf(out, ", %" PRIu32 " operations on collections, which wait up to %" PRIu32 " ms",
-                s->collection_ops, s->collection_wait_ms);
+        fprintf(out, ", %" PRIu32 " operations on %scollections, which wait up to %" PRIu32 " ms",
+                s->collection_ops, s->merges_timelines ? "merged " : "", s->collection_wait_ms);
     if (s->transfer_ops > 0)
         fprintf(out, ", %" PRIu32 " operations on %" PRIu32 " accounts%s", s->transfer_ops,
                 s->accounts, s->has_hot_account ? ", one of them hot" : "");

@@ -113,22 +113,18 @@ bool quo_set_is_new_to_client(const struct quo_operation *operation,
     return quo_etag_is_new_to_client(operation, is_there, etag_of_set(operation, list));
 }
 
-static void put_timeline_entries(struct quo_json_writer *w, const struct quo_page_answer *page,
-                                 bool as_bytes)
+void quo_timeline_put_entry(struct quo_json_writer *w, struct quo_slice name,
+                            const struct quo_page_entry *entry, bool as_bytes)
 {
     char id[QUO_ENTRY_ID_MAX + 1];
 
-    quo_json_open_list(w, "entries");
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct quo_page_entry *entry = &page->entries[i];
-
-        quo_entry_id_format(&entry->id, id);
-        quo_json_open_object(w, NULL);
-        quo_json_string(w, "id", id);
-        quo_json_timestamp(w, "time", quo_version_ms(entry->id.version));
-        quo_value_put_json_members(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
-        quo_json_close(w);
-    }
+    quo_entry_id_format(&entry->id, id);
+    quo_json_open_object(w, NULL);
+    if (name.len > 0)
+        quo_json_utf8_string(w, "timeline", name);
+    quo_json_string(w, "id", id);
+    quo_json_timestamp(w, "time", quo_version_ms(entry->id.version));
+    quo_value_put_json_members(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
     quo_json_close(w);
 }
 
@@ -139,6 +135,16 @@ static void finish_json_body(struct quo_json_writer *w, struct quo_answer *ret)
     quo_answer_set_json_body(ret, quo_slice(w->text->data, len));
 }
 
+void quo_timeline_finish_page(struct quo_json_writer *w, struct quo_version sealed,
+                              struct quo_answer *ret)
+{
+    char text[QUO_VERSION_TEXT + 1];
+
+    quo_version_format(sealed, text);
+    quo_json_string(w, "complete-before", quo_version_is_none(sealed) ? NULL : text);
+    finish_json_body(w, ret);
+}
+
 void quo_answer_for_timeline_page(const struct quo_answer_case *of,
                                   const struct quo_page_answer *page, struct quo_text *body,
                                   struct quo_answer *ret)
@@ -146,7 +152,7 @@ void quo_answer_for_timeline_page(const struct quo_answer_case *of,
     const struct quo_answer_case as_case =
         answer_case_with_response(of, &QUO_RESPONSE_OF_PAGE(page));
     const bool more = !quo_version_is_none(page->before);
-    char before[QUO_VERSION_TEXT + 1], sealed[QUO_VERSION_TEXT + 1];
+    char before[QUO_VERSION_TEXT + 1];
     struct quo_json_writer w;
 
     if (!quo_answer_begin_page_or_fail(&as_case, ret) ||
@@ -154,14 +160,16 @@ void quo_answer_for_timeline_page(const struct quo_answer_case *of,
             &as_case, quo_answer_add_weak_etag(ret, timeline_etag(of->operation, page)), ret))
         return;
     quo_version_format(page->before, before);
-    quo_version_format(page->sealed, sealed);
     if (more)
         add_next_page_link(of, "before", before, ret);
     quo_json_begin(&w, body);
-    put_timeline_entries(&w, page, of->operation->wants_bytes);
+    quo_json_open_list(&w, "entries");
+    for (uint32_t i = 0; i < page->count; i++)
+        quo_timeline_put_entry(&w, quo_slice(NULL, 0), &page->entries[i],
+                               of->operation->wants_bytes);
+    quo_json_close(&w);
     quo_json_string(&w, "before", more ? before : NULL);
-    quo_json_string(&w, "complete-before", quo_version_is_none(page->sealed) ? NULL : sealed);
-    finish_json_body(&w, ret);
+    quo_timeline_finish_page(&w, page->sealed, ret);
 }
 
 /* After a timeout, the problem names the entry's path, where the client can check the outcome. */

@@ -1,17 +1,23 @@
 /* Timelines and sets: request.c parses, collections.c begins a job of proxy/collections/, and
- * answer.c answers. */
+ * answer.c answers. merge.c does all three for merged pages. */
 #ifndef QUORATE_HTTP_COLLECTIONS_COLLECTIONS_H
 #define QUORATE_HTTP_COLLECTIONS_COLLECTIONS_H
 
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/http/common/answer.h"
+#include "proxy/http/common/write_json.h"
 
 /* Parsing requests for timelines and sets is pure. */
 
 /* This is the handler's `parse` function. It leaves the elements of :add and :remove in the body.
  */
 bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem);
+
+/* Parses where a page starts, how many items it has, and how it shows values. The only cursor that
+ * it reads is a set's. */
+bool quo_collection_parse_paging(const struct quo_query_string *query, struct quo_parsed *ret,
+                                 struct quo_problem *problem);
 
 /* The body that adds elements to a set, or removes them:
  *
@@ -44,6 +50,13 @@ void quo_answer_for_set_listing(const struct quo_answer_case *of, const struct q
                                 struct quo_text *body, struct quo_answer *ret);
 void quo_answer_for_set_element(const struct quo_answer_case *of, const struct quo_set_list *list,
                                 struct quo_text *body, struct quo_answer *ret);
+
+/* Writes an entry of a page, with the name of its timeline unless that is empty. */
+void quo_timeline_put_entry(struct quo_json_writer *w, struct quo_slice name,
+                            const struct quo_page_entry *entry, bool as_bytes);
+/* Ends the document of a page with `complete-before`, and makes it the answer's body. */
+void quo_timeline_finish_page(struct quo_json_writer *w, struct quo_version sealed,
+                              struct quo_answer *ret);
 
 /* Returns whether a page with the verdict FOUND differs from the one whose ETag the client sent. */
 bool quo_timeline_is_new_to_client(const struct quo_operation *operation,

@@ -36,9 +36,8 @@ static bool parse_element(struct quo_slice text, struct quo_parsed *ret,
     return false;
 }
 
-/* Parses where a page starts, how many items it has, and how it shows values. */
-static bool parse_paging(const struct quo_query_string *query, struct quo_parsed *ret,
-                         struct quo_problem *problem)
+bool quo_collection_parse_paging(const struct quo_query_string *query, struct quo_parsed *ret,
+                                 struct quo_problem *problem)
 {
     const struct quo_slice name = quo_slice(ret->key, ret->key_len);
     struct quo_entry_id before = {0}, after = {0};
@@ -58,7 +57,7 @@ static bool parse_paging(const struct quo_query_string *query, struct quo_parsed
         return false;
     ret->before = before.version;
     ret->newer_than = after.version;
-    return paging.cursor.len == 0 ||
+    return paging.cursor.len == 0 || ret->route != QUO_ROUTE_SET ||
            quo_set_cursor_parse(paging.cursor, ret->ns->id, name, ret->after, &ret->after_len) ||
            quo_query_refuse_value(query, QUO_PARAMETER_CURSOR,
                                   "a cursor from a page of this set was expected", problem);
@@ -97,8 +96,8 @@ static bool parse_read_request(struct quo_parsed *ret, struct quo_problem *probl
     struct quo_query_string query;
 
     if (!quo_query_parse(ret->target.query, allowed_parameters(ret->route), &query, problem) ||
-        !parse_paging(&query, ret, problem) || !parse_wait_time(&query, ret, problem) ||
-        !quo_request_parse_options(&query, ret, problem))
+        !quo_collection_parse_paging(&query, ret, problem) ||
+        !parse_wait_time(&query, ret, problem) || !quo_request_parse_options(&query, ret, problem))
         return false;
     return quo_request_set_scan_consistency(ret, problem);
 }

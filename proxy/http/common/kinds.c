@@ -134,8 +134,8 @@ bool quo_route_is_crdt_counter(const struct quo_namespace *ns, enum quo_route ro
 
 enum quo_collection quo_route_collection_type(enum quo_route route)
 {
-    const bool is_timeline =
-        route == QUO_ROUTE_TIMELINE || route == QUO_ROUTE_ENTRY || route == QUO_ROUTE_TIMELINES;
+    const bool is_timeline = route == QUO_ROUTE_TIMELINE || route == QUO_ROUTE_ENTRY ||
+                             route == QUO_ROUTE_TIMELINES || route == QUO_ROUTE_MERGED_PAGE;
 
     return is_timeline ? QUO_COLLECTION_TIMELINE : QUO_COLLECTION_SET;
 }

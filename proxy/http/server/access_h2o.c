@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "proxy/http/common/read_json.h"
 #include "proxy/http/server/server_h2o.h"
 #include "proxy/text/percent.h"
 #include "quorate/log.h"
@@ -26,6 +27,7 @@ struct want {
     struct quo_slice ns;  /* Only for QUO_ROUTE_IS_DATA. */
     struct quo_slice key; /* The same, and only if `has_key`. */
     bool has_key;
+    const struct quo_parsed *merge; /* A merged page, whose names take the place of the key. */
 };
 
 /* Identifying the sender */
@@ -194,6 +196,7 @@ static struct want right_for_parsed_request(const struct quo_parsed *parsed)
         ret.ns = parsed->target.captures[0];
         ret.key = quo_slice(parsed->key, parsed->key_len);
         ret.has_key = true;
+        ret.merge = parsed->route == QUO_ROUTE_MERGED_PAGE ? parsed : NULL;
     }
     return ret;
 }
@@ -210,7 +213,8 @@ RARE static struct want right_for_unparsed_request(const struct quo_http_request
     if (target.route == QUO_ROUTE_NONE || method == QUO_METHOD_OPTIONS)
         return ret;
     ret.access = quo_route_access(target.route);
-    ret.right = required_right(ret.access, method);
+    ret.right =
+        target.route == QUO_ROUTE_MERGED_PAGE ? QUO_RIGHT_READ : required_right(ret.access, method);
     ret.ns = target.captures[0];
     if (ret.access == QUO_ROUTE_IS_DATA && quo_route_has_key(target.route)) {
         size_t len, at;
@@ -219,6 +223,34 @@ RARE static struct want right_for_unparsed_request(const struct quo_http_request
         ret.key = quo_slice(key, ret.has_key ? len : 0);
     }
     return ret;
+}
+
+struct name_check {
+    const struct quo_access_identity *who;
+    struct quo_slice ns;
+    struct quo_slice refused; /* The first name that may not be read, in `bytes`. */
+    uint8_t bytes[QUO_COLLECTION_NAME_MAX];
+};
+
+static bool may_read_name(void *context, struct quo_slice name, struct quo_problem *problem)
+{
+    struct name_check *check = context;
+
+    (void)problem;
+    if (quo_identity_may_access(check->who, QUO_RIGHT_READ, check->ns, true, name))
+        return true;
+    check->refused = quo_slice_copy(check->bytes, name);
+    return false;
+}
+
+RARE static bool may_read_names(const struct quo_access_identity *who, const struct want *want,
+                                struct name_check *check)
+{
+    struct quo_problem problem;
+
+    *check = (struct name_check){.who = who, .ns = want->ns};
+    return quo_string_list_parse(want->merge->request->body, "names", may_read_name, check,
+                                 &problem);
 }
 
 static bool has_right(const struct quo_access_identity *who, const struct want *want)
@@ -230,7 +262,8 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
     case QUO_ROUTE_IS_READER:
         return who->grant_count > 0 || quo_identity_has_right(who, QUO_RIGHT_OPERATE);
     case QUO_ROUTE_IS_DATA:
-        return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key);
+        return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key) ||
+               (want->merge != NULL && may_read_names(who, want, &(struct name_check){0}));
     case QUO_ROUTE_IS_CLUSTER:
         return quo_identity_has_right(who, want->right);
     }
@@ -387,8 +420,9 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
     atomic_fetch_add_explicit(&who->meter->requests, 1, memory_order_relaxed);
     if (!has_right(who, want))
         return QUO_REFUSAL_NO_RIGHT;
-    if (who->rate != 0 &&
-        !quo_rate_try_consume(&who->meter->due_ns, who->rate, 1, quo_mono_us(http->env)))
+    if (who->rate != 0 && !quo_rate_try_consume(&who->meter->due_ns, who->rate,
+                                                want->merge != NULL ? want->merge->name_count : 1,
+                                                quo_mono_us(http->env)))
         return QUO_REFUSAL_RATE;
     /* A batch is not data itself, so only its lines count. */
     if (who->rate_bytes != 0 && want->access == QUO_ROUTE_IS_DATA && input->body.len > 0 &&
@@ -405,7 +439,11 @@ RARE static void describe_and_log_refusal(struct quo_http_exchange *exchange,
 {
     struct quo_http *http = exchange->http;
     struct want want = right_for_request(http, input, parsed);
+    struct name_check check;
 
+    if (refusal == QUO_REFUSAL_NO_RIGHT && want.merge != NULL &&
+        !may_read_names(http->who, &want, &check))
+        want.key = check.refused;
     /* A listing's prefix is known only if its namespace exists, which a stranger must not learn. */
     if (refusal == QUO_REFUSAL_NO_RIGHT && want.has_key && parsed != NULL &&
         !quo_route_has_key(parsed->route))

@@ -3,13 +3,14 @@
 #define QUORATE_TESTS_SERVICE_JOB_CALLS_H
 
 #include "proxy/collections/deferred.h"
+#include "proxy/collections/merge.h"
 #include "proxy/collections/sum.h"
 #include "proxy/deletion/deletion.h"
 #include "proxy/listing/names.h"
 #include "proxy/listing/presence.h"
 #include "tests/unit/service/job_nodes.h"
 
-enum job_type { READ, NAMES, EXISTS, GET, APPEND, DELETE, ADD, REMOVE, CLEAR, DEFER, FOLD };
+enum job_type { READ, NAMES, EXISTS, GET, APPEND, DELETE, ADD, REMOVE, CLEAR, DEFER, FOLD, MERGE };
 
 /* The members go into the request. The default level is quorum, and the default limit 100. */
 struct job_call {
@@ -35,7 +36,8 @@ static struct job_result {
 
 static inline bool job_is_read(const struct job_call *c)
 {
-    return c->type == READ || c->type == NAMES || c->type == EXISTS || c->type == GET;
+    return c->type == READ || c->type == NAMES || c->type == EXISTS || c->type == GET ||
+           c->type == MERGE;
 }
 
 static inline void add_word(struct quo_slice word)
@@ -91,6 +93,24 @@ static inline void take_entries(void *context, const struct quo_page_answer *pag
     for (uint32_t i = 0; page->verdict == QUO_VERDICT_FOUND && i < page->count; i++)
         add_value(page->entries[i].record);
     TAKE_PAGE(context, page, !quo_version_is_none(page->before));
+}
+
+static inline void take_merged(void *context, const struct quo_merge_answer *page)
+{
+    for (uint32_t i = 0; i < page->count; i++)
+        add_value(page->entries[i]->entry.record);
+    TAKE_PAGE(context, page, page->cursor.name.len > 0);
+}
+
+/* The other timelines of a merge are d to g. */
+static inline enum quo_status start_merge(const struct quo_page_request *page, struct quo_job **job)
+{
+    const struct quo_slice names[] = {page->name, quo_slice_of("d"), quo_slice_of("e"),
+                                      quo_slice_of("f"), quo_slice_of("g")};
+    const struct quo_merge_request request = {
+        page->ns, names, QUO_COUNT(names), .limit = page->limit, .consistency = page->consistency};
+
+    return quo_service_merge_timelines(w.services[0].service, &request, take_merged, NULL, job);
 }
 
 /* Each element is one character, after a length of two bytes. */
@@ -189,8 +209,12 @@ static inline enum quo_status job_start(const struct job_call *c, struct quo_sli
     const struct quo_entry_id id = entry_id(c->at, c->op);
     const struct quo_request add = job_addition(c, prefix);
     const struct quo_list_request list = {ns, c->of, name, .limit = limit, .consistency = want};
-    const struct quo_page_request page = {
-        ns, name, moment_version(c->before), moment_version(c->after), limit, want};
+    const struct quo_page_request page = {ns,
+                                          name,
+                                          moment_version(c->before),
+                                          moment_version(c->after),
+                                          .limit = limit,
+                                          .consistency = want};
     const struct quo_set_list_request set = {ns, name, none, none, limit, want};
     const struct quo_sum_request sum = {.ns = ns, .name = name, .consistency = want};
     const struct quo_presence_request exists = {ns, c->of, name, want};
@@ -212,6 +236,8 @@ static inline enum quo_status job_start(const struct job_call *c, struct quo_sli
     const struct quo_slice folded =
         deferred_key(c->op, c->is_void ? QUO_DEFERRED_VOID : QUO_DEFERRED_ADDITION);
 
+    if (c->type == MERGE)
+        return start_merge(&page, job);
     if (c->type == NAMES)
         return quo_service_list_collection_names(s, &list, take_keys, NULL, job);
     if (c->type == EXISTS)

@@ -24,6 +24,7 @@ static struct world w;
 static struct job_nodes {
     const char *name; /* Records are planted in this collection, */
     unsigned on;      /* and on the replicas with these bits. */
+    uint64_t ttl_ms;
     uint32_t protocol, trip_ms;
     bool hides_values; /* Listings leave out values, as they do for keys with an intent. */
     void (*before_trip)(int trip);
@@ -78,12 +79,14 @@ static inline void plant_record(enum quo_collection of, struct quo_slice key, in
     struct quo_record record = {.flags =
                                     QUO_RECORD_BLIND | (value.len == 0 ? QUO_RECORD_TOMBSTONE : 0),
                                 .version = moment_version(at),
+                                .ttl_ms = nodes.ttl_ms,
                                 .value = value};
-    uint8_t bytes[256];
+    uint8_t bytes[8192];
 
     /* A slot's version is made by its own replica. */
     if (of == COUNTER && key.len == 2 + strlen(nodes.name) + QUO_SLOT_KEY_SUFFIX)
         record.version.node = quo_get_u64(key.data + key.len - QUO_SLOT_KEY_SUFFIX);
+    record.flags |= nodes.ttl_ms != 0 ? QUO_RECORD_EXPIRES : 0;
     quo_record_encode(&record, bytes);
     EACH_REPLICA(r)
     {

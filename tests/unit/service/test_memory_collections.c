@@ -27,6 +27,7 @@ TEST(timelines_do_without_memory)
     plant_entry(2, 2, 0, "unclaimed");
     ENDURE("", 3, APPEND, .op = 1, .level = QUO_LEVEL_STRONG);
     ENDURE("new plain", 3, READ, .of = TIMELINE, .limit = 2);
+    ENDURE("new plain", 3, MERGE, .limit = 2);
     ENDURE("c", 3, NAMES, .of = TIMELINE);
     ENDURE("", 3, DELETE, .at = 2, .op = 2, .level = QUO_LEVEL_STRONG);
     ENDURE("1", 4, CLEAR, .of = TIMELINE, .keep = 1);
