@@ -406,6 +406,7 @@ cases:
     - {items: [bank, $k], snapshot: $then, gives: [[$k, *large]]}
     - {counter: [social, $k], snapshot: $then, gives: 1}
     - {entries: [social, $k], snapshot: $then, gives: [*large]}
+    - {merged_entries: [social, [$k]], snapshot: $then, gives: [[$k, *large]]}
     - {elements: [social, $k], snapshot: $then, gives: [a]}
     - {end_snapshot: [$then]}
     - {get: [bank, $k], snapshot: $then, raises: NotApplied, error: {slug: snapshot-gone}}
@@ -426,6 +427,19 @@ cases:
     - {delete_entry: [social, $k, $two]}
     - {entries: [social, $k], gives: [{id: $three}, {id: $one}]}
     - {append: [bank, $k, one], raises: NotApplied, error: {slug: kind-mismatch}}
+
+  merged timelines:
+    in: *all
+    steps:
+    - {append: [social, $k, one], as: one}
+    - {append: [social, "${k}ü/?", *large], as: two}
+    - {append: [social, $k, three], as: three}
+    - {merged_entries: [social, !iterator [$k, "${k}ü/?", "${k}none", $k]], level: all, receipt: {level: all},
+       gives: [[$k, {id: $three}], ["${k}ü/?", {id: $two, value: *large}], [$k, one]]}
+    - {merged_entries: [social, [$k, "${k}ü/?"]], before: $three, limit: 1, gives: [["${k}ü/?", {id: $two}]]}
+    - {merged_entries: [social, []], gives: []}
+    - {merged_entries: [social, $k], raises: TypeError}
+    - {merged_entries: [social, !each [1001, x]], raises: NotApplied, error: {slug: bad-body}}
 
   sets:
     in: *all
@@ -469,10 +483,11 @@ cases:
     - {elements: [social, $k], gives: !unordered [!each [1005, $i]]}
     - {remove_elements: [social, $k, !each [1004, $i]]}
     - {elements: [social, $k], gives: ["01004"]}
-    - {append: [social, $k, first]}
+    - {append: [social, $k, first], as: first}
     - {batch: [!each [1004, {op: append, ns: social, key: $k, value: x}]], gives: !each [1004, {status: 201}]}
     - {entries: [social, $k], gives: !joined [!each [1004, x], [first]]}
     - {entries: [social, $k], limit: 1001, gives: !each [1001, x]}
+    - {merged_entries: [social, [$k]], after: $first, gives: !each [1004, [$k, x]]}
     - {follow_timeline: [social, $k], as: follower}
     - {take: [$follower, 1005], gives: !joined [[first], !each [1004, x]]}
     - {append: [social, $k, last]}
@@ -538,6 +553,7 @@ cases:
                 {op: put, ns: calm, key: "${k}b", value: x}]], receipt: *fell}
     - {append: [social, $k, one], level: *page, receipt: *page_fell}
     - {entries: [social, $k], level: *page, gives: [one], receipt: *page_fell}
+    - {merged_entries: [social, [$k, "${k}b"]], level: *page, gives: [[$k, one]], receipt: *page_fell}
     - {add_elements: [social, $k, [a]], level: *page, receipt: *page_fell}
     - {elements: [social, $k], level: *page, gives: [a], receipt: *page_fell}
     - {kill: [node-2]}

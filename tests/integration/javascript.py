@@ -33,7 +33,7 @@ quorate: Any = importlib.import_module("quorate")
 
 NODE = shutil.which("node")
 GENERATORS = {"keys", "items", "entries", "elements", "follow", "follow_prefix", "follow_timeline",
-              "follow_changes"}
+              "follow_changes", "merged_entries"}
 IN_SECONDS = {"timeout", "ttl"}
 FACTS = ("slug", "status", "outcome", "title", "detail", "remedy")
 UNDEFINED = {"$undefined": True}

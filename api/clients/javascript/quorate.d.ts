@@ -279,6 +279,9 @@ export class Quorate {
         options?: AppendOptions): Promise<string>;
     /** The entries of a timeline, the newest first. The timeout is for each page. */
     entries(namespace: string, name: Key, options?: EntriesOptions): AsyncGenerator<Entry, void>;
+    /** The entries of up to 1,000 timelines as [name, entry], the newest first. */
+    mergedEntries(namespace: string, names: Iterable<string> & object,
+        options?: EntriesOptions): AsyncGenerator<[string, Entry], void>;
     /** Deletes an entry of a timeline. This also succeeds if there is no such entry. */
     deleteEntry(namespace: string, name: Key, id: string, options?: ReadOptions): Promise<void>;
     /** Deletes all entries, those older than the entry with the id `before`, or all but the newest

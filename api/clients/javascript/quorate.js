@@ -538,7 +538,8 @@ export class Quorate {
             if (page[cursor] === null)
                 return;
             request = { ...request, query: { ...request.query, [cursor]: page[cursor] } };
-            if (cursor === 'cursor') // it takes the place of the key at which the listing began
+            // A listing's cursor takes the place of the key at which it began.
+            if (!page.entries)
                 delete request.query.after;
         }
     }
@@ -741,11 +742,26 @@ export class Quorate {
 
     async *entries(namespace, name, options) {
         const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit']);
-        const limit = Math.min(limitOf(call.options), PAGE);
         const request = { ...about('GET', 'timelines', namespace, name, call.ask),
-            query: { limit, values: 'bytes', ...entryIdsOf(call.options) } };
+            query: pageOfEntries(call.options) };
         yield* this.#rows(request, call, 'entries',
             (row, receipt) => this.#entry(request, row, receipt, call), 'before');
+    }
+
+    async *mergedEntries(namespace, names, options) {
+        const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit']);
+        const texts = Array.from(several('names', names),
+            (name) => matching('a name', name, /./s, 'a text that is not empty'));
+        const request = { method: 'POST', path: `${pathOf('timelines', namespace)}:merge`,
+            namespace, ask: call.ask, query: pageOfEntries(call.options),
+            headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ names: texts }) };
+        if (texts.length === 0)
+            return;
+        yield* this.#rows(request, call, 'entries', async (row, receipt) => {
+            const timeline = aboutListed('timelines', namespace, encode(row.timeline), call.ask);
+            const entry = await this.#entry(timeline, row, receipt, call);
+            return entry && [row.timeline, entry];
+        });
     }
 
     async #entry(timeline, row, receipt, call) {
@@ -1482,6 +1498,10 @@ function snapshotIdOf(id) {
 function entryIdsOf(options) {
     return Object.fromEntries(['entryId', 'before', 'after'].filter((name) => name in options)
         .map((name) => [name === 'entryId' ? 'id' : name, entryIdOf(name, options[name])]));
+}
+
+function pageOfEntries(options) {
+    return { limit: Math.min(limitOf(options), PAGE), values: 'bytes', ...entryIdsOf(options) };
 }
 
 function elementOf(element) {

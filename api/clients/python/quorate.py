@@ -968,7 +968,8 @@ class Quorate:
             if page[cursor] is None:
                 return
             query = {**request.query, cursor: page[cursor]}
-            if cursor == "cursor":  # it takes the place of the key at which the listing began
+            # A listing's cursor takes the place of the key at which it began.
+            if "entries" not in page:
                 query.pop("after", None)
             request = dataclasses.replace(request, query=query)
 
@@ -1178,14 +1179,40 @@ class Quorate:
                 timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[Entry]:
         """Yields a timeline's entries, the newest first, up to `limit`. `before` and `after` take
         an entry's id, and select older or newer entries. The timeout is for each page."""
-        query = {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes",
-                 **_entry_ids(before=before, after=after)}
+        query = _page_of_entries(limit, before, after)
         request = _as_of(snapshot, _about("GET", "timelines", namespace, name, level, query=query))
         call = self._begin(timeout, on_receipt)
         found = (self._entry(request, row, answer.receipt, call)
                  for _, answer, page in self._pages(request, call, "before")
                  for row in page["entries"])
         yield from itertools.islice(filter(None, found), _limit(limit))
+
+    def merged_entries(self, namespace: str, names: Iterable[str], *, before: Optional[str] = None,
+                       after: Optional[str] = None, limit: Optional[int] = None,
+                       level: Optional[str] = None, snapshot: Optional[str] = None,
+                       timeout: Optional[float] = None, on_receipt: OnReceipt = None) \
+            -> Iterator[Tuple[str, Entry]]:
+        """Yields the entries of up to 1,000 timelines as (name, entry), the newest first.
+        Otherwise like entries()."""
+        texts = [_matching("a name", name, "(?s).+", "a text that is not empty")
+                 for name in _several("names", names)]
+        path = _path("timelines", namespace)
+        request = _as_of(snapshot, _Request(
+            "POST", path + ":merge", _page_of_entries(limit, before, after),
+            {"Content-Type": "application/json"}, _json({"names": texts}), namespace, _ask(level)))
+        call = self._begin(timeout, on_receipt)
+
+        def found() -> Iterator[Tuple[str, Entry]]:
+            for _, answer, page in self._pages(request, call):
+                for row in page["entries"]:
+                    timeline = _Request("GET", f"{path}/{_quoted(row['timeline'])}",
+                                        namespace=namespace, ask=request.ask)
+                    entry = self._entry(timeline, row, answer.receipt, call)
+                    if entry:
+                        yield row["timeline"], entry
+
+        if texts:
+            yield from itertools.islice(found(), _limit(limit))
 
     def _entry(self, timeline: _Request, row: Dict[str, Any], receipt: Optional[Receipt],
                call: _Call) -> Optional[Entry]:
@@ -1815,6 +1842,12 @@ def _as_of(snapshot: Optional[str], request: _Request) -> _Request:
 
 def _entry_ids(**given: Optional[str]) -> Dict[str, str]:
     return {name: _entry_id(name, value) for name, value in given.items() if value is not None}
+
+
+def _page_of_entries(limit: Optional[int], before: Optional[str], after: Optional[str]) \
+        -> Dict[str, str]:
+    return {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes",
+            **_entry_ids(before=before, after=after)}
 
 
 def _element(element: object) -> str:

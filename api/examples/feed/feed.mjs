@@ -54,13 +54,13 @@ export class Feed {
     /* The newest posts of the user and of all whom they follow, in three requests. `before`: the
      * id of the last post of the previous page. */
     async home(user, { limit = 20, before = undefined } = {}) {
-        const authors = [...new Set([user, ...await this.#elements(`following/${user}`)])];
-        // One replica is enough for other people's posts. Users miss their own at once.
-        const pages = await this.#batch(authors.map((author) => ({ op: 'entries', limit, before,
-            key: `posts/${author}`, level: author === user ? 'quorum' : 'eventual' })));
-        const posts = pages.flatMap((page, i) => page.entries.map(({ id, time, value }) =>
-            ({ id, time, author: authors[i], text: value })));
-        const newest = posts.sort((a, b) => a.id < b.id ? 1 : -1).slice(0, limit);
+        const names = [user, ...await this.#elements(`following/${user}`)]
+            .map((one) => `posts/${one}`);
+        // Users would miss their own new post at once, so one replica is not enough.
+        const options = { limit, before, level: 'quorum' }, newest = [];
+        for await (const [name, post] of this.q.mergedEntries(this.ns, names, options))
+            newest.push({ id: post.id, time: post.time, author: name.slice('posts/'.length),
+                text: post.text() });
         const likes = await this.#batch(newest.map(({ id }) =>
             ({ op: 'counter', key: `likes/${id}`, level: 'eventual' })));
         return newest.map((post, i) => ({ ...post, likes: likes[i]?.value ?? 0 }));
