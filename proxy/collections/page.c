@@ -57,9 +57,10 @@ struct page {
     struct quo_version sealed;
     bool more;
     size_t name_len, after_len, upto_len;
-    uint8_t name[QUO_COLLECTION_NAME_MAX];
-    uint8_t after[QUO_KEY_MAX]; /* what the pages before have shown */
-    uint8_t upto[QUO_KEY_MAX];  /* likewise with this scan, if there is more */
+    /* These two have room for a key each. They follow `list`, where nothing has to be zeroed. */
+    uint8_t *after; /* what the pages before have shown */
+    uint8_t *upto;  /* likewise with this scan, if there is more */
+    uint8_t name[];
 };
 
 static struct quo_slice name_of(const struct page *p)
@@ -471,9 +472,9 @@ enum quo_status quo_service_page(struct quo_service *service,
 {
     struct quo_job *job = NULL;
     const uint32_t id = quo_collection_ns(request->ns->id, QUO_COLLECTION_TIMELINE);
-    enum quo_status status =
-        quo_job_new(service, sizeof(struct page), request->limit * sizeof(struct candidate),
-                    request->consistency.timeout_ms, &job);
+    enum quo_status status = quo_job_new(service, sizeof(struct page) + request->name.len,
+                                         request->limit * sizeof(struct candidate),
+                                         request->consistency.timeout_ms, &job);
 
     if (status != QUO_OK)
         return status;
@@ -489,6 +490,11 @@ enum quo_status quo_service_page(struct quo_service *service,
     p->verdict = QUO_VERDICT_FOUND;
     p->name_len = request->name.len;
     memcpy(p->name, request->name.data, request->name.len);
+    p->list = malloc(request->limit * sizeof *p->list + (size_t)2 * QUO_KEY_MAX);
+    if (p->list == NULL)
+        return quo_job_started(job, QUO_NO_MEMORY, ret_job);
+    p->after = (uint8_t *)&p->list[request->limit];
+    p->upto = p->after + QUO_KEY_MAX;
     if (!quo_version_is_none(request->reached.version))
         p->after_len = quo_entry_key(request->name, &request->reached, p->after);
     else if (!quo_version_is_none(request->before))
@@ -496,6 +502,5 @@ enum quo_status quo_service_page(struct quo_service *service,
     uint8_t prefix[QUO_TIMELINE_KEY_MAX];
     const struct quo_slice key = quo_slice(prefix, quo_entry_prefix(request->name, prefix));
     p->partition = quo_map_partition(job->map, id, key);
-    p->list = calloc(request->limit, sizeof *p->list);
-    return quo_job_started(job, p->list != NULL ? scan(p) : QUO_NO_MEMORY, ret_job);
+    return quo_job_started(job, scan(p), ret_job);
 }

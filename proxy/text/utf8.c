@@ -36,12 +36,20 @@ size_t quo_utf8_first_char_length(struct quo_slice bytes)
     return 1u + form.more;
 }
 
+static bool are_eight_ascii(const uint8_t *bytes)
+{
+    return (quo_get_u64(bytes) & UINT64_C(0x8080808080808080)) == 0;
+}
+
 bool quo_utf8_is_valid(struct quo_slice bytes)
 {
     size_t at = 0;
 
     while (at < bytes.len) {
-        const size_t len = quo_utf8_first_char_length(quo_slice(bytes.data + at, bytes.len - at));
+        const size_t len =
+            bytes.len - at >= 8 && are_eight_ascii(bytes.data + at)
+                ? 8
+                : quo_utf8_first_char_length(quo_slice(bytes.data + at, bytes.len - at));
 
         if (len == 0)
             return false;

@@ -34,13 +34,16 @@ static bool is_header_omitted(const struct quo_answer *answer, struct quo_slice 
 /* Other control characters take six bytes to escape, and suggest that the value is binary. */
 static bool is_printable_utf8(struct quo_slice bytes)
 {
+    uint8_t has_control = 0;
+
+    /* Without a branch, the compiler checks many bytes at once. */
     for (size_t i = 0; i < bytes.len; i++) {
         const uint8_t byte = bytes.data[i];
 
-        if ((byte < 0x20 && byte != '\n' && byte != '\r' && byte != '\t') || byte == 0x7f)
-            return false;
+        has_control |=
+            ((byte < 0x20) & (byte != '\n') & (byte != '\r') & (byte != '\t')) | (byte == 0x7f);
     }
-    return quo_utf8_is_valid(bytes);
+    return has_control == 0 && quo_utf8_is_valid(bytes);
 }
 
 static void write_body_as_json_member(struct quo_json_writer *w, const struct quo_answer *answer)
@@ -67,6 +70,12 @@ static void count_line_outcome(const struct quo_answer *answer, bool is_write,
         sum->unknown++;
 }
 
+static void replace_with_spaces(char *at, const char *end, char byte)
+{
+    while ((at = memchr(at, byte, (size_t)(end - at))) != NULL)
+        *at = ' ';
+}
+
 void quo_batch_write_line_answer_json(const struct quo_answer *answer, bool is_write,
                                       struct quo_text *out, struct quo_batch_sum *sum)
 {
@@ -90,11 +99,9 @@ void quo_batch_write_line_answer_json(const struct quo_answer *answer, bool is_w
     write_body_as_json_member(w, answer);
     const size_t end = quo_json_finish_document(w, "\n");
     /* A page embeds JSON values as they were written, and their line ends would split this line. */
-    for (size_t i = begin; answer->body.data != (const uint8_t *)answer->document &&
-                           answer->has_document && i + 1 < end;
-         i++) {
-        if (out->data[i] == '\n' || out->data[i] == '\r')
-            out->data[i] = ' ';
+    if (end > begin && answer->has_document) {
+        replace_with_spaces(out->data + begin, out->data + end - 1, '\n');
+        replace_with_spaces(out->data + begin, out->data + end - 1, '\r');
     }
 }
 

@@ -92,29 +92,30 @@ static bool check_member(const struct op *op, const struct quo_batch_member *mem
     bool is_text = is_body || IS_ONE_OF(member->name, headers) || IS_ONE_OF(member->name, places);
     bool is_list = IS_ONE_OF(member->name, lists);
 
-    const char *quoted = QUO_QUOTE(member->name);
     enum quo_parameter parameter;
-    if (is_parameter(member->name) && !quo_parameter_find(member->name, &parameter))
+    if (!is_number && !is_text && !is_list && !quo_parameter_find(member->name, &parameter))
         return QUO_FAIL(
             problem, QUO_PROBLEM_BAD_QUERY,
             "%s is no member of a line. Depending on its op, a line may have ns, key, "
             "key-base64, value, base64, by, min, max, elements, content-type, if-match, "
             "if-none-match, prefer, session-token, idempotency-key, and the query "
             "parameters of its request, such as level, max-stale and ttl.",
-            quoted);
+            QUO_QUOTE(member->name));
     if ((is_number && op->content != NUMBERS) || (is_body && op->content != BYTES) ||
         (is_list && op->content != ELEMENTS))
-        return REFUSE(problem, "%s has no member %s", op->name, quoted);
+        return REFUSE(problem, "%s has no member %s", op->name, QUO_QUOTE(member->name));
     if ((is_number && !is_number_of(member)) || (is_text && member->type != QUO_JSON_PART_TEXT))
-        return REFUSE(problem, "%s is not a %s", quoted, is_number ? "number" : "string");
+        return REFUSE(problem, "%s is not a %s", QUO_QUOTE(member->name),
+                      is_number ? "number" : "string");
     if (is_list != (member->type == QUO_JSON_PART_LIST))
-        return REFUSE(problem, "%s is %s", quoted, is_list ? "not a list of strings" : "a list");
+        return REFUSE(problem, "%s is %s", QUO_QUOTE(member->name),
+                      is_list ? "not a list of strings" : "a list");
     /* Elsewhere false stands for 0, but keep=0 deletes a whole timeline. */
     if (member->type == QUO_JSON_PART_BOOLEAN && quo_slice_equals_string(member->name, "keep"))
         return REFUSE(problem,
                       "%s is not a number; give the number of entries to keep, or leave "
                       "it out",
-                      quoted);
+                      QUO_QUOTE(member->name));
     return true;
 }
 

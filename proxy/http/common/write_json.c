@@ -7,6 +7,7 @@
 
 #include "proxy/http/syntax/etag.h"
 #include "proxy/text/base64.h"
+#include "proxy/text/digits.h"
 #include "proxy/text/moment.h"
 #include "proxy/text/percent.h"
 #include "proxy/text/utf8.h"
@@ -15,9 +16,17 @@
 static void append_to_output(void *context, const char *bytes, size_t len)
 {
     struct quo_json_writer *w = context;
+    struct quo_text *text = w->text;
 
-    QUO_INVARIANT(w->text != &w->fixed || len < w->fixed.capacity - w->fixed.size);
-    quo_text_append(w->text, bytes, len);
+    /* Most calls bring a single quote, colon or comma. */
+    if (len == 1 && text->size + 1 < text->capacity) {
+        char *out = text->data + text->size++;
+        out[0] = *bytes;
+        out[1] = 0;
+        return;
+    }
+    QUO_INVARIANT(text != &w->fixed || len < w->fixed.capacity - w->fixed.size);
+    quo_text_append(text, bytes, len);
 }
 
 /* Writes the member's name, if it has one. Returns false if the writer has no generator. */
@@ -117,7 +126,12 @@ void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice 
 
 void quo_json_int64(struct quo_json_writer *w, const char *name, int64_t number)
 {
-    if (put_member_name(w, name))
+    char digits[QUO_DECIMAL_MAX];
+
+    /* The library would call sprintf, which is slow. */
+    if (number >= 0)
+        quo_json_raw(w, name, quo_slice(digits, quo_put_decimal(digits, (uint64_t)number)));
+    else if (put_member_name(w, name))
         yajl_gen_integer(w->gen, number);
 }
 

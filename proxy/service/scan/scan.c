@@ -446,6 +446,7 @@ static void check_request(const struct quo_service *service, const struct quo_sc
 static void fill(struct quo_scanning *scanning, const struct quo_scan_request *request,
                  uint64_t now_us)
 {
+    memset(scanning, 0, offsetof(struct quo_scanning, prefix));
     scanning->ns = request->ns;
     scanning->collection = request->collection;
     scanning->partition = request->partition;
@@ -522,7 +523,7 @@ enum quo_status quo_service_scan(struct quo_service *service,
         quo_count(&service->stats.overloads, 1);
         return QUO_BUSY;
     }
-    struct quo_scanning *scanning = calloc(1, sizeof *scanning);
+    struct quo_scanning *scanning = malloc(sizeof *scanning);
     if (scanning == NULL)
         return QUO_NO_MEMORY;
     fill(scanning, request, quo_mono_us(service->env));

@@ -4,7 +4,7 @@
 #include "quorate/testpoints.h"
 
 #define CHUNK_ROOM 65536u
-#define FIRST_CAPACITY 64u
+#define FIRST_CAPACITY 8u
 
 /* Memory */
 
@@ -42,7 +42,10 @@ static enum quo_status copy(struct quo_service *service, struct quo_scanning *sc
     enum quo_status why;
 
     if (chunk == NULL || chunk->room - chunk->len < bytes.len) {
-        const size_t room = QUO_MAX(bytes.len, (size_t)CHUNK_ROOM);
+        /* What is kept of a short scan fits in the size of one reply. */
+        const size_t expected =
+            chunk != NULL ? CHUNK_ROOM : scanning->replies[scanning->order[0]].items.len;
+        const size_t room = QUO_MAX(bytes.len, QUO_MIN(expected, (size_t)CHUNK_ROOM));
         chunk = take(service, scanning, sizeof *chunk + room, &why);
         if (chunk == NULL)
             return why;

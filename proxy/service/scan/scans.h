@@ -73,7 +73,7 @@ struct quo_scanning {
     uint64_t now_ms;
 
     size_t prefix_len, after_len, from_len;
-    uint8_t prefix[QUO_KEY_MAX], after[QUO_KEY_MAX];
+    uint8_t prefix[QUO_KEY_MAX], after[QUO_KEY_MAX]; /* From here on, nothing is zeroed. */
     uint8_t from[QUO_KEY_MAX]; /* the round is of keys after this one; none is between the two */
 };
 

@@ -103,3 +103,14 @@ TEST(utf8_is_that_of_the_rfc)
     }
     assert_true(quo_utf8_is_valid(quo_slice("a\0b", 3)));
 }
+
+TEST(a_bad_byte_is_found_anywhere_in_long_ascii)
+{
+    for (size_t at = 0; at < 26; at++) {
+        char text[] = "abcdefghijklmnopqrstuvwxyz.";
+        text[at] = '\xc3';
+        assert_false(is_valid(text));
+        text[at + 1] = '\xa9';
+        assert_true(is_valid(text));
+    }
+}
