@@ -97,8 +97,9 @@ static void answer(struct page *p, const struct quo_page_entry *entries)
 
     ret.receipt.version = QUO_VERSION_NONE;
     ret.receipt.level = p->want.level;
-    if (p->more && quo_entry_key_parse(quo_slice(p->after, p->after_len), &ret.reached))
-        ret.before = ret.reached.version;
+    if (p->more)
+        ret.reached = quo_entry_id_at_key(quo_slice(p->after, p->after_len));
+    ret.before = ret.reached.version;
     quo_count(&p->job.stats->pages, 1);
     if (quo_job_answers(&p->job))
         p->answer(p->context, &ret);

@@ -135,6 +135,18 @@ bool quo_entry_key_parse(struct quo_slice key, struct quo_entry_id *ret)
     return true;
 }
 
+struct quo_entry_id quo_entry_id_at_key(struct quo_slice key)
+{
+    const struct quo_slice rest = rest_of(key);
+    uint8_t version[QUO_VERSION_SIZE] = {0};
+    struct quo_entry_id id;
+
+    if (quo_entry_key_parse(key, &id))
+        return id;
+    quo_slice_copy(version, quo_slice(rest.data, QUO_MIN(rest.len, sizeof version)));
+    return (struct quo_entry_id){.version = mirror(quo_version_decode(version))};
+}
+
 void quo_claim_encode(uint64_t digest, uint8_t out[QUO_CLAIM_SIZE])
 {
     quo_put_u64(out, digest);

@@ -55,6 +55,9 @@ void quo_entry_key_set_version(uint8_t *key, struct quo_version version);
 
 /* Returns false, *ret untouched, unless the bytes are the key of an entry. */
 bool quo_entry_key_parse(struct quo_slice key, struct quo_entry_id *ret);
+/* Returns the id at which a scan of entries has ended. Among collected deletes, a node may end it
+ * at a made-up key of any length; the id then has the nearest version. */
+struct quo_entry_id quo_entry_id_at_key(struct quo_slice key);
 
 /* The value of a claim: the digest of what was appended. */
 #define QUO_CLAIM_SIZE 8u

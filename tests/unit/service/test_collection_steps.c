@@ -158,3 +158,25 @@ TEST(a_set_is_read_past_more_removed_elements_than_one_scan_passes)
     EXPECT("b", 71, READ, .of = SET);
     EXPECT("", 71, EXISTS, .of = SET);
 }
+
+static void refuse_after_scan(int trip)
+{
+    EACH_REPLICA(r)
+    {
+        r->refusal = trip > 0 ? QUO_BUSY : QUO_OK;
+    }
+}
+
+/* A node that gives up among collected deletes ends its page with a delete under a made-up key. */
+TEST(a_page_that_ends_at_a_made_up_key_says_that_more_may_follow)
+{
+    const struct quo_entry_id id = entry_id(5, 1);
+    uint8_t key[QUO_TIMELINE_KEY_MAX];
+
+    plant_record(TIMELINE, quo_slice(key, quo_entry_key(quo_slice_of("c"), &id, key) - 12), 5,
+                 quo_slice_of(""));
+    plant_entry(1, 0, 0, "old");
+    nodes.before_trip = refuse_after_scan;
+    job_run_on(restart_proxy(), CALL(PAGE, .limit = 1));
+    assert_string_equal(got.text, "...");
+}
