@@ -37,3 +37,5 @@ quo_add_test(bench.large COMMAND ${Python3_EXECUTABLE} ${here}/run --large --siz
     --size small --only reads restore types trickle outage listing increment follower
     --folder ${CMAKE_BINARY_DIR}
     NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
+quo_add_test(bench.feed COMMAND ${Python3_EXECUTABLE} ${here}/run --feed --seconds 1 --rounds 1
+    --authors 100 NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)

@@ -51,6 +51,13 @@ def listings() -> typing.Iterator[bytes]:
                                   "&values=1&level=eventual")
 
 
+def home_feeds() -> typing.Iterator[bytes]:
+    for _ in range(1000):
+        names = [f"u{user}" for user in random.sample(range(10000), 50)]
+        yield http_request("POST", "/v1/timelines/social:merge?limit=20&level=eventual",
+                           json.dumps({"names": names}).encode())
+
+
 @dataclasses.dataclass(frozen=True)
 class Feed:
     requests: typing.Callable[[], typing.Iterator[bytes]]
@@ -62,7 +69,8 @@ class Feed:
 FEEDS = {"small": Feed(small_writes, (64, 512), 10000),
          "large": Feed(large_values, (4, 16), 320),
          "batches": Feed(batches, (4, 32), 2000, ("--body", '"failed":0,"unknown":0')),
-         "listings": Feed(listings, (4, 16), 2000)}
+         "listings": Feed(listings, (4, 16), 2000),
+         "homes": Feed(home_feeds, (4, 32), 2000, ("--body", '"timeline"'))}
 
 
 def bank_transfers(count: int) -> typing.Iterator[bytes]:
@@ -112,6 +120,9 @@ def run_flood(site: Site, name: str) -> bool:
     if feed.requests is listings:
         fill(site.port, (http_request("PUT", f"/v1/kv/social/post%2F{number:06}?timeout=30s",
                                       os.urandom(150).hex().encode()) for number in range(POSTS)))
+    if feed.requests is home_feeds:
+        fill(site.port, (http_request("POST", f"/v1/timelines/social/u{number % 10000}?timeout=30s",
+                                      os.urandom(70).hex().encode()) for number in range(POSTS)))
     requests = write_requests(site.cluster.folder / "feed", feed.requests())
     rest = site.measure()[0]
     best = max(site.measure(requests, seconds, clients, *feed.options)[2]["succeeded"]

@@ -34,7 +34,7 @@
 static struct {
     unsigned port, connections, seconds, rate, replies, expect;
     int64_t least;
-    const char *requests, *before, *tag_after, *body;
+    const char *requests, *answers, *before, *tag_after, *body;
     bool resp, sequential;
 } options = {.connections = 64, .seconds = 1, .replies = 1, .expect = 2};
 
@@ -49,7 +49,7 @@ struct connection {
 };
 
 static struct {
-    struct requests requests, before;
+    struct requests requests, answers, before;
     struct connection *connections;
     struct connection **idle; /* a ring */
     size_t idle_first, idle_count, open;
@@ -160,11 +160,29 @@ static void keep_tag(const struct connection *connection, size_t size)
     }
 }
 
+/* Whether the answer has the texts that --answers lists for its request, in their order. */
+static bool has_expected_texts(const struct connection *connection, size_t size)
+{
+    const char *text = load.answers.all[connection->request - load.requests.all].bytes;
+    const char *at = connection->in, *end = at + size;
+    while (*text) {
+        size_t len = strcspn(text, "\n");
+        at = memmem(at, (size_t)(end - at), text, len);
+        if (!at) {
+            return false;
+        }
+        at += len;
+        text += len + (text[len] != 0);
+    }
+    return true;
+}
+
 static bool is_good(const struct connection *connection, const struct answer *answer)
 {
     bool status = options.expect < 10 ? answer->status / 100 == (int)options.expect
                                       : answer->status == (int)options.expect;
     return status && answer->least >= options.least &&
+           (load.preparing || !options.answers || has_expected_texts(connection, answer->size)) &&
            (load.preparing || !options.body ||
             memmem(connection->in, answer->size, options.body, strlen(options.body)));
 }
@@ -373,6 +391,7 @@ static const struct argp_option argp_options[] = {
     {"sequential", 'q', 0, 0, "send them in order; otherwise by chance", 0},
     {"tag-after", 't', "TEXT", 0, "a quoted tag stands there in answers: put it for '@@...'", 0},
     {"body", 'y', "TEXT", 0, "what has to be in every answer", 0},
+    {"answers", 'A', "FILE", 0, "for each request, lines that its answer has in this order", 0},
     {"expect", 'e', "STATUS", 0, "a status, or the first digit of one (2)", 0},
     {"resp", 'R', "REPLIES", 0, "speak RESP, with so many replies a request", 0},
     {"least", 'l', "N", 0, "RESP: integers less than this are refusals", 0},
@@ -396,6 +415,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         break;
     case 'f':
         options.requests = value;
+        break;
+    case 'A':
+        options.answers = value;
         break;
     case 'b':
         options.before = value;
@@ -438,6 +460,12 @@ int main(int argc, char **argv)
     load.requests = read_requests(options.requests);
     if (options.before) {
         load.before = read_requests(options.before);
+    }
+    if (options.answers) {
+        load.answers = read_requests(options.answers);
+        if (load.answers.count != load.requests.count) {
+            errx(2, "there have to be as many answers as requests");
+        }
     }
     bool owned = options.tag_after || options.sequential || options.before;
     if (owned && load.requests.count < options.connections) {

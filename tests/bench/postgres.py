@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL with one synchronous standby, for `run --bank`."""
+"""Debian's PostgreSQL with one synchronous standby, for `run --bank` and `run --feed`."""
 import os
 import pathlib
 import re
@@ -59,16 +59,21 @@ class Postgres:
             "the standby is synchronous")
         self.ask((HERE / "bank.sql").read_text())
 
-    def transfer(self, script: str, clients: int, seconds: int) -> float:
+    def measure(self, script: str, clients: int, seconds: int) -> float:
         """Runs a script of pgbench, and returns its transactions a second."""
-        total = self.ask("select sum(balance) from accounts")
         output = self.call("pgbench", *self.address, "-n", "-M", "prepared", "-f", "-", "-c",
                            clients, "-T", seconds, "postgres", text=script)
-        if self.ask("select sum(balance) from accounts") != total:
-            raise RuntimeError("the accounts of PostgreSQL do not add up")
         # There is no rate if connecting took all the time.
         rate = re.search(r"tps = ([\d.]+)", output)
         return float(rate[1]) if rate else 0.0
+
+    def transfer(self, script: str, clients: int, seconds: int) -> float:
+        """Measures a script that moves money, and checks the books."""
+        total = self.ask("select sum(balance) from accounts")
+        rate = self.measure(script, clients, seconds)
+        if self.ask("select sum(balance) from accounts") != total:
+            raise RuntimeError("the accounts of PostgreSQL do not add up")
+        return rate
 
     def remove(self) -> None:
         for server in self.servers:

@@ -98,6 +98,13 @@ class Load(unittest.TestCase):
         self.assertGreater(self.load(lambda number, _: OK, "--body", "fine")["refused"], 0)
         self.assertEqual(self.load(lambda number, _: OK, "--body", "ok")["refused"], 0)
 
+    def test_each_answer_needs_its_own_texts_in_their_order(self):
+        def echo(_, request):
+            return OK.replace(b"ok", request.split()[1])
+        for texts, is_right in ((b"200\n\r\n/%d", True), (b"/%d\n200\nHTTP", False)):
+            answers = write_requests(self.folder / "answers", [texts % i for i in range(8)])
+            self.assertEqual(self.load(echo, "--answers", answers)["refused"] == 0, is_right)
+
     def test_a_connection_that_breaks_counts(self):
         self.assertEqual(self.load(lambda number, _: b"nonsense\r\n\r\n")["broken"], 4)
 
