@@ -188,7 +188,12 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
 static void answer(struct quo_server *server, const struct quo_data_request *request,
                    const struct quo_replica_verdict *verdict, struct quo_group *holder)
 {
-    bool wait = request->sync && (verdict->status == QUO_OK || verdict->status == QUO_SUPERSEDED);
+    const bool is_ack = verdict->status == QUO_OK || verdict->status == QUO_SUPERSEDED;
+    const bool wait = request->sync && is_ack;
+    if (is_ack && !wait && holder != NULL) {
+        uint64_t *acked = &server->partitions[request->partition].acked_sequence;
+        *acked = QUO_MAX(*acked, holder->sequence);
+    }
     if (QUO_MUTANT(ACK_BEFORE_SYNC) && request->sync)
         holder = NULL;
     if (QUO_MUTANT(SUPERSEDED_BEFORE_SYNC) && !verdict->write && !verdict->drop)

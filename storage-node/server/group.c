@@ -133,6 +133,24 @@ bool quo_group_hold(struct quo_group *group, const struct quo_data_request *requ
     return true;
 }
 
+bool quo_read_await_acked(struct quo_server *server, struct quo_data_request *request)
+{
+    const uint64_t sequence = server->partitions[request->partition].acked_sequence;
+    struct quo_group *group = server->groups;
+    if (sequence <= server->stored_sequence || request->has_awaited_acks ||
+        QUO_MUTANT(READ_OVERTAKES_ACK))
+        return false;
+    while (group != NULL && group->sequence != sequence)
+        group = group->next;
+    if (group == NULL)
+        return false;
+    /* It waits only once, or a stream of such writes would starve it. */
+    request->has_awaited_acks = true;
+    if (!quo_group_hold(group, request))
+        quo_reply_status(server, request->peer, request->id, QUO_BUSY);
+    return true;
+}
+
 void quo_group_put(struct quo_group *group, enum quo_family family, struct quo_slice key,
                    struct quo_slice value)
 {

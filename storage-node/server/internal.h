@@ -51,6 +51,7 @@ struct quo_data_request {
     uint32_t value_max;             /* QUERY, PREP: longer records are left out of the answer */
     uint16_t count_max;             /* SCAN, which is a QUERY of many keys: of so many; else 0 */
     uint64_t now_ms;                /* SCAN_LIVE: keys gone by then may be left out; else 0 */
+    bool has_awaited_acks;          /* This read has waited in quo_read_await_acked. */
     bool sync;                      /* STORE: answered when on disk, as PREP and ACC always are */
     bool copy;                      /* STORE: of what some replica holds */
     bool is_early;                  /* ACC: it came as EARLY_ACC, with the condition `early` */
@@ -174,6 +175,7 @@ struct quo_reading {
 struct quo_partition {
     struct quo_entry entry;     /* in force */
     struct quo_group *adopting; /* the group that makes it durable; NULL when it is */
+    uint64_t acked_sequence; /* The last group with a record that was acknowledged from memory. */
     /* What the disk has, if that group is to replace it: reads by it do not wait. Else NULL. */
     const struct quo_entry *former;
     bool unstored; /* the map's, still to be adopted at start */
@@ -489,6 +491,9 @@ struct quo_group *quo_group_gather(struct quo_server *server, size_t bytes);
 bool quo_group_wait(struct quo_group *group, const struct quo_waiter *waiter);
 /* Adds a request to be run again when the group is on disk. Returns false when out of memory. */
 bool quo_group_hold(struct quo_group *group, const struct quo_data_request *request);
+/* Holds a read until its partition's records that were acknowledged before it are on disk. Returns
+ * false if it need not wait. */
+bool quo_read_await_acked(struct quo_server *server, struct quo_data_request *request);
 void quo_group_put(struct quo_group *group, enum quo_family family, struct quo_slice key,
                    struct quo_slice value);
 void quo_group_delete(struct quo_group *group, enum quo_family family, struct quo_slice key);

@@ -87,6 +87,10 @@ void quo_query_run(struct quo_server *server, const struct quo_data_request *cam
     }
     if (QUO_MUTANT(READ_UNSYNCED) && answer_unsynced(server, request))
         return;
+    if (server->partitions[request->partition].acked_sequence > server->stored_sequence &&
+        quo_overlay_find(&server->overlay, request->key) != NULL &&
+        quo_read_await_acked(server, &admitted))
+        return;
     bool promises = quo_replica_kind_promises(request->ns->kind);
     struct quo_found found;
     enum quo_status status = quo_read_now(server, request->key, promises, &found);

@@ -286,14 +286,14 @@ static void start(struct quo_page_scan *scanning)
 }
 
 /* Whether it may read now; otherwise it was answered, or is held until the node has adopted the
- * epoch, as a QUERY is. */
+ * epoch and stored what it has acknowledged, as a QUERY is. */
 static bool may_read(struct quo_server *server, struct quo_data_request *request)
 {
     if (!quo_request_admit(server, request))
         return false;
     struct quo_group *adopting = server->partitions[request->partition].adopting;
     if (adopting == NULL || QUO_MUTANT(ANSWER_BEFORE_ADOPTED))
-        return true;
+        return !quo_read_await_acked(server, request);
     if (!quo_group_hold(adopting, request))
         quo_reply_status(server, request->peer, request->id, QUO_BUSY);
     return false;

@@ -16,16 +16,18 @@ SERVER_TEST(test_synced_store_is_answered_when_it_is_on_disk)
     expect_shown(h, "a", 1);
 }
 
-SERVER_TEST(test_unsynced_store_is_answered_at_once_and_not_shown)
+SERVER_TEST(test_unsynced_store_is_answered_at_once_and_shown_from_disk)
 {
     struct harness *h = *state;
     uint64_t id = put(h, "a", 1, 0);
     expect_version(h, id, QUO_OK, 1, false);
-    expect_shown(h, "a", 0);
+    uint64_t read = query(h, "a");
+    expect_shown(h, "b", 0);
     turn(h);
-    expect_shown(h, "a", 0);
+    assert_null(reply_to(h, read));
+    put(h, "a", 2, 0); /* The read does not wait for later writes. */
     turn(h);
-    expect_shown(h, "a", 1);
+    expect_version(h, read, QUO_OK, 1, true);
 }
 
 SERVER_TEST(test_stores_during_a_commit_share_the_next)

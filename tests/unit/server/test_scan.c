@@ -291,10 +291,21 @@ TEST(tombstones_are_shown)
     assert_string_equal(shown(), "gonex:0! ");
 }
 
+TEST(what_was_acknowledged_from_memory_is_waited_for)
+{
+    put(&h, "b", 9, 0);
+    const size_t before = h.other_count;
+    send(scan_of(NS_LWW, ""));
+    run_tasks(&h);
+    assert_int_equal(h.other_count, before);
+    settle(&h);
+    assert_string_equal(shown(), "b:8! ");
+}
+
 TEST(what_is_not_on_disk_is_not_shown)
 {
     put_some(NS_LWW, "a");
-    put(&h, "b", 9, 0);
+    put(&h, "b", 9, QUO_STORE_SYNC);
     size_t before = h.other_count;
     send(scan_of(NS_LWW, ""));
     run_tasks(&h); /* the range, but no turn's end: nothing is committed */
