@@ -57,6 +57,16 @@ class BatchTest(ClusterTest):
 
 
 class Batch(BatchTest):
+    def test_lines_for_one_key_run_in_their_order(self):
+        values = [str(number) for number in range(20)]
+        answers, _ = self.lines(*(line for value in values for line in (
+            self.line("put", value=value), self.line("get"), self.line("delete"))))
+        self.assertEqual([one.get("value") for one in answers[1::3]], values)
+        answers, _ = self.lines(*(self.line(op, ns="social", elements=[value]) for value in values
+                                  for op in ("add-elements", "remove-elements")),
+                                self.line("elements", ns="social"))
+        self.assertEqual(answers[-1]["document"]["elements"], [])
+
     def test_a_line_is_answered_as_the_request_it_stands_for(self):
         put = self.one("put", value="hello", content_type="text/plain", level="strong")
         self.assertEqual((put["status"], put["outcome"]), (204, "applied"), put)

@@ -16,6 +16,7 @@ enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
 struct quo_batch_slot {
     struct quo_http_batch *batch;
     enum line_state state;
+    struct quo_batch_order order;
     struct quo_http_exchange *exchange; /* Set while it is RUNNING. */
     struct quo_text text;               /* Its answer, once it is DONE. */
 };
@@ -28,6 +29,7 @@ struct quo_http_batch {
     struct quo_period period; /* It holds for every line that writes. */
     uint32_t begun, told;     /* The lines begun, and those whose answer went to `out`. */
     uint32_t running;
+    const struct quo_batch_slot *awaited; /* The next line waits for this one, which has its key. */
     struct quo_batch_slot lines[QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_sum sum;
     struct quo_text out;
@@ -54,25 +56,48 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     batch->held += line->text.size;
     batch->expected = QUO_MAX(batch->expected - batch->expected / 4, line->text.size);
     batch->running--;
+    if (batch->awaited == line)
+        batch->awaited = NULL;
     /* Continuing in the next turn sends answers together, and keeps new lines out of this callback.
      */
     quo_pieces_wake_producer(batch->exchange);
 }
 
-static void begin_batch_line_request(struct quo_http_batch *batch, struct quo_slice text)
+/* Returns the last running line that must end before this one begins, or NULL. */
+static const struct quo_batch_slot *find_line_to_await(const struct quo_http_batch *batch,
+                                                       struct quo_batch_order order)
+{
+    for (uint32_t i = batch->begun; i > batch->told; i--) {
+        const struct quo_batch_slot *line = &batch->lines[(i - 1) % QUO_HTTP_BATCH_WINDOW];
+
+        if (line->state == LINE_RUNNING && line->order.key_hash == order.key_hash &&
+            (order.peers == NULL || line->order.peers != order.peers))
+            return line;
+    }
+    return NULL;
+}
+
+/* Returns false if the line has to wait for an earlier one. */
+static bool begin_batch_line_request(struct quo_http_batch *batch, struct quo_slice text)
 {
     struct quo_batch_slot *line = &batch->lines[batch->begun % QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_line parsed;
     struct quo_problem problem;
 
     QUO_INVARIANT(line->state == LINE_FREE);
+    const bool is_parsed = quo_batch_line_parse(text, &parsed, &problem);
+    batch->awaited = is_parsed ? find_line_to_await(batch, parsed.order) : NULL;
+    if (batch->awaited != NULL) {
+        quo_batch_line_free(&parsed);
+        return false;
+    }
     batch->begun++;
     quo_count(&batch->exchange->http->stats.lines, 1);
-    *line = (struct quo_batch_slot){.batch = batch};
+    *line = (struct quo_batch_slot){.batch = batch, .order = parsed.order};
     line->exchange = quo_pieces_new_batch_line_exchange(batch->exchange, line);
     line->state = LINE_RUNNING;
     batch->running++;
-    if (quo_batch_line_parse(text, &parsed, &problem) &&
+    if (is_parsed &&
         (!parsed.is_check ||
          QUO_FAIL(&problem, QUO_PROBLEM_BAD_BODY,
                   "A check guards the other lines only in an atomic batch: add atomic=1."))) {
@@ -85,6 +110,7 @@ static void begin_batch_line_request(struct quo_http_batch *batch, struct quo_sl
     quo_batch_line_free(&parsed);
     batch->was_refused = line->state == LINE_DONE;
     batch->exchange->http->lines_refused += batch->was_refused;
+    return true;
 }
 
 /* Answers leave in the order of the lines. */
@@ -111,7 +137,7 @@ static bool may_begin_next_line(const struct quo_http_batch *batch)
     bool is_full = quo_http_is_at_operation_limit(batch->exchange);
     uint64_t coming = batch->running * batch->expected;
 
-    return !batch->exchange->admission.has_queued_line &&
+    return !batch->exchange->admission.has_queued_line && batch->awaited == NULL &&
            batch->begun - batch->told < QUO_HTTP_BATCH_WINDOW && batch->held < HELD_HIGH &&
            (batch->running == 0 || (!is_full && batch->held + coming < HELD_HIGH));
 }
@@ -144,8 +170,9 @@ static void run_lines_and_send_answers(struct quo_http_exchange *exchange, bool 
             quo_pieces_yield_to_event_loop(exchange);
             break;
         }
-        if (quo_batch_next_line(&batch->rest, &text))
-            begin_batch_line_request(batch, text);
+        struct quo_slice rest = batch->rest;
+        if (!quo_batch_next_line(&rest, &text) || begin_batch_line_request(batch, text))
+            batch->rest = rest;
         collect_answers_in_order(batch);
     }
     if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {

@@ -43,7 +43,14 @@ bool quo_batch_next_line(struct quo_slice *rest, struct quo_slice *ret);
 
 #define QUO_BATCH_HEADERS_MAX 8u
 
+/* This says which earlier lines of its batch a line has to wait for. */
+struct quo_batch_order {
+    uint64_t key_hash; /* It covers the namespace too. */
+    const char *peers; /* Lines that have the same pointer here may overlap, unless it is NULL. */
+};
+
 struct quo_batch_line {
+    struct quo_batch_order order;
     struct quo_http_request request; /* It borrows from the members below. */
     struct quo_http_header headers[QUO_BATCH_HEADERS_MAX];
     bool is_check; /* `request` is a DELETE, but only its condition is meant. */

@@ -1,5 +1,8 @@
 #include <stdlib.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "proxy/change/counter.h"
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/batches/members.h"
@@ -217,6 +220,24 @@ static void make_query(struct maker *m)
     }
 }
 
+/* Reads may overlap, and so may additions or removals of one sort that have no bound or condition:
+ * their order changes nothing. Appends overlap too, or loading a timeline would take a sync each.
+ */
+static const char *find_peers(const struct maker *m)
+{
+    static const char *const guards[] = {"min", "max", "if-match", "if-none-match"};
+
+    if (strcmp(m->op->method, "GET") == 0)
+        return ops[0].name;
+    if (strcmp(m->op->method, "POST") != 0)
+        return NULL;
+    for (size_t i = 0; i < QUO_COUNT(guards); i++) {
+        if (quo_batch_json_find_member(m->object, guards[i]) != NULL)
+            return NULL;
+    }
+    return m->op->name;
+}
+
 static bool make_target(struct maker *m)
 {
     const char *begin = m->out;
@@ -225,9 +246,12 @@ static bool make_target(struct maker *m)
     if (!read_bytes(m, "key", "key-base64", &key))
         return false;
     put(m, m->op->before);
+    const char *place = m->out;
     put_percent(m, quo_batch_json_find_member(m->object, "ns")->value);
     put(m, "/");
     put_percent(m, key);
+    m->line->order =
+        (struct quo_batch_order){XXH64(place, (size_t)(m->out - place), 0), find_peers(m)};
     put(m, m->op->after);
     if (m->op->content == ID)
         put_percent(m, quo_batch_json_find_member(m->object, "id")->value);
