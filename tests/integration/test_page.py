@@ -52,6 +52,8 @@ class Page(ClusterTest):
                               "!member.querySelector('dd').textContent).length")
         self.assertEqual(unexplained, 0)
         self.assertEqual(self.client.get("<b>&/%").body, b"hello")
+        tab.run("$('count').value = 3; document.querySelector('#try button[value=GET]').click()")
+        wait_until(lambda: "3 nodes had to reply" in text("answer"), 30, "it reads with a number")
         tab.run("document.getElementById('ask-replicas').click()")
         wait_until(lambda: "have the newest value" in text("replicas"), 30, "it asks the replicas")
         self.assertRegex(tab.run("$('nodes').rows[0].cells[2].textContent"), r"^\d+ [kM]?B$")

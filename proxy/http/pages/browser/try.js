@@ -19,7 +19,7 @@ const level = () => checkedLevel().value;
 // How many nodes a request at this level waits for.
 function waitsFor(name) {
   const {n, rs, ws} = chosen();
-  return {quorum: rs, strong: ws, all: n}[name] || 1;
+  return {session: rs, quorum: rs, strong: ws, all: n}[name] || 1;
 }
 
 function showLevels() {
@@ -39,6 +39,8 @@ function showLevels() {
   $('levels').replaceChildren($('levels').firstElementChild, ...cards);
 }
 $('ns').addEventListener('change', showLevels);
+// A number takes the place of the level, until a level is chosen again.
+$('levels').addEventListener('click', () => { $('count').value = ''; });
 
 // What each member of a receipt means; `of` is its value.
 const nodes = of => plural(of, 'node');
@@ -91,9 +93,11 @@ function readReceipt(text) {
   return receipt;
 }
 
+// `name` is a level, or a number such as w=2.
 async function send(place, method, name, value) {
   const options = {method, headers: {}};
-  let query = `level=${name}${name === 'bounded' ? '&max-stale=1s' : ''}`;
+  let query = name.includes('=') ? name :
+    `level=${name}${name === 'bounded' ? '&max-stale=1s' : ''}`;
   if (method === 'PUT') {
     if (place.ttl) query += `&ttl=${place.ttl}`;
     options.body = value;
@@ -158,7 +162,9 @@ function showAnswer(method, name, answer) {
 $('try').addEventListener('submit', async event => {
   event.preventDefault();
   const method = event.submitter?.getAttribute('value') ?? 'GET', name = level();
-  showAnswer(method, name, await send(formKey(), method, name, $('value').value));
+  const number = $('count').value && `${method === 'PUT' ? 'w' : 'r'}=${$('count').value}`;
+  const answer = await send(formKey(), method, number || name, $('value').value);
+  showAnswer(method, number ? answer.receipt.asked : name, answer);
 });
 
 // What each node has of the key
