@@ -23,7 +23,7 @@ info:
     | level | a read | a write |
     |---|---|---|
     | `eventual` | returns the newest of `r` replies (default 1) | waits for `w` acknowledgements, `dw` of them from disk (default 1 and 1); the other replicas get the write in the background |
-    | `session` | returns data from any replica that has everything that the session has seen; if need be, all are asked | as `eventual`, and newer than everything that the session has seen; through consensus where the kind or the request needs it |
+    | `session` | asks a quorum while one is near, or else any replica that has everything that the session has seen; if need be, all are asked | waits for a write quorum while one is near, or else for one disk; is newer than everything that the session has seen; through consensus where the kind or the request needs it |
     | `bounded` | returns a value that is out of date by `max-stale` at most | (reads only) |
     | `quorum` | returns the newest value of a read quorum, and so sees every completed strong or quorum write. While a write is under way, one read may return the new value and the next the old one | as `strong` |
     | `strong` | linearizable per key | linearizable per key, on the disks of a write quorum |
@@ -41,18 +41,21 @@ info:
     records what the session has seen. A session begins without a token. Every answer with a receipt at
     level `session`, or to a request that sent a token, contains the next token. Requests at other levels
     update the token too: their writes are newer than what it records, but their reads are not held to it.
+    A write with a token waits for a write quorum while one is near, for up to half of its timeout. A page
+    at level `session` shows the session's writes, but what it shows is not recorded.
 
     A token is signed and opaque, and at most 256 characters long. A token of another cluster, or one that
     was changed, is refused (`bad-session-token`). If a client has continued with two tokens in parallel,
     it can send both, or merge them with `POST /v1/sessions:merge`.
 
-    If no replica that answers has recent enough data, a read is answered with 503
-    (`session-unsatisfied`), never with older data. The token lists the seven or eight newest versions
-    with their keys, and one upper limit for all other keys. A read of a key that is not listed and not
-    newer than this limit asks one replica if the proxy's zone is known to have all that the session has
-    seen. Otherwise it asks a read quorum, or all replicas if the session has seen data that may be on one
-    replica only. Data from strong reads, or from writes with `w` and `dw` at the write quorum, never makes
-    a read ask all replicas.
+    If the replicas that answer may lack something that the session has seen, a read, or a write that
+    reads, is answered with 503 (`session-unsatisfied`) rather than with older data. The token lists the
+    seven newest versions with their keys, and one upper limit for all other keys. If the session has seen
+    data that may be on one replica only, those other keys need all replicas, or the one in the proxy's
+    zone if that has it all. This ends once the replicas have been compared.
+
+    There is one exception. In kind `mixed`, a write that is on less than a write quorum can lose to the
+    previous value, and its session then reads that value.
 
     ## Kinds
 
@@ -137,8 +140,8 @@ info:
     removal began. Each addition makes a record, which stays until the element is removed.
 
     Both are read in pages, and a page does not show one single moment. So the levels of reads are
-    `eventual`, `quorum` and `all`. The default is that of the namespace, or `quorum` if that is another
-    level. A read at `quorum` includes everything that was acknowledged at `quorum`. What a session
+    `eventual`, `session`, `quorum` and `all`. The default is that of the namespace if that is `eventual` or
+    `all`, and otherwise `quorum`. A read at `quorum` includes everything that was acknowledged at `quorum`. What a session
     appends or adds is newer than everything that it has seen. Writes have no conditions.
 
     ## Time to live
@@ -523,8 +526,8 @@ paths:
         with the Link of relation `next`, until there is none. A page may be short, or even empty, without
         being the last one, because the work of one request is limited.
 
-        The keys of a page are read at different moments, so the levels `strong`, `session` and `bounded`
-        are refused. The default is the namespace's level, or `quorum` if that is one of these three. At
+        The keys of a page are read at different moments, so the levels `strong` and `bounded`
+        are refused. The default is the namespace's level, or `quorum` if that is one of these or `session`. At
         `quorum`, the listing includes every key whose write was completed at level quorum, strong or all
         before the request arrived. The receipt says what is true for all partitions that were read. Deleted
         and expired keys are not listed. Timelines, sets and counters of kind `crdt` have listings of their
@@ -2330,7 +2333,8 @@ paths:
       description: |
         Each line is a JSON object that represents a request of its own, and is answered like that request.
         The answers come in the order of the lines, as soon as they are known. Up to 16 lines are processed
-        at once, in any order, and each succeeds or fails by itself. If the client disconnects, lines that
+        at once, and each succeeds or fails by itself. Lines for one key run in their order; only reads, and
+        additions, appends or removals of one sort without a bound or condition, overlap. If the client disconnects, lines that
         were not begun are left out.
 
         With `atomic=1` the lines are one operation on 2 to 16 different keys of kind `cas`. If they write
@@ -2340,7 +2344,7 @@ paths:
         sent within a day. Later it can take effect again, unless it creates a key with `if-none-match`.
         A `check` line has only a condition, `if-match` or `if-none-match`: it guards the other lines,
         and leaves the value, ETag and expiry of its key as they are. If the lines are all `get`, they show
-        the keys as of one moment.
+        the keys as of one moment. Only an atomic batch takes the header Session-Token, and returns the next.
 
         A batch has at most 8 MiB and 10,000 lines, a line 2 MiB. A larger batch is refused before any line
         is begun (413). Lines end with LF or CR LF; the last one needs no line end, and blank lines are
@@ -2349,6 +2353,7 @@ paths:
         - $ref: '#/components/parameters/Atomic'
         - $ref: '#/components/parameters/AtomicTimeout'
         - $ref: '#/components/parameters/AtomicKey'
+        - $ref: '#/components/parameters/SessionToken'
         - $ref: '#/components/parameters/NotBefore'
         - $ref: '#/components/parameters/NotAfter'
       requestBody:
@@ -2372,6 +2377,7 @@ paths:
             has the totals. If the connection ends before that, the lines without an answer may or may not
             have taken effect.
           headers:
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
             Request-Id: {$ref: '#/components/headers/Request-Id'}
             Cache-Control: {$ref: '#/components/headers/Cache-Control'}
             Vary: {$ref: '#/components/headers/Vary'}
@@ -3444,9 +3450,9 @@ components:
       in: query
       required: false
       description: |
-        The level; by default that of the namespace for reads, or `quorum` if a listing does not support
-        that one.
-      schema: {type: string, enum: [eventual, quorum, all]}
+        The level; by default that of the namespace for reads if that is `eventual` or `all`, and
+        otherwise `quorum`.
+      schema: {type: string, enum: [eventual, session, quorum, all]}
     Older:
       name: before
       in: query
@@ -3553,8 +3559,9 @@ components:
       required: false
       description: |
         The level. In kinds `cas` and `mixed` the default is that of the namespace for writes, or `strong`
-        if that is eventual; `eventual` is refused. In kind `crdt` the levels are `eventual`, `quorum` and
-        `all`. The default is that of the namespace for writes, or `quorum` if that is another level.
+        if that is eventual; `eventual` is refused. In kind `crdt` the levels are `eventual`, `session`,
+        `quorum` and `all`. The default is that of the namespace if that is `eventual` or `all`, and
+        otherwise `quorum`.
       schema: {type: string, enum: [eventual, session, quorum, strong, all]}
     OperationLevel:
       name: level

@@ -29,6 +29,9 @@ enum quo_gauge {
     QUO_GAUGE_BUILD_LAST = QUO_GAUGE_BUILD + 3,
     /* The wall clock, in ms, before which no atomic batch began that still holds a key here. */
     QUO_GAUGE_SETTLED_MS,
+    /* The wall clock, in ms, since which it has been found equal to every peer in every partition,
+     * or 0. */
+    QUO_GAUGE_EQUAL_MS,
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_BUILD_MAX 32u

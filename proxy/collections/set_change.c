@@ -294,6 +294,10 @@ static struct quo_consistency look_want(const struct change *c)
 
     want.level = is_all ? QUO_LEVEL_ALL : c->want.strong ? QUO_LEVEL_QUORUM : QUO_LEVEL_EVENTUAL;
     want.r = is_all ? want.n : c->want.strong ? c->ns->rs : 1;
+    if (want.session.r != 0) {
+        want.level = QUO_LEVEL_SESSION;
+        want.r = want.session.r;
+    }
     want.strong = false;
     want.w = want.dw = 0;
     want.timeout_ms = quo_job_left_ms(&c->job);

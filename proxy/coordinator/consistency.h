@@ -33,6 +33,18 @@ static inline struct quo_ask quo_ask_of_level(enum quo_level level, uint32_t tim
         .has_level = true, .level = level, .r = -1, .w = -1, .dw = -1, .timeout_ms = timeout_ms};
 }
 
+/* What a session adds to a level (api/protocol/tokens.md). It is all zero outside of one. */
+struct quo_session_needs {
+    bool is_on; /* The request has a token, so a write waits for a quorum that is near. */
+    /* Level session needs this many replies. It is set only where `r` and the level cannot say
+     * that: for pages, for what a write looks up, and for a read that runs as a strong one. */
+    uint8_t r;
+    /* Unless this is 0, so many replies are enough for a scan if they include that of the home
+     * under `placement`. If that is 0, any replicas will do. */
+    uint8_t r_with_home;
+    uint64_t placement;
+};
+
 /* What that means in a namespace. */
 struct quo_consistency {
     enum quo_level level; /* what the answer will claim */
@@ -52,7 +64,15 @@ struct quo_consistency {
     struct quo_version snapshot;
     struct quo_period period; /* It holds for every record that the request writes. */
     uint64_t awaited_hlc;     /* [W9] A write waits until the clock is there, and is above it. */
+    struct quo_session_needs session;
 };
+
+/* Returns whether a read must show all that its session has seen, unless it ends as eventual. */
+static inline bool quo_read_keeps_session(const struct quo_consistency *want)
+{
+    return want->level == QUO_LEVEL_SESSION || want->fallback == QUO_LEVEL_SESSION ||
+           want->session.r != 0;
+}
 
 /* Returns the same consistency in the namespace's present numbers. A job that outlasts a growth
  * still submits the numbers that were chosen before it [K6]. */

@@ -157,7 +157,7 @@ static bool lacks_session(const struct quo_rmw *rmw)
     const struct quo_version changed =
         quo_version_is_none(newest) ? newest : rmw->fetch.kept_changed;
 
-    if (rmw->options.purpose != QUO_RMW_READ || rmw->options.want.fallback != QUO_LEVEL_SESSION ||
+    if (rmw->options.purpose != QUO_RMW_READ || !quo_read_keeps_session(&rmw->options.want) ||
         has_failed(rmw))
         return false;
     return quo_version_compare(changed, fresh->least) < 0 ||

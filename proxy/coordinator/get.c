@@ -31,9 +31,10 @@ static bool is_bounded(const struct quo_get *get)
 static bool lacks_session(const struct quo_get *get)
 {
     const struct quo_consistency *want = &get->options.want;
-    const bool is_held = want->fallback == QUO_LEVEL_SESSION && !QUO_MUTANT(ELSE_SESSION_UNHELD);
 
-    return (want->level == QUO_LEVEL_SESSION || is_held) && !quo_get_is_fresh_for_session(get);
+    if (want->fallback == QUO_LEVEL_SESSION && QUO_MUTANT(ELSE_SESSION_UNHELD))
+        return false;
+    return quo_read_keeps_session(want) && !quo_get_is_fresh_for_session(get);
 }
 
 /* Whether a weaker answer will do, and nobody has asked for it yet. */
@@ -76,6 +77,8 @@ static uint8_t need_replies(const struct quo_get *get)
 
     if (get->options.settle && QUO_MUTANT(VOTELESS_IS_AWAITED))
         need = QUO_MAX(need, quo_members_count(get->plan.sets.of[0] & get->plan.up));
+    if (get->options.want.strong && get->provable)
+        need = 1;
     if (is_bounded(get) && !get->provable)
         need = QUO_MAX(need, get->plan.rs);
     if (QUO_MUTANT(READ_QUORUM_MINUS_ONE) && get->options.want.strong && need > 1)
@@ -164,7 +167,9 @@ static void begin_query(struct quo_get *get, uint64_t now_us, struct quo_effects
     const uint32_t value_max =
         quo_version_is_none(get->refused) ? QUO_INLINE_VALUE_MAX : UINT32_MAX;
 
-    get->provable = is_bounded(get) && may_prove(get);
+    get->provable = is_bounded(get)
+                        ? may_prove(get)
+                        : get->options.want.session.r == 1 && get->options.fresh.is_firm;
     struct quo_query_options options = {
         .need = need_replies(get),
         .value_max_first = UINT32_MAX,
@@ -380,7 +385,8 @@ static void decide_in_hurry(struct quo_get *get, uint64_t now_us, struct quo_eff
             count_trip(get);
         if (quo_query_waiting(&get->query) != 0)
             return;
-        if (get->options.want.fallback == QUO_LEVEL_SESSION && get->query.replies.yes != 0)
+        if (get->options.want.fallback == QUO_LEVEL_SESSION && get->query.replies.yes != 0 &&
+            lacks_session(get))
             answer(get, QUO_VERDICT_UNSATISFIED, effects);
         else
             fail(get, &get->query.replies, effects);
@@ -396,11 +402,24 @@ static void decide_in_hurry(struct quo_get *get, uint64_t now_us, struct quo_eff
 /* Nothing proves how fresh what is shown is: a quorum does. */
 static void ask_quorum(struct quo_get *get, struct quo_effects *effects)
 {
-    QUO_PROBE(READ_BOUND_ESCALATED);
-    get->widened = true;
     receipt_of(get)->need = QUO_MAX(get->options.want.r, get->plan.rs);
     if (quo_query_raise(&get->query, &get->plan, receipt_of(get)->need, effects) > 0)
         count_trip(get);
+}
+
+static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *effects);
+
+/* A session has asked one replica for a version that it knows. Any other version needs a quorum. */
+static void decide_on_first_reply(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
+{
+    get->provable = false;
+    if (quo_get_shows_firm_version(get)) {
+        get->reached = QUO_LEVEL_SESSION;
+        answer_kept(get, effects);
+        return;
+    }
+    ask_quorum(get, effects);
+    decide(get, now_us, effects);
 }
 
 /* Enough replies are in: what do they say? */
@@ -421,6 +440,10 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         fail(get, &get->query.replies, effects);
     if (vote != QUO_VOTE_WON || may_hear_more(get))
         return;
+    if (get->options.want.strong && get->provable) {
+        decide_on_first_reply(get, now_us, effects);
+        return;
+    }
     if (must_settle(get)) {
         if (must_leave_unsettled(get))
             fail(get, &get->query.replies, effects);
@@ -433,6 +456,8 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         return;
     }
     if (is_bounded(get) && !quo_get_meets_stale_bound(get)) {
+        QUO_PROBE(READ_BOUND_ESCALATED);
+        get->widened = true;
         ask_quorum(get, effects);
         return;
     }

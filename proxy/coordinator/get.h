@@ -20,6 +20,9 @@
  * the other replicas are asked within the query phase as well, and the read ends when enough is
  * shown, or when nobody is left who could show it.
  *
+ * While a quorum is near, the driver has such a read run as a strong one that may fall back. If the
+ * token lists a firm version of the key, one reply that shows it is still the answer.
+ *
  * At level bounded one reply will do if it is provable how fresh it is; otherwise as many replicas
  * more are asked as make Rs replies.
  *
@@ -98,7 +101,7 @@ struct quo_get {
     uint64_t spread_until;
     bool is_patient; /* to settle: waits for all who may answer, though a quorum has */
     uint64_t patient_until;
-    bool provable; /* level bounded: one replica may be enough */
+    bool provable; /* levels bounded and session: one replica may be enough */
     bool widened; /* more were asked: everybody, for what the session has seen; Rs, for the bound */
 
     struct quo_fetch fetch;

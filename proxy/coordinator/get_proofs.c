@@ -91,7 +91,7 @@ static bool home_replica_covers_session(const struct quo_get *get)
 
     if ((heard & get->plan.home) == 0 || fresh->placement != get->plan.placement)
         return false;
-    if (fresh->low_away == 0 || get->query.newest.hlc > fresh->low_away)
+    if (fresh->low_away == 0 || newest_change_version(get).hlc > fresh->low_away)
         return true;
     return (!fresh->is_away_weak || QUO_MUTANT(AWAY_IS_FIRM)) && has_read_quorum(get);
 }
@@ -117,6 +117,10 @@ static bool was_seen_version_removed_by_gc(const struct quo_get *get)
  */
 static bool is_seen_version_superseded(const struct quo_get *get)
 {
+    /* In kind mixed, the version may be an acknowledged write that a silent replica still has. */
+    if (get->plan.kind == QUO_KIND_MIXED && !get->options.fresh.is_firm && !have_all_replied(get) &&
+        !QUO_MUTANT(SESSION_GIVES_UP_EARLY))
+        return false;
     return quo_version_compare(get->query.newest, get->options.fresh.least) > 0 &&
            (get->plan.up & (quo_members)~quo_tally_voted(&get->query.replies)) == 0 &&
            quo_get_has_durable_quorum(get, get->plan.ws) &&
@@ -127,19 +131,28 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
     const uint64_t low = QUO_MAX(fresh->low_firm, fresh->low_weak);
-    struct quo_version newest = get->query.newest;
+    const struct quo_version newest = newest_change_version(get);
 
     if (QUO_MUTANT(SESSION_NOT_ESCALATED))
         return true;
     if (!quo_version_is_none(fresh->least))
-        return quo_version_compare(newest_change_version(get), fresh->least) >= 0 ||
-               is_seen_version_superseded(get) || was_seen_version_removed_by_gc(get);
+        return quo_version_compare(newest, fresh->least) >= 0 || is_seen_version_superseded(get) ||
+               was_seen_version_removed_by_gc(get);
     if (low == 0 || newest.hlc > low || home_replica_covers_session(get))
         return true;
     /* A version that is not on a write quorum may be on any single replica. */
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)
         return have_all_replied(get);
     return has_read_quorum(get);
+}
+
+bool quo_get_shows_firm_version(const struct quo_get *get)
+{
+    const struct quo_version least = get->options.fresh.least, shown = get->fetch.kept_changed;
+
+    /* A token has only the top 16 bits of a version's node. */
+    return quo_fetch_is_done(&get->fetch, &get->query) && shown.hlc == least.hlc &&
+           shown.node >> 48 == least.node >> 48;
 }
 
 /* Falling back */
@@ -159,14 +172,16 @@ static bool replies_prove_consistency_level(const struct quo_get *get, enum quo_
 {
     const struct quo_consistency *want = &get->options.want;
 
-    /* With fallback session, no answer at any level may show less than the session has seen. */
-    if (want->fallback == QUO_LEVEL_SESSION && !quo_get_is_fresh_for_session(get))
+    /* Even an answer at a higher level must not show less than the session has seen. */
+    if (level > QUO_LEVEL_EVENTUAL && quo_read_keeps_session(want) &&
+        (!quo_get_is_fresh_for_session(get) ||
+         quo_members_count(get->query.replies.yes) < want->session.r))
         return false;
     switch (level) {
     case QUO_LEVEL_EVENTUAL:
         return true;
     case QUO_LEVEL_SESSION:
-        return want->fallback == QUO_LEVEL_SESSION;
+        return want->fallback == QUO_LEVEL_SESSION || want->session.r != 0;
     case QUO_LEVEL_BOUNDED:
         return want->stale_ms != 0 && quo_get_meets_stale_bound(get);
     case QUO_LEVEL_QUORUM:

@@ -71,6 +71,14 @@ static inline bool quo_plan_is_moving(const struct quo_plan *plan)
     return plan->sets.of[1] != 0;
 }
 
+/* Returns whether enough replicas for a strong operation are up, without going to another region.
+ */
+static inline bool quo_plan_has_near_quorum(const struct quo_plan *plan)
+{
+    return plan->far_us == 0 &&
+           quo_tally_would_win(plan->sets, plan->up, QUO_MAX(plan->rs, plan->ws)) == QUO_VOTE_WON;
+}
+
 /* Moves a member to the front of the order of contact. */
 void quo_plan_prefer(struct quo_plan *plan, uint8_t member);
 

@@ -113,6 +113,33 @@ static bool is_done(const struct quo_put *put)
     return quo_tally_vote(&put->acks) == QUO_VOTE_WON && quo_tally_vote(&put->disk) == QUO_VOTE_WON;
 }
 
+/* A session that relies on less than a write quorum would fail while one node is down. */
+static bool awaits_quorum(const struct quo_put *put)
+{
+    const struct quo_plan *plan = &put->plan;
+    const quo_members hoped = put->disk.yes | (quo_put_waiting(put) & plan->up);
+
+    return put->options.want.session.is_on && quo_plan_has_near_quorum(plan) &&
+           quo_tally_would_win(plan->sets, put->disk.yes, plan->ws) != QUO_VOTE_WON &&
+           quo_tally_would_win(plan->sets, hoped, plan->ws) == QUO_VOTE_WON &&
+           !QUO_MUTANT(SESSION_WRITES_ONE);
+}
+
+/* Returns until when a write that has enough acks waits for more for its session's sake, or 0. */
+static uint64_t session_wait_end_us(const struct quo_put *put)
+{
+    const struct quo_consistency *want = &put->options.want;
+
+    if (put->phase != QUO_PUT_STORE || !is_done(put))
+        return 0;
+    if (awaits_quorum(put))
+        return put->options.now_us + (want->fallback != 0 ? want->within_ms * UINT64_C(1000)
+                                                          : want->timeout_ms * UINT64_C(500));
+    /* A write that its home has not confirmed would send the session's reads to other zones. */
+    const bool awaits_home = !put->hurried && (quo_put_waiting(put) & put->plan.home) != 0;
+    return awaits_home ? put->options.home_until_us : 0;
+}
+
 static void send_store(struct quo_put *put, uint8_t member, struct quo_effects *effects)
 {
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_STORE);
@@ -137,7 +164,7 @@ void quo_put_begin_store(struct quo_put *put, struct quo_effects *effects)
         else
             send_store(put, member, effects);
     }
-    if (is_done(put)) {
+    if (is_done(put) && session_wait_end_us(put) == 0) {
         /* The others get it too, but nobody waits for them. */
         quo_put_receipt(put)->round_trips--;
         quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
@@ -205,11 +232,19 @@ static bool may_yet_be_certain(const struct quo_put *put)
            !quo_put_may_be_hinted(put) && quo_put_waiting(put) != 0;
 }
 
-/* A write that its home has not confirmed would send the session's reads to other zones. */
-static bool awaits_home(const struct quo_put *put)
+/* [W4] A weak write that all replicas refused has had no effect, so it may take a version above the
+ * promise that was in its way. Returns whether it does. */
+static bool try_above_promise(struct quo_put *put, struct quo_effects *effects)
 {
-    return put->options.home_until_us != 0 && !put->hurried && put->phase == QUO_PUT_STORE &&
-           is_done(put) && (quo_put_waiting(put) & put->plan.home) != 0;
+    if ((put->options.want.strong && !put->hurried) || !quo_version_is_none(put->options.version) ||
+        quo_version_compare(put->obstacle, put->tag) <= 0 || quo_put_may_have_effect(put) ||
+        put->outcome.restarts >= QUO_ATTEMPTS_MAX || QUO_MUTANT(PROMISE_REFUSES_WEAK))
+        return false;
+    put->outcome.restarts++;
+    put->seen = quo_version_max(put->seen, put->obstacle);
+    put->tag = QUO_VERSION_NONE;
+    ask_for_tag(put, effects);
+    return true;
 }
 
 static void judge_store(struct quo_put *put, struct quo_effects *effects)
@@ -217,7 +252,7 @@ static void judge_store(struct quo_put *put, struct quo_effects *effects)
     enum quo_vote acks = quo_put_vote(put, &put->acks);
     enum quo_vote disk = quo_put_vote(put, &put->disk);
 
-    if (awaits_home(put))
+    if (session_wait_end_us(put) != 0)
         return;
     if (acks == QUO_VOTE_WON && disk == QUO_VOTE_WON) {
         quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
@@ -225,7 +260,7 @@ static void judge_store(struct quo_put *put, struct quo_effects *effects)
     }
     if ((acks != QUO_VOTE_LOST && disk != QUO_VOTE_LOST) || may_yet_be_certain(put))
         return;
-    if (quo_put_try_other_clock(put, effects))
+    if (quo_put_try_other_clock(put, effects) || try_above_promise(put, effects))
         return;
     if (may_fall_back(put)) {
         hurry(put, effects);
@@ -267,6 +302,8 @@ static void take_refusal(struct quo_put *put, const struct quo_event *event)
         put->maybe |= QUO_MEMBER(event->member);
     if (!quo_put_is_hintable(status))
         put->hints.final |= QUO_MEMBER(event->member);
+    if (status == QUO_NACK && quo_version_compare(event->reply->promised, put->tag) > 0)
+        put->obstacle = quo_version_max(put->obstacle, quo_query_highest(event->reply));
     if (status == QUO_SKEW)
         quo_clocks_take(&put->clocks, event->member, put->tag, event->reply->now_ms);
     if (QUO_MUTANT(RETAG_AFTER_NACK)) {
@@ -460,7 +497,9 @@ static uint64_t end_us(const struct quo_put *put)
 static void on_timer(struct quo_put *put, const struct quo_event *event,
                      struct quo_effects *effects)
 {
-    if (awaits_home(put) && event->now_us >= put->options.home_until_us) {
+    const uint64_t wait_end_us = session_wait_end_us(put);
+
+    if (wait_end_us != 0 && event->now_us >= wait_end_us) {
         quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
         return;
     }
@@ -557,8 +596,9 @@ uint64_t quo_put_deadline(const struct quo_put *put)
     if (put->answered)
         return put->deadline_us;
     const uint64_t deadline_us = QUO_MIN(end_us(put), patience_us(put));
-    if (awaits_home(put))
-        return QUO_MIN(deadline_us, put->options.home_until_us);
+    const uint64_t wait_end_us = session_wait_end_us(put);
+    if (wait_end_us != 0)
+        return QUO_MIN(deadline_us, wait_end_us);
     if (put->phase == QUO_PUT_STORE)
         return QUO_MIN(deadline_us, quo_put_hint_deadline(put));
     if (put->phase == QUO_PUT_SLOT)

@@ -74,9 +74,10 @@ struct quo_put {
     uint16_t round;
 
     struct quo_query query;
-    struct quo_version seen; /* above which the version must be */
-    bool promised;           /* some replica showed a promise: consensus shares this key */
-    bool hurried;            /* what was asked for takes too long, or is out of reach */
+    struct quo_version seen;     /* above which the version must be */
+    struct quo_version obstacle; /* The highest promise for which a replica refused the record. */
+    bool promised;               /* some replica showed a promise: consensus shares this key */
+    bool hurried;                /* what was asked for takes too long, or is out of reach */
 
     struct quo_version tag; /* of the record; until a slot has made one, when it was submitted */
     struct quo_tally acks;

@@ -10,7 +10,7 @@ static enum quo_status reject_level(const struct quo_namespace *ns, enum quo_lev
     quo_sentence_text(&sentence, "level=");
     quo_sentence_text(&sentence, quo_level_name(level));
     quo_sentence_text(&sentence, " applies to a single key, but the keys of a page are read at "
-                                 "different moments: ask for eventual, quorum (");
+                                 "different moments: ask for eventual, session, quorum (");
     quo_sentence_number(&sentence, ns->rs);
     quo_sentence_text(&sentence, " of ");
     quo_sentence_number(&sentence, ns->n);
@@ -63,7 +63,7 @@ enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct qu
         return reject_fallback(ask->fallback, why, why_size);
     if (!ask->has_level)
         meant.level = level_for(ns, ask);
-    else if (!has_meaning(ask->level))
+    else if (!has_meaning(ask->level) && ask->level != QUO_LEVEL_SESSION)
         return reject_level(ns, ask->level, why, why_size);
     if (!ask->has_level && ask->r < 0 && ask->fallback == 0 && meant.level > ns->read_else)
         take_default_fallback(ns, &meant);
@@ -71,10 +71,33 @@ enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct qu
     enum quo_status status = quo_consistency_resolve(ns, &meant, false, &c, why, why_size);
     if (status != QUO_OK)
         return status;
+    if (c.level == QUO_LEVEL_SESSION) {
+        c.session.r = c.r;
+        c.r = QUO_MAX(c.r, ns->rs);
+    }
     c.strong = false;
     c.w = c.dw = 0;
     *ret = c;
     return QUO_OK;
+}
+
+uint8_t quo_scan_narrow_to_home(struct quo_plan *plan, const struct quo_consistency *want)
+{
+    const struct quo_session_needs *session = &want->session;
+
+    if (session->r_with_home == 0 || session->r_with_home >= want->r ||
+        (quo_plan_has_near_quorum(plan) && want->r <= plan->rs))
+        return want->r;
+    if (session->placement == 0)
+        return session->r_with_home;
+    if (session->placement != plan->placement || (plan->home & plan->up) == 0 ||
+        plan->count != want->n)
+        return want->r;
+    quo_plan_prefer(plan, quo_members_at(plan->home, 0));
+    plan->sets.of[0] = 0;
+    for (uint8_t i = 0; i < session->r_with_home; i++)
+        plan->sets.of[0] |= QUO_MEMBER(plan->order[i]);
+    return session->r_with_home;
 }
 
 /* Those whose word is still awaited, and could be of use. */

@@ -5,7 +5,7 @@
  * smallest of those, whatever other replies show beyond.
  *
  * A page of many keys is no single moment, and nothing is written back before it is shown. Levels
- * are eventual, quorum and all; strong and session have no meaning here and are refused.
+ * are eventual, session, quorum and all; the others have no meaning here and are refused.
  *
  * Pure.
  */
@@ -23,6 +23,10 @@ enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct qu
                                  struct quo_consistency *ret, char *why, size_t why_size);
 
 /* Whom to ask */
+
+/* Returns how many replies a page needs. If a session can do with fewer than want->r because its
+ * home is among them, the plan is narrowed to those replicas. */
+uint8_t quo_scan_narrow_to_home(struct quo_plan *plan, const struct quo_consistency *want);
 
 struct quo_scan {
     struct quo_plan plan;

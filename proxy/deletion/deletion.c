@@ -566,10 +566,11 @@ static enum quo_status submit_search_for_targets(struct deletion *d,
 static void find_targets(struct deletion *d)
 {
     const struct quo_consistency *writes = &d->request.consistency;
+    const uint8_t r = QUO_MAX(d->request.ns->rs, writes->w);
     const struct quo_consistency want = {
         .level = writes->level == QUO_LEVEL_ALL ? QUO_LEVEL_ALL : QUO_LEVEL_QUORUM,
         .n = writes->n,
-        .r = QUO_MUTANT(DELETION_SEES_ONE) ? 1 : QUO_MAX(d->request.ns->rs, writes->w),
+        .r = QUO_MUTANT(DELETION_SEES_ONE) ? 1 : QUO_MAX(r, writes->session.r),
         .timeout_ms = quo_job_left_ms(&d->job),
     };
     const enum quo_status status = submit_search_for_targets(d, &want);
@@ -689,6 +690,7 @@ enum quo_status quo_service_delete_records(struct quo_service *service,
         .timeout_ms = asked->timeout_ms,
         .period = asked->period,
         .awaited_hlc = asked->awaited_hlc,
+        .session.r = asked->session.r,
     };
     d->started_ms = quo_wall_ms(job->env);
     d->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};

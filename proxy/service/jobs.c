@@ -212,6 +212,7 @@ void quo_job_lower(struct quo_consistency *want, const struct quo_receipt *recei
         return;
     want->level = level;
     want->r = 1;
+    want->session.r = 0;
     want->fallback = 0;
 }
 
@@ -242,6 +243,7 @@ static void join(struct quo_receipt *all, const struct quo_receipt *one, uint8_t
     all->disk = QUO_MIN(all->disk, one->disk);
     all->need = QUO_MAX(all->need, one->need);
     all->stable = all->stable && one->stable;
+    all->placement = all->placement == one->placement ? all->placement : 0;
     all->repaired = all->repaired || one->repaired;
     all->epoch = QUO_MAX(all->epoch, one->epoch);
     all->version = quo_version_max(all->version, one->version);

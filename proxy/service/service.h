@@ -136,7 +136,7 @@ struct quo_request {
      * `since` is of RESOLVE only, as for others the service knows it. A PATCH passes
      * quo_json_check. */
     struct quo_write write;
-    struct quo_freshness fresh; /* GET at level session */
+    struct quo_freshness fresh; /* at level session: of a GET, or a write that reads */
     uint64_t above;             /* hlc: a write is above what its session has met; 0: no session */
     /* GET: the record is shown as it is, and nobody looks up whether its intent has taken effect.
      */
@@ -250,6 +250,10 @@ bool quo_service_ready(const struct quo_service *service, struct quo_shortage *r
 
 /* The moment, ms since 1970, that decides whether a value has expired. */
 uint64_t quo_service_now_ms(const struct quo_service *service);
+
+/* Returns a wall-clock time in ms, or 0: whatever a replica had on disk then is now on all replicas
+ * of its key. The nodes are asked again if that is due, for the benefit of later calls. */
+uint64_t quo_service_equal_ms(struct quo_service *service);
 
 /* Call this after refusing a request as too far ahead. If the loop follows a node's clock, that one
  * may have been slow, and only replies show it. So some nodes are asked, or a loop without other

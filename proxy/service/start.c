@@ -16,14 +16,36 @@ static uint64_t hedge_us(const struct quo_service *service)
     return service->hedge.percent == 0 ? UINT64_MAX : quo_hedge_delay_us(&service->hedge);
 }
 
-/* Returns how long an operation at level session waits for its home alone: a twentieth of its time,
+/* Returns how long an operation of a session waits for its home alone: a twentieth of its time,
  * or 0 if it has no home that is up, prompt and caught up. */
 static uint64_t home_wait_us(const struct quo_op *op, const struct quo_plan *plan)
 {
     const quo_members ready = plan->home & plan->prompt & (quo_members)~plan->behind;
 
-    return op->want.level == QUO_LEVEL_SESSION && ready != 0 ? op->want.timeout_ms * UINT64_C(50)
-                                                             : 0;
+    const bool is_weak_write = op->want.session.is_on && !op->want.strong && !quo_op_is_read(op);
+    const bool waits = op->want.level == QUO_LEVEL_SESSION
+                           ? ready != 0
+                           : is_weak_write && (ready & plan->near) != 0;
+
+    return waits ? op->want.timeout_ms * UINT64_C(50) : 0;
+}
+
+/* While a quorum is near, a session reads a key as level strong does. What it has seen is then on a
+ * write quorum, and outlives any one node. The steps of a page stay as they are. */
+static void raise_session_read(const struct quo_plan *plan, struct quo_consistency *want)
+{
+    if (want->level != QUO_LEVEL_SESSION || want->session.r != 0 ||
+        !quo_plan_has_near_quorum(plan) || QUO_MUTANT(SESSION_READS_ONE))
+        return;
+    want->level = QUO_LEVEL_STRONG;
+    want->strong = true;
+    want->session.r = want->r;
+    want->r = QUO_MAX(want->r, plan->rs);
+    want->w = want->dw = plan->ws;
+    if (want->fallback == 0) {
+        want->fallback = QUO_LEVEL_SESSION;
+        want->within_ms = (want->timeout_ms + 1) / 2;
+    }
 }
 
 static void init_get(struct quo_service *service, struct quo_op *op, const struct quo_plan *plan)
@@ -32,13 +54,17 @@ static void init_get(struct quo_service *service, struct quo_op *op, const struc
     struct quo_get_options options = {
         .want = op->want,
         .now_us = op->started_us,
-        .hedge_us = QUO_MAX(hedge_us(service), home_wait_us(op, plan)),
+        .hedge_us = hedge_us(service),
         .spread_us = quo_hedge_typical_us(&service->hedge),
         .seed = seed,
         .settle = op->type == QUO_REQUEST_SETTLE,
         .fresh = op->fresh,
         .look_further = quo_repair_looks_further(service, op, seed),
     };
+
+    raise_session_read(plan, &options.want);
+    if (!options.want.strong)
+        options.hedge_us = QUO_MAX(options.hedge_us, home_wait_us(op, plan));
 
     /* No weak read leaves the zone, not even to be checked. */
     const bool is_all_near = plan->near == 0 || plan->near == quo_plan_all(plan);
@@ -85,6 +111,8 @@ static void init_put(struct quo_service *service, struct quo_op *op, const struc
         .hurried = op->hurried,
     };
 
+    if (op->want.session.is_on)
+        quo_equal_measure_distances(service, plan);
     quo_coordinator_put(&op->coordinator, plan, &options);
 }
 
@@ -299,6 +327,58 @@ static void start_submitted(struct quo_service *service, struct quo_later *step)
     start_or_put_off(service, QUO_CONTAINER_OF(step, struct quo_op, start));
 }
 
+/* Returns whether a write reads its key, and its promises could miss what its session has seen. */
+static bool may_miss_session(const struct quo_op *op)
+{
+    const struct quo_freshness *fresh = &op->fresh;
+
+    return op->is_consensus && !QUO_MUTANT(SESSION_CHANGES_OLDER) &&
+           (quo_version_is_none(fresh->least) ? fresh->low_weak != 0 : !fresh->is_firm);
+}
+
+static void start_after_session_read(void *context, const struct quo_response *read)
+{
+    struct quo_op *op = context;
+    struct quo_service *service = op->awaits_read_of;
+    const bool is_read = read->verdict == QUO_VERDICT_FOUND || read->verdict == QUO_VERDICT_ABSENT;
+    struct quo_outcome failure = {
+        .verdict = is_read ? QUO_VERDICT_UNAVAILABLE : read->verdict,
+        .effect = QUO_NOT_APPLIED,
+        .refusal = read->refusal,
+        .receipt = {.level = op->want.level, .n = op->want.n, .need = op->want.w}};
+
+    op->fresh = (struct quo_freshness){0};
+    if (is_read && read->receipt.level >= QUO_LEVEL_STRONG) {
+        failure.verdict = QUO_VERDICT_REFUSED;
+        failure.refusal = quo_start(service, op);
+        if (failure.refusal == QUO_OK)
+            return;
+    } else if (!is_read) {
+        failure.receipt = read->receipt;
+    }
+    quo_deliver(service, op, &failure, quo_slice(NULL, 0));
+    quo_drive_end(service, op);
+}
+
+/* A strong read that is held to the session leaves what it finds on a write quorum, where the
+ * promises will show it. It ends by the write's deadline, so the write needs no timer meanwhile. */
+static enum quo_status read_for_session(struct quo_service *service, struct quo_op *op)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, op->ns);
+    const uint64_t left_us = end_us(op) - QUO_MIN(end_us(op), quo_mono_us(service->env));
+    const uint32_t left_ms = QUO_MAX((uint32_t)(left_us / 1000), QUO_TIMEOUT_MIN_MS);
+    struct quo_request read = {.type = QUO_REQUEST_GET,
+                               .ns = ns,
+                               .key = op->part[QUO_OP_KEY],
+                               .consistency = quo_strong_consistency(ns, left_ms),
+                               .fresh = op->fresh};
+
+    read.consistency.fallback = QUO_LEVEL_SESSION;
+    read.consistency.within_ms = left_ms;
+    op->awaits_read_of = service;
+    return quo_submit(service, &read, NULL, start_after_session_read, op, NULL);
+}
+
 enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
 {
     const uint64_t early_ms = quo_awaited_ms_left(service, op->want.awaited_hlc);
@@ -312,6 +392,8 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
         quo_deadlines_set(&service->deadlines, op, QUO_MIN(due_us, end_us(op)));
         return QUO_OK;
     }
+    if (may_miss_session(op))
+        return read_for_session(service, op);
     if (op->is_consensus) {
         op->consensus.forward.route = quo_proposer_choose(service, op);
         /* Elsewhere it waits there. */

@@ -13,6 +13,7 @@
 #include "proxy/service/intents/settled.h"
 #include "proxy/service/jobs.h"
 #include "proxy/service/nodes/behind.h"
+#include "proxy/service/nodes/equal.h"
 #include "proxy/service/nodes/surveys.h"
 #include "proxy/service/nodes/windows.h"
 #include "proxy/service/queue.h"
@@ -43,6 +44,7 @@ struct quo_service {
     struct quo_liveness liveness;
     struct quo_behind behind;
     struct quo_settled settled;
+    struct quo_equal_moment equal;
     struct quo_routes routes;
     struct quo_hedge hedge;
     struct quo_hlc clock;

@@ -1,11 +1,16 @@
 #include "proxy/session/token.h"
 
+#include "quorate/limits.h"
 #include "quorate/testpoints.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #define NODE_BITS (UINT64_C(0xffff) << 48)
+#define MINUTE_MS 60000u
+#define MINUTES 65535u /* After so many, weak_minute repeats. */
+/* A stamp that seems to be up to a day ahead comes from a fast clock, not from 45 days ago. */
+#define MINUTES_AHEAD 1440u
 
 struct quo_token_key quo_token_key(uint32_t namespace_id, struct quo_slice key)
 {
@@ -157,14 +162,66 @@ void quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo
         adopt_placement(token, placement);
     struct pool pool = pool_of(token);
     quo_token_raise(token, version.hlc);
+    const struct quo_token_entry *listed = quo_token_find(token, key);
+    if (!is_firm && (listed == NULL || !quo_version_equal(listed->seen, entry.seen)))
+        token->weak_minute = 0;
     put(&pool, &entry);
     list(token, &pool, 0);
+}
+
+void quo_token_cover(struct quo_token *token, uint64_t hlc, bool is_firm, uint64_t placement)
+{
+    if (placement != 0)
+        adopt_placement(token, placement);
+    if (!is_firm)
+        token->weak_minute = 0;
+    quo_token_raise(token, hlc);
+    evict(token, &(struct quo_token_entry){
+                     .seen.hlc = hlc, .is_firm = is_firm, .is_home = placement != 0});
+    quo_token_make_room(token, 0);
+}
+
+bool quo_token_is_weak(const struct quo_token *token)
+{
+    bool is_weak = token->low_weak != 0;
+
+    for (uint8_t i = 0; i < token->count; i++)
+        is_weak |= !token->entries[i].is_firm;
+    return is_weak;
+}
+
+void quo_token_stamp(struct quo_token *token, uint64_t now_ms)
+{
+    if (token->weak_minute == 0 && quo_token_is_weak(token))
+        token->weak_minute = (uint16_t)(now_ms / MINUTE_MS % MINUTES + 1);
+}
+
+void quo_token_make_firm(struct quo_token *token, uint64_t equal_ms, uint64_t now_ms)
+{
+    const uint64_t latest = now_ms / MINUTE_MS + MINUTES_AHEAD;
+    const uint64_t minute = latest - (latest + MINUTES + 1 - token->weak_minute) % MINUTES;
+    const bool is_compared = token->weak_minute != 0 && minute <= latest &&
+                             QUO_MIN(equal_ms, now_ms) > (minute + 1) * MINUTE_MS + QUO_SKEW_MAX_MS;
+
+    if (!is_compared && !QUO_MUTANT(FIRM_BEFORE_COMPARED))
+        return;
+    token->low_firm = low_of(token);
+    token->low_weak = 0;
+    token->weak_minute = 0;
+    token->is_away_weak = false;
+    for (uint8_t i = 0; i < token->count; i++)
+        token->entries[i].is_firm = true;
 }
 
 void quo_token_merge(struct quo_token *token, const struct quo_token *other)
 {
     struct quo_token theirs = *other;
 
+    /* Which of two minutes is the later one takes a clock to tell, so they count as now. */
+    if (!quo_token_is_weak(token))
+        token->weak_minute = other->weak_minute;
+    else if (quo_token_is_weak(other) && token->weak_minute != other->weak_minute)
+        token->weak_minute = 0;
     /* Either placement would be safe. Taking the higher one makes the order irrelevant. */
     adopt_placement(token, QUO_MAX(token->placement, theirs.placement));
     adopt_placement(&theirs, token->placement);

@@ -18,8 +18,8 @@
  *   u32 hash of the cluster's id
  *   u64 max_hlc, u64 low_firm, u64 low_weak
  *   u8  a bit for each entry: firm
- *   then, if any entry has a space, in the shape of an entry with hlc 0, which older releases skip:
- *       the u8 space of the entry in each of eight places
+ *   then, if needed, in the shape of an entry with hlc 0, which older releases skip:
+ *       the u8 space of the entry in each of eight places, u64 0, u16 weak_minute
  *   then for each entry, newest first: u64 hash of the key, u64 hlc, u16 top bits of node
  *   then, with a placement, in the shape of one more firm entry: u64 placement, u64 low_away,
  *       u16 a bit for each entry: at home, and the top bit: is_away_weak. Its hlc is not above both
@@ -66,6 +66,9 @@ struct quo_token {
     uint64_t placement; /* This says which replicas are the homes; 0: there are none. */
     uint64_t low_away;  /* With a placement: the highest evicted version that is away, */
     bool is_away_weak;  /* and whether any of those is not firm. */
+    /* The minute in which the session last met a weak version, modulo 65,535, plus one. It is 0
+     * until quo_token_stamp has been called, which means now. */
+    uint16_t weak_minute;
     uint8_t count;
     struct quo_token_entry entries[QUO_TOKEN_ENTRIES_MAX]; /* newest first, all above both lows */
 };
@@ -100,6 +103,20 @@ const struct quo_token_entry *quo_token_find(const struct quo_token *token,
  * that under which the key's home has the version, or 0 if it is away. The token adopts it. */
 void quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
                    bool is_firm, uint64_t placement);
+
+/* The session has written records that the token cannot list, at up to this hlc. The other
+ * arguments are as in quo_token_add. */
+void quo_token_cover(struct quo_token *token, uint64_t hlc, bool is_firm, uint64_t placement);
+
+/* Returns whether the session has met a version that is not firm. */
+bool quo_token_is_weak(const struct quo_token *token);
+
+/* Notes the time, if the session has met a weak version since the last call. */
+void quo_token_stamp(struct quo_token *token, uint64_t now_ms);
+
+/* All replicas were equal at `equal_ms`. If the session has met its weak versions before that, they
+ * become firm. */
+void quo_token_make_firm(struct quo_token *token, uint64_t equal_ms, uint64_t now_ms);
 
 /* A write of the session may have taken effect, or may yet, at this hlc: later ones are above. */
 void quo_token_raise(struct quo_token *token, uint64_t hlc);

@@ -69,22 +69,23 @@ static enum quo_status sign(const uint8_t *raw, size_t size, const struct quo_to
     return QUO_OK;
 }
 
-static bool has_spaces(const struct quo_token *token)
+static bool needs_extra_entry(const struct quo_token *token)
 {
     for (uint8_t i = 0; i < token->count; i++) {
         if (token->entries[i].key.space != 0)
             return true;
     }
-    return false;
+    return token->weak_minute != 0;
 }
 
 static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t *out)
 {
     uint8_t *spaces = memset(out + QUO_TOKEN_HEAD, 0, QUO_TOKEN_ENTRY);
-    unsigned place = has_spaces(token);
+    unsigned place = needs_extra_entry(token);
     uint8_t *at = spaces + place * QUO_TOKEN_ENTRY;
     unsigned homes = token->is_away_weak ? AWAY_WEAK : 0;
 
+    quo_put_u16(spaces + 16, token->weak_minute);
     out[0] = FORMAT;
     quo_put_u32(out + 1, cluster);
     quo_put_u64(out + 5, token->max_hlc);
@@ -119,7 +120,7 @@ enum quo_status quo_token_encode(const struct quo_token *token,
     uint8_t raw[QUO_TOKEN_RAW_MAX];
     struct quo_token fitted = *token;
 
-    quo_token_make_room(&fitted, has_spaces(token));
+    quo_token_make_room(&fitted, needs_extra_entry(token));
     size_t size = write_raw(&fitted, secret->cluster, raw);
     enum quo_status status = sign(raw, size, secret, raw + size);
 
@@ -160,6 +161,10 @@ static void read_raw(const uint8_t *raw, size_t size, struct quo_token *ret)
     }
     quo_token_raise(ret, QUO_MAX(lows.low_firm, lows.low_weak));
     quo_token_merge(ret, &lows);
+    /* A placement may have hlc 0 too, but it is marked as firm. */
+    if (size > QUO_TOKEN_HEAD && quo_get_u64(spaces + 8) == 0 && (raw[FIRM_AT] & 1) == 0 &&
+        quo_token_is_weak(ret))
+        ret->weak_minute = quo_get_u16(spaces + 16);
 }
 
 enum quo_status quo_token_decode(struct quo_slice text, const struct quo_token_secret *secret,

@@ -162,6 +162,7 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
         ret[QUO_GAUGE_DAMAGED]++;
     ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);
     ret[QUO_GAUGE_SETTLED_MS] = quo_intents_settled_ms(server);
+    ret[QUO_GAUGE_EQUAL_MS] = quo_pairs_all_equal_ms(server);
     count_unreachable_peers(server, ret);
     if (server->build != NULL)
         memcpy(build, server->build, QUO_MIN(strlen(server->build), sizeof build));

@@ -179,7 +179,7 @@ class Timelines(CollectionTest):
         id32 = "0" * 31 + "1"
         for method, path, status, slug in (
                 ("GET", self.timeline(query="level=strong"), 400, "bad-consistency"),
-                ("GET", self.timeline(query="level=session"), 400, "bad-consistency"),
+                ("GET", self.timeline(query="level=bounded"), 400, "bad-consistency"),
                 ("GET", self.timeline(query="limit=0"), 400, "bad-query"),
                 ("GET", self.timeline(query="limit=1001"), 400, "bad-query"),
                 ("GET", self.timeline(query="before=x"), 400, "bad-query"),

@@ -89,7 +89,7 @@ class Additions(CounterTest):
                        self.client.add(self.prefix, 1, headers={"If-None-Match": "*"}),
                        self.client.counter(self.prefix, namespace="cache")):
             self.assertEqual((answer.status, answer.slug), refused, answer)
-        for level in ("strong", "session", "bounded"):
+        for level in ("strong", "bounded"):
             for answer in (self.client.add(self.prefix, 1, f"level={level}"),
                            self.read(self.prefix, f"level={level}")):
                 self.assertEqual((answer.status, answer.slug), (400, "bad-consistency"), answer)

@@ -196,7 +196,7 @@ class Listing(ClusterTest):
                 self.assertEqual(receipt["level"], level)
                 self.assertIn(receipt["replies"], replies)
                 self.assertIn(len(receipt["replicas"]), replies)
-        for query in ("level=strong", "level=session", "level=eventual&r=2", "r=4",
+        for query in ("level=strong", "level=bounded", "level=eventual&r=2", "r=4",
                       "level=quorum&r=1"):
             with self.subTest(query):
                 answer = self.page(query)

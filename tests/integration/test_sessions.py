@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # labels: integration quick
 """Sessions: read your writes and the rest of it, through any proxy, while nodes come and go."""
+import base64
+import hmac
 import json
 import secrets
 import subprocess
@@ -13,6 +15,7 @@ from cluster import BIN, PATIENCE, TIMEOUT_MS, Cluster, ClusterTest, wait_until
 
 CHANCE = drawn("sessions")
 PROXIES = 3
+SECRET = bytes(range(16))
 NAMESPACE = "cache"
 HASTY_MS = int(1000 * PATIENCE)  # for those who go on without an answer
 
@@ -211,6 +214,107 @@ class Sessions(ClusterTest):
                 "Session-Token": theirs.headers["Session-Token"]})
         self.assert_refused(answer)
         self.assertIn("another cluster", answer.problem["detail"])
+
+
+class Outages(ClusterTest):
+    """Each case begins and ends with all nodes up."""
+    namespace = NAMESPACE
+    options = {"proxy_settings": f'loops = 1; session_key = "{SECRET.hex()}";'}
+
+    def setUp(self):
+        super().setUp()
+        self.session = Session([self.client])
+        self.addCleanup(self.run_only, 0, 1, 2)
+
+    def run_only(self, *numbers):
+        for number, node in enumerate(self.cluster.nodes):
+            if number not in numbers and node.is_running():
+                node.terminate()
+        for number in numbers:
+            if not self.cluster.nodes[number].is_running():
+                self.cluster.nodes[number].start(wait=False)
+        wait_until(lambda: self.client.get("none", f"r={len(numbers)}").status == 404, 30, "nodes")
+
+    def ask(self, method, place, suffix="", body=None, headers=None):
+        return self.session.request(method, f"/v1/{place}/{self.prefix}{suffix}?level=session",
+                                    body and json.dumps(body), headers)[0]
+
+    def write_collections(self):
+        for answer in (self.ask("POST", "timelines/social", "", "hello"),
+                       self.ask("POST", "sets/social", ":add", {"elements": ["ada"]}),
+                       self.ask("POST", "counters/social", ":add", {"by": 7})):
+            self.assertLess(answer.status, 300, answer)
+
+    def assert_collections_are_seen(self):
+        self.assertEqual(len(self.ask("GET", "timelines/social").json["entries"]), 1)
+        self.assertEqual(self.ask("GET", "sets/social").json["elements"], ["ada"])
+        self.assertEqual(self.ask("GET", "counters/social").json["value"], 7)
+
+    def list_keys(self):
+        return self.session.request(
+            "GET", f"/v1/kv/{NAMESPACE}?prefix={self.prefix}&level=session")[0]
+
+    def test_a_session_outlives_a_node(self):
+        keys = [f"{self.prefix}{number}" for number in range(20)]
+        for read, written in zip(keys[:10], keys[10:]):
+            self.client.put(read, "x")
+            self.session.get(read)
+            self.session.put(written, "x")
+        self.write_collections()
+        self.run_only(1, 2)
+        self.assertEqual({self.session.get(key).body for key in keys}, {b"x"})
+        self.assertEqual(len(self.list_keys().json["keys"]), len(keys))
+        self.assert_collections_are_seen()
+
+    def test_nothing_builds_on_less_than_the_session_wrote(self):
+        self.run_only(0)
+        self.write_collections()
+        only_collections = self.session.token
+        tag = self.ask("PUT", "kv/default", "", 100).headers["ETag"]
+        self.run_only(1, 2)
+        refused = [self.ask("POST", "counters/default", ":add", {"by": 1}),
+                   self.ask("PATCH", "kv/default", "", {"a": 1}),
+                   self.ask("PUT", "kv/default", "", 5, {"If-Match": tag}), self.list_keys()]
+        everything, self.session.token = self.session.token, only_collections
+        refused += [self.ask("GET", f"{kind}/social") for kind in ("timelines", "sets", "counters")]
+        refused += [self.ask("POST", "sets/social", ":remove", {"elements": ["ada"]}),
+                    self.ask("DELETE", "sets/social")]
+        self.assertEqual([one.slug for one in refused], ["session-unsatisfied"] * len(refused))
+        self.assertEqual(self.session.get(self.prefix).status, 404)
+        self.session.token = everything
+        self.run_only(0, 1, 2)
+        self.assertEqual(self.ask("POST", "counters/default", ":add", {"by": 1}).json["value"], 101)
+        self.assert_collections_are_seen()
+
+    def test_a_session_needs_all_replicas_only_until_they_are_compared(self):
+        self.client.put(self.prefix, "x", "level=all")
+        self.session.get("none")
+        self.session.get(self.prefix, "level=eventual")
+        recent = self.session.token
+        self.session.token = backdated(recent, minutes=10)
+        wait_until(lambda: self.list_keys().receipt["r"] == 2, 150, "the token becomes firm")
+        self.session.token = backdated(recent, minutes=-10)
+        self.assertEqual(self.list_keys().receipt["r"], 3)
+
+    def test_a_session_reads_its_atomic_batch(self):
+        lines = "\n".join(json.dumps({"op": "add", "ns": "bank", "key": self.prefix + key, "by": 1})
+                          for key in "ab")
+        self.session.get(self.prefix)
+        for number in range(1, 21):
+            done = self.session.request("POST", "/v1/batch?atomic=1", lines, new_key())[0]
+            self.assertTrue(done.headers["Session-Token"], done)
+            self.assertEqual(self.ask("GET", "kv/bank", "ab"[number % 2]).body, b"%d" % number)
+        self.session.token = "damaged"
+        refused = self.session.request("POST", "/v1/batch?atomic=1", lines, new_key())[0]
+        self.assertEqual(refused.slug, "bad-session-token")
+
+
+def backdated(token, minutes):
+    """Returns the token as if its session had met its weak versions so much earlier."""
+    raw = bytearray(base64.urlsafe_b64decode(token + "==")[:-16])
+    raw[46:48] = ((int.from_bytes(raw[46:48], "big") - 1 - minutes) % 65535 + 1).to_bytes(2, "big")
+    signed = raw + hmac.digest(SECRET, raw, "sha256")[:16]
+    return base64.urlsafe_b64encode(signed).decode().rstrip("=")
 
 
 class Twins(ClusterTest):

@@ -2,12 +2,11 @@
 # labels: integration
 """A zone burns, and clients hardly notice; and a cluster of today is told its zones."""
 import json
+import subprocess
 import time
 import unittest
 
-import beat
-from client import target
-from cluster import Cluster, Threads, wait_until
+from cluster import Cluster, Threads, delaying_relay, die_with_parent, wait_until
 from command import run_unattended
 
 WRITERS, PARTITIONS = 4, 64
@@ -19,7 +18,7 @@ def in_zones(nodes, zones="abc"):
 
 
 class ZonesTest(unittest.TestCase):
-    def start_cluster(self, nodes, has_zones):
+    def start_cluster(self, nodes, has_zones, far=""):
         self.cluster = Cluster(nodes=nodes, proxies=2)
         self.zones = in_zones(self.cluster.nodes)
         zone_of = {node.name: {"zone": zone} for zone, members in self.zones.items()
@@ -27,8 +26,18 @@ class ZonesTest(unittest.TestCase):
         self.cluster.write_map(partitions=PARTITIONS, nodes=[
             {"name": node.name, "replica": node.replica, "host": "127.0.0.1", "port": node.port,
              **zone_of.get(node.name, {})} for node in self.cluster.nodes])
+        for zone in far:
+            self.move_far_away(self.zones[zone][0])
         self.cluster.__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
+
+    def move_far_away(self, node):
+        port = self.cluster.ports.take()
+        with node.config.open("a") as config:
+            config.write(f"listen : {{ port = {port}; }};\n")
+        relay = subprocess.Popen(delaying_relay(node.port, port, 50), preexec_fn=die_with_parent)
+        self.addCleanup(relay.wait)
+        self.addCleanup(relay.kill)
 
     def get(self, path):
         return json.loads(self.cluster.proxies[0].get(path)[2])
@@ -87,12 +96,12 @@ class Fire(ZonesTest):
 
 
 class Sessions(ZonesTest):
-    """The first proxy is in zone a, and the second in none."""
+    """The first proxy is in zone a, and the second in none. Zones b and c are far away."""
 
-    KEYS = 40
+    KEYS = 16
 
     def setUp(self):
-        self.start_cluster(3, has_zones=True)
+        self.start_cluster(3, has_zones=True, far="bc")
         proxy = self.cluster.proxies[0]
         proxy.terminate()
         with proxy.config.open("a") as config:
@@ -102,16 +111,18 @@ class Sessions(ZonesTest):
         self.keys = [f"key-{number}" for number in range(self.KEYS)]
 
     def ask(self, method, key, client=None, body=None):
+        return self.send(method, f"/v1/kv/default/{key}", body, client)
+
+    def send(self, method, path, body=None, client=None):
         headers = {"Session-Token": self.token} if self.token else {}
         answer = (client or self.client).request(
-            method, target("default", key, "level=session&timeout=60s"), body=body, headers=headers)
+            method, path + "?level=session&timeout=60s", body=body, headers=headers)
         self.token = answer.headers["Session-Token"]
         return answer
 
     def is_at_home(self):
         """A proxy avoids a node until it knows that the node has caught up."""
-        with beat.standing():
-            answers = [self.ask("GET", "absent") for _ in range(6)]
+        answers = [self.ask("GET", "absent") for _ in range(6)]
         return all('zones=("a")' in answer.headers["consistency-receipt"] for answer in answers)
 
     def assert_reads_stay(self):
@@ -122,26 +133,34 @@ class Sessions(ZonesTest):
             self.assertIn('zones=("a")', answer.headers["consistency-receipt"])
 
     def test_reads_of_many_keys_stay_in_the_zone(self):
+        wait_until(lambda: self.ask("PUT", "first", body="x").receipt["disk"] == 1, 60,
+                   "a proxy that only writes learns that every quorum is far away")
+        self.token = None
         for key in self.keys[::2]:
             self.assertEqual(self.client.put(key, key.encode(), "level=all").status, 204)
         wait_until(self.is_at_home, 60, "the proxy reads from its own zone")
-        with beat.standing():
-            for key in self.keys[1::2]:
-                self.assertEqual(self.ask("PUT", key, body=key).status, 204)
-            self.assert_reads_stay()
-            self.assertEqual(self.ask("GET", "absent").receipt["replies"], 1)
-            # A proxy that knows of no homes takes the token, and needs all replicas.
-            answer = self.ask("GET", self.keys[0], self.cluster.client(1))
-            self.assertEqual((answer.status, answer.receipt["replies"]), (200, 3), answer)
+        for key in self.keys[1::2]:
+            self.assertEqual(self.ask("PUT", key, body=key).status, 204)
+        self.assert_reads_stay()
+        self.assertEqual(self.ask("GET", "absent").receipt["replies"], 1)
+        # A proxy that knows of no homes takes the token, and needs all replicas.
+        answer = self.ask("GET", self.keys[0], self.cluster.client(1))
+        self.assertEqual((answer.status, answer.receipt["replies"]), (200, 3), answer)
 
-            self.token = None
-            self.zones["c"][0].kill()
-            self.assert_reads_stay()
-            self.assert_reads_stay()
+        self.token = None
+        self.zones["c"][0].kill()
+        self.assert_reads_stay()
+        self.assert_reads_stay()
+
+        for verb, elements in (("add", ["ada", "bob"]), ("remove", ["bob"])):
+            self.send("POST", f"/v1/sets/social/s:{verb}", json.dumps({"elements": elements}))
+        page = self.send("GET", "/v1/sets/social/s")
+        self.assertEqual((page.json["elements"], page.receipt["replies"]), (["ada"], 1), page)
 
         # What the session has seen may be on the node of its own zone alone.
         self.zones["a"][0].kill()
         self.assertEqual(self.ask("GET", self.keys[0]).slug, "session-unsatisfied")
+        self.assertEqual(self.send("GET", "/v1/sets/social/s").slug, "session-unsatisfied")
 
 
 class Names(ZonesTest):

@@ -300,11 +300,23 @@ void sim_op_note_query(struct sim_process *p, uint64_t id, uint64_t node)
         p->queried |= 1u << node;
 }
 
+/* Sessions rely on homes while they believe that every quorum is far away, rightly or not. */
+static void pretend_distance(struct sim_process *p, const struct sim_op *op)
+{
+    const struct sim_swarm *s = &sim_world->swarm;
+
+    if (s->home_zones == 0 || s->kind != QUO_KIND_LWW || !sim_session_has(sim_world, op))
+        return;
+    for (uint32_t i = 0; i < p->map->node_count; i++)
+        p->service->liveness.peers[i].distance = (struct quo_distance){10 * SIM_MS, 10 * SIM_MS};
+}
+
 void sim_op_submit(struct sim_process *p, struct sim_op *op)
 {
     struct sim *sim = sim_world;
     struct quo_request request = request_of(sim, op, p->map);
     sim_session_ask(sim, op, &request);
+    pretend_distance(p, op);
     uint64_t *last = &sim->limit[op->proxy][op->seen.key];
     op->limit = sim->now + op->consistency.timeout_ms * SIM_MS;
     if (op->wait_ms > 0)

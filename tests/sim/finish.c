@@ -45,23 +45,24 @@ static void await(struct sim *sim, const struct sim_op *op)
             break;
 }
 
-static struct sim_op *ask_once(struct sim *sim, uint32_t client, uint32_t proxy,
-                               enum quo_history_type type, uint32_t key, enum quo_level level)
+static struct sim_op *send_and_await(struct sim *sim, uint32_t client, uint32_t proxy,
+                                     enum quo_history_type type, uint32_t key, struct quo_ask ask)
 {
     struct sim_op *op = sim_op_new(sim, client, type, key);
     if (op == NULL)
         return NULL;
     op->seen.by = type == QUO_HISTORY_ADD;
-    struct quo_ask ask = {.has_level = true,
-                          .level = level,
-                          .r = -1,
-                          .w = -1,
-                          .dw = -1,
-                          .timeout_ms = DEMAND_TIMEOUT_MS};
     sim_op_ask(sim, op, &ask);
     sim_op_send(sim, op, proxy);
     await(sim, op);
     return op;
+}
+
+static struct sim_op *ask_once(struct sim *sim, uint32_t client, uint32_t proxy,
+                               enum quo_history_type type, uint32_t key, enum quo_level level)
+{
+    return send_and_await(sim, client, proxy, type, key,
+                          quo_ask_of_level(level, DEMAND_TIMEOUT_MS));
 }
 
 /* One operation that must succeed, at the latest in the last try. */
@@ -335,6 +336,13 @@ void sim_demand_votes(struct sim *sim)
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "a node does not come to vote again");
 }
 
+static void await_restarted_nodes(struct sim *sim)
+{
+    sim_advance(sim, sim->now + SETTLE_US);
+    sim_demand_votes(sim);
+    sim_converge(sim);
+}
+
 /* Strong operations go on while all nodes of some zone are away. */
 static void demand_without_zone(struct sim *sim)
 {
@@ -347,9 +355,47 @@ static void demand_without_zone(struct sim *sim)
     demand_strong(sim);
     for (uint32_t n = zone; n < sim->swarm.nodes; n += zones)
         sim_at(sim, sim->now + 1, SIM_EVENT_START, sim_node(sim, n), 0, NULL);
-    sim_advance(sim, sim->now + SETTLE_US);
-    sim_demand_votes(sim);
-    sim_converge(sim);
+    await_restarted_nodes(sim);
+}
+
+/* Within one region, a session that began on a healthy cluster outlives any single node. */
+static void demand_session_without_node(struct sim *sim)
+{
+    const struct sim_swarm *s = &sim->swarm;
+    if (sim_failed(sim) || s->sessions == 0 || s->trips_us[0] != 0 || s->home_zones != 0 ||
+        QUO_MAX(s->rs, s->ws) >= s->n || !can_serve(sim, 0, s->n))
+        return;
+    /* After this write, nothing that the client has seen of the key matters any more. */
+    demand(sim, 0, QUO_HISTORY_PUT, 0, QUO_LEVEL_ALL);
+    sim->tokens[0] = (struct quo_token){.max_hlc = sim->tokens[0].max_hlc};
+    const bool writes = s->kind != QUO_KIND_CAS && sim_chance(&sim->rng, 500);
+    ask_once(sim, 0, 0, writes ? QUO_HISTORY_PUT : QUO_HISTORY_GET, 0, QUO_LEVEL_SESSION);
+    quo_token_make_room(&sim->tokens[0], QUO_TOKEN_ENTRIES_MAX);
+    const struct quo_entry *entry = sim_map_entry(sim, sim_key_partition(sim, 0));
+    struct sim_process *node =
+        sim_node(sim, (uint32_t)sim_node_of(sim, entry->replicas[sim_below(&sim->rng, s->n)]));
+    sim_process_stop(node);
+    demand_session(sim, 0, 0);
+    sim_at(sim, sim->now + 1, SIM_EVENT_START, node, 0, NULL);
+    await_restarted_nodes(sim);
+}
+
+/* With r + w > N, a read sees a completed write, even one that has waited for no disk. */
+static void demand_overlap(struct sim *sim)
+{
+    const struct sim_swarm *s = &sim->swarm;
+    if (sim_failed(sim) || s->numeric_permille == 0 || s->kind == QUO_KIND_CAS ||
+        !can_serve(sim, 0, s->n))
+        return;
+    struct quo_ask ask = {
+        .w = (int32_t)sim_between(&sim->rng, 1, s->n), .dw = 0, .timeout_ms = DEMAND_TIMEOUT_MS};
+    ask.r = s->n + 1 - ask.w;
+    const struct sim_op *put = send_and_await(sim, FINISHER_CLIENT, 0, QUO_HISTORY_PUT, 0, ask);
+    const struct sim_op *get = send_and_await(sim, FINISHER_CLIENT, 0, QUO_HISTORY_GET, 0, ask);
+    if (get != NULL && put->seen.outcome == QUO_HISTORY_OK && get->seen.outcome == QUO_HISTORY_OK &&
+        quo_version_compare(get->seen.version, put->seen.version) < 0)
+        sim_violate(sim, SIM_CONSISTENCY, 0, "a read with r=%d misses a write with w=%d", ask.r,
+                    ask.w);
 }
 
 /* Fills all disks down to their reserve, except that of node `spared`. */
@@ -401,7 +447,9 @@ void sim_finish(struct sim *sim)
     demand_resolutions(sim);
     demand_sessions(sim);
     demand_strong(sim);
+    demand_overlap(sim);
     demand_without_zone(sim);
+    demand_session_without_node(sim);
     if (sim->swarm.wait_permille > 0)
         demand_news(sim);
     if (sim->swarm.collection_ops > 0)

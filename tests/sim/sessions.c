@@ -20,8 +20,13 @@ static struct quo_token_key name_of(uint32_t key)
 
 void sim_session_ask(const struct sim *sim, const struct sim_op *op, struct quo_request *request)
 {
-    if (sim_session_has(sim, op))
-        quo_session_apply_to_request(&sim->tokens[op->client], name_of(op->seen.key), request);
+    if (!sim_session_has(sim, op))
+        return;
+    /* Half of the conditional writes ask for level session, which consensus raises again. */
+    if (op->seen.type == QUO_HISTORY_CAS && op->seen.id % 2 == 0 &&
+        request->consistency.level == QUO_LEVEL_STRONG)
+        request->consistency.level = QUO_LEVEL_SESSION;
+    quo_session_apply_to_request(&sim->tokens[op->client], name_of(op->seen.key), request);
 }
 
 /* Of a key that consensus changes, a token that does not list it cannot tell what was undone. */
@@ -109,8 +114,11 @@ static void note_undone(struct sim *sim, const struct sim_op *read,
                               quo_version_is_none(response->record.version) &&
                               response->receipt.replies == response->receipt.n;
     for (struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++) {
+        /* An acknowledged write binds its session while a silent replica may have it. */
+        const bool may_be_undone =
+            !quo_history_is_write(&op->seen) || response->receipt.replies >= response->receipt.n;
         const bool is_passed =
-            response->receipt.stable &&
+            response->receipt.stable && may_be_undone &&
             quo_version_compare(op->seen.version, response->record.changed) > 0 &&
             quo_version_compare(op->seen.version, response->record.version) < 0;
         op->was_undone |= op->client == read->client && op->seen.key == read->seen.key &&

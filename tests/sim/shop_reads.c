@@ -89,6 +89,14 @@ void shop_session_learn(uint32_t shop, uint32_t key, const struct quo_response *
         session->seen = QUO_MAX(session->seen, shop_written_at(value));
 }
 
+void shop_session_order(uint32_t shop, uint32_t key, const struct quo_response *line, int64_t value)
+{
+    struct session *session = &readers.sessions[shop][key];
+
+    quo_session_record_batch_line(&session->token, line);
+    session->seen = QUO_MAX(session->seen, shop_written_at(value));
+}
+
 static void on_read(void *context, const struct quo_response *response)
 {
     struct read *r = context;

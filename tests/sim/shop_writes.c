@@ -256,11 +256,14 @@ static void on_written(void *context, const struct quo_response *response)
 
 static void on_ordered(void *context, const struct quo_atomic_answer *answer)
 {
+    struct write *w = context;
     struct quo_response response = *answer->responses[answer->line];
 
     if (answer->ending > QUO_ATOMIC_UNDONE)
         response.outcome = QUO_UNKNOWN;
-    take_outcome(context, &response, answer->ending <= QUO_ATOMIC_LATE);
+    take_outcome(w, &response, answer->ending <= QUO_ATOMIC_LATE);
+    if (answer->ending == QUO_ATOMIC_WRITTEN)
+        shop_session_order(w->shop, first_item(w), answer->responses[w->first_line], value_of(w));
 }
 
 /* A deletion that fails may have deleted some keys. */

@@ -548,7 +548,8 @@ TEST(acknowledged_survives_a_crash_of_all)
  * was told. Returns whether nothing is left of the write. */
 static bool loses_what_a_session_wrote(int chance)
 {
-    const struct quo_ask ask = {.r = -1, .w = 1, .dw = 0, .timeout_ms = SECOND_MS};
+    /* Its wait for a quorum ends before the disk is done. */
+    const struct quo_ask ask = {.r = -1, .w = 1, .dw = 0, .timeout_ms = 80};
     struct script s = script_begin(world, QUO_KIND_LWW, 2, 2);
     while (chance-- > 0)
         (void)sim_random(&world->rng);

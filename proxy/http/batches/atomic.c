@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "proxy/http/batches/batches.h"
+#include "proxy/http/common/session.h"
 #include "proxy/http/keys/keys.h"
 #include "proxy/http/server/exchange.h"
 #include "proxy/service/atomic/atomic.h"
@@ -37,6 +38,8 @@ static void answer_succeeded_batch(struct quo_http_exchange *exchange,
     for (size_t i = 0; i < kept->count; i++) {
         const struct quo_operation *operation = &kept->operations[i];
 
+        if (exchange->in_session)
+            quo_session_record_batch_line(&exchange->token, answer->responses[i]);
         quo_answer_for_key_operation(operation, answer->responses[i], http->options.map,
                                      quo_http_get_answer_facts(exchange), &http->answer);
         quo_batch_write_line_answer_json(&http->answer, quo_method_is_write(operation->method),
@@ -259,7 +262,10 @@ void quo_atomic_serve_batch_request(struct quo_http_exchange *exchange, struct q
         return;
     }
     exchange->reads_lines = true;
-    const bool is_fine = parse_lines(exchange, text, &lines, &line, &problem);
+    const bool is_fine =
+        quo_session_parse(exchange->http->parsed.request, exchange->http->options.secret,
+                          &exchange->in_session, &exchange->token, &problem) &&
+        parse_lines(exchange, text, &lines, &line, &problem);
     exchange->reads_lines = false;
     if (!is_fine) {
         exchange->facts.line = line;

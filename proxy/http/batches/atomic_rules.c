@@ -39,9 +39,8 @@ static bool check_line_headers(const struct quo_http_request *line, bool writes,
                                struct quo_problem *problem)
 {
     if (quo_request_header(line, "session-token") != NULL)
-        return refuse_bad_body(problem,
-                               "An atomic batch cannot be part of a session: it sees every strong "
-                               "write.");
+        return refuse_bad_body(
+            problem, "An atomic batch has one Session-Token, as a header of the request.");
     if (!writes && (quo_request_header(line, "if-match") != NULL ||
                     quo_request_header(line, "if-none-match") != NULL))
         return refuse_bad_body(problem, "The reads of an atomic batch have no conditions.");

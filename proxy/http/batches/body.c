@@ -15,12 +15,13 @@ bool quo_batch_next_line(struct quo_slice *rest, struct quo_slice *ret)
 static bool check_headers(const struct quo_http_request *request, bool is_atomic,
                           struct quo_problem *problem)
 {
-    static const char *const others[] = {"idempotency-key", "consistency", "if-match",
-                                         "if-none-match", "session-token"};
+    static const char *const others[] = {"idempotency-key", "session-token", "consistency",
+                                         "if-match", "if-none-match"};
 
     if (!quo_json_check_content_type(request, "a batch", problem))
         return false;
-    for (size_t i = is_atomic; i < QUO_COUNT(others); i++) {
+    /* An atomic batch is one operation, so it takes the first two. */
+    for (size_t i = is_atomic ? 2 : 0; i < QUO_COUNT(others); i++) {
         if (quo_request_header(request, others[i]) == NULL)
             continue;
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,

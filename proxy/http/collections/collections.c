@@ -1,11 +1,20 @@
 /* This file starts the service's jobs for timelines and sets, and answers with their results. */
 #include "proxy/http/collections/collections.h"
 
+#include "proxy/http/common/session.h"
 #include "proxy/http/server/exchange.h"
 
 #define CASE_OF(exchange)                                                                          \
     (&(struct quo_answer_case){&(exchange)->operation, NULL, (exchange)->http->options.map,        \
                                quo_http_get_answer_facts(exchange)})
+
+static void record_and_reply(struct quo_http_exchange *exchange,
+                             const struct quo_response *response, uint64_t seen)
+{
+    if (exchange->in_session)
+        quo_session_record_collection(&exchange->token, response);
+    quo_http_reply(exchange, seen);
+}
 
 static void on_entry_appended(void *context, const struct quo_append_answer *appended)
 {
@@ -15,7 +24,7 @@ static void on_entry_appended(void *context, const struct quo_append_answer *app
     if (!quo_http_exchange_resume(exchange, &appended->response->receipt))
         return;
     quo_answer_for_append(CASE_OF(exchange), appended, &http->answer);
-    quo_http_reply(exchange, appended->id.version.hlc);
+    record_and_reply(exchange, appended->response, appended->id.version.hlc);
 }
 
 static void on_entry_read_or_deleted(void *context, const struct quo_response *response)
@@ -26,7 +35,7 @@ static void on_entry_read_or_deleted(void *context, const struct quo_response *r
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
     quo_answer_for_timeline_entry(CASE_OF(exchange), response, &http->answer);
-    quo_http_reply(exchange, response->receipt.version.hlc);
+    record_and_reply(exchange, response, response->receipt.version.hlc);
 }
 
 static void on_timeline_page(void *context, const struct quo_page_answer *page)
@@ -48,7 +57,7 @@ static void on_set_changed(void *context, const struct quo_set_changed *changed)
     if (!quo_http_exchange_resume(exchange, &changed->response->receipt))
         return;
     quo_answer_for_set_change(CASE_OF(exchange), changed, &http->answer);
-    quo_http_reply(exchange, changed->response->receipt.version.hlc);
+    record_and_reply(exchange, changed->response, changed->response->receipt.version.hlc);
 }
 
 static void on_set_listed(void *context, const struct quo_set_list *list)

@@ -185,11 +185,10 @@ static void set_session_unsatisfied_problem(struct quo_problem *problem,
 {
     const struct quo_receipt *receipt = &of->response->receipt;
 
-    quo_problem_set(
-        problem, QUO_PROBLEM_SESSION_UNSATISFIED,
-        "%u of %u replicas answered within %" PRIu64
-        " ms, but they may lack something of this key that the session has already seen.",
-        receipt->replies, receipt->n, of->response->elapsed_us / 1000);
+    quo_problem_set(problem, QUO_PROBLEM_SESSION_UNSATISFIED,
+                    "%u of %u replicas answered within %" PRIu64
+                    " ms, but they may lack something that the session has already seen.",
+                    receipt->replies, receipt->n, of->response->elapsed_us / 1000);
 }
 
 /* Returns whether the replica that owns a counter's slot refused because of the slot's content. */
@@ -305,7 +304,11 @@ void quo_problem_from_failure(const struct quo_answer_case *of, struct quo_probl
     }
     switch (response->verdict) {
     case QUO_VERDICT_UNAVAILABLE:
-        set_quorum_unavailable_problem(problem, of);
+        if (of->operation->consistency.session.r > of->operation->ns->rs &&
+            response->receipt.need == of->operation->consistency.session.r)
+            set_session_unsatisfied_problem(problem, of);
+        else
+            set_quorum_unavailable_problem(problem, of);
         break;
     case QUO_VERDICT_TIMEOUT:
         set_too_few_replies_problem(problem, QUO_PROBLEM_TIMEOUT, of, refusal);

@@ -24,7 +24,9 @@ static void put_counts(struct quo_sf_writer *w, const struct quo_receipt *receip
         quo_sf_integer(w, "w", asked->w);
         quo_sf_integer(w, "dw", asked->dw);
     } else {
-        quo_sf_integer(w, "r", asked->r);
+        /* The home of a session may have stood in for the replicas that its page needs. */
+        const bool is_session_page = asked->session.r != 0 && receipt->need != 0;
+        quo_sf_integer(w, "r", is_session_page ? receipt->need : asked->r);
     }
     quo_sf_integer(w, "replies", receipt->replies);
     quo_sf_integer(w, "acks", receipt->acks);

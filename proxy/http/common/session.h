@@ -24,7 +24,17 @@ bool quo_session_merge_token(struct quo_slice text, const struct quo_token_secre
 void quo_session_apply_to_request(const struct quo_token *token, struct quo_token_key key,
                                   struct quo_request *operation);
 
-/* Adds what its answer shows. */
+/* Has a page, or a write of several records, heed the token. */
+void quo_session_apply_to_job(const struct quo_token *token, const struct quo_namespace *ns,
+                              struct quo_consistency *want);
+
+/* Adds a write to a timeline, a set or a counter of kind crdt. */
+void quo_session_record_collection(struct quo_token *token, const struct quo_response *response);
+
+/* Adds the answer to one line of an atomic batch that has succeeded. */
+void quo_session_record_batch_line(struct quo_token *token, const struct quo_response *response);
+
+/* Adds what the answer about a key shows. */
 void quo_session_record_response(struct quo_token *token, struct quo_token_key key,
                                  const struct quo_response *response);
 

@@ -2,34 +2,93 @@
 #include "proxy/http/common/session.h"
 #include "quorate/testpoints.h"
 
+/* Pages only ask whether a watermark is set. So writes to collections raise it to this, which is
+ * below every version, and reads of keys do not pay for them. */
+#define COLLECTIONS_HLC 1u
+
 /* What is on no disk is shown to no reader yet, and may be lost: its session could neither read it
  * nor, once the token does not list the key any more, notice that. */
 static void require_durable_write(struct quo_consistency *want)
 {
+    want->session.is_on = true;
     if (want->dw == 0 && want->w > 0 && !QUO_MUTANT(SESSION_WRITE_UNSYNCED))
         want->dw = 1;
+}
+
+static uint64_t watermark_of_keys(uint64_t hlc)
+{
+    return hlc == COLLECTIONS_HLC ? 0 : hlc;
+}
+
+/* Only in kind mixed can a write read a key that has acknowledged writes on a single replica. */
+static bool is_held_to_session(const struct quo_request *operation)
+{
+    if (operation->type == QUO_REQUEST_GET)
+        return quo_read_keeps_session(&operation->consistency);
+    return operation->consistency.level == QUO_LEVEL_SESSION &&
+           (operation->type == QUO_REQUEST_PATCH || operation->type == QUO_REQUEST_ADD ||
+            operation->write.condition != QUO_CONDITION_NONE) &&
+           operation->ns->kind == QUO_KIND_MIXED;
 }
 
 void quo_session_apply_to_request(const struct quo_token *token, struct quo_token_key key,
                                   struct quo_request *operation)
 {
-    bool is_session = operation->consistency.level == QUO_LEVEL_SESSION ||
-                      operation->consistency.fallback == QUO_LEVEL_SESSION;
-    const struct quo_token_entry *listed = is_session ? quo_token_find(token, key) : NULL;
-
     if (operation->type != QUO_REQUEST_GET) {
         operation->above = token->max_hlc;
         require_durable_write(&operation->consistency);
-    } else if (listed != NULL) {
+    }
+    if (!is_held_to_session(operation))
+        return;
+    const struct quo_token_entry *listed = quo_token_find(token, key);
+    if (listed != NULL) {
         operation->fresh.least = listed->seen;
         operation->fresh.is_firm = listed->is_firm;
-    } else if (is_session) {
-        operation->fresh.low_firm = token->low_firm;
-        operation->fresh.low_weak = token->low_weak;
+    } else {
+        operation->fresh.low_firm = watermark_of_keys(token->low_firm);
+        operation->fresh.low_weak = watermark_of_keys(token->low_weak);
         operation->fresh.placement = token->placement;
-        operation->fresh.low_away = token->low_away;
+        operation->fresh.low_away = watermark_of_keys(token->low_away);
         operation->fresh.is_away_weak = token->is_away_weak;
     }
+}
+
+void quo_session_apply_to_job(const struct quo_token *token, const struct quo_namespace *ns,
+                              struct quo_consistency *want)
+{
+    struct quo_session_needs *needs = &want->session;
+    const bool is_page = needs->r != 0;
+
+    require_durable_write(want);
+    if (want->level != QUO_LEVEL_SESSION || (!is_page && want->w == 0))
+        return;
+    /* A scan cannot tell which of the listed keys it meets, so the watermarks speak for all. */
+    struct quo_token all = *token;
+    quo_token_make_room(&all, QUO_TOKEN_ENTRIES_MAX - (token->placement != 0));
+    const uint8_t asked = QUO_MAX(needs->r, 1), quorum = QUO_MAX(asked, ns->rs);
+
+    needs->r = all.low_weak != 0 && !QUO_MUTANT(SESSION_SCANS_TOO_FEW) ? ns->n : quorum;
+    needs->placement = all.placement;
+    if (all.placement != 0 ? !all.is_away_weak : all.low_firm == 0 && all.low_weak == 0)
+        needs->r_with_home = all.low_away == 0 ? asked : quorum;
+    if (is_page)
+        want->r = needs->r;
+}
+
+void quo_session_record_collection(struct quo_token *token, const struct quo_response *response)
+{
+    const struct quo_receipt *receipt = &response->receipt;
+
+    if (response->verdict == QUO_VERDICT_WRITTEN && !quo_version_is_none(receipt->version))
+        quo_token_cover(token, COLLECTIONS_HLC, receipt->stable, receipt->placement);
+}
+
+/* The key is not listed, since its replicas may have only an intent yet. No earlier entry of it may
+ * stay listed either, or a read would take that for all that it needs. */
+void quo_session_record_batch_line(struct quo_token *token, const struct quo_response *response)
+{
+    quo_token_raise(token, QUO_MAX(response->receipt.version.hlc, response->change.changed.hlc));
+    quo_token_cover(token, token->max_hlc, true, 0);
 }
 
 void quo_session_record_response(struct quo_token *token, struct quo_token_key key,

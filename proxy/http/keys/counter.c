@@ -42,12 +42,13 @@ static bool resolve_crdt_consistency(struct quo_parsed *parsed, struct quo_probl
     char why[256];
     enum quo_status status;
 
-    if (ask->has_level && !is_level_allowed_for_crdt(ask->level))
-        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
-                        "A counter of kind crdt is the sum of what each replica has added. It has "
-                        "no single state, which level %s needs: use eventual, quorum (%u of %u "
-                        "replicas to write, %u to read) or all, or a counter of kind cas or mixed.",
-                        quo_level_name(ask->level), parsed->ns->ws, parsed->ns->n, parsed->ns->rs);
+    if (ask->has_level && !is_level_allowed_for_crdt(ask->level) && ask->level != QUO_LEVEL_SESSION)
+        return QUO_FAIL(
+            problem, QUO_PROBLEM_BAD_CONSISTENCY,
+            "A counter of kind crdt is the sum of what each replica has added. It has "
+            "no single state, which level %s needs: use eventual, session, quorum (%u of %u "
+            "replicas to write, %u to read) or all, or a counter of kind cas or mixed.",
+            quo_level_name(ask->level), parsed->ns->ws, parsed->ns->n, parsed->ns->rs);
     status = parsed->route == QUO_ROUTE_ADD
                  ? resolve_crdt_add_consistency(parsed, &parsed->consistency, why, sizeof why)
                  : quo_scan_resolve(parsed->ns, ask, &parsed->consistency, why, sizeof why);

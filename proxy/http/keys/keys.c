@@ -18,7 +18,9 @@ static void send_key_answer(struct quo_http_exchange *exchange, const struct quo
     const bool has_slots = quo_route_is_crdt_counter(operation->ns, operation->route);
     quo_answer_for_key_operation(operation, response, http->options.map,
                                  quo_http_get_answer_facts(exchange), &http->answer);
-    if (exchange->in_session && !has_slots)
+    if (exchange->in_session && has_slots)
+        quo_session_record_collection(&exchange->token, response);
+    else if (exchange->in_session)
         quo_session_record_response(&exchange->token, exchange->session_key, response);
     quo_http_reply(exchange, has_slots ? response->receipt.version.hlc : 0);
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "proxy/http/common/session.h"
 #include "proxy/http/server/exchange.h"
 
 /* The prefix is required, so that a missing or empty parameter never deletes more than was meant.
@@ -118,7 +119,9 @@ static void on_deletion_done(void *context, const struct quo_deletion_answer *de
     /* The token has no room for these keys, so the session assumes any key may be deleted up to
      * `hlc`. */
     if (exchange->in_session && exchange->operation.listed == QUO_COLLECTION_NONE)
-        quo_token_merge(&exchange->token, &(struct quo_token){.low_firm = hlc});
+        quo_token_cover(&exchange->token, hlc, true, 0);
+    else if (exchange->in_session)
+        quo_session_record_collection(&exchange->token, response);
     quo_http_reply(exchange, hlc);
 }
 

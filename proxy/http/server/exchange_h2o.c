@@ -223,6 +223,16 @@ bool quo_http_check_operation_limit(struct quo_http_exchange *exchange)
     return false;
 }
 
+static void apply_session(struct quo_http_exchange *exchange, struct quo_parsed *parsed)
+{
+    struct quo_service *service = exchange->http->options.service;
+
+    if (quo_token_is_weak(&exchange->token))
+        quo_token_make_firm(&exchange->token, quo_service_equal_ms(service),
+                            quo_service_now_ms(service));
+    quo_session_apply_to_job(&exchange->token, parsed->ns, &parsed->consistency);
+}
+
 static struct quo_slice copy_request_header(struct quo_http_exchange *exchange, const char *name)
 {
     const struct quo_http_request *input = exchange->http->parsed.request;
@@ -265,6 +275,8 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
         parsed->consistency.level == QUO_LEVEL_SESSION ||
         parsed->consistency.fallback == QUO_LEVEL_SESSION;
     exchange->session_key = quo_token_key(parsed->ns->id, quo_slice(parsed->key, parsed->key_len));
+    if (exchange->in_session)
+        apply_session(exchange, parsed);
     exchange->operation = quo_operation_from_parsed(parsed);
     if (!quo_method_is_write(parsed->method)) {
         exchange->operation.if_match = copy_request_header(exchange, "if-match");
@@ -465,6 +477,7 @@ void quo_http_reply(struct quo_http_exchange *exchange, uint64_t seen)
     }
     if (exchange->in_session) {
         quo_token_raise(&exchange->token, seen);
+        quo_token_stamp(&exchange->token, quo_service_now_ms(http->options.service));
         quo_answer_add_session_token(&http->answer, &exchange->token, http->options.secret);
     }
     deliver_answer(exchange);

@@ -227,7 +227,7 @@ void quo_audit_check_answer(struct quo_service *service, const struct quo_op *op
         return;
     if (level >= QUO_LEVEL_BOUNDED)
         check_and_remember_version(service, op, outcome, response);
-    else if (is_read && level == QUO_LEVEL_SESSION)
+    if (is_read && response->receipt.level == QUO_LEVEL_SESSION)
         check_session_guarantee(service, op, outcome, response);
 }
 

@@ -32,13 +32,8 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
 static void ask_all_nodes(struct quo_sleeper *sleeper)
 {
     struct quo_service *service = QUO_CONTAINER_OF(sleeper, struct quo_service, settled.sleeper);
-    uint32_t nodes[QUO_NODES_MAX], count = 0;
 
-    /* A node without a port has left the cluster. */
-    for (uint32_t i = 0; i < service->map->node_count; i++)
-        if (service->map->nodes[i].port != 0)
-            nodes[count++] = i;
-    (void)quo_gauges_ask_nodes(service, nodes, count, TIMEOUT_MS, on_gauges, service, NULL);
+    quo_gauges_ask_all_nodes(service, TIMEOUT_MS, on_gauges);
 }
 
 void quo_settled_refresh_for(struct quo_service *service, const struct quo_namespace *ns,

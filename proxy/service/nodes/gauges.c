@@ -16,6 +16,17 @@ enum quo_status quo_gauges_ask_nodes(struct quo_service *service, const uint32_t
     return quo_survey_gauge(service, question, &message, done, context, ret_ticket);
 }
 
+void quo_gauges_ask_all_nodes(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done)
+{
+    uint32_t nodes[QUO_NODES_MAX], count = 0;
+
+    /* A node without a port has left the cluster. */
+    for (uint32_t i = 0; i < service->map->node_count; i++)
+        if (service->map->nodes[i].port != 0)
+            nodes[count++] = i;
+    (void)quo_gauges_ask_nodes(service, nodes, count, timeout_ms, done, service, NULL);
+}
+
 /* Older releases reply with another message, and newer ones may send more gauges. */
 bool quo_gauges_decode_reply(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT])
 {

@@ -86,6 +86,8 @@ static void finish_reading(struct reading *r, const struct quo_response *last)
         response.record = (struct quo_record){.flags = 0};
     else if (is_snapshot_read(r) && r->request.collection != QUO_COLLECTION_NOTES)
         expire_as_of_snapshot(r->request.consistency.snapshot, &response);
+    if (r->request.consistency.level == QUO_LEVEL_SESSION)
+        response.receipt.level = QUO_MIN(response.receipt.level, QUO_LEVEL_SESSION);
     response.receipt.round_trips = r->round_trips;
     response.receipt.took_us = response.elapsed_us = quo_job_elapsed_us(&r->job);
     if (quo_job_answers(&r->job))
@@ -183,7 +185,9 @@ static void reread_key(struct quo_sleeper *sleeper)
     struct quo_request request = r->request;
 
     /* One replica might still show the intent, and the read has no use for a lesser level now. */
-    if (!request.consistency.strong || r->met.receipt.level < QUO_LEVEL_STRONG) {
+    if (request.consistency.level == QUO_LEVEL_SESSION) {
+        request.consistency = quo_strong_consistency(request.ns, 0);
+    } else if (!request.consistency.strong || r->met.receipt.level < QUO_LEVEL_STRONG) {
         request.consistency = quo_strong_consistency(request.ns, 0);
         request.consistency.r = QUO_MAX(request.ns->rs, r->met.receipt.need);
         request.consistency.level = QUO_LEVEL_QUORUM;
@@ -423,8 +427,13 @@ static bool must_look_up_intent_outcome(const struct quo_op *op,
         return false;
     if (!intent->is_convoy || QUO_MUTANT(QUORUM_IGNORES_INTENT))
         return op->want.strong && level >= QUO_LEVEL_STRONG;
+    /* A batch of the session's own has raised its watermark above the value beside the intent. */
+    const bool may_be_own =
+        level == QUO_LEVEL_SESSION && !QUO_MUTANT(SESSION_IGNORES_INTENT) &&
+        (op->want.session.r != 0 ||
+         (op->fresh.low_firm != 0 && response->record.changed.hlc <= op->fresh.low_firm));
     /* The decision would have removed the deciding key's own intent. */
-    return level >= QUO_LEVEL_BOUNDED && intent->count > 0 &&
+    return (level >= QUO_LEVEL_BOUNDED || may_be_own) && intent->count > 0 &&
            (intent->ns != op->ns || !quo_slice_equal(intent->key, op->part[QUO_OP_KEY]));
 }
 

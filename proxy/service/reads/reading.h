@@ -1,4 +1,4 @@
-/* Reads that must not show half of an atomic batch: those above level session that found an intent
+/* Reads that must not show half of an atomic batch: those above level eventual that found an intent
  * [X10], and all GETs from a snapshot. They ask the deciding key whether it has taken effect. */
 #ifndef QUORATE_SERVICE_READS_READING_H
 #define QUORATE_SERVICE_READS_READING_H

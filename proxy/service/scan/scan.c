@@ -222,9 +222,16 @@ static void start_round(struct quo_service *service, struct quo_scanning *scanni
         quo_drive_plan(service, scanning->partition, scanning->ns, &plan);
         quo_plan_rebase(&plan, scanning->want.n);
     }
+    uint8_t need = is_of_now ? scanning->want.r : plan.count;
+    /* A counter's deferred additions, and the keys of a listing, are judged by a quorum. */
+    if (scanning->want.level == QUO_LEVEL_SESSION &&
+        (scanning->collection == QUO_COLLECTION_TIMELINE ||
+         scanning->collection == QUO_COLLECTION_SET)) {
+        quo_drive_judge_distance(service, &plan);
+        need = quo_scan_narrow_to_home(&plan, &scanning->want);
+    }
     ask(service, scanning,
-        quo_scan_begin(&scanning->scan, &plan, is_of_now ? scanning->want.r : plan.count,
-                       quo_mono_us(service->env), patience_us));
+        quo_scan_begin(&scanning->scan, &plan, need, quo_mono_us(service->env), patience_us));
 }
 
 /* Whoever waits may go on by himself; half the time is left for that round to end in. */

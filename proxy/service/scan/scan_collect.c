@@ -213,7 +213,7 @@ static void note_round(struct quo_scanning *scanning, const struct round *round)
         *receipt = (struct quo_receipt){.acks = UINT8_MAX, .stable = true};
     receipt->level = scanning->want.level;
     receipt->n = scanning->want.n;
-    receipt->need = scanning->want.r;
+    receipt->need = receipt->level == QUO_LEVEL_SESSION ? scanning->scan.need : scanning->want.r;
     receipt->epoch = plan->entry.epoch;
     receipt->replies = round->count;
     quo_receipt_count(&receipt->round_trips, 1);

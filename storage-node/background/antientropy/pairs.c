@@ -118,6 +118,24 @@ struct quo_pairs_sum quo_pairs_sum(const struct quo_server *server)
     return sum;
 }
 
+uint64_t quo_pairs_all_equal_ms(const struct quo_server *server)
+{
+    const uint64_t now_us = quo_mono_us(server->env), wall_ms = quo_wall_ms(server->env);
+    uint64_t oldest_us = server->background->exchanges != NULL && server->serving ? now_us : 0;
+    for (uint32_t i = 0; oldest_us != 0 && i < server->partition_count; i++) {
+        const struct quo_entry *entry = &server->partitions[i].entry;
+        if (quo_pairs_place(entry, server->replica) < 0)
+            continue;
+        if (entry->state != QUO_ENTRY_NORMAL || entry->growth.from != 0)
+            return 0;
+        for (uint8_t place = 0; place < entry->n; place++)
+            if (entry->replicas[place] != server->replica)
+                oldest_us =
+                    QUO_MIN(oldest_us, quo_exchanges_equal_us(server, i, entry->replicas[place]));
+    }
+    return oldest_us == 0 ? 0 : wall_ms - QUO_MIN(wall_ms, (now_us - oldest_us) / 1000);
+}
+
 uint64_t quo_server_unequal_us(const struct quo_server *server)
 {
     return quo_pairs_sum(server).unequal_us;

@@ -69,6 +69,9 @@ void quo_pairs_differ(struct quo_server *server, uint32_t partition, const struc
 uint64_t quo_pairs_fresh_us(const struct quo_server *server, uint32_t partition,
                             const struct quo_namespace *ns);
 
+/* Returns the value of QUO_GAUGE_EQUAL_MS. */
+uint64_t quo_pairs_all_equal_ms(const struct quo_server *server);
+
 /* Over all pairs that we compare. */
 struct quo_pairs_sum {
     uint32_t pairs;

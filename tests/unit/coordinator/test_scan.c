@@ -136,7 +136,7 @@ TEST(what_has_no_meaning_is_refused)
     ask.has_level = true;
     for (int level = QUO_LEVEL_EVENTUAL; level < (int)QUO_LEVELS; level++) {
         ask.level = (enum quo_level)level;
-        if (level == QUO_LEVEL_EVENTUAL || level == QUO_LEVEL_QUORUM || level == QUO_LEVEL_ALL)
+        if (level != QUO_LEVEL_BOUNDED && level != QUO_LEVEL_STRONG)
             continue;
         assert_int_equal(quo_scan_resolve(&ns, &ask, &c, why, sizeof why), QUO_INVALID);
         assert_non_null(strstr(why, quo_level_name(ask.level)));

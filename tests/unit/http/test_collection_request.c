@@ -173,7 +173,7 @@ TEST(what_means_nothing_is_refused)
         {"GET", "/v1/timelines/nowhere/a", NULL, QUO_PROBLEM_NAMESPACE_NOT_FOUND},
         {"GET", "/v1/timelines/social/", NULL, QUO_PROBLEM_BAD_KEY},
         {"GET", "/v1/timelines/social/a?level=strong", NULL, QUO_PROBLEM_BAD_CONSISTENCY},
-        {"GET", "/v1/timelines/social/a?level=session", NULL, QUO_PROBLEM_BAD_CONSISTENCY},
+        {"GET", "/v1/timelines/social/a?level=bounded", NULL, QUO_PROBLEM_BAD_CONSISTENCY},
         {"GET", "/v1/timelines/social/a?cursor=00", NULL, QUO_PROBLEM_BAD_QUERY},
         {"GET", "/v1/timelines/social/a?before=00", NULL, QUO_PROBLEM_BAD_QUERY},
         {"GET", "/v1/timelines/social/a?limit=0", NULL, QUO_PROBLEM_BAD_QUERY},

@@ -185,7 +185,7 @@ TEST(what_is_wrong_has_its_problem)
         {"/v1/kv/default?ttl=5s", NULL, QUO_PROBLEM_BAD_QUERY, "ttl"},
         {"/v1/kv/default?prefix=%2", NULL, QUO_PROBLEM_BAD_KEY, "offset 0"},
         {"/v1/kv/default?level=strong", NULL, QUO_PROBLEM_BAD_CONSISTENCY, "strong"},
-        {"/v1/kv/default", "consistency: session", QUO_PROBLEM_BAD_CONSISTENCY, "session"},
+        {"/v1/kv/default", "consistency: bounded", QUO_PROBLEM_BAD_CONSISTENCY, "bounded"},
         {"/v1/kv/default?r=4", NULL, QUO_PROBLEM_BAD_CONSISTENCY, "r=4"},
         {"/v1/kv/default?cursor=AAAA", NULL, QUO_PROBLEM_BAD_CURSOR, "damaged"},
     };

@@ -557,13 +557,13 @@ TEST(counters_of_slots_are_asked_for_as_such)
         {"POST", "/v1/counters/social/k:add?w=2", QUO_LEVEL_QUORUM, 0, 2, 2},
         {"POST", "/v1/counters/social/k:add?w=2&dw=1", QUO_LEVEL_EVENTUAL, 0, 2, 1},
         {"POST", "/v1/counters/social/k:add?level=strong", 0, 0, 0, 0},
-        {"POST", "/v1/counters/social/k:add?level=session", 0, 0, 0, 0},
+        {"POST", "/v1/counters/social/k:add?level=session", QUO_LEVEL_SESSION, 0, 1, 1},
         {"POST", "/v1/counters/social/k:add?w=4", 0, 0, 0, 0},
         {"GET", "/v1/counters/social/k", QUO_LEVEL_QUORUM, 2, 0, 0},
         {"GET", "/v1/counters/social/k?level=eventual", QUO_LEVEL_EVENTUAL, 1, 0, 0},
         {"GET", "/v1/counters/social/k?level=all", QUO_LEVEL_ALL, 3, 0, 0},
         {"GET", "/v1/counters/social/k?level=strong", 0, 0, 0, 0},
-        {"GET", "/v1/counters/social/k?level=session", 0, 0, 0, 0},
+        {"GET", "/v1/counters/social/k?level=session", QUO_LEVEL_SESSION, 2, 0, 0},
     };
     struct quo_problem problem;
     struct quo_parsed parsed;

@@ -2,6 +2,7 @@
 #ifndef QUORATE_TESTS_SERVICE_FAKE_H
 #define QUORATE_TESTS_SERVICE_FAKE_H
 
+#include "quorate/gauge.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 #include "tests/unit/service/answer.h"
@@ -214,6 +215,20 @@ static inline void fake_reply_store(struct fake *f, const struct fake_frame *to,
                                   .now_ms = f->wall_ms};
 
     fake_deliver(f, to->peer, to->id, &reply);
+}
+
+/* All other gauges of the answer are 0. */
+static inline void fake_reply_gauge(struct fake *f, const struct fake_frame *to,
+                                    enum quo_gauge gauge, uint64_t value)
+{
+    uint8_t values[8 * QUO_GAUGE_COUNT] = {0}, body[sizeof values + 16];
+    const struct quo_msg_gauges says = {.values = quo_slice(values, sizeof values)};
+
+    quo_put_u64(values + 8 * (size_t)gauge, value);
+    quo_msg_gauges_encode(&says, body);
+    const struct quo_frame frame = {QUO_MESSAGE_GAUGES, to->id,
+                                    quo_slice(body, quo_msg_gauges_size(&says))};
+    f->transport.events->on_frame(f->transport.receiver, to->peer, &frame);
 }
 
 #endif

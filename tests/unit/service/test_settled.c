@@ -10,14 +10,8 @@ static struct fake f;
 static void answer_gauges(uint64_t settled_ms)
 {
     const struct fake_frame asked = fake_next(&f, QUO_MESSAGE_GAUGE);
-    uint8_t values[8 * QUO_GAUGE_COUNT] = {0}, body[sizeof values + 16];
-    const struct quo_msg_gauges says = {.values = quo_slice(values, sizeof values)};
 
-    quo_put_u64(values + 8 * (size_t)QUO_GAUGE_SETTLED_MS, settled_ms);
-    quo_msg_gauges_encode(&says, body);
-    const struct quo_frame frame = {QUO_MESSAGE_GAUGES, asked.id,
-                                    quo_slice(body, quo_msg_gauges_size(&says))};
-    f.transport.events->on_frame(f.transport.receiver, asked.peer, &frame);
+    fake_reply_gauge(&f, &asked, QUO_GAUGE_SETTLED_MS, settled_ms);
 }
 
 TEST(the_earliest_time_counts_and_a_node_that_has_left_is_not_waited_for)

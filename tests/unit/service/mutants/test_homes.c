@@ -52,6 +52,9 @@ static uint8_t count_replies(uint64_t token_placement, uint64_t low_away, bool i
                                        .placement = token_placement,
                                        .low_away = low_away,
                                        .is_away_weak = is_away_weak};
+    /* Every quorum is in another region, or the session would use one. */
+    for (uint32_t i = 0; i < f.map.node_count; i++)
+        f.service->liveness.peers[i].distance = (struct quo_distance){30000, 30000};
     fake_submit(&f, &get, &a);
     while (f.first < f.count) {
         const struct fake_frame query = fake_next(&f, QUO_MESSAGE_QUERY);

@@ -1,0 +1,53 @@
+#include "proxy/service/nodes/equal.h"
+
+#include "proxy/service/nodes/gauges.h"
+#include "proxy/service/state.h"
+
+#define ASK_AGAIN_US 5000000u
+#define TIMEOUT_MS 1000u
+
+/* Both nodes of a pair know when they were equal, so one node's report may be old or missing. */
+static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_service *service = context;
+    uint64_t gauges[QUO_GAUGE_COUNT], earliest_ms = UINT64_MAX, second_ms = UINT64_MAX;
+
+    for (uint32_t i = 0; i < count; i++) {
+        /* A session that stays local would otherwise never notice that a quorum is near. */
+        if (quo_gauges_decode_reply(&answers[i], gauges))
+            quo_distance_record_round_trip(&service->liveness.peers[answers[i].node].distance,
+                                           answers[i].took_us);
+        const uint64_t told_ms = gauges[QUO_GAUGE_EQUAL_MS];
+        const uint64_t ms = told_ms == QUO_GAUGE_UNKNOWN ? 0 : told_ms;
+
+        second_ms = QUO_MIN(second_ms, QUO_MAX(earliest_ms, ms));
+        earliest_ms = QUO_MIN(earliest_ms, ms);
+    }
+    if (second_ms != 0 && count > 1)
+        service->equal.ms = second_ms;
+}
+
+static void ask_nodes_if_due(struct quo_service *service)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+
+    if (now_us >= service->equal.ask_us) {
+        service->equal.ask_us = now_us + ASK_AGAIN_US;
+        quo_gauges_ask_all_nodes(service, TIMEOUT_MS, on_gauges);
+    }
+}
+
+uint64_t quo_service_equal_ms(struct quo_service *service)
+{
+    ask_nodes_if_due(service);
+    return service->equal.ms;
+}
+
+void quo_equal_measure_distances(struct quo_service *service, const struct quo_plan *plan)
+{
+    for (uint8_t i = 0; i < plan->count && quo_liveness_has_zone(&service->liveness); i++) {
+        if (quo_members_has(plan->up, i) &&
+            service->liveness.peers[plan->peer[i]].distance.least_us == 0)
+            ask_nodes_if_due(service);
+    }
+}
