@@ -595,6 +595,25 @@ cases:
     - {start: [node-3]}
     - {threads: 80, steps: [{get: [cache, $k$n], level: session, gives: $n}]}
 
+  a session that mixes levels outlives a node:
+    steps:
+    - {connect: {}, as: other}
+    - {repeat: 3, steps: [{put: [cache, $k$turn, old], level: all, by: $other}]}
+    - {put: [cache, $k, x], level: eventual}
+    - {get: [cache, "${k}1"], level: eventual}
+    - {batch: [[{op: get, ns: cache, key: "${k}2", r: 1}]], gives: [{value: old}]}
+    - {repeat: 8, steps: [{put: [cache, "${k}more$turn", x], level: session}]}
+    - {stop: [node-3]}
+    - {get: [cache, "${k}0"], level: session, timeout: 2, gives: old}
+
+  a session knows of its transfers:
+    # One replica cannot tell whether it has the transfer, so it must not answer alone.
+    steps:
+    - {transfer: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]]}
+    - {get: [bank, "${k}a"], level: session, gives: "-1"}
+    - {stop: [node-2, node-3]}
+    - {get: [bank, "${k}b"], level: session, timeout: 1, raises: NotApplied}
+
   a session that the proxies forget ends once:
     steps:
     - {connect: {}, as: other}

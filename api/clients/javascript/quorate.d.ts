@@ -322,9 +322,7 @@ export class Quorate {
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of each
      * line, such as its ETag or sum; that is null if the call is repeated after a day and the key
      * has forgotten it. If a condition or bound does not hold, throws ConditionFailed with
-     * `failedLine`. If all lines are `get`, they show the values as of one moment. Sessions do not
-     * track transactions: to see one at once, read at level "strong". A transaction is remembered
-     * for a day, and can take effect again if it is repeated later. */
+     * `failedLine`. If all lines are `get`, they show the values as of one moment. */
     transaction(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
     transaction<Lines extends readonly (Line | TypedLine)[]>(lines: readonly [...Lines],

@@ -932,10 +932,10 @@ export class Quorate {
     async #sendLines(lines, call) {
         call.isOnce = lines.some((line) => line.isOnce);
         call.doubt = null;
-        let answers;
+        let answers, token;
         try {
             await this.#joinSession(lines[0].namespace, lines[0].key, lines, call);
-            const [token] = await this.#session(call, 1);
+            [token] = await this.#session(call, 1);
             const body = lines.map((line) =>
                 `${JSON.stringify({ 'session-token': token, ...line.members })}\n`).join('');
             answers = linesOf(await this.#run({ method: 'POST', path: '/v1/batch', isWrite: true,
@@ -950,7 +950,9 @@ export class Quorate {
             answers = lines.map(() => ({ status: error.status, outcome: error.outcome, problem,
                 ...(error.retryAfter && { 'retry-after': String(error.retryAfter / 1000) }) }));
         }
-        this.#learn([], answers.map((one) => one['session-token']).filter(Boolean));
+        this.#learn(lines.some((line) => 'session-token' in line.members) ? [] : [token], answers
+            .filter((one, place) => !isWeakRead(lines[place], one['consistency-receipt']))
+            .map((one) => one['session-token']).filter(Boolean));
         answers.forEach((one) => delete one['session-token']);
         const again = lines.filter((line, place) => line.take(answers[place], call.doubt !== null));
         const lost = lines.filter((line) => !('session-token' in line.members) &&
@@ -975,6 +977,7 @@ export class Quorate {
         const ready = given.map((line) => packed(MEMBERS.get(line) ?? line));
         const request = { method: 'POST', path: '/v1/batch', query: { atomic: 1 }, isTimed: true,
             isWrite: ready.some((line) => line.op !== 'get'),
+            joins: ready[0]?.ns ? [String(ready[0].ns), ready[0].key ?? '-'] : null,
             headers: { 'Content-Type': 'application/x-ndjson' },
             body: ready.map((line) => `${JSON.stringify(line)}\n`).join('') };
         for (;;) {
@@ -1001,6 +1004,7 @@ export class Quorate {
      *   namespace  is set if it takes a level and session tokens
      *   ask        the level and its parameters, as in a query
      *   isTimed    it takes a timeout, although it has no namespace
+     *   joins      it takes session tokens too, and begins the session by reading [namespace, key]
      *   isForToken any answer that carries a session token counts as success
      *   wait       how many seconds it waits for a change */
 
@@ -1128,6 +1132,8 @@ export class Quorate {
     /* Sends a request until it is answered for good, or the time is over. Throws the failure of the
      * last attempt. */
     async #run(request, call) {
+        if (request.joins)
+            await this.#joinSession(request.joins[0], request.joins[1], [], call);
         for (let failures = 1, pause = PAUSE_MIN; ; failures++) {
             if (call.isPatient)
                 call.restart(1000 * (request.wait ?? 0));
@@ -1170,6 +1176,13 @@ export class Quorate {
     /* Gives up a token or an Idempotency-Key that is in the way. Returns whether the request can be
      * sent again at once. */
     async #adapt(request, error, call) {
+        if (request.joins && ['bad-header', 'bad-session-token'].includes(error.slug)) {
+            // Earlier releases refuse the header, and a transaction does not depend on it.
+            request.joins = null;
+            if (error.slug === 'bad-session-token')
+                this.#endSession(error, []);
+            return true;
+        }
         if (!request.namespace)
             return false;
         if (error.slug === 'bad-session-token' && call.hasTimeAfter(0)) {
@@ -1219,7 +1232,7 @@ export class Quorate {
 
     /* Makes one attempt at the current proxy, and moves on to the next if it is in trouble. */
     async #try(request, call) {
-        const tokens = request.namespace ? await this.#session(call) : [];
+        const tokens = this.#sendsTokens(request) ? await this.#session(call) : [];
         const id = REQUEST_ID + newKey().slice(16);
         const headers = { ...this.#headers, ...request.headers, 'Request-Id': id };
         if (tokens.length > 0)
@@ -1246,7 +1259,8 @@ export class Quorate {
                 throw new Error('the answer belongs to another request');
             if (request.line && isDone(answer))
                 answer = answerOfLine(linesOf(answer, 1)[0]);
-            this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
+            if (!isWeakRead(request, answer.headers.get('Consistency-Receipt')))
+                this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
             if (isDone(answer) || (request.isForToken && answer.headers.has('Session-Token')))
                 return answer;
             error = failureOf(request, answer);
@@ -1335,12 +1349,24 @@ export class Quorate {
             });
     }
 
-    #reliesOnSession(request) {
+    /* Returns false for a weak read, since the token in its answer would be ignored. */
+    #sendsTokens(request) {
+        const [level, fallback] = this.#levels(request);
+        const isWeak = !request.isWrite && ['eventual', 'bounded'].includes(level);
+        return (request.joins || request.namespace) && (!isWeak || fallback === 'session');
+    }
+
+    #reliesOnSession(part) {
+        return this.#levels(part).includes('session');
+    }
+
+    /* Returns the level and its fallback, as far as they are known. */
+    #levels(request) {
         const { namespace, ask = {}, isWrite } = request;
         const isAsked = ['level', 'r', 'w', 'dw'].some((name) => name in ask);
         const known = isAsked ? {} : this.#namespaces.get(namespace) ?? {};
         const way = isWrite ? 'write' : 'read';
-        return [ask.level ?? known[way], ask.else ?? known[`${way}_else`]].includes('session');
+        return [ask.level ?? known[way], ask.else ?? known[`${way}_else`]];
     }
 
     /* Drops tokens that the proxies refuse because their session_key has changed. Returns whether
@@ -1566,6 +1592,14 @@ function aboutListed(kind, namespace, name, ask) {
     const op = { kv: 'get', timelines: 'entries', sets: 'elements', counters: 'counter' }[kind];
     return { method: 'GET', path: `${pathOf(kind, namespace)}/${name}`, namespace, ask,
         line: DOTS.test(name) ? { op, ns: namespace, key: name } : undefined };
+}
+
+/* Returns whether the session ignores this answer. It would otherwise depend on the one replica
+ * that gave it, and fail while that is down. */
+function isWeakRead({ ask, isWrite }, receipt) {
+    if (receipt?.startsWith('level=bounded'))
+        return Boolean(ask?.level) && ask.else !== 'session';
+    return !isWrite && Boolean(receipt?.startsWith('level=eventual'));
 }
 
 /** @returns {[string, RequestInit]} */

@@ -392,7 +392,8 @@ class _Answer:
 class _Request:
     """An HTTP request. `namespace` is set if it takes a level and session tokens, and `is_timed` if
     it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. With
-    `is_for_token`, any answer that carries a session token counts as success."""
+    `is_for_token`, any answer that carries a session token counts as success. An atomic batch
+    has no namespace, but takes tokens: it `joins` the session by reading this namespace and key."""
 
     method: str
     path: str
@@ -405,6 +406,7 @@ class _Request:
     is_timed: bool = False
     wait: int = 0
     is_for_token: bool = False
+    joins: Optional[Tuple[str, object]] = None
 
     def attempt(self, left: float) -> Tuple[str, float]:
         """Returns the path and query for one attempt, and how long to wait for the proxy. Half of
@@ -1393,6 +1395,7 @@ class Quorate:
     def _send_lines(self, lines: List[_Line], call: _Call) -> List[_Line]:
         """Sends the lines as one batch, and returns those that should be sent again."""
         call.is_once, call.doubt = any(line.is_once for line in lines), None
+        tokens: List[str] = []
         try:
             self._join_session(lines[0].namespace, lines[0].key, lines, call)
             tokens = self._session(call, 1)
@@ -1406,7 +1409,10 @@ class Quorate:
             answers = [{"status": error.status, "outcome": error.outcome, **later,
                         "problem": {"type": f"/problems/{error.slug}", "title": error.title,
                                     "detail": error.detail, "do": error.remedy}} for _ in lines]
-        self._learn([], [one.pop("session-token") for one in answers if "session-token" in one])
+        got = [one.pop("session-token", "") for one in answers]
+        self._learn([] if any("session-token" in line.members for line in lines) else tokens,
+                    [token for token, line, one in zip(got, lines, answers)
+                     if token and not _is_weak_read(line, one.get("consistency-receipt", ""))])
         again = [line for line, answer in zip(lines, answers)
                  if line.take(answer, call.doubt is not None)]
         lost = [line for line in lines if "session-token" not in line.members and
@@ -1422,16 +1428,16 @@ class Quorate:
         each Line, such as its ETag or sum; that is None if the call is repeated after a day and the
         key has forgotten it. A dict gets a dict, as in a batch. If a condition or bound does not
         hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
-        values as of one moment.
-
-        Sessions do not track transactions: to see one at once, read at level "strong"."""
+        values as of one moment."""
         # One line beyond the limit is enough to make the proxy refuse the transaction.
         given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES + 1))
         ready = [_packed(_members_of(line)) for line in given]
+        first = ready[0] if ready else {}
         request = _Request("POST", "/v1/batch", {"atomic": "1"},
                            {"Content-Type": "application/x-ndjson"},
                            b"".join(_json(line) + b"\n" for line in ready), is_timed=True,
-                           is_write=any(line.get("op") != "get" for line in ready))
+                           is_write=any(line.get("op") != "get" for line in ready),
+                           joins=(str(first.get("ns", "")), first.get("key", "-")))
         call = self._begin(timeout, on_receipt, idempotency_key)
         while True:
             try:
@@ -1533,6 +1539,8 @@ class Quorate:
     def _run(self, request: _Request, call: _Call) -> _Answer:
         """Sends a request until it is answered for good, or the time is over. Raises the failure of
         the last attempt."""
+        if request.joins:
+            self._join_session(*request.joins, [], call)
         backoff = _Backoff(len(self._urls))
         while True:
             if call.stop:
@@ -1541,6 +1549,12 @@ class Quorate:
                 return self._try(request, call)
             except QuorateError as failure:
                 error = failure
+            if request.joins and error.slug in ("bad-header", "bad-session-token"):
+                # Earlier releases refuse the header, and a transaction does not depend on it.
+                request = dataclasses.replace(request, joins=None)
+                if error.slug == "bad-session-token":
+                    self._end_session(error, [])
+                continue
             if error.slug == "bad-session-token" and request.namespace and call.has_time_after(0):
                 self._tokens = []
                 if "level" not in request.ask:
@@ -1605,7 +1619,7 @@ class Quorate:
     def _try(self, request: _Request, call: _Call) -> _Answer:
         """Makes one attempt at the current proxy, and moves on to the next if it is in trouble."""
         self._enter_process()
-        tokens = self._session(call) if request.namespace else []
+        tokens = self._session(call) if self._sends_tokens(request) else []
         headers = {**self._headers, **request.headers}
         if tokens:
             headers["Session-Token"] = ", ".join(tokens)
@@ -1626,7 +1640,8 @@ class Quorate:
             failure = _unreachable(proxy.url, error,
                                    "unknown" if request.is_write else "not-applied")
         else:
-            self._learn(tokens, answer.headers.get_all("Session-Token") or [])
+            if not _is_weak_read(request, answer.headers.get("Consistency-Receipt", "")):
+                self._learn(tokens, answer.headers.get_all("Session-Token") or [])
             if _is_done(answer) or request.is_for_token and "Session-Token" in answer.headers:
                 return answer
             failure = _failure(request, answer)
@@ -1675,13 +1690,23 @@ class Quorate:
                 if error.status in PASSING:
                     raise
 
+    def _sends_tokens(self, request: _Request) -> bool:
+        """Returns False for a weak read, since the token in its answer would be ignored."""
+        level, fallback = self._levels(request)
+        is_weak = not request.is_write and level in ("eventual", "bounded")
+        return bool(request.joins or request.namespace) and (not is_weak or fallback == "session")
+
     def _relies_on_session(self, part: Union[_Request, _Line]) -> bool:
+        return "session" in self._levels(part)
+
+    def _levels(self, part: Union[_Request, _Line]) -> Tuple[Optional[str], Optional[str]]:
+        """Returns the level and its fallback, as far as they are known."""
         default = self._namespaces.get(part.namespace, {})
         way = "write" if part.is_write else "read"
         if part.ask.keys() & {"level", "r", "w", "dw"}:
             default = {}
-        return "session" in (part.ask.get("level", default.get(way)),
-                             part.ask.get("else", default.get(way + "_else")))
+        return (part.ask.get("level", default.get(way)),
+                part.ask.get("else", default.get(way + "_else")))
 
     def _end_session(self, error: QuorateError, parts: Iterable[Union[_Request, _Line]]) -> bool:
         """Drops tokens that the proxies refuse because their session_key has changed. Returns
@@ -2073,6 +2098,14 @@ def _told(answers: List[Dict[str, Any]], call: _Call) -> List[Dict[str, Any]]:
     for answer in answers:
         call.tell(_receipt(answer.get("consistency-receipt")))
     return answers
+
+
+def _is_weak_read(part: Union[_Request, _Line], receipt: str) -> bool:
+    """Returns whether the session ignores this answer. It would otherwise depend on the one replica
+    that gave it, and fail while that is down."""
+    if receipt.startswith("level=bounded"):
+        return "level" in part.ask and part.ask.get("else") != "session"
+    return not part.is_write and receipt.startswith("level=eventual")
 
 
 def _is_done(answer: _Answer) -> bool:
