@@ -54,7 +54,8 @@ def register(subparsers) -> None:
                     "Exit status: 0 if it exists, 1 if it was refused.")
     add.add_argument("name", metavar="NAME")
     add.add_argument("--kind", required=True, metavar="KIND",
-                     help="mixed: every operation; cas: every write through consensus; lww: the "
+                     help="mixed: weak and conditional writes of single keys; cas: every write "
+                          "through consensus, and atomic batches; lww: the "
                           "last write wins; crdt: counters, timelines and sets that merge")
     add.set_defaults(run=run_add)
     change = commands.add_parser(
