@@ -125,16 +125,22 @@ static bool awaits_quorum(const struct quo_put *put)
            !QUO_MUTANT(SESSION_WRITES_ONE);
 }
 
+/* The client libraries send a token with every write. One at level eventual has asked for speed, so
+ * replicas that hang may cost it only a twentieth of its time. */
+static uint64_t quorum_wait_us(const struct quo_consistency *want)
+{
+    if (want->fallback != 0)
+        return want->within_ms * UINT64_C(1000);
+    return want->timeout_ms * UINT64_C(1000) / (want->level == QUO_LEVEL_EVENTUAL ? 20 : 2);
+}
+
 /* Returns until when a write that has enough acks waits for more for its session's sake, or 0. */
 static uint64_t session_wait_end_us(const struct quo_put *put)
 {
-    const struct quo_consistency *want = &put->options.want;
-
     if (put->phase != QUO_PUT_STORE || !is_done(put))
         return 0;
     if (awaits_quorum(put))
-        return put->options.now_us + (want->fallback != 0 ? want->within_ms * UINT64_C(1000)
-                                                          : want->timeout_ms * UINT64_C(500));
+        return put->options.now_us + quorum_wait_us(&put->options.want);
     /* A write that its home has not confirmed would send the session's reads to other zones. */
     const bool awaits_home = !put->hurried && (quo_put_waiting(put) & put->plan.home) != 0;
     return awaits_home ? put->options.home_until_us : 0;

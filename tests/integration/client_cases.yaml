@@ -599,7 +599,7 @@ cases:
     steps:
     - {connect: {}, as: other}
     - {repeat: 3, steps: [{put: [cache, $k$turn, old], level: all, by: $other}]}
-    - {put: [cache, $k, x], level: eventual}
+    - {put: [cache, $k, x], level: eventual, timeout: 60}
     - {get: [cache, "${k}1"], level: eventual}
     - {batch: [[{op: get, ns: cache, key: "${k}2", r: 1}]], gives: [{value: old}]}
     - {repeat: 8, steps: [{put: [cache, "${k}more$turn", x], level: session}]}

@@ -106,6 +106,20 @@ TEST(a_write_waits_for_a_quorum_for_half_of_its_time)
     assert_false(a.response.receipt.stable);
 }
 
+TEST(an_eventual_write_waits_for_a_quorum_only_briefly)
+{
+    struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_EVENTUAL);
+
+    quo_session_apply_to_request(&token, KEY, &put);
+    fake_submit(&f, &put, &a);
+    const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
+    fake_reply_store(&f, &store, QUO_OK);
+    assert_int_equal(a.response.verdict, 0);
+    f.mono_us += f.map.namespaces[0].timeout_ms * UINT64_C(50);
+    quo_service_expire(f.service, f.mono_us);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+}
+
 TEST(an_addition_begins_only_when_a_quorum_has_what_its_session_saw)
 {
     submit_in_session(QUO_REQUEST_ADD);
