@@ -2334,7 +2334,7 @@ paths:
         Each line is a JSON object that represents a request of its own, and is answered like that request.
         The answers come in the order of the lines, as soon as they are known. Up to 16 lines are processed
         at once, and each succeeds or fails by itself. Lines for one key run in their order; only reads, and
-        additions, appends or removals of one sort without a bound or condition, overlap. If the client disconnects, lines that
+        additions, appends or removals of one sort without a condition, overlap. If the client disconnects, lines that
         were not begun are left out.
 
         With `atomic=1` the lines are one operation on 2 to 16 different keys of kind `cas`. If they write

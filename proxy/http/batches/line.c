@@ -220,12 +220,12 @@ static void make_query(struct maker *m)
     }
 }
 
-/* Reads may overlap, and so may additions or removals of one sort that have no bound or condition:
- * their order changes nothing. Appends overlap too, or loading a timeline would take a sync each.
- */
+/* Reads may overlap, and so may additions or removals of one sort that have no condition. The
+ * order of appends and bounded additions does matter, but they come in hundreds for one key, and a
+ * sync for each would outlast a client's timeout. */
 static const char *find_peers(const struct maker *m)
 {
-    static const char *const guards[] = {"min", "max", "if-match", "if-none-match"};
+    static const char *const guards[] = {"if-match", "if-none-match"};
 
     if (strcmp(m->op->method, "GET") == 0)
         return ops[0].name;

@@ -342,3 +342,24 @@ TEST(the_longest_of_everything_fits)
     free(spaces);
     free(slashes);
 }
+
+static const char *peers_of(const char *text)
+{
+    struct quo_batch_line one;
+    struct quo_problem refusal;
+
+    assert_true(quo_batch_line_parse(quo_slice_of(text), &one, &refusal));
+    const char *peers = one.order.peers;
+    quo_batch_line_free(&one);
+    return peers;
+}
+
+TEST(additions_overlap_even_with_a_bound)
+{
+    const char *plain = peers_of("{\"op\":\"add\",\"ns\":\"n\",\"key\":\"k\",\"by\":1}");
+
+    assert_non_null(plain);
+    assert_ptr_equal(peers_of("{\"op\":\"add\",\"ns\":\"n\",\"key\":\"k\",\"by\":-1,\"min\":0}"),
+                     plain);
+    assert_null(peers_of("{\"op\":\"delete\",\"ns\":\"n\",\"key\":\"k\"}"));
+}
