@@ -201,6 +201,16 @@ class Rights(AccessTest):
         self.assertEqual(merge("gone", [f"shop/{number}" for number in range(300)]).status, 200)
         self.assertEqual(merge("gone", ["shop/a"]).status, 429)
 
+    def test_the_names_of_a_merged_page_are_not_written_bytes(self):
+        def post(path, body):
+            return self.client.request("POST", f"/v1/timelines/social{path}", body,
+                                       headers=bearer(TOKENS["gone"])).status
+        self.guard(*IDENTITIES, identity("gone", 'write = "social"; rate_bytes = 1;'))
+        # A body this large is also judged by its head, before it is read.
+        names = json.dumps({"names": 500 * [1000 * "n"]})
+        self.assertEqual([post(path, names) for path in 2 * (":merge", "/ada")],
+                         [200, 201, 200, 429])
+
     def test_what_is_there_is_not_told(self):
         """The same answer for a namespace and for none, however the request is wrong."""
         other = bearer(TOKENS["namespace"])

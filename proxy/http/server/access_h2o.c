@@ -253,6 +253,12 @@ RARE static bool may_read_names(const struct quo_access_identity *who, const str
                                  &problem);
 }
 
+/* A batch is not data itself, so only its lines count. */
+static bool writes_data(const struct want *want)
+{
+    return want->access == QUO_ROUTE_IS_DATA && want->right == QUO_RIGHT_WRITE;
+}
+
 static bool has_right(const struct quo_access_identity *who, const struct want *want)
 {
     switch (want->access) {
@@ -424,8 +430,7 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
                                                 want->merge != NULL ? want->merge->name_count : 1,
                                                 quo_mono_us(http->env)))
         return QUO_REFUSAL_RATE;
-    /* A batch is not data itself, so only its lines count. */
-    if (who->rate_bytes != 0 && want->access == QUO_ROUTE_IS_DATA && input->body.len > 0 &&
+    if (who->rate_bytes != 0 && writes_data(want) && input->body.len > 0 &&
         !quo_rate_try_consume(&who->meter->bytes_due_ns, who->rate_bytes, (uint32_t)input->body.len,
                               quo_mono_us(http->env)))
         return QUO_REFUSAL_RATE;
@@ -501,7 +506,7 @@ bool quo_access_check_head(struct quo_connection *connection, const struct quo_h
     if (identify_sender(connection, head, &who) != QUO_REFUSAL_NONE || !has_right(who, &want))
         return QUO_FAIL(problem, QUO_PROBLEM_FORBIDDEN, "The sender may not do that.");
     if (has_rate_left(&who->meter->due_ns, who->rate, 1, now_us)) {
-        if (want.access != QUO_ROUTE_IS_DATA ||
+        if (!writes_data(&want) ||
             has_rate_left(&who->meter->bytes_due_ns, who->rate_bytes, size, now_us))
             return true;
         /* Without its body, the request will pass the usual check. */
