@@ -974,7 +974,8 @@ paths:
       description: |
         This only reads: it needs the right to read each name, and each name counts against a rate. Entries
         with the same id come in the order of their names. The receipt holds for all timelines. If one cannot
-        be read, the request fails, and the problem's `detail` names it.
+        be read, the request fails, and the problem's `detail` names it. At level `session`, the page reflects
+        the session's own appends and deletes in every timeline.
       parameters:
         - $ref: '#/components/parameters/ScanLevel'
         - $ref: '#/components/parameters/Else'

@@ -65,7 +65,7 @@ class MergedPages(ClusterTest):
         for names, query, words in (
                 (self.names(1001), "", "1001 names; at most 1000"), ([], "", "no names"),
                 (["a", ""], "", "number 2 is empty"), (["a" * 1025], "", "1025 bytes"),
-                ("a", "", '{"names": ['), (["a"], "level=session", "ask for eventual"),
+                ("a", "", '{"names": ['), (["a"], "level=strong", "ask for eventual"),
                 (["a"], "wait=1s", "no query parameter"), (["a"], "cursor=x.YQ", "cursor of"),
                 (["a"], "cursor=" + 32 * "1", "cursor of"),
                 (["a"], f"cursor={32 * '1'}.{1372 * 'A'}", "cursor of")):

@@ -245,7 +245,12 @@ class Outages(ClusterTest):
                        self.ask("POST", "counters/social", ":add", {"by": 7})):
             self.assertLess(answer.status, 300, answer)
 
+    def merge_timelines(self, level="session"):
+        return self.session.request("POST", f"/v1/timelines/social:merge?level={level}",
+                                    json.dumps({"names": ["nobody", self.prefix]}))[0]
+
     def assert_collections_are_seen(self):
+        self.assertEqual(len(self.merge_timelines().json["entries"]), 1)
         self.assertEqual(len(self.ask("GET", "timelines/social").json["entries"]), 1)
         self.assertEqual(self.ask("GET", "sets/social").json["elements"], ["ada"])
         self.assertEqual(self.ask("GET", "counters/social").json["value"], 7)
@@ -278,8 +283,9 @@ class Outages(ClusterTest):
         everything, self.session.token = self.session.token, only_collections
         refused += [self.ask("GET", f"{kind}/social") for kind in ("timelines", "sets", "counters")]
         refused += [self.ask("POST", "sets/social", ":remove", {"elements": ["ada"]}),
-                    self.ask("DELETE", "sets/social")]
+                    self.ask("DELETE", "sets/social"), self.merge_timelines()]
         self.assertEqual([one.slug for one in refused], ["session-unsatisfied"] * len(refused))
+        self.assertEqual(self.merge_timelines("session&else=eventual").receipt["level"], "eventual")
         self.assertEqual(self.session.get(self.prefix).status, 404)
         self.session.token = everything
         self.run_only(0, 1, 2)
