@@ -67,6 +67,17 @@ class NodeDown(ClusterTest):
         self.likes.update(dict.fromkeys(posts[:2]))
         self.assert_likes()
 
+    def test_a_profile_on_one_node_does_not_block_home_feeds(self):
+        """All users share the server's session, whose pages then need every replica."""
+        post = self.client.request("POST", "/v1/timelines/social/posts%2Falan?level=all", "hello")
+        first, second, _ = self.cluster.nodes
+        first.kill()
+        self.addCleanup(first.start)
+        second.kill()
+        self.call("PUT", "/profile?user=edsger&text=alone")
+        second.start()
+        self.assertEqual(self.call("GET", "/home?user=alan")[0]["id"], post.json["id"])
+
     def test_without_each_node(self):
         """The node stays down, so a client's retries cannot hide a request that needs it."""
         self.bank.open("vault")

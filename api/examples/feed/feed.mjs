@@ -56,8 +56,7 @@ export class Feed {
     async home(user, { limit = 20, before = undefined } = {}) {
         const names = [user, ...await this.#elements(`following/${user}`)]
             .map((one) => `posts/${one}`);
-        // Users would miss their own new post at once, so one replica is not enough.
-        const options = { limit, before, level: 'quorum' }, newest = [];
+        const options = { limit, before, level: 'session;else=eventual' }, newest = [];
         for await (const [name, post] of this.q.mergedEntries(this.ns, names, options))
             newest.push({ id: post.id, time: post.time, author: name.slice('posts/'.length),
                 text: post.text() });
