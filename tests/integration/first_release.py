@@ -12,6 +12,7 @@ FIRST, SECOND, THIRD, FOURTH = "ad14f02", "626bc63", "d9a1bc9", "91574d1"
 FIFTH = "7f2dc95"  # 0.2.0
 SIXTH = "65c06d0"  # 0.3.0
 SEVENTH = "c35f6f0"  # 0.4.0
+EIGHTH = "d7d6891"  # 0.4.1
 PROGRAMS = ("quorate-node", "quorate-proxy")
 
 

@@ -307,6 +307,12 @@ class SeventhRelease(SixthRelease):
     archive = GOLDEN / "seventh_release.tar.xz"
 
 
+class EighthRelease(SixthRelease):
+    """Release 0.4.1 stores two sets of floors for each partition that it has collected."""
+
+    archive = GOLDEN / "eighth_release.tar.xz"
+
+
 class FifthReleaseBackup(unittest.TestCase):
     release = FifthRelease
     namespaces = ["shop"]
@@ -336,6 +342,10 @@ class SixthReleaseBackup(FifthReleaseBackup):
 
 class SeventhReleaseBackup(SixthReleaseBackup):
     release = SeventhRelease
+
+
+class EighthReleaseBackup(SixthReleaseBackup):
+    release = EighthRelease
 
 
 if __name__ == "__main__":
