@@ -47,6 +47,9 @@ arguments:
     right: [k, !hex ff00]
     wrong: [~, "", !hex "", 0, [k], !undefined "", "\ud800"]
   name: *key
+  names:
+    right: [[a], !iterator [a]]
+    wrong: [~, ada, {a: 1}, [""], [5], [~]]
   prefix:
     right: ["", !hex ff]
     wrong: [~, 5, [a]]
