@@ -40,7 +40,7 @@ struct merge {
 
     struct winner **winners; /* In order, with room for one more than `limit`. */
     uint32_t count;
-    size_t bytes;      /* What their values add to the page. */
+    size_t bytes;      /* Their values add this much to the page. */
     size_t bytes_held; /* The highest that this has been, which counts for the job. */
     bool has_losers;   /* An entry did not fit, so nothing after the last winner may be shown. */
 

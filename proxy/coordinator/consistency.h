@@ -33,7 +33,7 @@ static inline struct quo_ask quo_ask_of_level(enum quo_level level, uint32_t tim
         .has_level = true, .level = level, .r = -1, .w = -1, .dw = -1, .timeout_ms = timeout_ms};
 }
 
-/* What a session adds to a level (api/protocol/tokens.md). It is all zero outside of one. */
+/* A session adds these needs to a level (api/protocol/tokens.md). Outside one, all are zero. */
 struct quo_session_needs {
     bool is_on; /* The request has a token, so a write waits for a quorum that is near. */
     /* Level session needs this many replies. It is set only where `r` and the level cannot say

@@ -32,7 +32,7 @@ enum type {
     LIKES_SUM,
 };
 
-/* What a client is told by a definite answer. */
+/* A repetition must get these parts of the first answer again. */
 struct answer {
     enum quo_change_code code;
     struct quo_version etags[2];

@@ -62,7 +62,7 @@ struct quo_sweep {
     uint32_t reads; /* `range` and `loads` that are under way */
     uint32_t partition;
     uint64_t due_ms;              /* Entries of the index up to this time are looked up. */
-    uint64_t cas_due_ms;          /* Those of kind cas are due only up to this time. */
+    uint64_t cas_due_ms;          /* Entries of kind cas are due only up to this time. */
     uint64_t before_ms;           /* of the partition, at the start */
     uint64_t gone_ms;             /* of what has to stay, the earliest that is gone */
     uint64_t part_ms;             /* The earliest time of what is due in the part. */
