@@ -82,7 +82,9 @@ class Deleting(ClusterTest):
                              ({"deleted": 2, "more": False}, "quorum"))
             read = self.client.get(self.prefix + "/b", "level=session", namespace=ns,
                                    headers={"Session-Token": gone.headers["Session-Token"]})
-            self.assertEqual((read.status, read.receipt["replies"]), (404, 2))
+            self.assertEqual(read.status, 404)
+            # A quorum is asked, and the third replica too if the delete has yet to reach one.
+            self.assertIn(read.receipt["replies"], (2, 3))
             self.assertEqual(self.client.get(self.prefix, namespace=ns).body, b"1")
         for deleted in (1, 0):
             answer = self.client.counter(self.prefix, namespace="bank", method="DELETE")
