@@ -54,9 +54,6 @@ info:
     data that may be on one replica only, those other keys need all replicas, or the one in the proxy's
     zone if that has it all. This ends once the replicas have been compared.
 
-    There is one exception. In kind `mixed`, a write that is on less than a write quorum can lose to the
-    previous value, and its session then reads that value.
-
     ## Kinds
 
     The kind of a namespace says which writes it accepts. All kinds have the same reads.
@@ -97,7 +94,8 @@ info:
 
     In `mixed`, an eventual write erases what its key remembers of earlier writes. Until the retention is
     over, nobody can tell whether a write with an `Idempotency-Key` was sent before, so such a write is
-    refused and writes nothing (`history-lost`).
+    refused and writes nothing (`history-lost`). It is accepted if the replicas know that the key has had
+    only eventual writes in that time.
 
     ## Counters
 

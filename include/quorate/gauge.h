@@ -30,7 +30,7 @@ enum quo_gauge {
     /* The wall clock, in ms, before which no atomic batch began that still holds a key here. */
     QUO_GAUGE_SETTLED_MS,
     /* The wall clock, in ms, since which it has been found equal to every peer in every partition,
-     * or 0. */
+     * or 0. It is never after a write that is still displaced here. */
     QUO_GAUGE_EQUAL_MS,
     QUO_GAUGE_COUNT,
 };

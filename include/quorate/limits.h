@@ -70,6 +70,7 @@
 #define QUO_BATCH_COUNT_MAX 4096u                /* writes of one group commit */
 #define QUO_NODE_LOADS_MAX 4096u                 /* cache misses read off the loop at once */
 #define QUO_NODE_MEMORY_MAX (256u * 1024 * 1024) /* bytes of writes gathered, not yet on disk */
+#define QUO_DISPLACED_MEMORY_MAX (32u << 20)     /* bytes of displaced writes on one node */
 #define QUO_NODE_WAIT_MS 2000u /* for which a request waits for its turn in a node */
 #define QUO_SKEW_MAX_MS 5000u  /* a version this far ahead of a replica is refused */
 

@@ -46,7 +46,9 @@
 #define QUO_PROTOCOL_MOVED_NOTES 8u
 /* From here on, nodes know FLOOR_BY_KIND and QUO_KIND_OTHER_FLOORS. */
 #define QUO_PROTOCOL_FLOOR_SETS 9u
-#define QUO_PROTOCOL_NEWEST 9u
+/* From here on, all know displaced writes: RELEASE, QUO_KIND_DISPLACED and an ACC's firm base. */
+#define QUO_PROTOCOL_DISPLACED 10u
+#define QUO_PROTOCOL_NEWEST 10u
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
 #define QUO_PROTOCOL_WITNESSES                                                                     \
@@ -64,6 +66,10 @@
  * floors: the one that does not apply to the namespace. The map may have no namespace for that set.
  */
 #define QUO_KIND_OTHER_FLOORS 0x10u
+/* With this bit in its kind, a QUERY gets the bytes of the key's newest eventual write, even if
+ * that is displaced. A SCAN or LIST gets BUSY while a write in its range is hidden, and a QUERY of
+ * the empty key while displaced writes hold up a move. */
+#define QUO_KIND_DISPLACED 0x08u
 #define QUO_USED_ITEM_SIZE 16u
 
 enum quo_store_flag {
@@ -72,11 +78,12 @@ enum quo_store_flag {
 };
 
 enum quo_reply_flag {
-    QUO_REPLY_DURABLE = 1u << 0, /* what `version` names is on this replica's disk */
-    QUO_REPLY_VALUE = 1u << 1,   /* `record` holds the record */
-    QUO_REPLY_NEXT = 1u << 2,    /* ACC: `next` is promised here */
-    QUO_REPLY_FOUND = 1u << 3,   /* SLOT: it was added before */
-    QUO_REPLY_LOST = 1u << 4,    /* BOOT: this node has lost data, and has not caught up yet */
+    QUO_REPLY_DURABLE = 1u << 0,   /* what `version` names is on this replica's disk */
+    QUO_REPLY_VALUE = 1u << 1,     /* `record` holds the record */
+    QUO_REPLY_NEXT = 1u << 2,      /* ACC: `next` is promised here */
+    QUO_REPLY_FOUND = 1u << 3,     /* SLOT: it was added before */
+    QUO_REPLY_LOST = 1u << 4,      /* BOOT: this node has lost data, and has not caught up yet */
+    QUO_REPLY_DISPLACED = 1u << 5, /* QUERY, PREP: the key has a displaced write here */
 };
 
 enum quo_tree_level {

@@ -29,6 +29,15 @@ void quo_change_identity(const struct quo_record *base, struct quo_version ballo
     ret_record->version = ballot;
 }
 
+void quo_change_adopt(struct quo_record *record, const struct quo_record *write)
+{
+    record->flags = write->flags & (uint8_t)~QUO_RECORD_BLIND;
+    record->changed = QUO_MUTANT(ADOPTED_AS_NEW) ? record->version : write->version;
+    record->ttl_ms = write->ttl_ms;
+    record->content_type = write->content_type;
+    record->value = write->value;
+}
+
 enum quo_decision quo_changing_decline(const struct quo_changing *a, enum quo_change_code code)
 {
     a->result->code = code;

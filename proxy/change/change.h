@@ -174,4 +174,7 @@ enum quo_operation_state quo_change_state(const struct quo_record *record,
                                           const struct quo_opid *opid, uint64_t since,
                                           uint32_t retention_s, struct quo_ring_entry *ret_entry);
 
+/* [S9] Gives the record the value of an eventual write, which it borrows. Its history stays. */
+void quo_change_adopt(struct quo_record *record, const struct quo_record *write);
+
 #endif

@@ -33,6 +33,9 @@ static bool may_be_eventual(const struct quo_get *get)
             (get->fetch.kept_flags & QUO_RECORD_BLIND) != 0);
 }
 
+static void step_rmw(struct quo_coordinator *c, const struct quo_event *event,
+                     struct quo_effects *effects);
+
 /* The read goes on as a read-modify-write, under the same deadline. What the step had to do so far
  * belongs to a round that is over. */
 static void turn(struct quo_coordinator *c, uint64_t now_us, struct quo_effects *effects)
@@ -52,11 +55,13 @@ static void turn(struct quo_coordinator *c, uint64_t now_us, struct quo_effects 
         .fresh = get->options.fresh,
         .seen = get->query.seen,
         .found = may_be_eventual(get) ? get->query.newest : QUO_VERSION_NONE,
+        .hidden = quo_version_equal(get->query.eventual, get->query.newest) ? QUO_VERSION_NONE
+                                                                            : get->query.eventual,
     };
 
     QUO_PROBE(READ_BECAME_RMW);
     quo_coordinator_rmw(c, &plan, &options);
-    quo_rmw_step(&c->rmw, &(struct quo_event){.type = QUO_EVENT_START, .now_us = now_us}, effects);
+    step_rmw(c, &(struct quo_event){.type = QUO_EVENT_START, .now_us = now_us}, effects);
 }
 
 /* Whether the read-modify-write can make way for something weaker: a write cannot once it may have
@@ -155,7 +160,7 @@ static bool lacks_session(const struct quo_rmw *rmw)
     const struct quo_freshness *fresh = &rmw->options.fresh;
     const struct quo_version newest = rmw->promises.newest;
     const struct quo_version changed =
-        quo_version_is_none(newest) ? newest : rmw->fetch.kept_changed;
+        quo_version_is_none(newest) && !rmw->has_adopted ? newest : rmw->fetch.kept_changed;
 
     if (rmw->options.purpose != QUO_RMW_READ || !quo_read_keeps_session(&rmw->options.want) ||
         has_failed(rmw))

@@ -13,6 +13,14 @@ bool quo_fetch_is_done(const struct quo_fetch *fetch, const struct quo_query *qu
     return quo_version_equal(fetch->kept, query->newest);
 }
 
+bool quo_fetch_hides(const struct quo_fetch *fetch, const struct quo_query *query,
+                     struct quo_version eventual)
+{
+    return quo_version_compare(eventual, query->newest) > 0 ||
+           (quo_version_compare(eventual, fetch->kept_changed) > 0 &&
+            quo_fetch_is_done(fetch, query));
+}
+
 void quo_fetch_keep(struct quo_fetch *fetch, const struct quo_query *query,
                     const struct quo_msg_reply *reply, struct quo_effects *effects)
 {

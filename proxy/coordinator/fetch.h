@@ -23,6 +23,10 @@ void quo_fetch_reset(struct quo_fetch *fetch);
 /* Whether the driver keeps the record of the newest version. */
 bool quo_fetch_is_done(const struct quo_fetch *fetch, const struct quo_query *query);
 
+/* Returns whether the newest record is known to have an older value than this eventual write. */
+bool quo_fetch_hides(const struct quo_fetch *fetch, const struct quo_query *query,
+                     struct quo_version eventual);
+
 /* Has the driver keep the record of a reply that quo_query_judge has passed, if it brings the bytes
  * of the newest version and they are not kept yet. */
 void quo_fetch_keep(struct quo_fetch *fetch, const struct quo_query *query,

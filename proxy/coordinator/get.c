@@ -354,7 +354,8 @@ static bool must_leave_unsettled(const struct quo_get *get)
 
     return get->plan.kind == QUO_KIND_MIXED && !quo_plan_is_moving(&get->plan) &&
            replies->yes != quo_plan_all(&get->plan) && replies->refused == 0 &&
-           quo_query_behind(&get->query) == 0 && !QUO_MUTANT(HOLDER_NOT_REACHED);
+           quo_query_behind(&get->query) == 0 && get->query.displaced == 0 &&
+           !QUO_MUTANT(HOLDER_NOT_REACHED);
 }
 
 /* Who was asked has not got it: asks everybody else, once. */
@@ -442,6 +443,12 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         return;
     if (get->options.want.strong && get->provable) {
         decide_on_first_reply(get, now_us, effects);
+        return;
+    }
+    /* [S11] A replica that is behind releases nothing, and only a proposer writes to all. */
+    if (quo_get_must_adopt(get) ||
+        (get->options.settle && (get->query.displaced & quo_query_behind(&get->query)) != 0)) {
+        get->turned = true;
         return;
     }
     if (must_settle(get)) {

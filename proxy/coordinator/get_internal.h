@@ -42,4 +42,7 @@ void quo_get_listen(struct quo_get *get, struct quo_effects *effects);
 void quo_get_listen_step(struct quo_get *get, const struct quo_event *event,
                          struct quo_effects *effects);
 
+/* [S10] Returns whether the replies name a hidden write that this read must not miss. */
+bool quo_get_must_adopt(const struct quo_get *get);
+
 #endif

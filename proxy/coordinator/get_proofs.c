@@ -127,6 +127,29 @@ static bool is_seen_version_superseded(const struct quo_get *get)
            (get->fetch.kept_flags & QUO_RECORD_INTENT) == 0 && !QUO_MUTANT(SESSION_STAYS_STUCK);
 }
 
+static bool finds_hidden_write(const struct quo_get *get)
+{
+    return quo_fetch_hides(&get->fetch, &get->query, get->query.eventual);
+}
+
+static bool may_session_know_hidden_write(const struct quo_get *get)
+{
+    const struct quo_freshness *fresh = &get->options.fresh;
+
+    if (!finds_hidden_write(get) || QUO_MUTANT(HIDDEN_FROM_SESSIONS))
+        return false;
+    const struct quo_version changed = newest_change_version(get);
+    return quo_version_compare(changed, fresh->least) < 0 ||
+           (fresh->low_weak != 0 && changed.hlc <= fresh->low_weak);
+}
+
+bool quo_get_must_adopt(const struct quo_get *get)
+{
+    return finds_hidden_write(get) &&
+           (get->options.settle || may_session_know_hidden_write(get) ||
+            (get->options.want.r > get->plan.rs && !QUO_MUTANT(HIDDEN_FROM_READS)));
+}
+
 bool quo_get_is_fresh_for_session(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
@@ -135,6 +158,8 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
 
     if (QUO_MUTANT(SESSION_NOT_ESCALATED))
         return true;
+    if (may_session_know_hidden_write(get))
+        return false;
     if (!quo_version_is_none(fresh->least))
         return quo_version_compare(newest, fresh->least) >= 0 || is_seen_version_superseded(get) ||
                was_seen_version_removed_by_gc(get);
@@ -190,7 +215,7 @@ static bool replies_prove_consistency_level(const struct quo_get *get, enum quo_
         return has_read_quorum(get) &&
                do_enough_replicas_agree(get, QUO_MAX(get->plan.rs, get->plan.ws));
     case QUO_LEVEL_ALL:
-        return do_enough_replicas_agree(get, get->plan.n);
+        return do_enough_replicas_agree(get, get->plan.n) && !finds_hidden_write(get);
     }
     QUO_UNREACHABLE();
 }

@@ -1,6 +1,7 @@
 #include "proxy/coordinator/query.h"
 
 #include "quorate/record.h"
+#include "quorate/testpoints.h"
 
 static void ask(struct quo_query *query, uint8_t member, struct quo_effects *effects)
 {
@@ -121,12 +122,34 @@ struct quo_version quo_query_highest(const struct quo_msg_reply *reply)
     return highest;
 }
 
+static void learn_of_eventual_writes(struct quo_query *query, uint8_t member,
+                                     const struct quo_msg_reply *reply)
+{
+    const struct quo_version eventual = quo_version_decode(reply->entry.data);
+
+    if (quo_version_compare(eventual, query->eventual) > 0 && eventual.hlc != UINT64_MAX) {
+        query->eventual = eventual;
+        query->eventual_at = member;
+    }
+    if ((reply->flags & QUO_REPLY_DISPLACED) != 0)
+        query->displaced |= QUO_MEMBER(member);
+    if (reply->entry.len < 2 * QUO_VERSION_SIZE)
+        return;
+    if (QUO_MUTANT(HISTORY_BY_ONE_PROMISE))
+        query->before = QUO_VERSION_NONE;
+    query->told_before |= QUO_MEMBER(member);
+    query->before =
+        quo_version_max(query->before, quo_version_decode(reply->entry.data + QUO_VERSION_SIZE));
+}
+
 static void learn(struct quo_query *query, uint8_t member, const struct quo_msg_reply *reply)
 {
     /* No clock of the coming eight thousand years needs more bits. */
     uint64_t clock_ms = reply->now_ms & ((UINT64_C(1) << 48) - 1);
 
     query->versions[member] = reply->version;
+    if (reply->entry.len >= QUO_VERSION_SIZE)
+        learn_of_eventual_writes(query, member, reply);
     if (query->earliest_ms == 0 || clock_ms < query->earliest_ms)
         query->earliest_ms = clock_ms;
     if ((reply->flags & QUO_REPLY_DURABLE) != 0)

@@ -35,6 +35,12 @@ struct quo_query {
     uint64_t earliest_ms;    /* of the clocks of all who answered; 0: nobody did */
     struct quo_version seen; /* the highest of everything, of refusals by NACK too */
     struct quo_version versions[QUO_MEMBERS_MAX];
+    /* The rest is known only in kind mixed (api/protocol/eventual.md). */
+    struct quo_version eventual; /* This is the newest eventual write that any reply names. */
+    uint8_t eventual_at;         /* This member has it. */
+    quo_members displaced;       /* These have some displaced write of the key. */
+    quo_members told_before;     /* These have named their highest earlier promise. */
+    struct quo_version before;   /* This is the highest of those. */
 };
 
 /* Starts and asks the first replicas, and the one that the plan wants probed, which nobody waits

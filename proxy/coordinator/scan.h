@@ -22,6 +22,9 @@
 enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct quo_ask *ask,
                                  struct quo_consistency *ret, char *why, size_t why_size);
 
+/* [S10] Returns whether a listing reads a key separately if its newest record may hide a write. */
+bool quo_scan_seeks_hidden(const struct quo_namespace *ns, const struct quo_consistency *want);
+
 /* Whom to ask */
 
 /* Returns how many replies a page needs. If a session can do with fewer than want->r because its
@@ -68,6 +71,7 @@ struct quo_scan_merge {
     struct quo_slice upto; /* ...with this one; borrowed from a page */
     quo_members behind;    /* pages that show less than the item returned last */
     quo_members lacking;   /* of them, those that do not show its key at all */
+    bool hides;            /* Some page shows a later change than that item has. */
 };
 
 /* Borrows the items. Requires 1 <= count <= QUO_MEMBERS_MAX. */

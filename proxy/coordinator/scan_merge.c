@@ -68,6 +68,7 @@ bool quo_scan_merge_next(struct quo_scan_merge *merge, struct quo_scan_item *ret
         return false;
     struct quo_scan_item chosen = best->item;
     merge->behind = merge->lacking = 0;
+    merge->hides = false;
     for (uint8_t i = 0; i < merge->count; i++) {
         struct quo_scan_page *page = &merge->pages[i];
         const bool has_key = page->has_item && quo_slice_equal(page->item.key, chosen.key);
@@ -75,6 +76,7 @@ bool quo_scan_merge_next(struct quo_scan_merge *merge, struct quo_scan_item *ret
             merge->behind |= QUO_MEMBER(i);
         else if (chosen.record.len == 0)
             chosen.record = page->item.record;
+        merge->hides |= has_key && quo_version_compare(page->item.changed, chosen.changed) > 0;
         if (has_key)
             advance(page);
         else
@@ -82,4 +84,10 @@ bool quo_scan_merge_next(struct quo_scan_merge *merge, struct quo_scan_item *ret
     }
     *ret = chosen;
     return true;
+}
+
+bool quo_scan_seeks_hidden(const struct quo_namespace *ns, const struct quo_consistency *want)
+{
+    return ns->kind == QUO_KIND_MIXED && want->r > ns->rs && quo_version_is_none(want->snapshot) &&
+           !QUO_MUTANT(HIDDEN_FROM_LISTINGS);
 }

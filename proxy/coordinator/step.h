@@ -64,7 +64,7 @@ static inline quo_members quo_event_members(const struct quo_event *event)
 }
 
 enum quo_effect_type {
-    QUO_EFFECT_QUERY = 1, /* QUERY to `member`, with `value_max` */
+    QUO_EFFECT_QUERY = 1, /* QUERY to `member`, with `value_max`; `flags` join its kind */
     QUO_EFFECT_STORE,     /* STORE to `member`, with `flags` (enum quo_store_flag) */
     QUO_EFFECT_SLOT,      /* SLOT to `member`, submitted at `version` */
     QUO_EFFECT_KEEP,      /* the record in this reply is the newest: keep it instead of any other */
@@ -80,6 +80,7 @@ enum quo_effect_type {
     QUO_EFFECT_APPLY,  /* apply the change to the record kept (`nothing`: to no record), for ballot
                           `version`; `first`, `sent`, `floor` and `notes` as in quo_change_context.
                           Once something is decided the record kept is not asked for again */
+    QUO_EFFECT_ADOPT,  /* give the record that was made the value of the write in this reply */
     QUO_EFFECT_RECALL, /* ask `member` for the note of this operation; of a bundle, for that of each
                           keyed write, under `round` and the rounds just below it */
     QUO_EFFECT_NOTE, /* have `member` note, each by a request of its own, the entries of the record
@@ -110,8 +111,11 @@ struct quo_effect {
     uint64_t clock_ms; /* With TAG, the version must be this far ahead of the clock. */
     struct quo_version version;
     struct quo_version first, floor; /* APPLY; FORWARD: `first` */
-    bool sent, nothing;              /* APPLY; FORWARD: `sent` */
-    const struct quo_notes *notes;   /* APPLY, of a write; borrowed from the coordinator */
+    /* Over a blind base, APPLY has its `keyed_from` [S13], and ACC its version if it is firm [S8].
+     */
+    struct quo_version of_blind;
+    bool sent, nothing;            /* APPLY; FORWARD: `sent` */
+    const struct quo_notes *notes; /* APPLY, of a write; borrowed from the coordinator */
 };
 
 /* In one step a member gets at most a request of the round that ends and one of the next. */

@@ -81,6 +81,7 @@ struct shown {
     struct quo_plan plan;
     uint16_t partition;
     quo_members there, showing, holders;
+    bool hides; /* Some replica shows a later change than the newest version has. */
 };
 
 static uint16_t partition_of(const struct quo_sorted_list *l, struct quo_slice key)
@@ -106,6 +107,7 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
                                     &ret->plan) != QUO_OK)
         quo_plan_init(&ret->plan, quo_service_get_map_entry(service, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
+    ret->hides = false;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
         const int node = quo_liveness_find(l->job.liveness, ret->plan.replica[i]);
         const struct quo_sorted_page *page = node >= 0 ? &l->pages[node] : NULL;
@@ -115,6 +117,7 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
         if (!page->has_item || !quo_slice_equal(page->item.key, item->key))
             continue;
         ret->showing |= QUO_MEMBER(i);
+        ret->hides |= quo_version_compare(page->item.changed, item->changed) > 0;
         if (quo_version_equal(page->item.version, item->version))
             ret->holders |= QUO_MEMBER(i);
     }
@@ -196,6 +199,8 @@ static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
         quo_job_observe(&l->job, item.version);
         l->now.newest = quo_version_max(l->now.newest, item.version);
         move_cursor_past_key(l, item.key);
+        if (shown.hides && quo_scan_seeks_hidden(l->ns, &l->want))
+            item.flags |= QUO_RECORD_INTENT;
         const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
         const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
         const bool is_open = !is_held && !is_key_state_certain(l, &shown, is_live);

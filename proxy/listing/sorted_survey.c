@@ -36,7 +36,7 @@ static uint8_t *encode_list_request(const struct quo_sorted_list *l, struct quo_
 {
     const struct quo_msg_list message = {
         .ns = l->ns->id,
-        .kind = (uint8_t)l->ns->kind,
+        .kind = quo_scan_kind(l->job.service, l->ns, &l->want),
         .entries = entries,
         .value_max = l->value_max,
         .count_max = keys_to_ask_per_node(l),

@@ -45,6 +45,33 @@ bool quo_apply_keep(struct quo_service *service, struct quo_op *op, const struct
     return true;
 }
 
+struct quo_record quo_apply_decode_base(struct quo_slice base, const struct quo_effect *effect)
+{
+    struct quo_record record;
+
+    QUO_INVARIANT(quo_record_decode(base, &record) == QUO_OK);
+    if ((record.flags & QUO_RECORD_BLIND) != 0)
+        record.keyed_from = effect->of_blind;
+    return record;
+}
+
+void quo_apply_adopt(struct quo_service *service, struct quo_op *op, struct quo_slice hidden)
+{
+    const struct quo_slice own = op->part[QUO_OP_RECORD];
+    struct quo_record made, write;
+    uint8_t *copy = NULL;
+
+    QUO_INVARIANT(quo_record_decode(hidden, &write) == QUO_OK);
+    /* The new record takes the old one's place, and needs its ring. */
+    if (own.len > 0 && quo_op_make(&service->ops, op, QUO_OP_BASE, own.len, &copy) == QUO_OK) {
+        QUO_INVARIANT(quo_record_decode(quo_slice_copy(copy, own), &made) == QUO_OK);
+        quo_change_adopt(&made, &write);
+    }
+    quo_op_drop(&service->ops, op, QUO_OP_RECORD);
+    op->no_memory = copy == NULL || !quo_apply_keep(service, op, &made);
+    quo_op_drop(&service->ops, op, QUO_OP_BASE);
+}
+
 /* A write that finds a second convoy at its key could lose to the next one for ever. So it goes to
  * where the convoys begin, and queues before the next hold [X11]. */
 static enum quo_decision meet_intent(struct quo_service *service, struct quo_op *op,
@@ -72,7 +99,7 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
     if (!effect->nothing) {
         if (base.len == 0)
             return fail(op);
-        QUO_INVARIANT(quo_record_decode(base, &found) == QUO_OK);
+        found = quo_apply_decode_base(base, effect);
         record = &found;
         quo_settled_refresh_for(service, quo_map_namespace_by_id(service->map, op->ns), record);
     }

@@ -18,4 +18,9 @@ struct quo_change_context quo_apply_context(const struct quo_service *service,
 /* Encodes the record into QUO_OP_RECORD. Returns false when out of memory. */
 bool quo_apply_keep(struct quo_service *service, struct quo_op *op, const struct quo_record *made);
 
+/* Decodes the record that an APPLY is about, with what the promises say of its history [S13]. */
+struct quo_record quo_apply_decode_base(struct quo_slice base, const struct quo_effect *effect);
+/* Gives the record that was made the value of this hidden write. Without memory, none is left. */
+void quo_apply_adopt(struct quo_service *service, struct quo_op *op, struct quo_slice hidden);
+
 #endif

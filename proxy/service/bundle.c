@@ -323,7 +323,7 @@ enum quo_decision quo_bundle_apply_writes(struct quo_service *service, struct qu
     if (!effect->nothing) {
         if (base.len == 0)
             return QUO_DECISION_UNPROVABLE;
-        QUO_INVARIANT(quo_record_decode(base, &found) == QUO_OK);
+        found = quo_apply_decode_base(base, effect);
         d.base = d.found = &found;
     }
     const enum quo_decision decision = evaluate_bundle_on_record(&d, &made);

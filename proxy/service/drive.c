@@ -361,6 +361,9 @@ static void perform_one(struct quo_service *service, struct quo_op *op,
     case QUO_EFFECT_APPLY:
         apply(service, op, effect, agenda);
         break;
+    case QUO_EFFECT_ADOPT:
+        quo_apply_adopt(service, op, event->reply->record);
+        break;
     case QUO_EFFECT_REMEMBER:
         remember(service, op, effect);
         break;

@@ -43,6 +43,7 @@ static bool send_query(struct quo_service *service, struct quo_op *op,
         .key = op->part[QUO_OP_KEY],
     };
 
+    query.kind |= effect->flags;
     if (quo_send_query(service->transport, peer, quo_op_id(op, effect->round), &query) != QUO_OK)
         return false;
     if (op->asked[effect->member].us != 0)
@@ -101,6 +102,9 @@ static bool send_acc(struct quo_service *service, struct quo_op *op,
     };
 
     acc.kind |= mark_reserve(service, op, peer);
+    if (!quo_version_is_none(effect->of_blind) && quo_version_is_none(acc.next) &&
+        quo_service_node_knows(service, peer, QUO_PROTOCOL_DISPLACED))
+        acc.next = effect->of_blind;
     return quo_send_acc(service->transport, peer, quo_op_id(op, effect->round), &acc) == QUO_OK;
 }
 

@@ -254,6 +254,8 @@ uint64_t quo_service_now_ms(const struct quo_service *service);
 /* Returns a wall-clock time in ms, or 0: whatever a replica had on disk then is now on all replicas
  * of its key. The nodes are asked again if that is due, for the benefit of later calls. */
 uint64_t quo_service_equal_ms(struct quo_service *service);
+/* Asks for that moment about once a minute, so that it is known when a node has failed. */
+void quo_service_refresh_equal(struct quo_service *service);
 
 /* Call this after refusing a request as too far ahead. If the loop follows a node's clock, that one
  * may have been slow, and only replies show it. So some nodes are asked, or a loop without other

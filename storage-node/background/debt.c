@@ -79,8 +79,10 @@ static void fill_repair_debt_reply(const struct quo_server *server, uint8_t hint
     ret->hints = encode_hint_totals(server, hints);
     ret->drained = quo_server_hints_drained(server);
     ret->unequal_ms = sum.unequal_us / 1000;
-    ret->pairs = sum.pairs;
-    ret->differing = sum.differing;
+    /* Equal trees do not show that a write has yet to be adopted. */
+    ret->differing = QUO_MAX(
+        sum.differing, (uint32_t)(quo_displaced_oldest(server, UINT32_MAX).hlc != UINT64_MAX));
+    ret->pairs = QUO_MAX(sum.pairs, ret->differing);
     if (server->background->exchanges == NULL)
         return;
     ret->trees = count_unbuilt_trees(server);
@@ -162,7 +164,8 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
         ret[QUO_GAUGE_DAMAGED]++;
     ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);
     ret[QUO_GAUGE_SETTLED_MS] = quo_intents_settled_ms(server);
-    ret[QUO_GAUGE_EQUAL_MS] = quo_pairs_all_equal_ms(server);
+    ret[QUO_GAUGE_EQUAL_MS] = QUO_MIN(quo_pairs_all_equal_ms(server),
+                                      quo_version_ms(quo_displaced_oldest(server, UINT32_MAX)));
     count_unreachable_peers(server, ret);
     if (server->build != NULL)
         memcpy(build, server->build, QUO_MIN(strlen(server->build), sizeof build));

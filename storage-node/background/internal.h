@@ -39,6 +39,11 @@ struct quo_background {
     struct quo_changes changes;
     struct quo_intents intents;
     struct quo_settled settled;
+    /* Proxies have been asked for so many displaced writes, which count until this time. */
+    struct {
+        uint32_t asked;
+        uint64_t until_us;
+    } displaced;
     struct quo_slot_noting *notings; /* slots whose older keys are being moved to notes */
     struct quo_deferrals *deferrals;
     struct quo_dropping *dropping; /* NULL: no namespace was removed */
@@ -86,6 +91,12 @@ uint64_t quo_deferred_add_oldest_moved_ms(const struct quo_server *server, uint3
 /* [Q8] Returns the moment after which a comparison that finds the partition equal allows keys to be
  * forgotten; UINT64_MAX while it has pending deferred records. Requires a mesh. */
 uint64_t quo_deferred_add_all_done_at_us(const struct quo_server *server, uint32_t partition);
+
+/* displaced.c */
+extern const struct quo_node_task quo_displaced_task;
+/* Returns whether the partition has displaced writes that must be gone before it votes again. The
+ * task drops them within about a second. */
+bool quo_displaced_has_obsolete(const struct quo_server *server, uint32_t partition);
 
 /* debt.c, slot_notes.c, gc/removed.c */
 extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;

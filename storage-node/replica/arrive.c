@@ -16,6 +16,12 @@ bool quo_replica_is_joining(const struct quo_entry *entry, uint64_t self)
            !list_has_replica(entry->replicas, entry->n, self);
 }
 
+bool quo_replica_is_leaving(const struct quo_entry *entry, uint64_t replica)
+{
+    return entry->state != QUO_ENTRY_NORMAL &&
+           !list_has_replica(entry->next, entry->n_next, replica);
+}
+
 /* Returns whether this is still the same move, with the leaving replica now marked as gone. */
 static bool is_same_move_with_leaver_gone(const struct quo_entry *previous,
                                           const struct quo_entry *next)

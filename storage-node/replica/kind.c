@@ -18,7 +18,7 @@ static unsigned allowed(enum quo_kind kind)
     case QUO_KIND_CAS:
         return QUO_OP_QUERY | QUO_OP_PREP | QUO_OP_ACC;
     case QUO_KIND_MIXED:
-        return QUO_OP_QUERY | QUO_OP_STORE | QUO_OP_PREP | QUO_OP_ACC;
+        return QUO_OP_QUERY | QUO_OP_STORE | QUO_OP_PREP | QUO_OP_ACC | QUO_OP_RELEASE;
     }
     return 0;
 }
@@ -31,7 +31,7 @@ enum quo_status quo_replica_kind(const struct quo_namespace *ns, uint8_t carried
     if (QUO_MUTANT(NO_KIND_MASK))
         return QUO_OK;
     const unsigned flags = QUO_KIND_SETTLES_REMOVED | QUO_KIND_USES_RESERVE |
-                           (op == QUO_OP_QUERY ? QUO_KIND_OTHER_FLOORS : 0);
+                           (op == QUO_OP_QUERY ? QUO_KIND_OTHER_FLOORS | QUO_KIND_DISPLACED : 0);
     return (carried & ~flags) == (unsigned)ns->kind &&
                    ((allowed(ns->kind) | QUO_OP_DROP | QUO_OP_HEAL) & op) != 0
                ? QUO_OK

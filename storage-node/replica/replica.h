@@ -54,6 +54,8 @@ bool quo_replica_is_joining(const struct quo_entry *entry, uint64_t self);
  * none): what it holds is from an earlier membership, or from a move that was taken back. */
 bool quo_replica_must_start_empty(const struct quo_entry *previous, const struct quo_entry *next,
                                   uint64_t self);
+/* Returns whether the partition is being moved away from this one of its replicas. */
+bool quo_replica_is_leaving(const struct quo_entry *entry, uint64_t replica);
 /* Returns whether this replica must copy the others' records, in a move or in a growth. */
 bool quo_replica_must_fill(const struct quo_entry *entry, uint64_t self);
 /* Returns whether `next` takes back a growth for which this replica has copied records [K9]. */
@@ -68,9 +70,10 @@ enum quo_replica_op {
     QUO_OP_STORE = 1u << 1,
     QUO_OP_PREP = 1u << 2,
     QUO_OP_ACC = 1u << 3,
-    QUO_OP_SLOT = 1u << 4, /* of counters only */
-    QUO_OP_DROP = 1u << 5, /* the replica's own, of any kind */
-    QUO_OP_HEAL = 1u << 6, /* likewise (heal.h) */
+    QUO_OP_SLOT = 1u << 4,    /* of counters only */
+    QUO_OP_DROP = 1u << 5,    /* the replica's own, of any kind */
+    QUO_OP_HEAL = 1u << 6,    /* likewise (heal.h) */
+    QUO_OP_RELEASE = 1u << 7, /* of a displaced write */
 };
 /* `carried` is the kind the request names, `ns` our own namespace with the request's id, NULL when
  * we know none. Returns QUO_OK or QUO_BAD_KIND: the namespace is unknown, the requester believes it
@@ -187,6 +190,15 @@ struct quo_replica_verdict quo_replica_early_acc(const struct quo_replica_view *
                                                  const struct quo_replica_incoming *incoming,
                                                  struct quo_version next,
                                                  const struct quo_replica_early *early);
+
+/* [S7] Returns whether the verdict replaces a blind record that must be kept. Eventual writes up to
+ * `firm` need not be. */
+bool quo_replica_displaces(const struct quo_replica_view *view,
+                           const struct quo_replica_verdict *verdict, struct quo_version firm);
+/* Returns whether a hint of this version must be kept in the same way, after the STORE's verdict.
+ */
+bool quo_replica_keeps_hint(const struct quo_replica_view *view,
+                            const struct quo_replica_verdict *verdict, struct quo_version version);
 
 /* Dropping a delete (drop.c; api/protocol/deletes.md), which no message asks for:
  * `gone`, the version of a record that deletes its key, or had expired, at the moment of `cleared`.

@@ -1,10 +1,19 @@
 /* ACC: accepts what a read-modify-write proposes, or what a reader passes on of it. */
+#include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
+
+/* [S8] Kind mixed has no warm starts, so its `next` is free to name the blind base. */
+static bool names_firm_base(const struct quo_msg_acc *message, const struct quo_record *record)
+{
+    return (message->kind & ~(QUO_KIND_USES_RESERVE | QUO_KIND_SETTLES_REMOVED)) ==
+               QUO_KIND_MIXED &&
+           quo_version_compare(message->next, record->version) < 0;
+}
 
 static bool is_proper(const struct quo_msg_acc *message, const struct quo_record *record)
 {
     return quo_replica_is_proposal(record) &&
-           (quo_version_is_none(message->next) ||
+           (quo_version_is_none(message->next) || names_firm_base(message, record) ||
             quo_version_compare(message->next, record->version) > 0);
 }
 
@@ -41,10 +50,13 @@ static void start_acc(struct quo_server *server, uint64_t peer, uint64_t id, str
         .ns_id = message.ns,
         .sync = true,
         .version = record.version,
-        .next = message.next,
         .is_early = early != NULL,
         .record = message.record,
     };
+    if (names_firm_base(&message, &record))
+        request.firm = message.next;
+    else
+        request.next = message.next;
     if (early != NULL)
         request.early = *early;
     uint8_t key[QUO_STORAGE_KEY_MAX];

@@ -232,10 +232,9 @@ static bool give_promise(struct quo_server *server, const struct quo_data_reques
     return true;
 }
 
-/* Pins the record that is held beside a promise which is not on disk yet. QUO_OK with *ret (release
- * it), QUO_WOULD_BLOCK, or why it cannot be had. */
-static enum quo_status pin_record(struct quo_server *server, const struct quo_data_request *request,
-                                  const struct quo_unsynced *older, struct quo_pinned *ret)
+enum quo_status quo_apply_pin_record(struct quo_server *server,
+                                     const struct quo_data_request *request,
+                                     const struct quo_unsynced *older, struct quo_pinned *ret)
 {
     if (older->brings_record)
         return QUO_WOULD_BLOCK;
@@ -260,7 +259,7 @@ static void promise(struct quo_server *server, const struct quo_data_request *re
     struct quo_pinned shown = {.handle = NULL};
     enum quo_status status = QUO_OK;
     if (held->older != NULL && (verdict->value || held->older->brings_record))
-        status = pin_record(server, request, held->older, &shown);
+        status = quo_apply_pin_record(server, request, held->older, &shown);
     if (status == QUO_WOULD_BLOCK) {
         hold(server, request, held->older->group);
         return;
@@ -283,6 +282,12 @@ static void promise(struct quo_server *server, const struct quo_data_request *re
         .view = verdict->reply,
         .record = shown,
     };
+    if (request->ns->kind == QUO_KIND_MIXED) {
+        quo_reply_name_eventual(&waiter, quo_displaced_version(server, request->key));
+        waiter.versions[1] = quo_version_max(
+            held->view->promised, quo_partition_missing_promises(server, request->partition));
+        waiter.version_count = 2;
+    }
     if (QUO_MUTANT(PROMISE_NOT_SYNCED))
         holder = NULL;
     quo_reply_after(server, request, &waiter, holder, true);
@@ -323,11 +328,18 @@ void quo_apply(struct quo_server *server, const struct quo_data_request *request
         quo_slot_apply(server, request, held);
         return;
     }
+    if (request->op == QUO_OP_RELEASE) {
+        quo_displaced_apply_release(server, request, held->view);
+        return;
+    }
     struct quo_replica_verdict verdict = judge(held, request);
     if (request->op == QUO_OP_PREP && verdict.status == QUO_OK) {
         promise(server, request, &verdict, held);
         return;
     }
+    if (request->ns->kind == QUO_KIND_MIXED &&
+        !quo_displaced_prepare_write(server, request, &verdict, held))
+        return;
     struct quo_unsynced *holder = held->older;
     if (verdict.write || verdict.drop || verdict.promise != QUO_PROMISE_LEAVE) {
         /* An entry with only a promise says that the record is on disk, so it must wait for it. */

@@ -20,6 +20,7 @@
 #include "storage-node/replica/replica.h"
 #include "storage-node/replica/slot.h"
 #include "storage-node/server/arena.h"
+#include "storage-node/server/eventual/displaced.h"
 #include "storage-node/server/holes.h"
 #include "storage-node/server/horizon.h"
 #include "storage-node/server/overlay.h"
@@ -57,6 +58,7 @@ struct quo_data_request {
     bool is_early;                  /* ACC: it came as EARLY_ACC, with the condition `early` */
     struct quo_version version;     /* STORE, ACC, DROP: of the record; PREP: the ballot */
     struct quo_version next;        /* ACC */
+    struct quo_version firm;        /* ACC, RELEASE: a chosen record has this last change */
     struct quo_replica_early early;
     struct quo_replica_addition addition; /* SLOT; clock and retention are ours to fill in */
     struct quo_slice record; /* STORE, ACC; SCAN: the user's key after which it begins */
@@ -81,6 +83,8 @@ struct quo_waiter {
     uint8_t flags; /* of the reply */
     struct quo_replica_view view;
     struct quo_pinned record; /* shown with it, or the entry of WRONG_EPOCH; empty: none */
+    uint8_t version_count;    /* So many of the following go into the reply's `entry`. */
+    struct quo_version versions[2];
 };
 
 /* What was accepted for a key and is not on disk: a record, a promise or both. Lives in its group's
@@ -126,6 +130,7 @@ struct quo_group {
     size_t bytes;                   /* of keys and values in the batch */
     size_t memory;                  /* accounted to server->memory */
     bool starts;                    /* adopts the map: the server serves when it completes */
+    bool releases_displaced;        /* It deletes some displaced write. */
     bool has_horizon;               /* brings one */
     uint64_t horizon;               /* that */
     uint64_t opened_us, started_us; /* it began to gather; its commit began */
@@ -163,6 +168,7 @@ struct quo_reading {
     struct quo_load promise, record;     /* one after the other */
     bool promises;                       /* the key may have one */
     struct quo_version promised;         /* in memory, when it began: it may be on disk by now */
+    struct quo_version displaced;        /* The key had this write when a QUERY began to read. */
     /* Takes `found` over when status is QUO_OK. */
     void (*done)(struct quo_reading *reading, enum quo_status status, struct quo_found *found);
     struct quo_data_request request; /* of a QUERY */
@@ -188,6 +194,12 @@ struct quo_partition {
     bool has_leftovers; /* it is new here, and what is held of it from earlier is deleted first:
                            nobody gets answers */
     bool has_strays;    /* It may hold records that it copied for a growth that was taken back. */
+    /* Under this epoch, it leaves only when its displaced writes up to this version are released.
+     */
+    struct {
+        uint32_t epoch;
+        struct quo_version upto;
+    } owed;
 };
 
 /* Each of these reasons suspends the whole server's vote, although its partitions have theirs. */
@@ -265,6 +277,8 @@ struct quo_server {
     struct quo_live_index *live_index; /* NULL before the first such read */
     struct quo_overlay overlay;
     struct quo_horizon horizon;
+    struct quo_displaced_writes displaced;
+    uint64_t promises_from_us; /* It may lack promises from before this time; 0: it lacks none. */
     struct quo_watches watches;
     uint64_t last_line; /* The end of the list of changes, which a task keeps. */
     struct quo_snapshots snapshots;
@@ -387,6 +401,12 @@ void quo_partition_add_gc_floors_to_view(const struct quo_server *server,
                                          const struct quo_data_request *request,
                                          struct quo_replica_view *view);
 
+/* [S13] Notes that this node may lack promises from before now. */
+void quo_server_note_missing_promises(struct quo_server *server);
+/* Returns a version that no promise exceeds which this replica of the partition may lack. */
+struct quo_version quo_partition_missing_promises(const struct quo_server *server,
+                                                  uint16_t partition);
+
 /* What is promised beside the record is kept apart from it, and shown with it. */
 static inline void quo_view_add_promise(struct quo_replica_view *view, struct quo_version promised)
 {
@@ -459,6 +479,22 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
                                       const struct quo_data_request *request,
                                       const struct quo_replica_verdict *verdict,
                                       const struct quo_held *held);
+/* Pins the record that is held beside a promise which is not on disk yet. QUO_OK with *ret (release
+ * it), QUO_WOULD_BLOCK, or why it cannot be had. */
+enum quo_status quo_apply_pin_record(struct quo_server *server,
+                                     const struct quo_data_request *request,
+                                     const struct quo_unsynced *older, struct quo_pinned *ret);
+
+/* eventual/keep.c */
+
+/* [S7] Keeps the eventual write that the verdict would lose, if there is one. Returns false if the
+ * request has been answered, or waits. */
+bool quo_displaced_prepare_write(struct quo_server *server, const struct quo_data_request *request,
+                                 const struct quo_replica_verdict *verdict,
+                                 const struct quo_held *held);
+/* [S11] Carries out a request that names a chosen record. It is not answered. */
+void quo_displaced_apply_release(struct quo_server *server, const struct quo_data_request *request,
+                                 const struct quo_replica_view *view);
 
 /* reply.c */
 
@@ -466,6 +502,8 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
 void quo_reply_status(struct quo_server *server, uint64_t peer, uint64_t id,
                       enum quo_status status);
 void quo_reply_waiter(struct quo_server *server, const struct quo_waiter *answer);
+/* [S7] Names the key's newest eventual write in the answer to a QUERY or PREP of kind mixed. */
+void quo_reply_name_eventual(struct quo_waiter *answer, struct quo_version displaced);
 /* Refuses an older epoch and shows the partition's entry, but not before that one is on disk: it
  * may come to nothing, and whoever has heard of it goes by it. */
 void quo_reply_wrong_epoch(struct quo_server *server, const struct quo_data_request *request);

@@ -28,7 +28,8 @@ struct quo_key_list {
     uint64_t now_ms;            /* LIST omits keys that are gone by this time; 0 omits none */
     struct quo_passing passing; /* used only if `now_ms` is set */
     struct quo_range_names names;
-    uint8_t *heads; /* a storage key prefix for each partition */
+    uint8_t *heads;    /* a storage key prefix for each partition */
+    size_t prefix_len; /* `lo` begins with the prefix. */
     uint8_t lo[QUO_KEY_MAX + 1], hi[QUO_KEY_MAX + 1];
 };
 
@@ -116,6 +117,9 @@ static bool admit_or_refuse_list(struct quo_server *server, struct quo_key_list 
 
     if (status == QUO_OK)
         status = quo_request_check_removed(server, list->peer, ns, list->kind);
+    if (status == QUO_OK && (list->kind & QUO_KIND_DISPLACED) != 0 &&
+        quo_displaced_has_hidden(server, list->ns, quo_slice(list->lo, list->prefix_len)))
+        status = QUO_BUSY;
     if (status == QUO_OK && list->snapshot == NULL)
         status = check_partitions_listable(server, list, ns);
     else if (status == QUO_OK && !quo_snapshot_has_namespace(server, list->snapshot, ns))
@@ -334,6 +338,7 @@ static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint6
     list->value_max = QUO_MIN(message->value_max, QUO_SCAN_BYTES_MAX);
     list->names = *names;
     list->heads = NULL;
+    list->prefix_len = quo_slice_copy(list->lo, message->prefix).len;
     list->now_ms = names->is_there == NULL ? find_replica_digest_or_clock(message->entries, 0) : 0;
     if (!admit_or_refuse_list(server, list)) {
         free(list);

@@ -54,3 +54,22 @@ struct quo_version quo_server_sealed_gc_floor(const struct quo_server *server, u
 {
     return server->partitions[partition].floors[quo_floor_set_of(server, ns_id)].sealed;
 }
+
+void quo_server_note_missing_promises(struct quo_server *server)
+{
+    server->promises_from_us = QUO_MAX(quo_mono_us(server->env), 1);
+}
+
+struct quo_version quo_partition_missing_promises(const struct quo_server *server,
+                                                  uint16_t partition)
+{
+    const bool lacks_now =
+        server->holes != NULL || server->partitions[partition].entry.state != QUO_ENTRY_NORMAL;
+    if ((!lacks_now && server->promises_from_us == 0) || QUO_MUTANT(HISTORY_ACROSS_MOVES))
+        return QUO_VERSION_NONE;
+    const uint64_t age_ms =
+        lacks_now ? 0 : (quo_mono_us(server->env) - server->promises_from_us) / 1000;
+    /* Another replica's clock may have been ahead of this one, and a ballot ahead of that. */
+    const uint64_t now_ms = quo_wall_ms(server->env) + 2 * QUO_SKEW_MAX_MS;
+    return (struct quo_version){.hlc = (now_ms - QUO_MIN(now_ms, age_ms)) << 16};
+}

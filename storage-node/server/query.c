@@ -1,8 +1,10 @@
 /* QUERY: shows the durable record of a key. */
 #include "storage-node/server/internal.h"
 
+/* `displaced` is a write that may have been released since the record was read, or none. */
 static void answer(struct quo_server *server, const struct quo_data_request *request,
-                   const struct quo_replica_view *view, struct quo_slice record)
+                   const struct quo_replica_view *view, struct quo_slice record,
+                   struct quo_version displaced)
 {
     struct quo_replica_view shown = *view;
     if (!quo_holes_may_answer_request(server, request, view)) {
@@ -12,18 +14,28 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
     quo_partition_add_gc_floors_to_view(server, request, &shown);
     quo_horizon_add_promises_to_view(server, request, &shown);
     struct quo_replica_verdict verdict = quo_replica_query(&shown, request->value_max);
-    uint8_t flags = QUO_REPLY_DURABLE;
-    if (verdict.value)
-        flags |= QUO_REPLY_VALUE;
-    else
-        record = quo_slice(NULL, 0);
-    quo_reply_record(server, request, flags, &verdict.reply, record);
+    struct quo_waiter reply = {.peer = request->peer,
+                               .id = request->id,
+                               .flags = QUO_REPLY_DURABLE,
+                               .view = verdict.reply};
+    const struct quo_displaced *write =
+        (request->kind & QUO_KIND_DISPLACED) != 0 ? quo_displaced_find(server, request->key) : NULL;
+    if (request->ns->kind == QUO_KIND_MIXED)
+        quo_reply_name_eventual(
+            &reply, quo_version_max(displaced, quo_displaced_version(server, request->key)));
+    if (write != NULL && quo_version_equal(write->version, reply.versions[0])) {
+        reply.record.bytes = write->record;
+    } else if (verdict.value) {
+        reply.flags |= QUO_REPLY_VALUE;
+        reply.record.bytes = record;
+    }
+    quo_reply_waiter(server, &reply);
 }
 
 static void answer_found(struct quo_server *server, const struct quo_data_request *request,
-                         struct quo_found *found)
+                         struct quo_found *found, struct quo_version displaced)
 {
-    answer(server, request, &found->view, found->record.bytes);
+    answer(server, request, &found->view, found->record.bytes, displaced);
     quo_found_release(server, found);
 }
 
@@ -36,7 +48,7 @@ static bool answer_unsynced(struct quo_server *server, const struct quo_data_req
     struct quo_unsynced *unsynced = QUO_CONTAINER_OF(entry, struct quo_unsynced, entry);
     if (!unsynced->brings_record)
         return false;
-    answer(server, request, &unsynced->view, unsynced->record);
+    answer(server, request, &unsynced->view, unsynced->record, QUO_VERSION_NONE);
     return true;
 }
 
@@ -51,7 +63,7 @@ static void loaded(struct quo_reading *reading, enum quo_status status, struct q
     } else if (!quo_request_admit(server, request)) {
         quo_found_release(server, found);
     } else {
-        answer_found(server, request, found);
+        answer_found(server, request, found, reading->displaced);
     }
     quo_reading_recycle(reading);
 }
@@ -66,6 +78,7 @@ static void start_load(struct quo_server *server, const struct quo_data_request 
     }
     reading->request = *request;
     reading->request.key = quo_slice(reading->key, reading->key_len);
+    reading->displaced = quo_displaced_version(server, request->key);
     reading->done = loaded;
     quo_reading_start(reading);
 }
@@ -85,6 +98,11 @@ void quo_query_run(struct quo_server *server, const struct quo_data_request *cam
             quo_reply_status(server, request->peer, request->id, QUO_BUSY);
         return;
     }
+    if ((request->kind & QUO_KIND_DISPLACED) != 0 && quo_user_key(request->key).len == 0 &&
+        quo_displaced_holds_up_move(server, request->partition)) {
+        quo_reply_status(server, request->peer, request->id, QUO_BUSY);
+        return;
+    }
     if (QUO_MUTANT(READ_UNSYNCED) && answer_unsynced(server, request))
         return;
     if (server->partitions[request->partition].acked_sequence > server->stored_sequence &&
@@ -95,7 +113,7 @@ void quo_query_run(struct quo_server *server, const struct quo_data_request *cam
     struct quo_found found;
     enum quo_status status = quo_read_now(server, request->key, promises, &found);
     if (status == QUO_OK)
-        answer_found(server, request, &found);
+        answer_found(server, request, &found, QUO_VERSION_NONE);
     else if (status == QUO_WOULD_BLOCK)
         start_load(server, request, promises);
     else

@@ -79,9 +79,23 @@ static struct quo_msg_reply reply_of(enum quo_status status, uint8_t flags,
     };
 }
 
+void quo_reply_name_eventual(struct quo_waiter *answer, struct quo_version displaced)
+{
+    if (!quo_version_is_none(displaced))
+        answer->flags |= QUO_REPLY_DISPLACED;
+    answer->versions[0] =
+        answer->view.blind ? quo_version_max(answer->view.version, displaced) : displaced;
+    answer->version_count = !quo_version_is_none(answer->versions[0]);
+}
+
 void quo_reply_waiter(struct quo_server *server, const struct quo_waiter *answer)
 {
     struct quo_msg_reply reply = reply_of(answer->status, answer->flags, &answer->view);
+    uint8_t versions[QUO_COUNT(answer->versions) * QUO_VERSION_SIZE];
+    for (size_t i = 0; i < answer->version_count; i++) {
+        quo_version_encode(answer->versions[i], versions + i * QUO_VERSION_SIZE);
+        reply.entry = quo_slice(versions, (i + 1) * QUO_VERSION_SIZE);
+    }
     if (answer->status == QUO_WRONG_EPOCH)
         reply.entry = answer->record.bytes;
     else

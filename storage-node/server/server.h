@@ -154,6 +154,7 @@ struct quo_server_stats {
     _Atomic uint64_t exchange_requests, exchange_bytes; /* sent; sent and received */
     _Atomic uint64_t differences;                       /* keys that were found to differ */
     _Atomic uint64_t mends_pushed, mends_pulled, mends_failed;
+    _Atomic uint64_t displaced;   /* eventual writes that were kept beside their records */
     _Atomic uint64_t mends_asked; /* of proxies; counted as failed, too */
     _Atomic uint64_t woken;       /* proxies that were told of a change they waited for */
     /* Collections of deletes that this node ran for a partition, by their end. */

@@ -152,6 +152,13 @@ class StrictReplays(Replays):
 
 
 class Mixed(ClusterTest):
+    def test_a_blind_write_of_a_new_key_has_nothing_to_forget(self):
+        self.assertEqual(self.client.put(self.prefix, b"draft", "w=3&dw=1").status, 204)
+        name = new_key()
+        first, again = (self.client.put(self.prefix, b"final", headers=name) for _ in range(2))
+        self.assertEqual((first.status, again.status), (204, 204), first)
+        self.assertEqual(first.headers["ETag"], again.headers["ETag"])
+
     def test_a_blind_write_forgets(self):
         name = new_key()
         self.assertEqual(self.client.put(self.prefix, b"keyed", headers=name).status, 204)

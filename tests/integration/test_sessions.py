@@ -292,6 +292,38 @@ class Outages(ClusterTest):
         self.assertEqual(self.ask("POST", "counters/default", ":add", {"by": 1}).json["value"], 101)
         self.assert_collections_are_seen()
 
+    def test_no_refusal_undoes_what_one_disk_has_acknowledged(self):
+        def ask(method, key, query, body=None, headers=None):
+            return self.client.request(method, f"/v1/kv/default/{self.prefix}{key}?{query}", body,
+                                       headers)
+
+        def list_own():
+            page = self.session.request(
+                "GET", f"/v1/kv/default?prefix={self.prefix}listed&level=session")[0]
+            return page.status != 503 and page
+
+        keys = ("listed", "own", "counted", "deleted", "untouched")
+        for key in keys:
+            self.assertEqual(ask("PUT", key, "level=all", "1").status, 204)
+        self.run_only(0)
+        tags = {key: self.ask("PUT", "kv/default", key, 2).headers["ETag"] for key in keys[:2]}
+        tags |= {key: ask("PUT", key, "w=1&ttl=1h", "2").headers["ETag"] for key in keys[2::2]}
+        self.assertEqual(ask("DELETE", "deleted", "w=1").status, 204)
+        self.run_only(1, 2)
+        for key in keys:
+            refused = ask("PUT", key, "level=strong", "3", {"If-None-Match": "*", **new_key()})
+            self.assertEqual(refused.status, 412, refused)
+        self.assertEqual(self.ask("GET", "kv/default", "own").slug, "session-unsatisfied")
+        self.run_only(0, 1, 2)
+        page = wait_until(list_own, 30, "a listing")
+        self.assertEqual([item["etag"].strip('"') for item in page.json["keys"]],
+                         [tags["listed"].strip('"')])
+        for key, read in (("own", self.ask("GET", "kv/default", "own")),
+                          ("counted", ask("GET", "counted", "r=3"))):
+            self.assertEqual((read.body, read.headers["ETag"]), (b"2", tags[key]))
+        self.assertEqual(ask("GET", "deleted", "r=3").status, 404)
+        wait_until(lambda: ask("GET", "untouched", "r=2").body == b"2", 150, "the adoption")
+
     def test_a_session_needs_all_replicas_only_until_they_are_compared(self):
         self.client.put(self.prefix, "x", "level=all")
         self.session.get("none")

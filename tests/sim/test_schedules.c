@@ -456,7 +456,8 @@ TEST(t16_only_what_is_chosen_is_noted)
 }
 
 /* Only A has an eventual write, and B and C have promised a higher ballot. The key is settled, with
- * A either last to promise or cut off from that proxy. Returns whether the write survives. */
+ * A either last to promise or cut off from that proxy. Returns whether the repair has left the
+ * write unhidden, as it must while an older release keeps no displaced writes. */
 static bool survives_repair(bool is_cut_off)
 {
     struct script s = script_begin(world, QUO_KIND_MIXED, 2, 2);
@@ -475,11 +476,13 @@ static bool survives_repair(bool is_cut_off)
     script_flush_with(&s, 2, BC);
     script_flush(&s, 2);
     assert_true(settle->answered);
+    const bool has_survived =
+        settle->verdict != QUO_VERDICT_FOUND || settle->told.value == blind->seen.value;
 
     const struct sim_op *get = script_call(&s, 3, QUO_HISTORY_GET, QUO_LEVEL_ALL);
     go_on(&s, 3, SCRIPT_ALL);
     assert_int_equal(get->verdict, QUO_VERDICT_FOUND);
-    const bool has_survived = get->seen.value == blind->seen.value;
+    assert_int_equal(get->seen.value, blind->seen.value);
     assert_int_equal(script_end(&s), SIM_HELD);
     return has_survived;
 }
@@ -492,6 +495,32 @@ TEST(t17_repair_keeps_an_eventual_write)
     assert_false(survives_repair(false));
     quo_mutant_planted = QUO_MUTANT_HOLDER_NOT_REACHED;
     assert_false(survives_repair(true));
+}
+
+/* B has missed a keyed write, and an eventual one erases it everywhere. With C down, only A's
+ * promise tells that there was any. Returns whether a keyed write is then applied. */
+static bool takes_keyed_write_after_blind(bool had_keyed_write)
+{
+    struct script s = script_begin(world, QUO_KIND_MIXED, 2, 2);
+    if (had_keyed_write)
+        finish_with(&s, 0, script_once(&s, 0, NULL), 1u << SCRIPT_A | 1u << SCRIPT_C);
+    const struct sim_op *blind = script_call(&s, 1, QUO_HISTORY_PUT, QUO_LEVEL_EVENTUAL);
+    script_flush(&s, 1);
+    const struct sim_sight base = script_sight(&s, blind, SCRIPT_A);
+    const struct sim_op *keyed = script_once(&s, 2, &base);
+    assert_true(script_exchange(&s, 2, SCRIPT_A, PREP));
+    finish_with(&s, 2, keyed, 1u << SCRIPT_A | 1u << SCRIPT_B);
+    const bool is_applied = keyed->verdict == QUO_VERDICT_WRITTEN;
+    assert_int_equal(script_end(&s), SIM_HELD);
+    return is_applied;
+}
+
+TEST(a_keyed_write_follows_a_blind_one_only_if_that_has_erased_nothing)
+{
+    assert_true(takes_keyed_write_after_blind(false));
+    assert_false(takes_keyed_write_after_blind(true));
+    quo_mutant_planted = QUO_MUTANT_HISTORY_BY_ONE_PROMISE;
+    assert_true(takes_keyed_write_after_blind(true));
 }
 
 TEST(a_blind_write_takes_no_promise_back)

@@ -73,6 +73,9 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_recall_idempotency_notes(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_NOTE) {
         quo_rmw_store_idempotency_notes(rmw, event->notes, event->now_us, effects);
+    } else if (rmw->options.purpose != QUO_RMW_WRITE &&
+               quo_fetch_hides(&rmw->fetch, &rmw->promises, rmw->promises.eventual)) {
+        quo_rmw_fetch_hidden(rmw, event->now_us, effects);
     } else if (is_same && may_skip_accept(rmw, decision)) {
         quo_rmw_succeed(rmw, effects);
     } else if (rmw->warm && decision != QUO_DECISION_WRITE) {
@@ -134,6 +137,8 @@ static void on_reply(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_on_note_reply(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_ACC)
         quo_rmw_on_ack(rmw, event, effects);
+    else if (rmw->phase == QUO_RMW_ADOPT)
+        quo_rmw_on_hidden(rmw, event, effects);
 }
 
 /* No reply will come from these. */
@@ -144,6 +149,10 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
 
     if (members == 0)
         return;
+    if (rmw->phase == QUO_RMW_ADOPT) {
+        quo_rmw_on_preempted(rmw, event->now_us, effects);
+        return;
+    }
     if (rmw->phase == QUO_RMW_ACC && event->type == QUO_EVENT_FAILED)
         rmw->maybe |= members;
     for (uint8_t i = 0; i < rmw->plan.count; i++) {
@@ -176,6 +185,8 @@ static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_begin_two_phase_ballot(rmw, effects);
     } else if (rmw->phase == QUO_RMW_HELD && event->now_us >= rmw->wake_us) {
         quo_rmw_poll_held_key(rmw, event->now_us, effects);
+    } else if (rmw->phase == QUO_RMW_ADOPT && event->now_us >= rmw->wake_us) {
+        quo_rmw_on_preempted(rmw, event->now_us, effects);
     } else if (rmw->phase == QUO_RMW_PREP) {
         if (event->now_us >= rmw->found_until_us)
             rmw->found_until_us = 0;
@@ -259,7 +270,7 @@ static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effe
     if (quo_rmw_is_over(rmw, now_us, effects) ||
         (!rmw->options.forward_first && is_hopeless(rmw, effects)))
         return;
-    if (!quo_version_is_none(rmw->options.found))
+    if (!quo_version_is_none(rmw->options.found) || !quo_version_is_none(rmw->options.hidden))
         rmw->found_until_us = now_us + (rmw->deadline_us - QUO_MIN(now_us, rmw->deadline_us)) / 2;
     rmw->warm = quo_rmw_may_use_warm_promises(rmw) &&
                 quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
@@ -351,7 +362,7 @@ uint64_t quo_rmw_deadline(const struct quo_rmw *rmw)
         return UINT64_MAX;
     if (rmw->answered)
         return rmw->deadline_us;
-    if (rmw->phase == QUO_RMW_BACKOFF || rmw->phase == QUO_RMW_HELD)
+    if (rmw->phase == QUO_RMW_BACKOFF || rmw->phase == QUO_RMW_HELD || rmw->phase == QUO_RMW_ADOPT)
         return QUO_MIN(rmw->deadline_us, rmw->wake_us);
     if (rmw->split_until_us != 0)
         return QUO_MIN(rmw->deadline_us, rmw->split_until_us);
@@ -374,6 +385,8 @@ quo_members quo_rmw_waiting(const struct quo_rmw *rmw)
         return rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);
     if (rmw->phase == QUO_RMW_DOUBT)
         return rmw->doubt.silent;
+    if (rmw->phase == QUO_RMW_ADOPT && !rmw->answered)
+        return QUO_MEMBER(rmw->promises.eventual_at);
     return 0;
 }
 

@@ -21,6 +21,9 @@
  * If the first, local promises lack only one more, the change is applied at once, and one
  * replica elsewhere gets an early ACC while PREP goes on (rmw_early.c).
  *
+ * If the promises of a read name an eventual write that the base hides, ADOPT fetches it before
+ * ACC.
+ *
  * If a write of several keys holds the key, HELD reads it now and then, and begins again when the
  * record has changed.
  *
@@ -67,6 +70,7 @@ struct quo_rmw_options {
     struct quo_version seen;    /* what it has seen */
     /* The eventual write that the read found, which Rs promises may not show; or none [V5]. */
     struct quo_version found;
+    struct quo_version hidden; /* The same goes for this one, which is not the newest record. */
     /* What is recorded is kept for a time that is counted from the ballot's: one that is more than
      * QUO_SKEW_MAX_MS below the clocks of all who promise it is refused, with QUO_SKEW. */
     bool dated;
@@ -97,6 +101,7 @@ enum quo_rmw_phase {
     QUO_RMW_FORWARD,
     QUO_RMW_DOUBT,
     QUO_RMW_HELD,
+    QUO_RMW_ADOPT,
 };
 
 enum quo_early { QUO_EARLY_NONE = 0, QUO_EARLY_POSSIBLE, QUO_EARLY_APPLYING, QUO_EARLY_SENT };
@@ -123,7 +128,7 @@ struct quo_rmw {
     uint32_t preempted;
     uint32_t held;          /* looks at the key while a write of several keys held it */
     uint64_t held_since_us; /* HELD */
-    uint64_t wake_us;       /* BACKOFF, HELD */
+    uint64_t wake_us;       /* BACKOFF, HELD, ADOPT */
 
     struct quo_query promises; /* of this ballot */
     struct quo_fetch fetch;
@@ -139,6 +144,12 @@ struct quo_rmw {
         uint16_t ack_round; /* Once the others have got their ACC, its answer counts as theirs. */
         struct quo_version base, floor;
     } early;
+
+    bool has_adopted; /* This ballot's record has the value of a hidden write. */
+    /* The blind record `by` has erased no operation above `upto` [S13]. */
+    struct {
+        struct quo_version by, upto;
+    } erased;
 
     struct quo_notes notes;
     struct quo_tally noted;            /* RECALL, NOTE */

@@ -14,6 +14,7 @@ void quo_rmw_open_accept(struct quo_rmw *rmw)
 void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     const quo_members early = rmw->early.state == QUO_EARLY_SENT ? rmw->asked : 0;
+    const struct quo_version firm = early == 0 ? quo_rmw_firm_base(rmw) : QUO_VERSION_NONE;
 
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
@@ -32,6 +33,7 @@ void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
         struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_ACC);
         effect->member = rmw->plan.order[i];
         effect->version = rmw->next;
+        effect->of_blind = firm;
     }
 }
 

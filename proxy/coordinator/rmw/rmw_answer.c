@@ -114,7 +114,7 @@ void quo_rmw_answer_unknown(struct quo_rmw *rmw, struct quo_effects *effects)
 
 void quo_rmw_succeed(struct quo_rmw *rmw, struct quo_effects *effects)
 {
-    bool is_deleted = quo_version_is_none(rmw->promises.newest) ||
+    bool is_deleted = (quo_version_is_none(rmw->promises.newest) && !rmw->has_adopted) ||
                       (rmw->fetch.kept_flags & QUO_RECORD_TOMBSTONE) != 0;
 
     quo_rmw_receipt(rmw)->version = rmw->promises.newest;

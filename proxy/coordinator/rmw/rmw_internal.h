@@ -5,6 +5,7 @@
  *   rmw_prepare.c  phase one: promises, and the bytes of the newest record
  *   rmw_early.c    phase two at one replica, before phase one has ended
  *   rmw_notes.c    between them, if operations of the key are noted: what is known of this one
+ *   rmw_adopt.c    between them, what eventual writes of the key call for
  *   rmw_accept.c   phase two
  *   rmw_doubt.c    whether an ACC that was lost may be on some replica
  *   rmw_answer.c   how it ends
@@ -116,6 +117,17 @@ void quo_rmw_judge_early_accept_promises(struct quo_rmw *rmw, uint64_t now_us,
 /* Returns whether the event was about the early ACC alone, and has been handled. May answer. */
 bool quo_rmw_handle_early_accept_reply(struct quo_rmw *rmw, const struct quo_event *event,
                                        struct quo_effects *effects);
+
+/* rmw_adopt.c */
+
+/* [S8] Returns the version of the base if it is blind and on a write quorum, and otherwise none. */
+struct quo_version quo_rmw_firm_base(const struct quo_rmw *rmw);
+/* [S13] Returns the version up to which a blind base may have erased operations. */
+struct quo_version quo_rmw_erased_upto(struct quo_rmw *rmw);
+/* [S9] These ask for the hidden write that the promises name, and adopt it. Both may answer. */
+void quo_rmw_fetch_hidden(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+void quo_rmw_on_hidden(struct quo_rmw *rmw, const struct quo_event *event,
+                       struct quo_effects *effects);
 
 /* rmw_held.c */
 

@@ -11,6 +11,7 @@ void quo_rmw_apply(struct quo_rmw *rmw, struct quo_effects *effects)
     effect->version = rmw->ballot;
     effect->first = quo_version_is_none(rmw->first) ? rmw->ballot : rmw->first;
     effect->sent = rmw->sent;
+    effect->of_blind = quo_rmw_erased_upto(rmw);
     effect->floor = rmw->promises.floor;
     effect->nothing = !rmw->warm && quo_version_is_none(rmw->promises.newest);
 }
@@ -65,8 +66,10 @@ static bool is_behind_time(struct quo_rmw *rmw, struct quo_effects *effects)
 static bool misses_found(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     const bool has_time = now_us < rmw->found_until_us;
+    const bool shows_found = quo_version_compare(rmw->promises.newest, rmw->options.found) >= 0;
 
-    if (quo_version_compare(rmw->promises.newest, rmw->options.found) >= 0)
+    if (shows_found && (quo_version_compare(rmw->promises.eventual, rmw->options.hidden) >= 0 ||
+                        !quo_fetch_hides(&rmw->fetch, &rmw->promises, rmw->options.hidden)))
         return false;
     if (has_time && (quo_query_waiting(&rmw->promises) & rmw->plan.up) != 0)
         return true;
@@ -74,7 +77,7 @@ static bool misses_found(struct quo_rmw *rmw, uint64_t now_us, struct quo_effect
         quo_rmw_on_preempted(rmw, now_us, effects);
         return true;
     }
-    if (rmw->options.purpose == QUO_RMW_READ || quo_plan_is_moving(&rmw->plan))
+    if (shows_found || rmw->options.purpose == QUO_RMW_READ || quo_plan_is_moving(&rmw->plan))
         return false;
     quo_rmw_fail(rmw, &rmw->promises.replies, effects);
     return true;
@@ -116,6 +119,7 @@ void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
     quo_fetch_reset(&rmw->fetch);
     /* What an earlier ballot was applied to, the driver need not have kept. */
     rmw->fetch.kept = QUO_VERSION_NONE;
+    rmw->has_adopted = false;
     quo_query_begin(&rmw->promises, &rmw->plan, &options, effects);
     /* A set that is smaller than the quorum. */
     quo_rmw_judge_promises(rmw, now_us, effects);

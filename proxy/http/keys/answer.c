@@ -110,7 +110,7 @@ struct story {
     int64_t value; /* The value of a counter that refused the addition. */
 };
 
-/* A blind write is recognised by its version. Once the record is newer, the write can never become
+/* A blind write is recognised by its version. After a later change, the write can never become
  * visible, and nobody can tell whether it ever was. */
 static struct story outcome_of_blind_write(const struct quo_record *record,
                                            struct quo_version version)
@@ -119,7 +119,7 @@ static struct story outcome_of_blind_write(const struct quo_record *record,
 
     if (record != NULL && quo_version_equal(record->changed, version))
         ret.state = QUO_OPERATION_APPLIED;
-    else if (record != NULL && quo_version_compare(record->version, version) > 0)
+    else if (record != NULL && quo_version_compare(record->changed, version) > 0)
         ret.state = QUO_OPERATION_EXPIRED;
     return ret;
 }

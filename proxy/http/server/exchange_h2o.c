@@ -230,6 +230,8 @@ static void apply_session(struct quo_http_exchange *exchange, struct quo_parsed 
     if (quo_token_is_weak(&exchange->token))
         quo_token_make_firm(&exchange->token, quo_service_equal_ms(service),
                             quo_service_now_ms(service));
+    else
+        quo_service_refresh_equal(service);
     quo_session_apply_to_job(&exchange->token, parsed->ns, &parsed->consistency);
 }
 

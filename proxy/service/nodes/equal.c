@@ -4,9 +4,19 @@
 #include "proxy/service/state.h"
 
 #define ASK_AGAIN_US 5000000u
+#define REFRESH_US 55000000u
 #define TIMEOUT_MS 1000u
 
-/* Both nodes of a pair know when they were equal, so one node's report may be old or missing. */
+static bool has_mixed_namespace(const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < map->namespace_count; i++)
+        if (map->namespaces[i].kind == QUO_KIND_MIXED)
+            return true;
+    return false;
+}
+
+/* Both nodes of a pair know when they were equal, so one node's report may be old or missing. But
+ * only a node itself knows of its displaced writes [S12]. */
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_service *service = context;
@@ -23,8 +33,9 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
         second_ms = QUO_MIN(second_ms, QUO_MAX(earliest_ms, ms));
         earliest_ms = QUO_MIN(earliest_ms, ms);
     }
-    if (second_ms != 0 && count > 1)
-        service->equal.ms = second_ms;
+    const uint64_t ms = has_mixed_namespace(service->map) ? earliest_ms : second_ms;
+    if (ms != 0 && count > 1)
+        service->equal.ms = ms;
 }
 
 static void ask_nodes_if_due(struct quo_service *service)
@@ -41,6 +52,12 @@ uint64_t quo_service_equal_ms(struct quo_service *service)
 {
     ask_nodes_if_due(service);
     return service->equal.ms;
+}
+
+void quo_service_refresh_equal(struct quo_service *service)
+{
+    if (quo_mono_us(service->env) >= service->equal.ask_us + REFRESH_US)
+        ask_nodes_if_due(service);
 }
 
 void quo_equal_measure_distances(struct quo_service *service, const struct quo_plan *plan)

@@ -5,6 +5,7 @@
 #include "api/list.h"
 #include "api/rpc/deferred.h"
 #include "proxy/change/intent.h"
+#include "proxy/service/drive.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
@@ -112,6 +113,30 @@ static void on_intent_read(void *context, const struct quo_response *response)
     end_mend(context, QUO_UNAVAILABLE);
 }
 
+/* [S11] All replicas are told, because another one's request for this key would now be refused. */
+static void release_displaced_writes(const struct quo_mend_request *mend,
+                                     const struct quo_record *chosen)
+{
+    struct quo_service *service = mend->service;
+    const struct quo_namespace *ns = find_consensus_ns(service, mend->ns);
+    const struct quo_slice key = quo_slice(mend->key, mend->key_len);
+    struct quo_plan plan;
+
+    if (ns == NULL || ns->kind != QUO_KIND_MIXED)
+        return;
+    const struct quo_msg_release message = {
+        .partition = quo_map_partition(service->map, mend->ns, key),
+        .ns = mend->ns,
+        .version = chosen->version,
+        .changed = chosen->changed,
+        .key = key,
+    };
+    quo_drive_plan(service, message.partition, ns, &plan);
+    for (uint8_t i = 0; i < plan.count; i++)
+        if (quo_service_node_knows(service, plan.peer[i], QUO_PROTOCOL_DISPLACED))
+            (void)quo_send_release(service->transport, plan.peer[i], 0, &message);
+}
+
 /* While a release without intents is connected, nodes accept no record that has one, not even
  * again. Reading it is enough to have the intent settled. */
 static void on_key_settled_by_paxos(void *context, const struct quo_response *response)
@@ -122,6 +147,8 @@ static void on_key_settled_by_paxos(void *context, const struct quo_response *re
         submit_read(mend, QUO_REQUEST_GET, on_intent_read);
         return;
     }
+    if (is_successful_read(response))
+        release_displaced_writes(mend, &response->record);
     quo_count(&mend->service->stats.mends, is_successful_read(response));
     schedule_settle_if_intent_old(mend, &response->record);
     end_mend(mend, is_successful_read(response) ? QUO_OK : QUO_UNAVAILABLE);

@@ -138,13 +138,24 @@ static struct quo_msg_scan make_question(const struct quo_scanning *scanning,
     return (struct quo_msg_scan){
         .partition = scanning->partition,
         .ns = quo_collection_ns(scanning->ns->id, scanning->collection),
-        .kind = (uint8_t)plan->kind,
+        .kind = quo_scan_kind(scanning->service, scanning->ns, &scanning->want),
         .entry = quo_entry_encode_to_slice(&plan->entry, entry),
         .value_max = scanning->value_max,
         .count_max = count_wanted(scanning),
         .prefix = quo_slice(scanning->prefix, scanning->prefix_len),
         .after = quo_slice(scanning->from, scanning->from_len),
     };
+}
+
+uint8_t quo_scan_kind(const struct quo_service *service, const struct quo_namespace *ns,
+                      const struct quo_consistency *want)
+{
+    bool is_marked = want->session.r != 0 && quo_scan_seeks_hidden(ns, want);
+
+    for (uint32_t i = 0; is_marked && i < service->map->node_count; i++)
+        is_marked = !service->liveness.peers[i].up ||
+                    quo_service_node_knows(service, i, QUO_PROTOCOL_DISPLACED);
+    return (uint8_t)(ns->kind | (is_marked ? QUO_KIND_DISPLACED : 0));
 }
 
 uint64_t quo_scan_now_ms(const struct quo_service *service, const struct quo_consistency *want)

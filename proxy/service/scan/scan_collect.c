@@ -354,6 +354,9 @@ static enum quo_status merge_all(struct quo_service *service, struct quo_scannin
             look_closer(scanning, item.key);
             return QUO_OK;
         }
+        /* A listing reads such a key separately, like one that a batch holds. */
+        if (merge.hides && quo_scan_seeks_hidden(scanning->ns, &scanning->want))
+            item.flags |= QUO_RECORD_INTENT;
         enum quo_status status = QUO_OK;
         if (!is_only_left_out(scanning, &merge, &item) &&
             note_item(service, scanning, round, &item, merge.behind))

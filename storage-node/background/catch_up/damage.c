@@ -96,6 +96,7 @@ static void register_new_hole(struct quo_hole_watcher *watcher, uint64_t id,
     copy_hole_bounds(lost, hole);
     lost->next = server->holes;
     server->holes = lost;
+    quo_server_note_missing_promises(server);
     invalidate_trees_in_hole(server, lost);
     quo_count(&server->stats.holes, 1);
 }

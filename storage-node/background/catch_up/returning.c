@@ -61,6 +61,7 @@ void quo_returning_resume_voting(struct quo_server *server, uint32_t partition)
         return;
     server->partitions[partition].has_forgotten = false;
     server->partitions[partition].horizon = 0;
+    quo_server_note_missing_promises(server);
     v->returning[partition].is_due = false;
     v->count--;
     v->unstored = true;
@@ -76,7 +77,8 @@ static void resume_voting_if_caught_up(struct quo_server *server, uint32_t parti
     if (!quo_return_has_caught_up_with_all(&server->background->voting->returning[partition].caught,
                                            &server->partitions[partition].entry, server->replica) ||
         !adopt_peer_gc_floors(server, partition, QUO_FLOORS_PLAIN) ||
-        !adopt_peer_gc_floors(server, partition, QUO_FLOORS_CAS))
+        !adopt_peer_gc_floors(server, partition, QUO_FLOORS_CAS) ||
+        quo_displaced_has_obsolete(server, partition))
         return;
     quo_returning_resume_voting(server, partition);
 }

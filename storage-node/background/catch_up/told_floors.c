@@ -107,8 +107,11 @@ void quo_peer_gc_floors_ask(struct quo_server *server, uint32_t partition, uint6
         .entry = quo_entry_encode_to_slice(entry, carried),
         .count_max = 1,
     };
-    const struct quo_msg_query query = {
+    struct quo_msg_query query = {
         .partition = scan.partition, .ns = scan.ns, .kind = scan.kind, .entry = scan.entry};
+    if (quo_replica_is_joining(entry, server->replica) &&
+        quo_ask_replica_knows(server, replica, QUO_PROTOCOL_DISPLACED))
+        query.kind |= QUO_KIND_DISPLACED;
     const uint64_t id = quo_ask_begin_question(server, &asked->question, QUO_MESH_FLOORS,
                                                record_peer_gc_floor, ANSWER_US);
     asked->partition = partition;

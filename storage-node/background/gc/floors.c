@@ -297,6 +297,11 @@ void quo_floors_ask(struct quo_server *server, struct quo_data_request *request,
     if (status == QUO_OK && (stage == QUO_FLOOR_READY || stage == QUO_FLOOR_CONFIRM) &&
         unheld_us(server, request->partition) > quo_mono_us(server->env))
         status = QUO_BUSY;
+    /* [S12] Such a write could be adopted after a later delete has been dropped. */
+    if (status == QUO_OK && (stage == QUO_FLOOR_CONFIRM || stage == QUO_FLOOR_SEAL) &&
+        quo_version_compare(quo_displaced_oldest(server, request->partition), asked->floor) <= 0 &&
+        !QUO_MUTANT(SEALED_BESIDE_DISPLACED))
+        status = QUO_BUSY;
     if (status == QUO_OK && stage == QUO_FLOOR_READY)
         status = ready(server, request->partition);
     if (status == QUO_OK && stage == QUO_FLOOR_CONFIRM)

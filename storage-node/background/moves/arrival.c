@@ -111,7 +111,9 @@ static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t pa
         known += gate;
         if (up && !is_same)
             quo_exchanges_hurry(server, partition, replica);
-        if (up && !gate)
+        /* [S12] The comparison may displace writes, for which a leaving replica withholds its gate.
+         */
+        if (up && !gate && (is_same || !quo_replica_is_leaving(entry, replica)))
             quo_peer_gc_floors_ask(server, partition, replica, true);
     }
     if (QUO_MUTANT(FILLED_FROM_ONE))

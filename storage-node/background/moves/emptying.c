@@ -249,7 +249,8 @@ static void read_next_page_or_finish(struct quo_server *server)
     const struct quo_partition *ours = &server->partitions[emptying->partition];
     if (emptying->family < QUO_COUNT(families))
         start_page_read(server);
-    else if (has_reads_of_deleted_keys(server, emptying->partition))
+    else if (has_reads_of_deleted_keys(server, emptying->partition) ||
+             quo_displaced_has_obsolete(server, emptying->partition))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else if (emptying->found || ours->has_leftovers || ours->has_strays ||
              quo_floors_have_gate(ours->floors))

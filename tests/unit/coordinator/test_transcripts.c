@@ -234,6 +234,9 @@ static void print_effect(struct script *s, const struct quo_effect *e)
     case QUO_EFFECT_ACC:
         print_send(s, e);
         return;
+    case QUO_EFFECT_ADOPT:
+        put(s, "adopt\n");
+        return;
     case QUO_EFFECT_KEEP:
         put(s, "keep\n");
         return;

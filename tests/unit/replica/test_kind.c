@@ -30,7 +30,7 @@ TEST(test_requester_with_another_kind_is_stale)
         for (unsigned carried = 0; carried <= UINT8_MAX; carried++) {
             struct quo_namespace ns = {.id = 1, .kind = (enum quo_kind)ours};
             assert_int_equal(quo_replica_kind(&ns, (uint8_t)carried, QUO_OP_QUERY),
-                             (carried & 0x2fu) == ours ? QUO_OK : QUO_BAD_KIND);
+                             (carried & 0x27u) == ours ? QUO_OK : QUO_BAD_KIND);
             /* No write may choose the floors that judge it. */
             assert_int_equal(quo_replica_kind(&ns, (uint8_t)carried, QUO_OP_DROP),
                              (carried & 0x3fu) == ours ? QUO_OK : QUO_BAD_KIND);

@@ -473,7 +473,7 @@ static void write_some(struct harness *h, uint64_t *seed, uint64_t *version)
         else if (below(seed, 2) == 0)
             put_value(h, NS_MIXED, key, *version, QUO_STORE_SYNC, quo_slice(NULL, 0));
         else
-            acc_value(h, NS_MIXED, key, *version, 0, quo_slice(NULL, 0));
+            acc_value(h, NS_MIXED, key, *version, *version - 1, quo_slice(NULL, 0));
     }
 }
 

@@ -262,8 +262,10 @@ static inline struct quo_replica_verdict replica_judge(const struct replica *r,
         return quo_replica_prep(&view, request->version, request->value_max);
     if (request->is_early)
         return quo_replica_early_acc(&view, &incoming, request->next, &request->early);
+    /* A lower `next` names a firm base, which does not matter here [S8]. */
+    const bool has_next = quo_version_compare(request->next, request->version) > 0;
     if (request->op == QUO_OP_ACC)
-        return quo_replica_acc(&view, &incoming, request->next);
+        return quo_replica_acc(&view, &incoming, has_next ? request->next : QUO_VERSION_NONE);
     return quo_replica_store(&view, &incoming);
 }
 

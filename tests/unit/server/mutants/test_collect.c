@@ -385,6 +385,19 @@ static void read_blind(struct world *w, struct key *key)
         violate(w, "a reader cannot write back what it saw");
 }
 
+static void release_displaced(struct world *w, const struct key *key, struct quo_version chosen)
+{
+    const struct quo_msg_release message = {key->partition, key->ns, chosen, chosen,
+                                            quo_slice_of(key->name)};
+    for (uint32_t i = 0; i < NODES && key->ns == NS_MIXED; i++) {
+        if (!reaches(w, i))
+            continue;
+        struct packet *packet = packet_new(&w->c, quo_msg_release_size(&message));
+        quo_msg_release_encode(&message, packet->body);
+        client_send(&w->c, i, QUO_MESSAGE_RELEASE, packet);
+    }
+}
+
 /* A read-modify-write; of `identity` what is there stays. */
 static void rmw(struct world *w, struct key *key, bool identity)
 {
@@ -400,8 +413,10 @@ static void rmw(struct world *w, struct key *key, bool identity)
         flags = held == NULL || held->gone_ms <= now_ms(w) ? QUO_RECORD_TOMBSTONE : 0;
     }
     struct issued *issued = issue(w, key, flags, ballot, 0);
-    if (is_quorum(give(w, key, issued, identity ? ALL_NODES : some_nodes(w), 0)))
+    if (is_quorum(give(w, key, issued, identity ? ALL_NODES : some_nodes(w), 0))) {
         complete(key, ballot);
+        release_displaced(w, key, ballot);
+    }
 }
 
 static bool is_blind_kind(const struct key *key)

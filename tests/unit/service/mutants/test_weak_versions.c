@@ -235,18 +235,34 @@ TEST(an_old_version_that_is_met_late_keeps_a_token_weak)
     assert_false(is_firm_by(at_ms + 5 * MINUTE_MS));
 }
 
-TEST(the_report_of_one_node_may_be_missing_but_not_that_of_two)
+/* Returns the moment that the loop knows after a survey in which so many nodes report none. */
+static uint64_t survey_without(uint64_t missing)
 {
     for (uint32_t i = 0; i < f.map.node_count; i++)
         f.map.nodes[i].port = 7101;
-    for (uint64_t missing = 2; missing > 0; missing--, f.mono_us += 10000000) {
-        assert_int_equal(quo_service_equal_ms(f.service), 0);
-        quo_service_run_queued(f.service);
-        while (f.first < f.count) {
-            const struct fake_frame asked = fake_next(&f, QUO_MESSAGE_GAUGE);
-            fake_reply_gauge(&f, &asked, QUO_GAUGE_EQUAL_MS,
-                             asked.peer < missing ? QUO_GAUGE_UNKNOWN : 1000 + asked.peer);
-        }
+    f.mono_us += MINUTE_MS * 1000;
+    quo_service_refresh_equal(f.service);
+    quo_service_run_queued(f.service);
+    while (f.first < f.count) {
+        const struct fake_frame asked = fake_next(&f, QUO_MESSAGE_GAUGE);
+        fake_reply_gauge(&f, &asked, QUO_GAUGE_EQUAL_MS,
+                         asked.peer < missing ? QUO_GAUGE_UNKNOWN : 1000 + asked.peer);
     }
-    assert_int_equal(quo_service_equal_ms(f.service), 1001);
+    return quo_service_equal_ms(f.service);
+}
+
+TEST(with_kind_mixed_all_nodes_must_report_and_the_result_outlives_one)
+{
+    f.map.namespaces[0].kind = QUO_KIND_MIXED;
+    assert_int_equal(survey_without(1), 0);
+    assert_int_equal(survey_without(0), 1000);
+    assert_int_equal(survey_without(1), 1000);
+}
+
+TEST(otherwise_the_report_of_one_node_may_be_missing_but_not_that_of_two)
+{
+    for (uint32_t i = 0; i < f.map.namespace_count; i++)
+        f.map.namespaces[i].kind = QUO_KIND_LWW;
+    assert_int_equal(survey_without(2), 0);
+    assert_int_equal(survey_without(1), 1001);
 }

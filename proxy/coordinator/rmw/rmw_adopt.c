@@ -1,0 +1,71 @@
+/* What a proposer does about eventual writes in kind mixed (api/protocol/eventual.md). */
+#include "proxy/coordinator/rmw/rmw_internal.h"
+
+static bool is_base_blind(const struct quo_rmw *rmw)
+{
+    return !quo_version_is_none(rmw->promises.newest) &&
+           (rmw->fetch.kept_flags & QUO_RECORD_BLIND) != 0;
+}
+
+struct quo_version quo_rmw_firm_base(const struct quo_rmw *rmw)
+{
+    return is_base_blind(rmw) && (quo_rmw_is_chosen(rmw) || QUO_MUTANT(ANY_BASE_IS_FIRM))
+               ? rmw->promises.newest
+               : QUO_VERSION_NONE;
+}
+
+struct quo_version quo_rmw_erased_upto(struct quo_rmw *rmw)
+{
+    const struct quo_query *promises = &rmw->promises;
+    const uint8_t need = (uint8_t)(rmw->plan.n - rmw->plan.rs + 1);
+
+    if (!is_base_blind(rmw))
+        return QUO_VERSION_NONE;
+    /* The result is remembered, because a later ballot would be told of this one's promises. */
+    if (!quo_version_equal(rmw->erased.by, promises->newest))
+        rmw->erased.by = rmw->erased.upto = promises->newest;
+    const struct quo_version before = quo_version_max(promises->before, promises->floor);
+    if (quo_version_compare(before, rmw->erased.upto) < 0 &&
+        quo_tally_would_win(rmw->plan.sets, promises->told_before, need) == QUO_VOTE_WON)
+        rmw->erased.upto = before;
+    return rmw->erased.upto;
+}
+
+void quo_rmw_fetch_hidden(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+{
+    if (quo_rmw_is_over(rmw, now_us, effects))
+        return;
+    rmw->phase = QUO_RMW_ADOPT;
+    rmw->wake_us = now_us + (rmw->deadline_us - QUO_MIN(now_us, rmw->deadline_us)) / 4;
+    quo_rmw_begin_next_round(rmw, effects);
+    struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_QUERY);
+    effect->member = rmw->promises.eventual_at;
+    effect->flags = QUO_KIND_DISPLACED;
+    effect->value_max = UINT32_MAX;
+}
+
+void quo_rmw_on_hidden(struct quo_rmw *rmw, const struct quo_event *event,
+                       struct quo_effects *effects)
+{
+    struct quo_record write;
+
+    if (!quo_rmw_is_awaiting_replica(rmw, event->member))
+        return;
+    quo_rmw_raise_seen_version(rmw, event->reply);
+    /* If the replica has anything else by now, somebody has written the key since the promises. */
+    if (event->reply->status != QUO_OK ||
+        quo_record_decode(event->reply->record, &write) != QUO_OK ||
+        (write.flags & QUO_RECORD_BLIND) == 0 ||
+        !quo_version_equal(write.version, rmw->promises.eventual) ||
+        quo_version_compare(write.version, rmw->ballot) >= 0) {
+        rmw->seen = quo_version_max(rmw->seen, rmw->promises.eventual);
+        quo_rmw_on_preempted(rmw, event->now_us, effects);
+        return;
+    }
+    QUO_PROBE(HIDDEN_ADOPTED);
+    rmw->has_adopted = true;
+    rmw->fetch.kept_flags = write.flags & (uint8_t)~QUO_RECORD_BLIND;
+    rmw->fetch.kept_changed = write.version;
+    quo_effects_add(effects, QUO_EFFECT_ADOPT);
+    quo_rmw_begin_accept(rmw, event->now_us, effects);
+}

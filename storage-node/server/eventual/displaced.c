@@ -1,0 +1,168 @@
+#include "storage-node/server/eventual/displaced.h"
+
+#include <stdlib.h>
+
+#include "api/list.h"
+#include "storage-node/server/internal.h"
+
+#define ROW_KEY_MAX (QUO_DISPLACED_PREFIX_LEN + QUO_STORAGE_KEY_MAX)
+/* A proxy refuses a key that it has settled within QUO_MEND_EVERY_MS. */
+#define PAUSE_US (QUO_MEND_EVERY_MS * UINT64_C(1100))
+/* Each write counts this much more than its bytes, which also limits the length of the list. */
+#define OVERHEAD 1024u
+
+struct quo_displaced *quo_displaced_find(const struct quo_server *server, struct quo_slice key)
+{
+    struct quo_overlay_entry *entry =
+        server->displaced.first != NULL ? quo_overlay_find(&server->displaced.table, key) : NULL;
+    return entry != NULL ? QUO_CONTAINER_OF(entry, struct quo_displaced, entry) : NULL;
+}
+
+struct quo_version quo_displaced_version(const struct quo_server *server, struct quo_slice key)
+{
+    const struct quo_displaced *write = quo_displaced_find(server, key);
+    if (write == NULL)
+        return QUO_VERSION_NONE;
+    /* A seal can pass a write while an older release runs, and its key may be collected then. */
+    const struct quo_floors *floors = server->partitions[quo_get_u16(key.data)].floors;
+    return quo_version_compare(write->version, floors[QUO_FLOORS_PLAIN].sealed) > 0
+               ? write->version
+               : QUO_VERSION_NONE;
+}
+
+void quo_displaced_remove(struct quo_server *server, struct quo_displaced *write)
+{
+    struct quo_displaced_writes *all = &server->displaced;
+    quo_overlay_remove(&all->table, &write->entry);
+    QUO_QUEUE_REMOVE(all->first, all->last, write);
+    all->memory -= OVERHEAD + write->entry.key.len + write->record.len;
+    free((void *)(uintptr_t)write->record.data);
+    free(write);
+}
+
+void quo_displaced_schedule(struct quo_server *server, struct quo_displaced *write, bool at_once)
+{
+    struct quo_displaced_writes *all = &server->displaced;
+    QUO_QUEUE_REMOVE(all->first, all->last, write);
+    write->ask_us = at_once ? 0 : quo_mono_us(server->env) + PAUSE_US;
+    if (at_once)
+        QUO_QUEUE_PUSH(all->first, all->last, write);
+    else
+        QUO_QUEUE_APPEND(all->first, all->last, write);
+}
+
+struct quo_displaced *quo_displaced_add(struct quo_server *server, struct quo_slice key,
+                                        struct quo_slice record)
+{
+    struct quo_displaced_writes *all = &server->displaced;
+    struct quo_displaced *write = quo_displaced_find(server, key);
+    struct quo_version version;
+    uint8_t flags;
+    QUO_REQUIRE(quo_record_peek(record, &version, &flags) == QUO_OK);
+    if (write != NULL && quo_version_compare(version, write->from) < 0)
+        write->from = version;
+    if (write != NULL && quo_version_compare(version, write->version) <= 0)
+        return write;
+    uint8_t *copy = malloc(record.len);
+    if (copy != NULL && write == NULL && (write = malloc(sizeof *write + key.len)) != NULL) {
+        *write =
+            (struct quo_displaced){.from = version, .ask_us = quo_mono_us(server->env) + PAUSE_US};
+        write->entry.key = quo_slice_copy(write->bytes, key);
+        quo_overlay_insert(&all->table, &write->entry);
+        QUO_QUEUE_APPEND(all->first, all->last, write);
+        all->memory += OVERHEAD + key.len;
+    }
+    if (copy == NULL || write == NULL) {
+        free(copy);
+        return NULL;
+    }
+    all->memory = all->memory - write->record.len + record.len;
+    free((void *)(uintptr_t)write->record.data);
+    write->record = quo_slice_copy(copy, record);
+    write->version = version;
+    return write;
+}
+
+static struct quo_slice row_key(const struct quo_displaced *write, uint8_t out[ROW_KEY_MAX])
+{
+    memcpy(out, QUO_DISPLACED_PREFIX, QUO_DISPLACED_PREFIX_LEN);
+    quo_slice_copy(out + QUO_DISPLACED_PREFIX_LEN, write->entry.key);
+    return quo_slice(out, QUO_DISPLACED_PREFIX_LEN + write->entry.key.len);
+}
+
+struct quo_group *quo_displaced_keep(struct quo_server *server,
+                                     const struct quo_data_request *request,
+                                     struct quo_slice record)
+{
+    const bool is_repair = quo_request_is_from_node(server, request->peer);
+    uint8_t key[ROW_KEY_MAX];
+    if (server->displaced.memory >= QUO_DISPLACED_MEMORY_MAX / (is_repair ? 2 : 1))
+        return NULL;
+    struct quo_group *group = quo_group_gather(server, sizeof key + record.len);
+    struct quo_displaced *write =
+        group != NULL ? quo_displaced_add(server, request->key, record) : NULL;
+    if (write == NULL)
+        return NULL;
+    /* The row is written even if the table had it, since its group may have failed. */
+    quo_group_put(group, QUO_FAMILY_META, row_key(write, key), write->record);
+    quo_group_account(group, write->record.len);
+    write->released_by = 0;
+    if (is_repair)
+        quo_displaced_schedule(server, write, true);
+    quo_count(&server->stats.displaced, 1);
+    return group;
+}
+
+void quo_displaced_release(struct quo_server *server, struct quo_displaced *write)
+{
+    uint8_t key[ROW_KEY_MAX];
+    if (write->released_by != 0 || quo_request_may_write(server, 0) != QUO_OK)
+        return;
+    struct quo_group *group = quo_group_gather(server, sizeof key);
+    if (group == NULL)
+        return;
+    quo_group_delete(group, QUO_FAMILY_META, row_key(write, key));
+    group->releases_displaced = true;
+    write->released_by = group->sequence;
+}
+
+struct quo_version quo_displaced_oldest(const struct quo_server *server, uint32_t partition)
+{
+    struct quo_version oldest = {UINT64_MAX, UINT64_MAX};
+    /* An older proxy releases nothing, so the wait might never end. */
+    if (quo_server_oldest_peer(server) < QUO_PROTOCOL_DISPLACED)
+        return oldest;
+    for (const struct quo_displaced *at = server->displaced.first; at != NULL; at = at->next)
+        if ((partition == UINT32_MAX || partition == quo_get_u16(at->bytes)) &&
+            quo_version_compare(at->from, oldest) < 0)
+            oldest = at->from;
+    return oldest;
+}
+
+bool quo_displaced_holds_up_move(struct quo_server *server, uint16_t partition)
+{
+    struct quo_partition *ours = &server->partitions[partition];
+    if (!quo_replica_is_leaving(&ours->entry, server->replica) ||
+        QUO_MUTANT(MOVED_BESIDE_DISPLACED))
+        return false;
+    /* What is displaced later was on the new replica too, and a busy key must not stop the move. */
+    if (ours->owed.epoch != ours->entry.epoch) {
+        ours->owed.epoch = ours->entry.epoch;
+        ours->owed.upto = QUO_VERSION_NONE;
+        for (const struct quo_displaced *at = server->displaced.first; at != NULL; at = at->next)
+            if (partition == quo_get_u16(at->bytes))
+                ours->owed.upto = quo_version_max(ours->owed.upto, at->version);
+    }
+    return quo_version_compare(quo_displaced_oldest(server, partition), ours->owed.upto) <= 0;
+}
+
+bool quo_displaced_has_hidden(const struct quo_server *server, uint32_t ns, struct quo_slice prefix)
+{
+    for (const struct quo_displaced *at = server->displaced.first; at != NULL; at = at->next) {
+        const struct quo_slice key = quo_user_key(at->entry.key);
+        if (at->is_hidden && quo_get_u32(at->bytes + 2) == ns && key.len >= prefix.len &&
+            quo_slice_equal(quo_slice(key.data, prefix.len), prefix))
+            return true;
+    }
+    return false;
+}

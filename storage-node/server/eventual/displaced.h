@@ -1,0 +1,66 @@
+/* Keeps the eventual writes that records of consensus have replaced, until it is certain that they
+ * have taken effect or lost to a later write (api/protocol/eventual.md). */
+#ifndef QUORATE_NODE_SERVER_EVENTUAL_DISPLACED_H
+#define QUORATE_NODE_SERVER_EVENTUAL_DISPLACED_H
+
+#include "quorate/version.h"
+#include "storage-node/server/overlay.h"
+
+/* Under META, this prefix and a storage key lead to the blind record. */
+#define QUO_DISPLACED_PREFIX "displaced"
+#define QUO_DISPLACED_PREFIX_LEN (sizeof QUO_DISPLACED_PREFIX - 1)
+
+struct quo_data_request;
+struct quo_group;
+struct quo_server;
+
+struct quo_displaced {
+    struct quo_overlay_entry entry; /* Its key is the storage key, in `bytes`. */
+    struct quo_displaced *previous, *next;
+    struct quo_slice record; /* The entry owns these bytes. */
+    struct quo_version version;
+    /* The write also stands for those that were displaced before it, down to this version. */
+    struct quo_version from;
+    bool is_hidden;       /* A record here has had an older value. */
+    uint64_t ask_us;      /* At this time a proxy is asked to settle the key. */
+    uint64_t released_by; /* The group with this sequence number deletes it; 0: none does. */
+    uint8_t bytes[];
+};
+
+struct quo_displaced_writes {
+    struct quo_overlay table;
+    struct quo_displaced *first, *last; /* They are in the order of `ask_us`. */
+    size_t memory;
+};
+
+/* Returns NULL if the key has no displaced write. */
+struct quo_displaced *quo_displaced_find(const struct quo_server *server, struct quo_slice key);
+/* Returns the version of that write, or none. */
+struct quo_version quo_displaced_version(const struct quo_server *server, struct quo_slice key);
+
+/* Puts a blind record into the table, unless it has one that is at least as new. Returns the key's
+ * entry, or NULL when out of memory. */
+struct quo_displaced *quo_displaced_add(struct quo_server *server, struct quo_slice key,
+                                        struct quo_slice record);
+void quo_displaced_remove(struct quo_server *server, struct quo_displaced *write);
+/* Makes the write due at once, or after the usual pause. */
+void quo_displaced_schedule(struct quo_server *server, struct quo_displaced *write, bool at_once);
+
+/* [S7] Keeps a blind record of the request's key. Returns the group that stores it, or NULL if
+ * there is no room. */
+struct quo_group *quo_displaced_keep(struct quo_server *server,
+                                     const struct quo_data_request *request,
+                                     struct quo_slice record);
+/* Deletes the write with the next group, if that is possible now. Reads see it until then. */
+void quo_displaced_release(struct quo_server *server, struct quo_displaced *write);
+
+/* Returns the lowest `from` in the partition, or in all for UINT32_MAX. Without any write to wait
+ * for, it returns the highest possible version. */
+struct quo_version quo_displaced_oldest(const struct quo_server *server, uint32_t partition);
+/* [S12] Returns whether this replica is leaving the partition, and must not do so yet. */
+bool quo_displaced_holds_up_move(struct quo_server *server, uint16_t partition);
+/* Returns whether a key of the namespace with this prefix has a hidden write. */
+bool quo_displaced_has_hidden(const struct quo_server *server, uint32_t ns,
+                              struct quo_slice prefix);
+
+#endif

@@ -1,0 +1,98 @@
+/* Keeps and releases displaced writes on the path of a write of kind mixed. */
+#include "storage-node/server/internal.h"
+
+static struct quo_version last_change_of(struct quo_slice bytes)
+{
+    struct quo_record record;
+    return quo_record_decode(bytes, &record) == QUO_OK ? record.changed : QUO_VERSION_NONE;
+}
+
+/* [S7] Keeps the blind record that the request replaces, in the same group or an earlier one. It
+ * must be on disk first, because its writer may yet be told that it was not stored. Returns QUO_OK,
+ * QUO_WOULD_BLOCK, or a refusal. */
+static enum quo_status keep_replaced(struct quo_server *server,
+                                     const struct quo_data_request *request,
+                                     const struct quo_held *held)
+{
+    struct quo_pinned pinned = {.handle = NULL};
+    enum quo_status status =
+        held->older != NULL ? quo_apply_pin_record(server, request, held->older, &pinned) : QUO_OK;
+    if (status != QUO_OK)
+        return status;
+    const struct quo_slice record = held->older != NULL ? pinned.bytes : held->found->record.bytes;
+    /* A replica without a vote can have nothing released, so waiting for room would never end. */
+    if (quo_displaced_keep(server, request, record) == NULL &&
+        !server->partitions[request->partition].has_forgotten)
+        status = QUO_BUSY;
+    quo_pinned_release(server, &pinned);
+    return status;
+}
+
+/* Returns the version up to which replaced blind records need not be kept. A damaged block can
+ * uncover an old record, whose key the other replicas may have collected since. */
+static struct quo_version firm_upto(const struct quo_server *server,
+                                    const struct quo_data_request *request)
+{
+    const struct quo_floors *floors = quo_request_gc_floors(server, request);
+    if (QUO_MUTANT(DISPLACED_ONLY_IF_HIDDEN))
+        return last_change_of(request->record);
+    return quo_version_max(request->firm, quo_holes_has_any_in_partition(server, request->partition)
+                                              ? floors->gate
+                                              : floors->sealed);
+}
+
+static bool keep_eventual_write(struct quo_server *server, const struct quo_data_request *request,
+                                const struct quo_replica_verdict *verdict,
+                                const struct quo_held *held)
+{
+    const bool is_hint = request->op == QUO_OP_STORE && !request->copy &&
+                         quo_replica_keeps_hint(held->view, verdict, request->version) &&
+                         quo_request_is_from_node(server, request->peer);
+    if ((!is_hint && !quo_replica_displaces(held->view, verdict, firm_upto(server, request))) ||
+        quo_server_oldest_peer(server) < QUO_PROTOCOL_DISPLACED)
+        return true;
+    if (is_hint) {
+        struct quo_group *group = quo_displaced_keep(server, request, request->record);
+        struct quo_waiter waiter = {.status = group != NULL ? verdict->status : QUO_BUSY,
+                                    .view = verdict->reply};
+        quo_reply_after(server, request, &waiter, group, true);
+        return false;
+    }
+    const enum quo_status status = keep_replaced(server, request, held);
+    if (status == QUO_WOULD_BLOCK && held->older != NULL &&
+        quo_group_hold(held->older->group, request))
+        return false;
+    if (status != QUO_OK)
+        quo_reply_refusal(server, request, status == QUO_WOULD_BLOCK ? QUO_BUSY : status);
+    return status == QUO_OK;
+}
+
+bool quo_displaced_prepare_write(struct quo_server *server, const struct quo_data_request *request,
+                                 const struct quo_replica_verdict *verdict,
+                                 const struct quo_held *held)
+{
+    if (!keep_eventual_write(server, request, verdict, held))
+        return false;
+    struct quo_displaced *write = verdict->write ? quo_displaced_find(server, request->key) : NULL;
+    if (write != NULL && !write->is_hidden &&
+        quo_version_compare(last_change_of(request->record), write->version) < 0) {
+        write->is_hidden = true;
+        quo_displaced_schedule(server, write, true);
+    }
+    return true;
+}
+
+/* A replica that is still behind the chosen record would show an older
+ * value than it has shown before, if it gave up its displaced write. */
+void quo_displaced_apply_release(struct quo_server *server, const struct quo_data_request *request,
+                                 const struct quo_replica_view *view)
+{
+    struct quo_displaced *write = quo_displaced_find(server, request->key);
+    if (write == NULL || (quo_version_compare(view->version, request->version) < 0 &&
+                          !QUO_MUTANT(RELEASED_WHILE_BEHIND)))
+        return;
+    if (quo_version_compare(request->firm, write->version) >= 0 || QUO_MUTANT(RELEASED_UNADOPTED))
+        quo_displaced_release(server, write);
+    else
+        write->from = quo_version_max(write->from, request->firm);
+}

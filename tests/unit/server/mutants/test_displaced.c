@@ -1,0 +1,206 @@
+/* Checks when a replica keeps an eventual write beside its record, what waits for that write, and
+ * when it goes (api/protocol/eventual.md). */
+#include "tests/unit/server/scripted.h"
+
+#define SERVING_TEST(name) TEST_WITH(name, serving_setup, unplant_and_stop)
+
+static int unplant_and_stop(void **state)
+{
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    return scripted_teardown(state);
+}
+
+static void write_blind(const char *key, uint64_t n, enum quo_status status)
+{
+    await_reply(put_value(&h, NS_MIXED, key, n, QUO_STORE_SYNC, BYTES("blind")), status);
+}
+
+/* Sends a record of consensus that has kept the value of version 1. */
+static uint64_t rewrite_key(const char *key, uint64_t n, uint64_t firm)
+{
+    const struct quo_record record = {.version = version_of(n), .changed = version_of(1)};
+    uint8_t bytes[256];
+    quo_record_encode(&record, bytes);
+    return TELL(acc, ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED, .next = version_of(firm),
+                .key = quo_slice_of(key), .record = quo_slice(bytes, quo_record_size(&record)));
+}
+
+/* Writes version `n` blindly, and hides it under the next one. */
+static void displace_write(const char *key, uint64_t n)
+{
+    write_blind(key, n, QUO_OK);
+    await_reply(rewrite_key(key, n + 1, 0), QUO_OK);
+}
+
+static void send_release(const char *key, uint64_t chosen, uint64_t changed)
+{
+    TELL(release, .partition = h.partition, .ns = NS_MIXED, .version = version_of(chosen),
+         .changed = version_of(changed), .key = quo_slice_of(key));
+    run_for_ms(0);
+}
+
+static const struct quo_msg_reply *query_displaced(const char *key, enum quo_status status)
+{
+    return await_reply(TELL(query, ROUTED, .ns = NS_MIXED,
+                            .kind = QUO_KIND_MIXED | QUO_KIND_DISPLACED, .key = quo_slice_of(key)),
+                       status);
+}
+
+static bool is_kept(const char *key)
+{
+    return (query_displaced(key, QUO_OK)->flags & QUO_REPLY_DISPLACED) != 0;
+}
+
+static bool always_a_node(struct quo_transport *transport, uint64_t peer)
+{
+    (void)transport;
+    (void)peer;
+    return true;
+}
+
+SERVING_TEST(a_write_outlives_a_crash_and_is_reported_until_it_is_released)
+{
+    struct quo_record write;
+    displace_write("k", 5);
+    assert_int_equal(h.server->stats.mends_asked, 1);
+    crash_and_reopen();
+    assert_int_equal(quo_record_decode(query_displaced("k", QUO_OK)->record, &write), QUO_OK);
+    assert_true(quo_slice_equal(write.value, BYTES("blind")));
+    run_for_ms(2500);
+    assert_int_equal(h.server->stats.mends_asked, 2);
+    send_release("k", 6, 5);
+    run_for_ms(2500);
+    assert_int_equal(h.server->stats.mends_asked, 2);
+    crash_and_reopen();
+    assert_false(is_kept("k"));
+}
+
+SERVING_TEST(nothing_is_kept_of_a_firm_base_or_beside_an_older_release)
+{
+    write_blind("firm", 5, QUO_OK);
+    await_reply(rewrite_key("firm", 7, 5), QUO_OK);
+    assert_false(is_kept("firm"));
+    write_blind("later", 6, QUO_OK);
+    await_reply(rewrite_key("later", 7, 5), QUO_OK);
+    assert_true(is_kept("later"));
+    script.protocol = QUO_PROTOCOL_DISPLACED - 1;
+    displace_write("old", 5);
+    assert_false(is_kept("old"));
+}
+
+SERVING_TEST(a_release_needs_a_change_as_late_and_a_replica_that_has_caught_up)
+{
+    displace_write("a", 5);
+    displace_write("b", 5);
+    send_release("a", 6, 4);
+    send_release("b", 7, 5);
+    assert_true(is_kept("a") && is_kept("b"));
+    quo_mutant_planted = QUO_MUTANT_RELEASED_UNADOPTED;
+    send_release("a", 6, 4);
+    quo_mutant_planted = QUO_MUTANT_RELEASED_WHILE_BEHIND;
+    send_release("b", 7, 5);
+    assert_false(is_kept("a") || is_kept("b"));
+}
+
+SERVING_TEST(a_refused_hint_is_kept_but_a_refused_write_is_not)
+{
+    await_reply(rewrite_key("k", 6, 0), QUO_OK);
+    write_blind("k", 5, QUO_NACK);
+    h.server->is_node = always_a_node;
+    quo_mutant_planted = QUO_MUTANT_REFUSED_HINT_FORGOTTEN;
+    write_blind("k", 5, QUO_NACK);
+    assert_false(is_kept("k"));
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    write_blind("k", 5, QUO_NACK);
+    assert_true(is_kept("k"));
+}
+
+SERVING_TEST(no_seal_passes_a_displaced_write)
+{
+    displace_write("k", 5);
+    await_reply(send_floor(QUO_FLOOR_GATE, 5), QUO_OK);
+    await_reply(send_floor(QUO_FLOOR_SEAL, 4), QUO_OK);
+    await_reply(send_floor(QUO_FLOOR_SEAL, 5), QUO_BUSY);
+    quo_mutant_planted = QUO_MUTANT_SEALED_BESIDE_DISPLACED;
+    await_reply(send_floor(QUO_FLOOR_SEAL, 5), QUO_OK);
+    assert_false(is_kept("k"));
+}
+
+static void begin_leaving(void)
+{
+    h.entry.epoch++;
+    h.entry.state = QUO_ENTRY_JOINT;
+    h.entry.n_next = 3;
+    memcpy(h.entry.next, (uint64_t[]){SMALLER, SECOND, THIRD}, 3 * sizeof(uint64_t));
+}
+
+SERVING_TEST(a_leaving_replica_waits_only_for_the_writes_that_it_had_when_first_asked)
+{
+    displace_write("k", 5);
+    begin_leaving();
+    query_displaced("", QUO_BUSY);
+    quo_mutant_planted = QUO_MUTANT_MOVED_BESIDE_DISPLACED;
+    query_displaced("", QUO_OK);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    displace_write("k", 9);
+    query_displaced("", QUO_BUSY);
+    send_release("k", 8, 7);
+    query_displaced("", QUO_OK);
+    assert_true(is_kept("k"));
+}
+
+SERVING_TEST(a_replica_that_has_left_drops_its_writes)
+{
+    displace_write("k", 5);
+    h.entry = entry_of(h.entry.epoch + 2, SMALLER, SECOND, THIRD);
+    query_displaced("k", QUO_NOT_REPLICA);
+    run_for_ms(1500);
+    assert_null(h.server->displaced.first);
+    assert_int_equal(h.server->displaced.memory, 0);
+}
+
+SERVING_TEST(a_sessions_scan_is_refused_while_a_write_in_its_range_is_hidden)
+{
+    displace_write("key", 5);
+    await_reply(TELL(scan, ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED | QUO_KIND_DISPLACED,
+                     .count_max = 1, .prefix = BYTES("ke")),
+                QUO_BUSY);
+    assert_false(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("keys")));
+}
+
+SERVING_TEST(without_room_the_write_stays_and_repair_is_refused_first)
+{
+    write_blind("a", 5, QUO_OK);
+    write_blind("b", 5, QUO_OK);
+    h.server->displaced.memory = QUO_DISPLACED_MEMORY_MAX - 1;
+    h.server->is_node = always_a_node;
+    await_reply(rewrite_key("a", 6, 0), QUO_BUSY);
+    h.server->is_node = NULL;
+    await_reply(rewrite_key("a", 6, 0), QUO_OK);
+    await_reply(rewrite_key("b", 6, 0), QUO_BUSY);
+    assert_true(quo_version_equal(query_displaced("b", QUO_OK)->version, version_of(5)));
+}
+
+static uint64_t promised_before(const char *key, uint64_t ballot)
+{
+    const struct quo_msg_reply *reply = await_reply(prep_of(&h, NS_MIXED, key, ballot, 0), QUO_OK);
+    assert_int_equal(reply->entry.len, 2 * QUO_VERSION_SIZE);
+    return quo_version_decode(reply->entry.data + QUO_VERSION_SIZE).hlc;
+}
+
+SERVING_TEST(a_promise_names_the_one_before_it_or_what_the_replica_cannot_know)
+{
+    assert_int_equal(promised_before("k", 3), 0);
+    write_blind("k", 5, QUO_OK);
+    assert_int_equal(promised_before("k", 6), version_of(3).hlc);
+    begin_leaving();
+    assert_true(promised_before("moved", 6) >> 16 > h.wall_ms);
+    quo_mutant_planted = QUO_MUTANT_HISTORY_ACROSS_MOVES;
+    assert_int_equal(promised_before("other", 6), 0);
+}
+
+SERVING_TEST(a_restarted_replica_does_not_speak_for_the_time_before)
+{
+    crash_and_reopen();
+    assert_true(promised_before("k", 6) >> 16 > h.wall_ms);
+}
