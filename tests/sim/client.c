@@ -244,6 +244,8 @@ static void answered(void *context, const struct quo_response *response)
     judge_by_claim(sim, op, response);
     sim_wait_judge(sim, op, response);
     sim_session_learn(sim, op, response);
+    sim_acknowledged_note(sim, op, response);
+    sim_acknowledged_judge_read(sim, op, response);
     op->verdict = response->verdict;
     op->answer_epoch = response->receipt.epoch;
     sim_mix(sim, op->seen.id << 8 | (uint64_t)response->verdict);

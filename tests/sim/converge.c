@@ -104,8 +104,14 @@ void sim_converge(struct sim *sim)
     uint32_t key = SIM_KEYS_MAX;
     if (!sim->swarm.mesh || sim->clients_only)
         return;
-    while (!all_equal(sim, &key) && !sim_failed(sim) && sim->now < until)
+    while ((!all_equal(sim, &key) || sim_acknowledged_find_missing(sim) != NULL) &&
+           !sim_failed(sim) && sim->now < until)
         sim_advance(sim, sim->now + LOOK_US);
+    const struct sim_op *lost = sim_acknowledged_find_missing(sim);
+    if (lost != NULL && all_equal(sim, &key))
+        sim_violate(sim, SIM_CONSISTENCY, lost->seen.key,
+                    "operation %llu was acknowledged, and is lost",
+                    (unsigned long long)lost->seen.id);
     if (!sim_failed(sim) && sim->now >= until)
         sim_violate(sim, SIM_LIVENESS, key, "replicas differ %llu ms after all was healed",
                     (unsigned long long)(limit_us(sim) / SIM_MS));

@@ -398,8 +398,7 @@ static void demand_overlap(struct sim *sim)
                     ask.w);
 }
 
-/* Fills all disks down to their reserve, except that of node `spared`. */
-static void fill_disks(struct sim *sim, int spared)
+void sim_fill_disks(struct sim *sim, int spared)
 {
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
         sim->disks[n].full = sim->disks[n].has_reserve = (int)n != spared;
@@ -414,9 +413,10 @@ static void demand_on_full_disks(struct sim *sim)
     if (sim_failed(sim) || sim->seed % FULL_EVERY != 0 || !can_serve(sim, key, sim->swarm.n))
         return;
     sim_note(sim, "the disks fill up");
-    fill_disks(sim, sim_node_of(sim, sim_map_entry(sim, sim_key_partition(sim, key))->replicas[0]));
+    sim_fill_disks(sim,
+                   sim_node_of(sim, sim_map_entry(sim, sim_key_partition(sim, key))->replicas[0]));
     ask_once(sim, FINISHER_CLIENT, proxy, QUO_HISTORY_PUT, key, QUO_LEVEL_STRONG);
-    fill_disks(sim, -1);
+    sim_fill_disks(sim, -1);
     const struct sim_op *put =
         ask_once(sim, FINISHER_CLIENT, proxy, QUO_HISTORY_PUT, key, QUO_LEVEL_STRONG);
     if (put != NULL && put->answered && put->verdict == QUO_VERDICT_WRITTEN)
@@ -459,6 +459,7 @@ void sim_finish(struct sim *sim)
     if (sim->swarm.transfer_ops > 0)
         demand_books(sim);
     sim_progress_demand(sim);
+    sim_splits_play(sim);
     demand_on_full_disks(sim);
     demand_convergence(sim);
     await_quiet(sim);

@@ -286,6 +286,8 @@ void sim_network_deliver(struct sim_process *p, struct sim_packet *packet)
     struct quo_transport *t = transport_of(p, conn);
     uint64_t peer = peer_name(p, packet->conn);
     for (; frame != NULL; frame = frame->next) {
+        if (sim->drops_hints && frame->type == QUO_MESSAGE_HINT)
+            continue;
         sim_mix(sim, frame->id << 8 | frame->type);
         note_frame(sim, p, packet, frame);
         struct quo_frame seen = {

@@ -615,7 +615,7 @@ static bool was_collected(const struct sim *sim, const struct sim_disk *disk, ui
 static void judge_drop(struct sim *sim, struct sim_disk *disk, uint32_t key,
                        const struct sim_blob *before)
 {
-    struct quo_record record;
+    struct quo_record record = {0};
     const char *name = sim_process_name(sim_node(sim, disk->node));
     if (before == NULL)
         return;
@@ -631,6 +631,7 @@ static void judge_drop(struct sim *sim, struct sim_disk *disk, uint32_t key,
         sim_accuse(sim, key, "%s drops a delete that is not sealed", name);
     else
         disk->dropped[key] = quo_version_max(disk->dropped[key], record.version);
+    sim->collected[key] = quo_version_max(sim->collected[key], record.changed);
 }
 
 /* A move makes replicas forget what they have sealed. If it meets a collection that is half-done,

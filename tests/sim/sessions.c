@@ -101,6 +101,17 @@ static bool saw_unacknowledged_write(const struct sim *sim, const struct sim_op 
     return true;
 }
 
+/* What a session has written or read binds it for good, unless nobody was told that it is stored,
+ * or its disk is gone. */
+static bool may_come_to_nothing(struct sim *sim, const struct sim_op *seen)
+{
+    for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
+        if (op->acked.disks > 0 && op->seen.key == seen->seen.key &&
+            quo_version_equal(op->acked.version, seen->seen.version))
+            return !sim_acknowledged_has_disks(sim, op);
+    return !quo_history_is_write(&seen->seen);
+}
+
 /* A write quorum has a newer record than a change that the session saw, and lacks that change. So
  * it never took effect, and binds the session no longer. claims.c has checked the quorum. If the
  * key did not exist before the change, that record is a delete, which all replicas may have
@@ -114,15 +125,13 @@ static void note_undone(struct sim *sim, const struct sim_op *read,
                               quo_version_is_none(response->record.version) &&
                               response->receipt.replies == response->receipt.n;
     for (struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++) {
-        /* An acknowledged write binds its session while a silent replica may have it. */
-        const bool may_be_undone =
-            !quo_history_is_write(&op->seen) || response->receipt.replies >= response->receipt.n;
         const bool is_passed =
-            response->receipt.stable && may_be_undone &&
+            response->receipt.stable &&
             quo_version_compare(op->seen.version, response->record.changed) > 0 &&
             quo_version_compare(op->seen.version, response->record.version) < 0;
         op->was_undone |= op->client == read->client && op->seen.key == read->seen.key &&
-                          (is_passed || (is_collected && saw_unacknowledged_write(sim, op)));
+                          ((is_passed && may_come_to_nothing(sim, op)) ||
+                           (is_collected && saw_unacknowledged_write(sim, op)));
     }
 }
 

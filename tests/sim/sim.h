@@ -399,9 +399,16 @@ struct sim_op {
     struct sim_told told;
     struct quo_version tag;     /* of the STOREs its proxy sent last */
     struct quo_version settled; /* on a write quorum when the request was called */
-    bool keeps_session;         /* it may fall back no further than to what its session has seen */
-    uint32_t wait_ms;           /* of a read: so long it waits for another value than `expected` */
-    uint64_t called_at;         /* likewise: when the proxy got it, virtual time */
+    /* A blind write was answered at this stamp, by these nodes, with so many disks. */
+    struct {
+        struct quo_version version;
+        uint64_t stamp;
+        uint32_t nodes;
+        uint8_t disks;
+    } acked;
+    bool keeps_session; /* it may fall back no further than to what its session has seen */
+    uint32_t wait_ms;   /* of a read: so long it waits for another value than `expected` */
+    uint64_t called_at; /* likewise: when the proxy got it, virtual time */
 
     /* Of the first request. */
     enum quo_condition_type condition;
@@ -710,9 +717,11 @@ struct sim {
 
     struct sim_request requests[SIM_NODES_MAX][SIM_REQUESTS_MAX];
     uint32_t request_count[SIM_NODES_MAX];
-    struct quo_version claimed[SIM_NODES_MAX][SIM_KEYS_MAX];  /* highest version in any answer */
-    struct quo_version sworn[SIM_NODES_MAX][SIM_KEYS_MAX];    /* likewise, said to be on disk */
-    uint64_t first_held[SIM_NODES_MAX][SIM_KEYS_MAX];         /* when; 0: never */
+    struct quo_version claimed[SIM_NODES_MAX][SIM_KEYS_MAX]; /* highest version in any answer */
+    struct quo_version sworn[SIM_NODES_MAX][SIM_KEYS_MAX];   /* likewise, said to be on disk */
+    uint64_t first_held[SIM_NODES_MAX][SIM_KEYS_MAX];        /* when; 0: never */
+    bool drops_hints;                                        /* No hint reaches a node. */
+    struct quo_version collected[SIM_KEYS_MAX]; /* The last delete that any node has dropped. */
     uint32_t served_epoch[SIM_NODES_MAX][SIM_PARTITIONS_MAX]; /* highest epoch answered under */
     uint64_t limit[SIM_PROXIES_MAX][SIM_KEYS_MAX]; /* the last deadline of any operation there */
     uint64_t forward_failed_at; /* stamp: a proxy last lost track of a write that it forwarded */
@@ -1257,6 +1266,21 @@ bool sim_lineage_noted(struct sim *sim, uint32_t node, struct quo_slice data_key
 /* Where nodes compare what they hold: waits until their disks are equal, and accuses if they do not
  * become so. */
 void sim_converge(struct sim *sim);
+
+/* Fills all disks down to their reserve, except that of node `spared`. */
+void sim_fill_disks(struct sim *sim, int spared);
+
+/* ---- acknowledged.c, splits.c ---- */
+
+void sim_splits_play(struct sim *sim);
+void sim_acknowledged_note(struct sim *sim, struct sim_op *op, const struct quo_response *response);
+void sim_acknowledged_judge_read(struct sim *sim, const struct sim_op *read,
+                                 const struct quo_response *response);
+/* Returns whether the disks that have acknowledged a write have all survived. */
+bool sim_acknowledged_has_disks(struct sim *sim, const struct sim_op *write);
+/* Returns a write whose effect some replica still lacks, or NULL. */
+const struct sim_op *sim_acknowledged_find_missing(struct sim *sim);
+
 /* Whether every idle node has the hash trees of what it holds. */
 void sim_converge_trees(struct sim *sim);
 
