@@ -171,11 +171,14 @@ groups:
           summary: "Anybody who reaches a port of {{ $labels.instance }} can read or change data"
           description: "access.open, access.readable or cluster.open in its log says what to do."
       # node_exporter reads these two from the files that --metrics names. Their series end when that machine dies, so
-      # its last values count for three more days. A time in the future comes from a wrong clock.
+      # its last values count for three more days, unless Prometheus has dropped the target and another one has taken
+      # over. A time in the future comes from a wrong clock.
       - alert: QuorateBackupOld
         expr: >-
           abs(time() - (quorate_backup_whole_timestamp_seconds or
-          (last_over_time(quorate_backup_whole_timestamp_seconds[3d]) unless on (job, instance) up == 1))) > 3 * 3600
+          (last_over_time(quorate_backup_whole_timestamp_seconds[3d]) and on (job, instance) up == 0) or
+          (last_over_time(quorate_backup_whole_timestamp_seconds[3d]) unless on (job, instance) up
+          unless on (job, directory) quorate_backup_whole_timestamp_seconds))) > 3 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -184,7 +187,9 @@ groups:
       - alert: QuorateMirrorBehind
         expr: >-
           abs(time() - (quorate_mirror_whole_timestamp_seconds or
-          (last_over_time(quorate_mirror_whole_timestamp_seconds[3d]) unless on (job, instance) up == 1))) > 300
+          (last_over_time(quorate_mirror_whole_timestamp_seconds[3d]) and on (job, instance) up == 0) or
+          (last_over_time(quorate_mirror_whole_timestamp_seconds[3d]) unless on (job, instance) up
+          unless on (job, namespace, exported_namespace) quorate_mirror_whole_timestamp_seconds))) > 300
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -117,9 +117,12 @@ class Alerts(unittest.TestCase):
             "interval": "1m",
             "input_series": [{"series": f'{name}{{job="{job}"}}', "values": values}
                              for job, values in (("running", "0+60x300"), ("stopped", "600x300"),
-                                                 ("dead", "600x2 stale"),
+                                                 ("dead", "600x2 stale"), ("moved", "600x2 stale"),
+                                                 ("vanished", "600x2 stale"),
                                                  ("finished", "600x2 stale"))
                              for name in names] + [
+                {"series": f'{name}{{job="{job}",instance="other"}}', "values": "0+60x300"}
+                for job in ("moved", "dead") for name in names] + [
                 {"series": 'up{job="dead"}', "values": "1x2 0x298"},
                 {"series": 'up{job="finished"}', "values": "1x300"}],
             "promql_expr_test": [{
@@ -127,7 +130,7 @@ class Alerts(unittest.TestCase):
                 "eval_time": "4h",
                 "exp_samples": [{"labels": f'{{alertname="Quorate{name}",job="{job}"}}',
                                  "value": 1} for name in ("BackupOld", "MirrorBehind")
-                                for job in ("stopped", "dead")]}]}])
+                                for job in ("stopped", "dead", "vanished")]}]}])
 
     def assert_cases(self, cases):
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
