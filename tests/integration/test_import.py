@@ -66,7 +66,8 @@ class Import(unittest.TestCase):
             file.seek(0)
             run = run_preloaded(
                 ["import", namespace, *options], stdin=data if from_pipe else file, text=False,
-                env={**clean, "QUORATE_URL": f"http://127.0.0.1:{self.client.port}"})
+                env={**clean, "TMPDIR": str(self.cluster.folder),
+                     "QUORATE_URL": f"http://127.0.0.1:{self.client.port}"})
         said = run.stderr.decode()
         self.assertEqual(run.returncode, status, said)
         self.assertNotIn("internal error", said)
@@ -251,11 +252,46 @@ class Import(unittest.TestCase):
 
     def test_a_refusal_names_the_line_and_what_is_written(self):
         bad = line("put", "b", value="x", level="most")
-        for first, what in ((GOOD, "To continue, import the whole file again"),
-                            (line("add", "count", by=1), "To continue, import only the remaining")):
-            said = self.take(b"\n".join([first, b"", bad]), status=1, from_pipe=True)
-            self.assertRegex(said, r"standard input, line 3: .*\(400 bad-consistency\)")
-            self.assertIn(f"Written already: 1 line. {what}", said)
+        said = self.take(b"\n".join([GOOD, b"", bad]), status=1, from_pipe=True)
+        self.assertRegex(said, r"standard input, line 3: .*\(400 bad-consistency\)")
+        self.assertIn("Written already: 1 line. To continue, import the whole file again", said)
+
+    def test_the_remaining_lines_pay_everybody_once(self):
+        """An addition with a bound waits for an earlier one, so later lines are never read."""
+        for name, from_pipe in ("file", False), ("pipe", True), ("table", False):
+            keys = [f"{name}-{number}" for number in (0, 1, 2, 3, 1, 4, 5)]
+            lines = [b"k,v", *(f"{key},5".encode() for key in keys)] if name == "table" else \
+                [b"", *(line("add", key, by=5, min=0) for key in keys)]
+            for key in keys[1:4:2]:
+                self.client.put(key, b"closed")
+            said = self.take(b"\n".join(lines), status=1, from_pipe=from_pipe,
+                             options=["--add=v"] * (name == "table"))
+            self.assertIn("Refused lines: 3 (now 1), 5 (now 2)", said)
+            for key in keys[1:4:2]:
+                self.client.put(key, b"0")
+            self.take(b"", options=re.findall(r"quorate import default (\S+)", said))
+            for last in re.findall(r"whatever follows line (\d+)", said):
+                self.take(b"\n".join(lines[int(last):]))
+            self.assertEqual([int(self.client.get(key).body) for key in keys],
+                             [5 * keys.count(key) for key in keys], name)
+
+    def test_exports_of_other_stores(self):
+        pair = {"key": "a", "flags": 0, "value": "/w=="}
+        for number, (data, options, value) in enumerate((
+                (json.dumps([pair], indent="\t").encode("utf-16"), [], b"\xff"),
+                (b'{"header":{},"kvs":[{"key":"YQ==","value":"cmVk"}]}', [], b"red"),
+                (b'{"Item":{"k":{"S":"a"}}}\n', ["--key-column=k"], b'{"k":"a"}'),
+                (b'a,\\"b\r\n', ["--cassandra", "--columns=k,v"], b'{"v":"\\"b"}'))):
+            self.take(data, from_pipe=number % 2, options=[f"--prefix=store-{number}", *options])
+            self.assertEqual(self.client.get(f"store-{number}a").body, value)
+        self.assertIn("is one JSON document", self.take(b'[\n{"id": 1}\n]\n', status=1))
+
+    def test_moments_as_databases_write_them(self):
+        day = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 9 * 86400))
+        texts = "10:00:00Z", "11:00:00+01", "11:30:00.000+0130", "10:00:00 UTC"
+        self.take(b"\n".join(line("put", text, expires=f"{day} {text}") for text in texts))
+        self.assertEqual(self.export("default").count(f"{day}T10:00:00.000Z".encode()), 4)
+        self.assertIn("its zone", self.take(line("put", "a", expires=f"{day} 10:00:00"), status=1))
 
     def test_what_concerns_the_same_key_keeps_its_order(self):
         steps = [line("put", "n", value=str(number)) for number in range(20)]

@@ -5,7 +5,7 @@ import json
 import os
 import time
 import urllib.parse
-from typing import Any, Callable, Dict
+from typing import Any, Callable, Dict, Optional
 
 from cluster.client import Misuse, printable
 
@@ -38,6 +38,14 @@ def text_or_base64(raw: bytes, text: str, base: str) -> Dict[str, str]:
         return {text: raw.decode()}
     except UnicodeDecodeError:
         return {base: base64.b64encode(raw).decode()}
+
+
+def read_header(text: Optional[str]) -> Optional[str]:
+    """Python takes a header for Latin-1. Listings do so only if it is not UTF-8."""
+    try:
+        return text and text.encode("latin-1").decode()
+    except UnicodeError:
+        return text
 
 
 def path_of(name: str) -> str:

@@ -1,27 +1,28 @@
-"""quorate import: writes JSON lines, or a table saved by a spreadsheet, into a namespace."""
+"""quorate import: writes JSON lines, a table, or another store's export into a namespace."""
 import argparse
+import io
 import re
 import shutil
 import sys
 import tempfile
 from itertools import chain
-from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, List
+from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, Optional, Union
 
-from cluster.client import Client, Failure, Misuse, printable
+from cluster.client import Client, Failure, Misuse
 from cluster.connections import connect
 from cluster.namespaces import choose, list_namespaces
 from copies.fence import own_fence
+from copies.remaining import tell_remaining
 from copies.sending import Sender
-from tables.lines import Item, read_lines
+from tables.exports import Export, find_store
+from tables.lines import EXAMPLE, Item, body_of, key_of, read_lines
 from tables.rules import Demands, check_file
 from tables.table import Options, Table
-from terminal.formats import duration
+from terminal.formats import duration, escaped
 from terminal.progress import Progress, amount, quantity
 
 AGAIN = "To continue, import the whole file again: repeating these lines is harmless."
-TWICE = ("To continue, import only the remaining lines: lines without an idempotency-key that add, "
-         "append or have a condition take effect again when they are repeated, and so do deletions "
-         "of timelines, sets and counters.")
+BEGIN_MAX = 4096  # the format is told from this many bytes
 SHOWN_MAX = 500  # --check shows this many characters of a document
 # Compressed files and workbooks begin with these bytes. lines.py tells the user what to do.
 PACKED = (b"\x1f\x8b", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
@@ -30,20 +31,26 @@ JSON = re.compile(r'\s*(\{|\[\s*($|["{\[0-9]))')
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "import", help="import JSON lines or a CSV file",
+        "import", help="import JSON lines, CSV, or another store's export",
         description="Imports the output of quorate export, or other lines for POST /v1/batch, "
                     "into NAMESPACE, whichever namespace the lines name. Lines that change the "
                     "same key are applied in order. From a CSV file, each row becomes a JSON "
-                    "document, and one column provides the keys. If the file has a mistake, "
-                    "nothing is imported.")
+                    "document, and one column provides the keys. The JSON exports of etcd, Consul "
+                    "and DynamoDB are recognised too. If the file has a mistake, nothing is "
+                    "imported.")
     parser.add_argument("namespace", metavar="NAMESPACE")
     parser.add_argument("file", metavar="FILE", nargs="?", default="-",
                         help="the file to read; default: standard input")
     parser.add_argument("--check", action="store_true",
                         help="say what would be written, and write nothing; needs no proxy")
     group = parser.add_argument_group("tables")
-    group.add_argument("--key-column", metavar="NAME",
-                       help="the column with the keys, instead of the first")
+    group.add_argument("--key-column", action="append", metavar="NAME",
+                       help="the column with the keys, instead of the first; if it is repeated, "
+                            "the cells are joined by /")
+    group.add_argument("--columns", metavar="NAMES", type=read_columns,
+                       help="the names of the columns, between commas, if there is no header")
+    group.add_argument("--cassandra", action="store_true",
+                       help="read backslashes as Cassandra's COPY TO writes them")
     group.add_argument("--prefix", metavar="TEXT",
                        help="what each key begins with, such as product/")
     group.add_argument("--number", action="append", metavar="NAME",
@@ -63,7 +70,8 @@ def register(subparsers) -> None:
                        help="a column such as a booking number: rows with the same value in it "
                             "are written atomically")
     group.add_argument("--all-rows", action="store_true",
-                       help="also import rows that look like headings, notes or sums")
+                       help="also import rows that look like headings, notes or sums, or an "
+                            "export that says it is incomplete")
     parser.set_defaults(run=run_import)
 
 
@@ -74,12 +82,25 @@ def read_separator(text: str) -> str:
     return character
 
 
+def read_columns(text: str) -> list[str]:
+    names = [name.strip() for name in text.split(",")]
+    if len(names) < 2 or "" in names or len(set(names)) < len(names):
+        raise argparse.ArgumentTypeError("it has to be different names, such as id,name,price")
+    return names
+
+
 def read_options(args: argparse.Namespace) -> Options:
     if args.names_line is not None and args.names_line < 1:
         raise Misuse("--names-line: lines are counted from 1")
-    return Options(args.encoding, args.separator, args.names_line, args.key_column,
-                   args.prefix or "", args.number or (), args.decimal, args.all_rows, args.add,
-                   args.together)
+    if args.columns and args.names_line:
+        raise Misuse("--columns is for a table without a header; leave out --names-line")
+    if args.cassandra and not (args.columns or args.names_line):
+        raise Misuse("COPY TO writes a header only if it is asked to\n  What to do: add "
+                     "--names-line 1 if the file has one, or else name the columns with --columns.")
+    return Options(args.encoding, args.separator, args.names_line, args.key_column or (),
+                   args.prefix or "", args.number or (), args.decimal,
+                   args.all_rows or args.cassandra, args.add, args.together, args.columns or (),
+                   args.cassandra)
 
 
 def run_import(client: Client, args: argparse.Namespace) -> int:
@@ -89,25 +110,12 @@ def run_import(client: Client, args: argparse.Namespace) -> int:
         return import_file(client, args, file, args.file)
 
 
-def read_begin(file: BinaryIO) -> List[bytes]:
-    """Reads up to and including the first line that is not blank."""
-    lines = []
-    for line in file:
-        lines.append(line)
-        if line.strip():
-            break
-    return lines
-
-
-def is_table(begin: List[bytes], name: str) -> bool:
-    """Returns whether a file with these first lines is a table, rather than JSON lines."""
-    if not begin or not begin[-1].strip():
-        return name.lower().endswith((".csv", ".tsv"))
-    line = begin[-1]
-    if line.startswith(PACKED):
-        return False
-    encoding = {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(line[:2], "utf-8")
-    return not JSON.match(line.decode(encoding, "ignore").lstrip("\ufeff"))
+def read_begin(file: BinaryIO) -> bytes:
+    """Reads up to the first line with a word in it. A pipe may have no more for a long time."""
+    begin = b""
+    while not re.search(rb"\w", begin) and (line := file.readline(BEGIN_MAX - len(begin))):
+        begin += line
+    return begin
 
 
 def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where: str) -> int:
@@ -117,49 +125,66 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
     begin = read_begin(file)
     if can_seek:
         file.seek(start)
-    if is_table(begin, where):
+    encoding = {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(begin[:2], "utf-8")
+    text = begin.decode(encoding, "ignore").lstrip("\ufeff")
+    is_table = not (begin.startswith(PACKED) or JSON.match(text) and not options.columns) \
+        if text.strip() else where.lower().endswith((".csv", ".tsv"))
+    if (store := find_store(text)) or is_table:
         if can_seek:
-            return import_table(client, args, file, where, options)
+            return import_table(client, args, file, where, options, store)
         # A table is read several times, so input from a pipe is copied to a file first.
         with tempfile.TemporaryFile() as copy:
-            copy.writelines(begin)
+            copy.write(begin)
             shutil.copyfileobj(file, copy)
             copy.seek(0)
-            return import_table(client, args, copy, where, options)
+            return import_table(client, args, copy, where, options, store)
+    if re.match(r'\s*(\[\s*\{|\{[ \t\r]*\n)', text):
+        raise Failure(f"{where} is one JSON document, but no export of etcd, Consul or DynamoDB\n"
+                      "  What to do: turn it into CSV, or with jq -c into a line for each write, "
+                      f"such as\n  {EXAMPLE}")
     if options != Options():
         raise Misuse(f"{where} has JSON lines or is empty, but one of the options is only for "
                      "tables\n"
                      "  What to do: leave it out.")
-    items = read_lines(file if can_seek else chain(begin, file), where)
+
+    def read() -> Iterable[Item]:
+        if can_seek:
+            file.seek(start)
+            return read_lines(file, where)
+        first = begin if begin.endswith(b"\n") else begin + file.readline()
+        return read_lines(chain(io.BytesIO(first), file), where)
     if args.check:
-        print(f"{where}: {quantity(Demands(items, where).lines, 'JSON lines')}, all of them "
+        print(f"{where}: {quantity(Demands(read(), where).lines, 'JSON lines')}, all of them "
               "writes. Nothing was written.")
         return 0
     if not can_seek:  # a pipe can be read only once
-        return write(client, args, items, where, "lines")
+        return write(client, args, read, where, "lines")
     demands = check_file(file, where)
-    return write(client, args, items, where, "lines", demands.lines, demands.check)
+    return write(client, args, read, where, "lines", demands.lines, demands.check)
 
 
 def describe_write(item: Item) -> str:
-    key = printable(item["key"])
+    key = escaped(key_of(item))
     if item["op"] == "add":
         return f"add {item['by']} to {key}"
-    text = printable(item["value"])
+    text = escaped(body_of(item))
     return f"be {key}:\n  {text if len(text) <= SHOWN_MAX else text[:SHOWN_MAX] + '...'}"
 
 
 def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], where: str,
-                 options: Options) -> int:
+                 options: Options, store: Optional[str]) -> int:
+    """Imports a table, or an export of this store."""
+    what, unit = ("records", "record") if store else ("rows", "line")
     try:
-        table = Table(file, where, options)
+        table: Union[Export, Table] = Export(file, where, options, store) if store else \
+            Table(file, where, options)
         content = table.check()
     except Misuse:
         raise
     except Failure as failure:
         raise Failure(f"{failure}\n  Nothing was written.") from None
     if args.check:
-        print(f"{table.describe()}\n{quantity(content.rows, 'rows')}, of which the first would "
+        print(f"{table.describe()}\n{quantity(content.rows, what)}, of which the first would "
               f"{describe_write(content.first)}\nNothing was written.")
         return 0
 
@@ -171,21 +196,24 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
                           "cas\n  Nothing was written.")
         if options.add:
             Demands([content.first], where).check(namespace)
-        size = len(content.largest.get("value", "").encode())
+        size = len(body_of(content.largest))
         if size > namespace["value_max"]:
-            raise Failure(f"{where}, line {content.largest.line}: the row makes a document of "
+            raise Failure(f"{where}, {unit} {content.largest.line}: "
+                          f"{'it has a value' if store else 'the row makes a document'} of "
                           f"{size} bytes, and {namespace['name']} takes up to "
                           f"{namespace['value_max']}\n  What to do: shorten it, or allow more: "
                           f"quorate namespace set {namespace['name']} --value-max {size}\n"
                           "  Nothing was written.")
     print(table.describe(), flush=True)
-    return write(client, args, table.items(), where, "rows", content.rows, check_namespace)
+    return write(client, args, table.items, where, what, content.rows, check_namespace)
 
 
-def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where: str, what: str,
-          total: int = 0, check: Callable[[Dict[str, Any]], None] = lambda _: None) -> int:
-    """Sends the items to the namespace. Messages call them `what`: "lines" or "rows". `total` is
-    their number, if known. `check` raises Failure if the namespace cannot take them."""
+def write(client: Client, args: argparse.Namespace, read: Callable[[], Iterable[Item]], where: str,
+          what: str, total: int = 0,
+          check: Callable[[Dict[str, Any]], None] = lambda _: None) -> int:
+    """Sends the items to the namespace. Messages call them `what`: "lines", "rows" or "records".
+    `total` is their number, or 0 if they can be read only once. `check` raises Failure if the
+    namespace cannot take them."""
     progress, sender = Progress(), None
     progress.begin(args.namespace, total)
     try:
@@ -195,13 +223,16 @@ def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where
             check(namespace)
             with own_fence(connections, listed, args.namespace) as fence:
                 sender = Sender(connections, namespace, progress, where, fence)
-                sender.send(items)
+                sender.unit = "record" if what == "records" else "line"
+                sender.send(read())
     except (Failure, KeyboardInterrupt) as end:
         # The requests in flight have ended by now, so the count of lines is final.
-        if sender is None or progress.lines == 0:
+        if sender is None or progress.lines == 0 and not (sender.counts_twice and any(
+                not item.is_refused() for item in sender.find_unfinished())):
             raise
-        so_far = (f"Written already: {quantity(progress.lines, what)}. "
-                  + (TWICE if sender.counts_twice else AGAIN))
+        so_far = f"Written already: {quantity(progress.lines, what)}. " + (
+            tell_remaining(sender, namespace.get("idempotency_retention", 0),
+                           read if total else None) if sender.counts_twice else AGAIN)
         if isinstance(end, Failure):
             raise Failure(f"{end}\n  {so_far}") from None
         print(f"quorate: {so_far}", file=sys.stderr)

@@ -15,7 +15,7 @@ from cluster.client import Client, Failure, Misuse, Refused, printable
 from cluster.connections import connect
 from cluster.namespaces import LEVELS
 from cluster.watching import Watcher
-from cluster.wire import dump, moment, now, path_of, text_or_base64
+from cluster.wire import dump, moment, now, path_of, read_header, text_or_base64
 from tables.rules import VALUE_MAX
 from terminal import streams
 from terminal.formats import escaped
@@ -123,7 +123,7 @@ def ask(client: Client, args: argparse.Namespace, method: str, path: str,
 def key_of_answer(name: bytes, answer: http.client.HTTPResponse) -> Key:
     value = answer.read()
     facts = {"etag": answer.headers["ETag"], "size": len(value),
-             "content-type": answer.headers["Content-Type"]}
+             "content-type": read_header(answer.headers["Content-Type"])}
     if answer.headers["Quorate-Ttl"]:
         left = datetime.timedelta(seconds=float(answer.headers["Quorate-Ttl"]))
         facts["expires"] = moment(now() + left)

@@ -22,9 +22,10 @@ def find(client: Client, target: str) -> Optional[Tuple[http.client.HTTPMessage,
     return None
 
 
-def post_lines(client: Client, lines: List[bytes], target: str = "/v1/batch") -> List[bytes]:
-    """Returns the response to each line, and then the summary."""
-    answers = client.open("POST", target, b"\n".join(lines), NDJSON, is_safe=True).read() \
+def post_lines(client: Client, lines: List[bytes], target: str = "/v1/batch",
+               is_safe: bool = True) -> List[bytes]:
+    """Returns the response to each line, and then the summary. `is_safe` allows a repetition."""
+    answers = client.open("POST", target, b"\n".join(lines), NDJSON, is_safe=is_safe).read() \
         .rstrip().split(b"\n")
     if len(answers) != len(lines) + 1 or not answers[-1].startswith(b'{"summary"'):
         raise ConnectionError("the response to a batch was truncated")

@@ -60,7 +60,7 @@ class Fence:
         self._window = min(connections.clients[0].timeout * WINDOW_SHARE, WINDOW_MAX)
         self._running: List[float] = []
         self._offset: Optional[float] = None
-        self._is_supported = True
+        self.is_supported = True
         self._lock = threading.RLock()
 
     def __enter__(self) -> "Fence":
@@ -114,7 +114,7 @@ class Fence:
         query = f"not-after={format_seconds(end)}" + \
             (f"&not-before={format_seconds(floor)}" if floor else "")
         separator = "&" if "?" in target else "?"
-        attempt = Attempt(target + separator + query if self._is_supported else target)
+        attempt = Attempt(target + separator + query if self.is_supported else target)
         repeats, is_answered = client.repeats, False
         try:
             yield attempt
@@ -147,7 +147,7 @@ class Fence:
         with self._lock:
             warn("a proxy or node is of an earlier release, which cannot refuse a request that "
                  "arrives late")
-            self._is_supported = False
+            self.is_supported = False
         raise Failure(str(refused)) from None  # unlike the refusal, this is retried
 
 

@@ -19,7 +19,7 @@ from typing import (IO, Callable, Container, Deque, Dict, Iterable, Iterator, Op
 
 from cluster.client import Client, Failure, until_refused
 from cluster.connections import Connections
-from cluster.wire import Document, dump, moment, now, text_or_base64
+from cluster.wire import Document, dump, moment, now, read_header, text_or_base64
 from copies.batches import find, submit_reads
 from copies.ranges import Piece, Source, read_ranges
 
@@ -231,7 +231,7 @@ class Reader:
             is_listed = item.get("etag") in (None, headers["ETag"])
             expires = (is_listed and item.get("expires")) or moment(
                 start + datetime.timedelta(seconds=float(left)))
-        return {**describe_value(headers["Content-Type"], expires),
+        return {**describe_value(read_header(headers["Content-Type"]), expires),
                 **text_or_base64(raw, "value", "base64")}
 
     def _long_key(self, client: Client, item: Document, gone: bytes = b"") -> bytes:

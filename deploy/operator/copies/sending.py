@@ -1,8 +1,8 @@
 """Sends lines of a batch, as records.py makes them, to one namespace.
 
 Most lines go in batches, several at once, but lines for the same key are applied in order. Timeline
-entries that get new ids are sent one by one, in one session, so that they keep their order. Every
-request is safe to retry, and fence.py keeps one that arrives late from doing harm.
+entries that get new ids are sent one by one, in one session, so that they keep their order. A
+request is repeated only if that is safe, and fence.py keeps one that arrives late from doing harm.
 """
 import contextlib
 import functools
@@ -23,7 +23,7 @@ from cluster.connections import Connections
 from cluster.library import is_passing
 from cluster.wire import Document, dump, moment, now, text_or_base64
 from copies.batches import NDJSON, find, parse_all, post_lines, take_answer
-from copies.fence import SKEW_SECONDS, Fence
+from copies.fence import SKEW_SECONDS, Attempt, Fence
 from copies.records import ANY_TYPE
 from tables.lines import DELETIONS, Item, body_of, is_over, key_of
 from tables.rules import AMOUNT_MAX, KEY_MAX
@@ -39,6 +39,10 @@ HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-k
 # A single request carries all members except these as query parameters.
 MEMBERS = {"op", "ns", "key", "key-base64", "value", "base64", "session-token", *HEADERS}
 NO_ETAG = f'"{1:016x}{1:016x}"'  # this ETag is from 1970, so it never matches
+UNREACHED = ("quorum-unavailable", "timeout", "outcome-unknown")
+# These refusals depend on the data, and are remembered under the Idempotency-Key.
+DECIDED = ("key-not-found", "not-a-counter", "not-json", "precondition-failed", "counter-bound")
+GIVEN_KEY = re.compile("quorate-[0-9a-f]{16}-[0-9]+")
 ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
 
 
@@ -84,6 +88,11 @@ def is_alone(item: Item) -> bool:
     return item.size > LINE_MAX // 2 or item["op"] == "delete-entry"
 
 
+def is_unkeyed(item: Item) -> bool:
+    """Returns whether the line is a step of _set_counter() that must never be sent twice."""
+    return bool(item.steps) and item["op"] == "add" and "idempotency-key" not in item
+
+
 def change_of(item: Item) -> str:
     is_free = item["op"] in ("add-elements", "remove-elements") or "id" in item or \
         (item["op"] == "add" and "min" not in item and "max" not in item)
@@ -96,7 +105,10 @@ class Sender:
     Idempotency-Key is its id. With `only_missing`, existing keys and counters are left alone, and
     `existing` counts those keys. With `sends_expired`, expired values are sent too, so that they
     replace older ones; otherwise `expired` counts them. `counts_twice` is set once a line was sent
-    that a second run would apply again. `given_ttl` counts the values that got the default ttl."""
+    that a second run would apply again. `given_ttl` counts the values that got the default ttl.
+
+    With `saves_keys`, counters are set without Idempotency-Keys, each of which would take room for
+    a day. `is_resumed` says that an earlier run may have sent some of these additions."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
                  where: str, fence: Fence, restores: bool = False,
@@ -109,13 +121,17 @@ class Sender:
         self._overrides_ttl = restores and "ttl" in namespace
         self._gives_ttl = not restores and "ttl" in namespace
         self.needs_key = bool(namespace["require_idempotency_key"])
-        self.counts_twice = self.sends_expired = False
+        self.counts_twice = self.sends_expired = self.saves_keys = self.is_resumed = False
         self.only_missing, self.existing = only_missing, 0
         self._is_conditional = only_missing and namespace["kind"] in CONDITIONAL
         self._lock = threading.Lock()
         self._run = secrets.token_hex(8)
         self._numbers = itertools.count()
         self._under_way: "Deque[Tuple[Parcel, Future[None]]]" = deque()
+        # An import has taken all lines up to the last one, and these are not known to be written.
+        self._is_import, self.last_line = not restores, 0
+        self._unfinished: Dict[int, Item] = {}
+        self.unit = "line"  # what the items' numbers count
         self._timelines: Dict[bytes, Timeline] = {}
 
     def send(self, items: Iterable[Item]) -> None:
@@ -133,6 +149,8 @@ class Sender:
             if "expires" in item and not self.sends_expired and is_over(item, moment(now())):
                 self.expired += 1
                 continue
+            if self._is_import:
+                self._unfinished[item.line], self.last_line = item, item.line
             self.given_ttl += self._gives_ttl and item["op"] in ("put", "append") and \
                 "ttl" not in item and "expires" not in item
             key = key_of(item)
@@ -154,6 +172,15 @@ class Sender:
         self._submit(parcel)
         while self._under_way:
             self._take_first()
+
+    def find_unfinished(self) -> List[Item]:
+        """Requires that all requests have ended. Lines keep the Idempotency-Keys that they were
+        given, so that they count once, unless the key would only bring back their refusal."""
+        for item in self._unfinished.values():
+            if item.refusal and item.refusal.kind in DECIDED and \
+                    GIVEN_KEY.fullmatch(item.get("idempotency-key", "")):
+                del item["idempotency-key"]
+        return list(self._unfinished.values())
 
     def _may_keep_id(self, item: Item) -> bool:
         """Returns whether the cluster lets entries keep their ids. The first entry tests that."""
@@ -188,7 +215,8 @@ class Sender:
         except Refused as refused:
             if is_passing(refused.status, refused.kind) or refused.kind == "quota-exceeded":
                 raise
-            at = f"{self.where}, line {parcel.items[0].line}"
+            parcel.items[0].refusal = refused
+            at = f"{self.where}, {self.unit} {parcel.items[0].line}"
             if parcel.group and refused.kind == "idempotency-key-reused":
                 raise Failure(f"{at}: {printable(parcel.group)} was written before, with other "
                               "rows, or an import tried to write it\n"
@@ -201,10 +229,13 @@ class Sender:
         lines, size, timeline = len(parcel.items), parcel.size, parcel.timeline
         if not lines:
             return
+        numbers = {item.line for item in parcel.items} if self._is_import else set()
 
         def count(future: "Future[None]") -> None:
             is_done = not future.cancelled() and future.exception() is None
             left = [] if is_done else parcel.items
+            for number in numbers.difference(item.line for item in left):
+                self._unfinished.pop(number, None)
             self.progress.add(size - sum(item.size for item in left), lines - len(left))
         send = self._append if timeline else self._send_together if parcel.group else \
             self._send_alone if is_alone(parcel.items[0]) else self._send_batch
@@ -230,10 +261,13 @@ class Sender:
             ("if-none-match" in item and not self._is_conditional)
         if self._is_conditional:
             item["if-none-match"] = "*"
-        if "idempotency-key" not in item and \
+        if "idempotency-key" not in item and not item.steps and \
                 (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
             self.counts_twice |= means_more
-            item["idempotency-key"] = f"{self._run}-{next(self._numbers)}"
+            item["idempotency-key"] = f"quorate-{self._run}-{next(self._numbers)}"
+        # Such a key is from a file of remaining lines, and may be about to be forgotten.
+        elif means_more and GIVEN_KEY.fullmatch(item.get("idempotency-key", "")):
+            self.counts_twice = True
         # A second run would delete what later lines have written, and would not write it again if
         # those lines have an Idempotency-Key.
         self.counts_twice |= item["op"] in DELETIONS
@@ -243,8 +277,13 @@ class Sender:
     def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
         """Returns the response to each line, and whether all have succeeded."""
         lines = list(map(self._prepared, items))
-        with self._fence.write(client, "/v1/batch") as attempt:
-            *answers, last = post_lines(client, lines, attempt.target)
+        # Only without a fence can an addition wait on other replicas for the one that has its key.
+        is_deferred = all(item.steps and "idempotency-key" in item and item.refusal and
+                          item.refusal.kind in UNREACHED for item in items)
+        with contextlib.nullcontext(Attempt("/v1/batch")) if is_deferred else \
+                self._fence.write(client, "/v1/batch") as attempt:
+            *answers, last = post_lines(client, lines, attempt.target,
+                                        is_safe=not any(map(is_unkeyed, items)))
             is_done = json.loads(last)["summary"]["succeeded"] == len(items)
             attempt.refusals = [] if is_done else [
                 Refused("", one["status"], one["problem"])
@@ -257,20 +296,34 @@ class Sender:
             if has_steps := any(item.steps for item in parcel.items):
                 # Later additions do not stop one that was given up. Only the replica's clock does.
                 self._fence.wait(SKEW_SECONDS)
+                parcel.items = [self._follow(item, None) or item if item.is_in_doubt else item
+                                for item in parcel.items]
+                for item in parcel.items:
+                    item.is_in_doubt = is_unkeyed(item)
             answers, is_done = self._post_batch(client, parcel.items)
             if is_done and not (has_steps or any(item["op"] in DELETIONS for item in parcel.items)):
                 return
-            refusals, taken = [], []
+            refusals, taken, again = [], [], []
             for item, answer in zip(parcel.items, parse_all(answers)):
                 try:
                     if not self._finds_existing(answer["status"]):
                         taken.append((item, take_answer(client, item, answer)))
                 except Refused as refused:
-                    refusals.append((refused, item))
+                    item.refusal = refused
+                    item.is_in_doubt &= refused.is_in_doubt
+                    if item.steps and item["level"] == "all" and refused.kind in UNREACHED:
+                        item["level"] = "quorum"
+                        again.append(item)
+                    else:
+                        refusals.append((refused, item))
+            if again:
+                warn(f"additions to counters of {self.name} were interrupted, and a node is down. "
+                     "If only that node has one, it counts twice once the node is back; a running "
+                     "mirror reports that, and --repair mends it.")
             # A permanent failure is sorted first, because it ends the whole run.
             refusals.sort(key=lambda pair: is_passing(pair[0].status, pair[0].kind)
                           or pair[0].kind == "too-late")
-            parcel.items = [item for _, item in refusals] + [
+            parcel.items = [item for _, item in refusals] + again + [
                 line for pair in taken if (line := self._follow(*pair))]
             if refusals:
                 refusals[0][0].has_progressed = len(refusals) < len(answers)
@@ -284,7 +337,7 @@ class Sender:
         if not (members := item.steps and item.steps.send(answer)):
             return None
         line = Item({**text_or_base64(key_of(item), "key", "key-base64"), **members})
-        vars(line).update(vars(item))
+        line.line, line.size, line.steps = item.line, item.size, item.steps
         return line
 
     def _finds_existing(self, status: int) -> bool:
@@ -361,7 +414,9 @@ class Sender:
         self._prepared(item)
         query = {name: int(value) if isinstance(value, bool) else value
                  for name, value in item.items() if name not in MEMBERS}
-        said = {name: item[name] for name in HEADERS if name in item}
+        # Python sends headers as Latin-1, and a batch would store them as UTF-8.
+        said = {name: str(item[name]).encode().decode("latin-1")
+                for name in HEADERS if name in item}
         if "idempotency-key" in said:
             said["idempotency-key"] = json.dumps(said["idempotency-key"])
         return self._write(client, "PUT" if item["op"] == "put" else "POST",
@@ -395,11 +450,15 @@ class Sender:
         """Adds the difference between the wanted and the current sum. The Idempotency-Key is
         derived from both, so an addition whose response was lost is not repeated, even by the next
         run. If it is replayed although the sum is wrong, the counter has changed since, and a new
-        key is used."""
+        key is used.
+
+        An addition without a key gets the answer None if its outcome is unknown, once the fence
+        has made it too late. It may be on a single replica, so then all of them are read."""
         name, may_add_zero = item["idempotency-key"], True
-        is_new = not self.only_missing and self._had_no_counters
+        read = {"op": "counter", "numbers": "text", "level": "all" if self.is_resumed else "quorum"}
+        is_new = not (self.only_missing or self.is_resumed) and self._had_no_counters
         while True:
-            answer, is_new = None if is_new else (yield {"op": "counter", "numbers": "text"}), False
+            answer, is_new = None if is_new else (yield read), False
             there = answer and int(answer["document"]["value"])  # missing is not the same as 0
             if there == item["by"] or (self.only_missing and there is not None):
                 break
@@ -410,8 +469,12 @@ class Sender:
             # Adding 0 does not bring back a counter that was deleted.
             step, may_add_zero = step or int(not may_add_zero), False
             name = short_hash(name, there, item["by"])
-            answer = yield {"op": "add", "by": step, "idempotency-key": name}
-            if step and (there or 0) + step == item["by"] and "idempotent-replayed" not in answer:
+            has_key = self.needs_key or not (self.saves_keys and self._fence.is_supported)
+            answer = yield {"op": "add", "by": step,
+                            **({"idempotency-key": name} if has_key else {})}
+            if answer is None:
+                read["level"] = "all"
+            elif step and (there or 0) + step == item["by"] and "idempotent-replayed" not in answer:
                 break
         yield None
 

@@ -115,7 +115,7 @@ class Rounds:
         if not self.ledger.state(name).pending:
             return  # the copy has lost the namespace, and needs all of it again
         try:
-            what = self.second.apply(namespace, entry)
+            what = self.second.apply(namespace, entry, is_resumed=not is_checked)
         except Damaged as damaged:
             if not self.args.overwrite or self.args.finish:
                 raise Damaged(f"{str(damaged).splitlines()[0]}\n  What to do: if the first cluster "

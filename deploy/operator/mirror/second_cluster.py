@@ -133,13 +133,13 @@ class SecondCluster:
                 self.ledger.add_found(namespace, piece.data.splitlines(), piece.is_stable)
         return position
 
-    def apply(self, namespace: Document, entry: Document) -> Optional[str]:
+    def apply(self, namespace: Document, entry: Document, is_resumed: bool) -> Optional[str]:
         """Completes the pending round, once its writes have been read back: the cluster might have
         forgotten them since. Returns what check() has found then."""
         name, ledger = namespace["name"], self.ledger
         archive = Archive(self.folder / entry["directory"])
         archive.check([entry, entry["tail"]])
-        self._write(namespace, archive, entry)
+        self._write(namespace, archive, entry, is_resumed)
         what = None
         if ledger.state(name).is_known:
             what = self.check(namespace)
@@ -150,7 +150,8 @@ class SecondCluster:
         ledger.complete(name, read_tail(archive, entry), not what)
         return what
 
-    def _write(self, namespace: Document, archive: Archive, entry: Document) -> None:
+    def _write(self, namespace: Document, archive: Archive, entry: Document,
+               is_resumed: bool) -> None:
         """Deletes come first, because they make room in a quota."""
         name, ledger = namespace["name"], self.ledger
         with self.connections.again() as connections, Progress() as progress, \
@@ -158,6 +159,7 @@ class SecondCluster:
             progress.begin(name, count := ledger.count_due(name))
             sender = Sender(connections, namespace, progress, entry["file"], fence, restores=True)
             sender.sends_expired = True  # they replace older values
+            sender.saves_keys, sender.is_resumed = True, is_resumed
             deletions = (deletion(name, subject) for subject in ledger.due_deletions(name))
             writes = select(archive.lines(entry), partial(ledger.is_write_due, name))
             with until_refused("quota-exceeded",

@@ -3,15 +3,18 @@ import binascii
 import json
 import re
 from base64 import b64decode
-from typing import Any, Dict, Iterable, Iterator
+from typing import Any, Dict, Iterable, Iterator, Optional
 
-from cluster.client import Failure
+from cluster.client import Failure, Refused
+from cluster.library import is_passing
 
 # These delete one piece at a time, and are repeated until nothing is left.
 DELETIONS = ("delete-timeline", "delete-set", "delete-counter")
 WRITES = {"put", "delete", "patch", "add", "append", "add-elements", "remove-elements", *DELETIONS}
 TEXTS = ("value", "base64", "content-type", "expires", "idempotency-key")
 MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{3})?Z")
+# Databases write moments with a space in place of the T, and often with a shorter zone.
+SPACED = re.compile(r"([0-9-]{10})[ T]([0-9:.]+) ?(?:Z|UTC|([-+][0-9]{2}):?([0-9]{2})?)")
 EXAMPLE = '{"op":"put","ns":"default","key":"a","value":"b"}'
 UNPACK = "gunzip < FILE | quorate import NAMESPACE"
 RECODE = "iconv -f UTF-16 -t UTF-8 FILE | quorate import NAMESPACE"
@@ -26,12 +29,21 @@ class Item(Dict[str, Any]):
     """A write. `line` is its line number, and `size` its length in the file. Items with the same
     non-empty `group` are written atomically. If a line is passed on without being parsed, `rest`
     has its remaining members as JSON text, with the closing brace. If `steps` is set, it is sent
-    this line's answer, and yields the line that has to follow, or None."""
+    this line's answer, and yields the line that has to follow, or None. `refusal` is the last one
+    that it got, and `is_in_doubt` says that it may have taken effect and must not be sent again."""
 
     line = size = 0
     group = ""
     rest = b""
     steps: Any = None
+    refusal: Optional[Refused] = None
+    is_in_doubt = False
+
+    def is_refused(self) -> bool:
+        """Returns whether the cluster has refused it for a reason that does not pass by itself."""
+        if not (refusal := self.refusal) or refusal.is_in_doubt or refusal.kind == "too-late":
+            return False
+        return not is_passing(refusal.status, refusal.kind)
 
 
 def key_of(item: Dict[str, Any]) -> bytes:
@@ -66,6 +78,9 @@ def _read_line(line: bytes) -> Item:
     for name in TEXTS:
         if not isinstance(document.get(name, ""), str):
             raise ValueError(f'"{name}" is not a string in quotation marks')
+    if match := SPACED.fullmatch(document.get("expires", "")):
+        day, time, hours, minutes = match.groups()
+        document["expires"] = f"{day}T{time}" + (f"{hours}:{minutes or '00'}" if hours else "Z")
     # Proxies of earlier releases take false for 0, which deletes a whole timeline.
     if isinstance(document.get("keep"), bool):
         raise ValueError('"keep" is not a number; give the number of entries, or leave it out')

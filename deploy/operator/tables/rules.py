@@ -17,6 +17,7 @@ TTL_MAX_DAYS = 3653
 UNITS = {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 MOMENT = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2})(\.[0-9]+)?"
                     r"(Z|[-+][0-9]{2}:[0-9]{2})", re.I)
+MEDIA_TYPE = re.compile(rb"[^\0-\x08\n-\x1f\x7f]{0,255}")
 KEEP_MAX = 10_000  # entries
 COLLECTIONS = ("append", "add-elements", "remove-elements", "delete-timeline", "delete-set")
 CONDITIONS = ("if-match", "if-none-match")
@@ -71,14 +72,16 @@ MEMBERS: Dict[str, Optional[Tuple[Test, str]]] = {
     "elements": (_are_elements, f"a list of 1 to {ELEMENTS_MAX} texts of 1 to {ELEMENT_MAX} bytes"),
     "ttl": (lambda ttl: ttl == "none" or _duration("ms|s|m|h|d", TTL_MAX_DAYS * UNITS["d"])(ttl),
             f"a duration of up to {TTL_MAX_DAYS}d, such as 30s or 12h"),
-    "expires": (_is_moment, "a moment within ten years, such as 2026-12-18T19:00:09Z"),
+    "expires": (_is_moment,
+                "a moment within ten years, with its zone, such as 2026-12-18T19:00:09Z"),
     "level": (_text("eventual|session|quorum|strong|all"),
               "eventual, session, quorum, strong or all"),
     "else": (_text("eventual|session"), "eventual or session"),
     "r": COUNT, "w": COUNT, "dw": (_word("0*[0-7]"), COUNT[1]), "sloppy": (_word("[01]"), "1 or 0"),
     "timeout": WAIT, "within": WAIT,
     "max-stale": (_duration("|ms|s|m|h|d", 1 << 32), "a duration such as 500ms"),
-    "content-type": (_text(r"[^\0-\x08\n-\x1f\x7f]{0,255}"), "a media type of up to 255 bytes"),
+    "content-type": (lambda text: MEDIA_TYPE.fullmatch(text.encode()),
+                     "a media type of up to 255 bytes"),
     "if-match": (_text(r'[ \t,]*(\*[ \t,]*|((W/)?"[^"]*"([ \t,]+|$))+)'),
                  "an ETag with its own quotation marks, or *"),
     "if-none-match": (_text(r"\*"), "*"),

@@ -12,15 +12,18 @@ from typing import IO, Callable, Dict, Iterator, List, NamedTuple, Optional, Seq
 
 from cluster.client import Failure, Misuse, printable
 from cluster.wire import dump
+from tables import cassandra
 from tables.charset import find_encoding
 from tables.lines import Item
-from tables.rules import AMOUNT_MAX, KEY_MAX
+from tables.rules import AMOUNT_MAX, KEY_MAX, VALUE_MAX
+from terminal.progress import warn
 
 TOGETHER_MAX = 16  # an atomic batch may have this many keys
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 SAMPLE_LINES = 1000  # the separator is detected from this many lines
 # Python's default limit for a cell is far below the size of the largest value.
-csv.field_size_limit(1 << 30)
+csv.field_size_limit(VALUE_MAX)
+LINE_MAX = 2 * VALUE_MAX  # characters
 
 SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[,;\t]*[\r\n]*', re.I)
 # Some programs write ="007" to keep spreadsheets from reading a number.
@@ -28,6 +31,10 @@ AS_TEXT = re.compile('="([^"]*)"')
 AMOUNT = re.compile("[-+]?[0-9]+")
 NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 DATE = re.compile(r"[0-9]{1,4}([-/.])[0-9]{1,2}\1[0-9]{1,4}")
+# This matches UUIDs, digests, blobs, moments and mail addresses.
+MACHINE_VALUE = re.compile(r"[0-9a-f-]{24,}|0x[0-9a-f]+|[0-9-]{10}[ T][0-9]{2}:.*|\S+@\S+\.\w+",
+                           re.I)
+ESCAPED_QUOTE = re.compile(r'\\"[^",;\t|\r\n]')
 CODE = re.compile("[0-9@]")
 OTHER_QUOTES = re.compile("'.*'|`.*`|\u201c.*\u201d|\u201e.*\u201c|\u00ab.*\u00bb")
 THOUSANDS = re.compile(r"-?[1-9][0-9]{0,2}\.[0-9]{3}")
@@ -50,13 +57,15 @@ class Options(NamedTuple):
     encoding: Optional[str] = None
     separator: Optional[str] = None
     names_line: Optional[int] = None
-    key_column: Optional[str] = None
+    key_columns: Sequence[str] = ()
     prefix: str = ""
     numbers: Sequence[str] = ()
     decimal: Optional[str] = None
     all_rows: bool = False
     add: Optional[str] = None
     together: Optional[str] = None
+    columns: Sequence[str] = ()
+    is_cassandra: bool = False
 
 
 class Content(NamedTuple):
@@ -132,25 +141,31 @@ class Table:
         self._ends_open = False  # whether the line read last lacks a line break
         self.encoding = find_encoding(file, where, options.encoding)
         self._source = io.TextIOWrapper(file, self.encoding, newline="")
+        self._is_escaped_once = options.is_cassandra and \
+            not cassandra.is_escaped_twice(self._lines())
+        self._clean = cassandra.unescape if options.is_cassandra else clean
         self.separator = self._find_separator()
-        self.names_line, self.names = self._find_names()
-        self.key_place = self._place_of(options.key_column) if options.key_column else \
-            next(place for place, name in enumerate(self.names) if name)
+        self.names_line, self.names = (0, list(options.columns)) if options.columns else \
+            self._find_names()
+        self._header = f"line {self.names_line}" if self.names_line else "--columns"
+        self.key_places = list(map(self._place_of, options.key_columns)) or \
+            [next(place for place, name in enumerate(self.names) if name)]
         numbers = {self._place_of(name) for name in options.numbers}
-        if self.key_place in numbers:
-            raise Misuse(f"--number: the column {printable(self.names[self.key_place])} has the "
+        for place in numbers.intersection(self.key_places):
+            raise Misuse(f"--number: the column {printable(self.names[place])} has the "
                          "keys, which are text")
         self.add_place = self._place_beside_keys("--add", options.add)
         self.together_place = self._place_beside_keys("--together", options.together)
         self._columns: List[Tuple[int, str, Callable[[int, int, str], str]]] = [
             (place, dump(name), self._number if place in numbers else self._text)
             for place, name in enumerate(self.names)
-            if name and place != self.key_place and self.add_place is None]
+            if name and place not in self.key_places and self.add_place is None]
 
     def describe(self) -> str:
         return (f"{self.where}: {self.encoding}, cells between "
-                f"{SEPARATORS.get(self.separator, repr(self.separator))}, names of columns in line "
-                f"{self.names_line}, keys in the column {printable(self.names[self.key_place])}"
+                f"{SEPARATORS.get(self.separator, repr(self.separator))}, names of columns in "
+                f"{self._header}, keys in the column{'s' * (len(self.key_places) > 1)} "
+                + printable(" and ".join(self.names[place] for place in self.key_places))
                 + (f", numbers to add in the column {printable(self.names[self.add_place])}"
                    if self.add_place is not None else ""))
 
@@ -162,17 +177,25 @@ class Table:
     def _lines(self) -> Iterator[str]:
         """Yields all lines from the start. This invalidates the iterator of an earlier call."""
         self._source.seek(self._start)
-        for line in self._source:
+        for number, line in enumerate(iter(lambda: self._source.readline(LINE_MAX), ""), 1):
+            if len(line) == LINE_MAX:
+                raise self._wrong(number, "it is far longer than any value can be",
+                                  "check that the file is a table, with a line for each row")
+            if "\\" in line and not self.options.is_cassandra and ESCAPED_QUOTE.search(line):
+                warn(f"{self.where} has a backslash before a quotation mark. If that is an escape "
+                     "by Cassandra's COPY TO, add --cassandra.")
             self._ends_open = not line.endswith(("\n", "\r"))
             # If several files were concatenated, each may begin with a byte order mark.
             yield line.removeprefix("\ufeff")
 
     def _rows(self, separator: str) -> Iterator[Row]:
         """Yields all rows, including empty ones."""
-        lines = self._lines()
+        lines = map(cassandra.escape_again, self._lines()) if self._is_escaped_once else \
+            self._lines()
         first = next(lines, "")
         reader = csv.reader(chain(["\n" if SEP_LINE.fullmatch(first) else first], lines),
-                            delimiter=separator, skipinitialspace=True, strict=True)
+                            delimiter=separator, skipinitialspace=not self.options.is_cassandra,
+                            escapechar="\\" if self.options.is_cassandra else None, strict=True)
         line = 1
         while True:
             try:
@@ -180,6 +203,9 @@ class Table:
             except StopIteration:
                 return
             except csv.Error as error:
+                if "field limit" in str(error):
+                    raise self._wrong(line, "a cell is longer than any value can be", "if it has "
+                                      "an opening quotation mark, add the closing one") from None
                 if "end of data" in str(error):
                     raise self._wrong(line, "a cell has an opening quotation mark but no closing "
                                       "one", "add the closing one, or remove the opening one") \
@@ -194,7 +220,8 @@ class Table:
         rows = self._rows(separator)
         for line, cells in rows:
             if line == self.options.names_line or \
-                    (not self.options.names_line and filled(cells) > 1):
+                    (not self.options.names_line and filled(cells) > 1) or \
+                    (self.options.columns and filled(cells)):
                 yield line, cells
                 yield from rows
 
@@ -210,8 +237,8 @@ class Table:
             raise self._wrong(1, f"it says that the separator is {first[1]!r}",
                               "leave out --separator")
         said = first[1] if first else self.options.separator
-        if said:
-            return said
+        if said or self.options.is_cassandra:
+            return said or ","
         fitting = {separator: self._fitting_lines(separator) for separator in SEPARATORS}
         if any(len(lines) > 1 for lines in fitting.values()):
             fitting = {separator: lines for separator, lines in fitting.items() if len(lines) > 1}
@@ -261,7 +288,8 @@ class Table:
         for name in names:
             if name and names.count(name) > 1:
                 raise self._wrong(line, f"two columns have the name {printable(name)}",
-                                  "give each a name of its own")
+                                  "give each a name of its own; if the table has no header, name "
+                                  "the columns with --columns")
         if not self.options.names_line:
             self._doubt_names(line, names, [cells for _, cells in rows[1:]])
         return line, names
@@ -269,10 +297,11 @@ class Table:
     def _doubt_names(self, line: int, names: List[str], rows: List[List[str]]) -> None:
         """Raises Failure if the header looks like data or a title. `rows` are the next few."""
         remedy = (f"if these are the column names, use --names-line {line}; otherwise give the "
-                  "number of the header line, or add one")
+                  "number of the header line, or name the columns with --columns")
         below: List[str] = next(filter(filled, rows), [])
         for name, cell in zip_longest(names, below[:len(names)], fillvalue=""):
             if NUMBER.fullmatch(name.replace(",", ".")) or DATE.fullmatch(name) or \
+                    MACHINE_VALUE.fullmatch(name) or \
                     (CODE.search(name) and shape(name) == shape(clean(cell))):
                 raise self._wrong(line, f"{quoted(name)} would be the name of a column, and looks "
                                   "like a value", remedy)
@@ -285,16 +314,18 @@ class Table:
 
     def _place_of(self, name: str) -> int:
         known = [one for one in self.names if one]
-        if name.strip() not in known:
+        alike = [one for one in known if one == name.strip()] or \
+            [one for one in known if one.casefold() == name.strip().casefold()]
+        if len(alike) != 1:
             raise Misuse(f"{self.where} has no column {printable(name)}; there are: "
                          + ", ".join(map(printable, known)))
-        return self.names.index(name.strip())
+        return self.names.index(alike[0])
 
     def _place_beside_keys(self, option: str, name: Optional[str]) -> Optional[int]:
         if name is None:
             return None
         place = self._place_of(name)
-        if place == self.key_place:
+        if place in self.key_places:
             raise Misuse(f"{option}: the column {printable(name)} has the keys; name the one that "
                          "has them with --key-column")
         return place
@@ -304,19 +335,20 @@ class Table:
     def items(self) -> Iterator[Item]:
         """Yields the writes, in the order of the rows."""
         rows = self._from_header(self.separator)
-        next(rows)
+        if self.names_line:
+            next(rows)
         above = ""
         for line, cells in rows:
             if filled(cells) == 0:
                 continue
-            texts = [clean(cell) for cell in cells]
+            texts = list(map(self._clean, cells))
             if texts == self.names:
                 continue  # reports repeat the header on each page
             self._check_row(line, texts)
             texts += [""] * (len(self.names) - len(texts))
             if not self.options.all_rows:
                 self._doubt_row(line, texts, above)
-            above = texts[self.key_place]
+            above = texts[self.key_places[0]]
             item = self._write(line, texts)
             if self.together_place is not None:
                 item.group = texts[self.together_place]
@@ -328,7 +360,7 @@ class Table:
             yield item
 
     def _write(self, line: int, texts: List[str]) -> Item:
-        key = self._key(line, texts[self.key_place])
+        key = self._key(line, texts)
         if self.add_place is not None:
             item = Item(op="add", key=key, by=self._amount(line, texts[self.add_place]))
             item.size = len(key.encode()) + len(texts[self.add_place])
@@ -341,6 +373,9 @@ class Table:
         return item
 
     def _check_row(self, line: int, texts: List[str]) -> None:
+        if self.options.columns and len(texts) != len(self.names):
+            raise self._wrong(line, f"it has {len(texts)} cells, and --columns names "
+                              f"{len(self.names)}", "name all columns, in the order of the file")
         if len(texts) > len(self.names):
             raise self._wrong(line, f"it has {len(texts)} cells, and there are {len(self.names)} "
                               f"columns in line {self.names_line}",
@@ -364,7 +399,7 @@ class Table:
 
     def _doubt_row(self, line: int, texts: List[str], above: str) -> None:
         """Raises Failure for a row of sums or dashes. `above` is the previous row's key."""
-        key = texts[self.key_place]
+        key = texts[self.key_places[0]]
         of = TOTAL_OF.fullmatch(key)
         remedy = "remove it, or add --all-rows if it belongs there"
         if TOTAL.fullmatch(key) or (of and (of["before"] or of["after"]) == above):
@@ -372,8 +407,16 @@ class Table:
         if RULE.fullmatch(key) and all(map(RULE.fullmatch, texts)):
             raise self._wrong(line, "it looks like a line that is drawn between rows", remedy)
 
-    def _key(self, line: int, text: str) -> str:
-        column = f"the column {printable(self.names[self.key_place])}"
+    def _key(self, line: int, texts: List[str]) -> str:
+        for place in self.key_places:
+            self._check_key(line, texts[place], f"the column {printable(self.names[place])}")
+        key = self.options.prefix + "/".join(texts[place] for place in self.key_places)
+        if len(key.encode()) > KEY_MAX:
+            raise self._wrong(line, f"the key is longer than {KEY_MAX} bytes",
+                              "shorten it, or name another column with --key-column")
+        return key
+
+    def _check_key(self, line: int, text: str, column: str) -> None:
         if not text:
             raise self._wrong(line, f"there is no key in {column}",
                               "add it, remove the row, or name another column with --key-column")
@@ -383,11 +426,6 @@ class Table:
         if CONTROL.search(text):
             raise self._wrong(line, f"the key {quoted(text)} has a line break or another control "
                               "character", "take it out")
-        key = self.options.prefix + text
-        if len(key.encode()) > KEY_MAX:
-            raise self._wrong(line, f"the key in {column} is longer than {KEY_MAX} bytes",
-                              "shorten it, or name another column with --key-column")
-        return key
 
     @staticmethod
     def _text(_line: int, _place: int, text: str) -> str:
@@ -437,12 +475,12 @@ class Table:
             if key in lines and item["op"] == "put":
                 raise self._wrong(item.line, f"the key {printable(key)} is in line {lines[key]} "
                                   "already", "remove one of the rows, or choose a column of unique "
-                                  "values with --key-column")
+                                  "values with --key-column, which can be repeated")
             lines[key] = item.line
             first = first or item
             if largest is None or item.size > largest.size:
                 largest = item
         if not first or not largest:
-            raise self._wrong(self.names_line, "there are no rows after the header",
-                              "if these are values, add a header line above them")
+            raise self._wrong(self.names_line or 1, "there are no rows after the header",
+                              "if these are values, name the columns with --columns")
         return Content(rows, first, largest)

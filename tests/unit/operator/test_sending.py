@@ -181,6 +181,23 @@ class Sending(unittest.TestCase):
                              [mock.call(SKEW_SECONDS)] * (len(steps) + (not only_missing)))
 
     @mock.patch("copies.sending.warn")
+    def test_an_addition_without_a_key_is_not_repeated_before_all_replicas_were_read(self, warn):
+        def retry(step, after):
+            def run(client):
+                with contextlib.suppress(Refused):
+                    return step(client)
+                return step(client)
+            return self.submit(run, after)
+        self.send([], refusal(504, "outcome-unknown"), refusal(503, "quorum-unavailable"),
+                  {**OK, "document": {"value": "5"}}, restores=True,
+                  pages=[{"counters": [], "cursor": None}])
+        self.sender.saves_keys, self.sender.connections.submit = True, retry
+        self.sender.send([write("add", by=5, **{RETRY_KEY: "x"})])
+        self.assertEqual([(line["op"], line["level"]) for line in self.lines],
+                         [("add", "quorum"), ("counter", "all"), ("counter", "quorum")])
+        warn.assert_called_once()
+
+    @mock.patch("copies.sending.warn")
     def test_an_older_release_gets_the_missing_entries_in_one_session(self, warn):
         ids = [f"{number:032x}" for number in range(1, 5)]
         replayed = {**OK, "Idempotent-Replayed": "1"}

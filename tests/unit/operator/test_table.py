@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Tables as people and spreadsheets save them: read rightly, or refused with cause and remedy."""
+import csv
 import io
 import json
 import pathlib
 import sys
 import unittest
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
@@ -133,10 +135,10 @@ class Tables(unittest.TestCase):
             self.refused(empty, "t.csv is empty")
 
     def test_keys(self):
-        self.assertEqual(read(PLAIN, key_column="name", prefix="product/")["product/Tea"],
+        self.assertEqual(read(PLAIN, key_columns=["name"], prefix="product/")["product/Tea"],
                          {"sku": "a-1", "price": "1.5"})
-        self.refused(PLAIN, "no column Name; there are: sku, name, price", error=Misuse,
-                     key_column="Name")
+        self.refused(PLAIN, "no column Names; there are: sku, name, price", error=Misuse,
+                     key_columns=["Names"])
         self.refused(PLAIN + "\na-1 ,Coffee,3\n", "line 5: the key a-1 is in line 2 already")
         self.refused(PLAIN + ",Coffee,3\n", "line 4: there is no key in the column sku")
         self.refused("a,b\n4.00638E+12,Tea\n", "line 2: 4.00638E+12")
@@ -192,6 +194,38 @@ class Tables(unittest.TestCase):
             self.assertIn(said, str(raised.exception))
         self.refused(PLAIN, "which are text", error=Misuse, numbers=["sku"])
         self.refused(PLAIN, "no column cost", error=Misuse, numbers=["cost"])
+
+    def test_columns_are_found_in_any_case_unless_two_are_alike(self):
+        self.assertEqual(read(PLAIN, numbers=["PRICE"])["a-1"]["price"], 1.5)
+        self.assertEqual(read("k,ab,AB\nx,1,2\n", numbers=["AB"]), {"x": {"ab": "1", "AB": 2}})
+        self.refused("k,ab,AB\nx,1,2\n", "no column Ab", error=Misuse, numbers=["Ab"])
+
+    def test_a_table_without_a_header_loses_no_row(self):
+        for key in ("3f9a1c7e-0b42-4d8a-9c31-5e7d2b6f80aa", "0xcafe", "a.b@example.org",
+                    "2026-01-02 03:04:05.000+0000"):
+            rows = f"{key},,green\nother,,black\n"
+            self.refused(rows, "looks like a value", "--columns")
+            self.assertEqual(list(read(rows, columns="abc")), [key, "other"])
+        self.refused("1,2\n", "2 cells, and --columns names 3", columns="abc")
+        self.assertEqual(read("1,2,3\n", columns="abc", key_columns="ba"), {"2/1": {"c": "3"}})
+
+    def test_no_cell_or_line_is_read_without_end(self):
+        self.refused('a,b\n1,2\n3,"' + ("x" * 99999 + "\n") * 170, "line 3: a cell is longer",
+                     separator=",")
+        with mock.patch("tables.table.LINE_MAX", 99):
+            self.refused("a,b\n1,2\n" + "3," * 99, "line 3: it is far longer")
+
+    def test_the_backslashes_of_cassandra(self):
+        texts = ['the "best", black', '"a" b', "C:\\new\\", " two\nlines\0 ", ""]
+        twice = io.StringIO()
+        csv.writer(twice, escapechar="\\", doublequote=False).writerows(
+            (number, repr(text)[1:-1]) for number, text in enumerate(texts))
+        for data in twice.getvalue(), twice.getvalue().replace("\\\\", "\\"):
+            found = read(data, columns="kv", is_cassandra=True)
+            self.assertEqual([row["v"] for row in found.values()], texts)
+        with mock.patch("tables.table.warn") as warn:
+            read('k,v\na,the \\"best\\"\n')
+        self.assertIn("--cassandra", str(warn.mock_calls))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,161 @@
+"""Reads what etcd, Consul and DynamoDB export as JSON, and turns each record into a write."""
+import decimal
+import io
+import re
+from base64 import b64decode
+from typing import IO, Any, Dict, Iterator, Optional
+
+from cluster.client import Failure, Misuse, printable
+from cluster.wire import Document, dump, text_or_base64
+from tables.charset import find_encoding
+from tables.lines import Item, body_of, key_of
+from tables.rules import KEY_MAX
+from tables.stream import JsonStream
+from tables.table import NUMBER, Content, Options
+from terminal.progress import quantity, warn
+
+BEGINNINGS = {
+    "etcd": r'\{\s*"(header|kvs|count)"\s*:',
+    "Consul": r'\[\s*(\]|\{\s*"(key|flags|value|Key|LockIndex|CreateIndex)"\s*:)',
+    "DynamoDB": r'\{\s*"(Items?|Count|ScannedCount|ConsumedCapacity|LastEvaluatedKey)"\s*:'}
+COMMANDS = {"etcd": 'etcdctl get "" --prefix -w json', "Consul": "consul kv export",
+            "DynamoDB": "aws dynamodb scan --table-name TABLE --output json"}
+MORE = ("more", "LastEvaluatedKey", "NextToken")  # these say that another page follows
+# Quorate has no place for these members of a record.
+LOSSES = {"lease": "leases are not imported, so their keys do not expire with them",
+          "session": "sessions are not imported, so their keys are not locked",
+          "flags": "flags are not imported"}
+
+
+def find_store(begin: str) -> Optional[str]:
+    """Returns the store whose exports begin with this text. Only a batch line has an op."""
+    return next((store for store, pattern in BEGINNINGS.items() if re.match(rf"\s*{pattern}", begin)
+                 and not re.search(r'"op"\s*:\s*"', begin)), None)
+
+
+def convert_attribute(attribute: Document) -> str:
+    """Returns a typed value of DynamoDB as plain JSON, in which numbers keep all their digits."""
+    (kind, value), = attribute.items()
+    if kind == "N" and NUMBER.fullmatch(number := str(decimal.Decimal(value))):
+        return str(value) if NUMBER.fullmatch(value) else number
+    if kind == "M":
+        return "{%s}" % ",".join(f"{dump(name)}:{convert_attribute(one)}"
+                                 for name, one in value.items())
+    if kind in ("L", "SS", "NS", "BS") and isinstance(value, list):
+        return "[%s]" % ",".join(convert_attribute(one if kind == "L" else {kind[0]: one})
+                                 for one in value)
+    if not isinstance(value, {"S": str, "B": str, "BOOL": bool, "NULL": bool}[kind]):
+        raise ValueError
+    return dump(None if kind == "NULL" else value)
+
+
+class Export:
+    """It is used like a Table. An item's `line` is the number of its record."""
+
+    def __init__(self, file: IO[bytes], where: str, options: Options, store: str) -> None:
+        allowed = Options(encoding=options.encoding, prefix=options.prefix,
+                          all_rows=options.all_rows,
+                          key_columns=options.key_columns if store == "DynamoDB" else ())
+        if options != allowed:
+            raise Misuse(f"{where} is an export of {store}, but one of the options is only for "
+                         "tables\n  What to do: leave it out.")
+        self.where, self.options, self.store, self._start = where, options, store, file.tell()
+        self._source = io.TextIOWrapper(file, find_encoding(file, where, options.encoding))
+        self._lost = dict.fromkeys(LOSSES, 0)
+
+    def describe(self) -> str:
+        return f"{self.where}: an export of {self.store}" + (
+            f", keys in {printable(' and '.join(self.options.key_columns))}"
+            if self.options.key_columns else "")
+
+    def _wrong(self, number: int, cause: str, remedy: str) -> Failure:
+        return Failure(f"{self.where}, record {number}: {cause}\n  What to do: {remedy}.")
+
+    def _records(self) -> Iterator[Any]:
+        """The file may have several documents, such as the pages of a scan."""
+        self._source.seek(self._start)
+        stream, has_more = JsonStream(self._source, self.where), False
+        while stream.peek():
+            if self.store == "Consul":
+                yield from stream.elements()
+                continue
+            has_more, is_known = False, False
+            for name in stream.names():
+                is_known |= name in ("header", "kvs", "Items", "Item")
+                if name in ("kvs", "Items"):
+                    yield from stream.elements()
+                elif name == "Item":
+                    yield stream.value()
+                else:
+                    has_more |= bool(stream.value()) and name in MORE
+            if not is_known:
+                raise Failure(f"{self.where}, line {stream.line}: this is not as {self.store} "
+                              f"exports its data\n  What to do: use {COMMANDS[self.store]}")
+        if has_more and not self.options.all_rows:
+            raise Failure(f"{self.where} says that {self.store} has more records\n  What to do: "
+                          f"export all with {COMMANDS[self.store]}, or add --all-rows to import "
+                          "this part.")
+
+    def items(self) -> Iterator[Item]:
+        for number, record in enumerate(self._records(), 1):
+            try:
+                item = self._document(number, record) if self.store == "DynamoDB" else \
+                    self._pair(record)
+                item.line, item.size = number, len(body_of(item))
+            except (ArithmeticError, AttributeError, KeyError, RecursionError, TypeError,
+                    ValueError):
+                raise self._wrong(number, f"it is not as {self.store} exports its data",
+                                  f"use {COMMANDS[self.store]}") from None
+            if not 0 < len(key_of(item)) <= KEY_MAX:
+                raise self._wrong(number, f"its key is empty, or longer than {KEY_MAX} bytes",
+                                  "change or remove it")
+            yield item
+
+    def _put(self, key: bytes, members: Document) -> Item:
+        return Item(op="put", **members,
+                    **text_or_base64(self.options.prefix.encode() + key, "key", "key-base64"))
+
+    def _pair(self, record: Document) -> Item:
+        # Consul's HTTP API capitalises the names. Only etcd leaves out a value that is empty.
+        record = {name.lower(): value for name, value in record.items()}
+        if self.store == "etcd":
+            key, value = b64decode(record["key"], validate=True), record.get("value")
+        elif "flags" in record:
+            key, value = record["key"].encode(), record["value"]
+        else:
+            raise ValueError  # in any other list of pairs, a value may only look like base64
+        for name in LOSSES:
+            self._lost[name] += bool(record.get(name))
+        return self._put(key, text_or_base64(b64decode(value or "", validate=True), "value",
+                                             "base64"))
+
+    def _document(self, number: int, record: Document) -> Item:
+        value, parts = convert_attribute({"M": record}), []
+        for name in self.options.key_columns or [""]:
+            if not record.get(name, {}).keys() & {"S", "N", "B"}:
+                raise self._wrong(
+                    number, f"it has no key in {printable(name)}" if name else
+                    "an export of DynamoDB does not say which attributes are the key",
+                    "name the partition key with --key-column, and a sort key with a second one; "
+                    f"there are: {printable(', '.join(record))}")
+            parts += record[name].values()
+        return self._put("/".join(parts).encode(),
+                         {"content-type": "application/json", "value": value})
+
+    def check(self) -> Content:
+        """Reads all records, raises Failure at the first mistake, and returns a summary."""
+        numbers: Dict[bytes, int] = {}
+        first = largest = None
+        for item in self.items():
+            if (earlier := numbers.setdefault(key_of(item), item.line)) != item.line:
+                raise self._wrong(item.line, f"it has the same key as record {earlier}",
+                                  "name the sort key with a second --key-column"
+                                  if len(self.options.key_columns) == 1 else "remove one of them")
+            first, largest = first or item, max(largest or item, item, key=lambda one: one.size)
+        if not first or not largest:
+            raise Failure(f"{self.where} has no records\n  What to do: export them with "
+                          f"{COMMANDS[self.store]}")
+        for name, count in self._lost.items():
+            if count:
+                warn(f"{LOSSES[name]} ({quantity(count, 'keys')})")
+        return Content(len(numbers), first, largest)
