@@ -244,15 +244,21 @@ class Operator(BackupTest):
 
     def check_deleted(self, before: list[pathlib.Path], only: str | None, may_delete: bool) -> None:
         """A job keeps what another has asked to keep, and the last copy of each namespace."""
-        left = {one: self.jobs[one][0] for one in self.backups if one.exists()}
-        self.brief |= left.keys() - before if may_delete else set()
-        for gone in (one for one in before if not one.exists()):
-            self.assertTrue(may_delete and (self.jobs[gone][1] == only or gone in self.brief),
-                            f"{gone} is deleted")
-            for name in self.backups[gone]:
-                self.assertTrue(any(
-                    one > gone and history == self.jobs[gone][0] and name in self.backups[one]
-                    for one, history in left.items()), f"{gone} had the last copy of {name}")
+        left = {one for one in self.backups if one.exists()}
+        self.brief |= left.difference(before) if may_delete else set()
+        had = {one: self.backups[one] for one in before}
+        for one in filter(pathlib.Path.exists, before):
+            manifest = json.loads((one / "manifest.json").read_text())
+            self.backups[one] = {name: records for name, records in had[one].items()
+                                 if name not in manifest.get("trimmed", [])}
+        for gone, data in had.items():
+            for name in data.keys() - (self.backups[gone] if gone.exists() else ()):
+                self.assertTrue(may_delete and (self.jobs[gone][1] == only or gone in self.brief),
+                                f"{name} is deleted from {gone}")
+                # If a later one has gone too, it has to pass this same check.
+                later = [one for one in left.union(before) if one > gone and name in had.get(
+                    one, self.backups[one]) and self.jobs[one][0] == self.jobs[gone][0]]
+                self.assertTrue(later or not data[name], f"{gone} had the last copy of {name}")
 
     def newest(self) -> pathlib.Path:
         return max(one for one in self.backups if one.parent.name == "backups")
@@ -494,7 +500,8 @@ class Operator(BackupTest):
 
     def verify_newest(self) -> None:
         for path in "backups", "backups/latest":
-            self.assertEqual(self.judge(self.start("verify", path))[0], 0)
+            status = self.judge(self.start("verify", path))[0]
+            self.assertEqual(status, 3 if "Passed over" in self.log[-1] else 0)
             self.assertIn(f"{self.newest().name}: ", self.log[-1])
 
     def copy_backups(self) -> None:
@@ -529,8 +536,10 @@ class Operator(BackupTest):
         self.run_timer("1h")
         wanted, others = self.backups[self.newest()]["bank"], list[Any]()
         self.first.change(add_namespace={"name": "scratch", "kind": "cas"})
-        is_ambiguous = any(self.jobs[one][0] != self.installs for one in self.backups
-                           if one.exists() and "bank" in self.backups[one])
+        last = {self.jobs[one][0]: data["bank"] for one, data in sorted(self.backups.items())
+                if one.exists() and one.parent.name == "backups" and "bank" in data}
+        is_ambiguous = any(bank for installs, bank in last.items() if installs != self.installs)
+        before = [one for one in self.backups if one.exists()]
         for path in self.whim.choice(["backups", "backups/latest"]), self.newest():
             self.interpose("/v1/namespaces", run_timer)
             status, said = self.judge(self.start("restore", path, "--namespace=bank",
@@ -544,7 +553,7 @@ class Operator(BackupTest):
         self.first.toggle("scratch")
         made = self.folder / BACKUP.findall(others[0].communicate()[0])[0][0]
         self.backups[made], self.jobs[made] = read_backup(made), (self.installs, None)
-        self.brief.add(made)
+        self.check_deleted(before, None, may_delete=True)
 
     def verify_with_itself(self) -> None:
         words = "verify", f"mirror-{self.mirrors}", "--to", self.second.url

@@ -3,6 +3,7 @@
 """Backups that run by themselves, verify, and what backup, restore and import refuse to claim."""
 import collections
 import email.utils
+import fcntl
 import gzip
 import hashlib
 import json
@@ -33,6 +34,10 @@ class GuardTest(ChainTest):
         said = "".join(run.communicate())
         self.assertEqual(run.returncode, status, said)
         return said
+
+    def follow(self, advice: str, command: str, cluster: Any = None) -> None:
+        for line in re.findall(f"quorate ({command} .*)", advice):
+            self.said(*line.split(), cluster=cluster)
 
 
 class Names(GuardTest):
@@ -78,12 +83,12 @@ class Losses(GuardTest):
         self.assertIn("may have lost its data", self.said(*self.timer))
         # These delete the backup that noticed the loss, and come from an old job and a new one.
         for option in "--base-every=1ms", "--namespace=default", "--namespace=bank":
-            self.assertIn(f"{wanted} is the last backup", said := self.said(*self.timer, option))
+            self.assertRegex(said := self.said(*self.timer, option), f"copy of bank.*{wanted}")
         self.assertIn(f"{wanted}\n", self.said("restore", "all", status=1))
-        self.said("restore", str(wanted), "--merge")
+        self.said("restore", str(wanted), "--merge", "--namespace=bank")
         self.assertEqual(self.said("get", "bank/ada").strip(), "1")
-        with self.subTest("the advice removes only what is from before the loss"):
-            self.begin(self.source, "sh", "-c", re.findall("cd .*", said)[0]).communicate()
+        with self.subTest("the advice forgets only what is from before the loss"):
+            self.follow(said, "backup")
             for name in "default", "bank":
                 self.said("restore", "all", f"--namespace={name}", "--merge")
 
@@ -96,7 +101,7 @@ class Losses(GuardTest):
             self.said(*self.timer, "--namespace=default")
             self.empty_the_store()
             self.assertIn("may have lost its data", said := self.said(*self.timer, *job))
-            self.assertIn(f"{wanted} is the last backup", said)
+            self.assertRegex(said, f"copy of bank.*{wanted}")
 
     def test_another_jobs_later_backup_hides_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")
@@ -104,8 +109,16 @@ class Losses(GuardTest):
         self.said(*(slower := ("backup", "all", "--keep=1h", "--namespace=bank")))
         self.empty_the_store()
         self.said("put", "default/new", "1")
-        self.assertNotIn("lost", self.said(*self.timer))  # it has as many records as before
-        self.assertIn("may have lost its data", self.said(*slower))
+        self.assertIn("bank may have lost its data", self.said(*self.timer))
+        self.assertIn("last copy of bank: 1 record", self.said(*slower))
+
+    def test_one_record_is_a_loss_although_there_are_more_than_before(self) -> None:
+        self.said("put", "bank/ada", "2")
+        self.said(*self.timer)
+        self.empty_the_store()
+        for key in "ada", "grace":
+            self.said("put", f"bank/{key}", "1")
+        self.assertIn("it lacks 1 record", self.said(*self.timer))
 
     def test_a_damaged_chain_hides_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")
@@ -141,7 +154,7 @@ class Losses(GuardTest):
         data.mkdir()
         shutil.copy(old_disk / "IDENTITY", data)
         self.source.start()
-        self.assertIn("may have lost its data", self.said(*self.timer))
+        self.assertIn("last copy of shop", self.said(*self.timer))
         self.said("namespace", "add", "shop", "--kind=cas")  # it gets another id this time
         self.assertIn("may have lost its data", self.said(*named))
 
@@ -167,6 +180,73 @@ class Losses(GuardTest):
         self.assertIn("are not known", said := self.said(*self.timer))
         self.assertNotIn("lost", said)
         self.assertEqual(len(list(self.folder.glob("all/2*"))), 1)
+
+
+class Histories(GuardTest):
+    timer = "backup", "all", "--keep=1h"
+    weeks_later = "backup", "all", "--keep=1ms", "--base-every=1ms"
+
+    def test_each_namespace_comes_from_its_newest_backup(self) -> None:
+        for day, job in ("monday", list[str]()), ("tuesday", ["--namespace=bank"]):
+            for name in "default", "bank":
+                self.q.put(name, "day", day)
+            self.said(*self.timer, *job)
+        monday, tuesday = sorted(self.folder.resolve().glob("all/2*"))
+        self.assertIn("Passed over: default",
+                      self.said("restore", "all/latest", cluster=self.target, status=3))
+        for words in ["restore", "all"], ["verify", "all"]:
+            said = self.said(*words, cluster=self.target)
+            for name, backup in ("default", monday), ("bank", tuesday):
+                self.assertRegex(said, f"{name}: 1 record, as of .*Z, in {backup}")
+        self.assertEqual([self.copy.get(name, "day").text for name in ("default", "bank")],
+                         ["monday", "tuesday"])
+        (monday / "default.ndjson.gz").write_bytes(b"")
+        self.assertIn("no whole backup of default", self.said("verify", "all", status=1))
+
+    def test_a_removed_namespace_stays_by_itself_until_it_is_forgotten(self) -> None:
+        for key in "ada", "grace":
+            for name in "default", "bank":
+                self.q.put(name, key, "1")
+            self.said(*self.timer)
+        base, last = sorted(self.folder.glob("all/2*"))
+        self.said("backup", "all", "--forget=bank", status=2)
+        self.said("namespace", "remove", "bank", "--yes")
+        self.said(*self.timer)
+        advice = self.said("restore", "all", cluster=self.target, status=3)
+        self.said("namespace", "add", "bank", "--kind=cas")
+        with open(last / "manifest.json") as file:
+            fcntl.flock(file, fcntl.LOCK_SH)  # a reader on another machine shows only this lock
+            self.said(*self.weeks_later)
+            self.assertEqual(len(read_backup(last)["default"]), 2)
+        self.said(*self.weeks_later)
+        self.assertEqual({file.name[:4] for file in base.glob("*.gz")}, {"bank"})
+        self.assertIn("name the backup that you want", self.said("restore", "all", status=1))
+        self.assertIn("Passed over: bank", self.said("verify", "all", status=3))
+        self.follow(advice, "restore")
+        self.assertEqual(sorted(self.q.keys("bank")), ["ada", "grace"])
+        self.follow(advice, "backup")
+        self.said(*self.timer)
+        self.said("verify", "all")
+        self.assertEqual(len(read_backup(last)["bank"]), 2)
+        self.said(*self.weeks_later)
+        self.assertEqual(len(list(self.folder.glob("all/2*"))), 1)
+
+    def test_a_move_to_other_machines_ends_no_history(self) -> None:
+        self.q.put("bank", "ada", "1")
+        self.said(*self.timer)
+        self.q.put("bank", "ada", "2")
+        new = self.source.start_waiting_node(9)
+        self.said("replace", "--yes", "node-1", f"{new.name}=127.0.0.1:{new.port}")
+        self.assertNotIn("lost", self.said(*self.timer))
+        self.said("restore", "all/latest", cluster=self.target)
+        self.assertEqual(self.copy.get("bank", "ada").text, "2")
+
+    def test_a_restore_says_if_it_may_split_an_atomic_batch(self) -> None:
+        cluster = self.cluster(nodes=1, replicas=1, namespaces=[
+            self.namespaces[1], {"id": 9, "name": "shop", "kind": "cas"}])
+        self.said(*self.timer, cluster=cluster)
+        self.said(*self.timer, "--namespace=bank", cluster=cluster)
+        self.assertIn("half of an atomic", self.said("restore", "all", cluster=cluster, status=3))
 
 
 class Backups(GuardTest):
@@ -232,19 +312,18 @@ class Backups(GuardTest):
         self.source.write_map(nodes=[{"name": node.name, "replica": node.replica, "seat": seat,
                                       "host": "127.0.0.1", "port": node.port}])
         self.source.start()
-        self.assertIn("from before this one was installed again", said := self.said(*timer))
+        self.assertIn("bank may have lost its data", said := self.said(*timer))
         self.assertIn(("key", "ada", ""), read_backup(min(self.folder.glob("all/2*")))["bank"])
         with self.subTest("restore does not take the empty backup for the wanted one"):
             for words in ["all"], ["all/latest"], ["all", "--namespace=bank"]:
-                *_, wanted, _ = self.said("restore", *words, status=1).split()
+                wanted, _ = re.findall(", in (.*)", self.said("restore", *words, status=1))
                 self.assertEqual(wanted, str(sorted(self.folder.resolve().glob("all/2*"))[1]))
-            self.said("restore", wanted)
+            self.assertIn("--keep has deleted it", self.said("restore", wanted, status=3))
             self.assertEqual(self.q.get("bank", "ada").text, "1")
         with self.subTest("the advice removes the old chain, and nothing else"):
-            *old, new = sorted(self.folder.glob("all/2*"))
-            self.begin(self.source, "sh", "-c", re.findall("cd .*", said)[0]).communicate()
-            self.assertEqual((len(old), list(self.folder.glob("all/2*"))), (2, [new]))
-            self.assertNotIn("rm -r", self.said(*timer))
+            self.follow(said, "backup")
+            self.assertNotIn("--forget", self.said(*timer))
+            self.assertEqual(len(list(self.folder.glob("all/2*"))), 1)
 
     def test_the_job_of_another_cluster_deletes_nothing_early(self) -> None:
         for _ in range(3):
@@ -414,6 +493,20 @@ class Restores(GuardTest):
         self.said("restore", "tuesday", cluster=self.target)
         self.assertIn(b"too-late", deliver(relay.proxy_port, late[0])[1])
         self.assertEqual(self.copy.get("bank", "day").text, "tuesday")
+
+    def test_content_types_and_settings_come_back(self) -> None:
+        def read_settings(cluster: Any) -> Any:
+            return cluster.client().request("GET", "/v1/namespaces").json["namespaces"][2]
+        header = 'text/plain; name="résumé €"'.encode().decode("latin-1")
+        self.q.put("social", "long", bytes(70000), content_type=header)
+        self.q.append("social", "posts", "short", content_type=header)
+        self.said("namespace", "set", "social", "--read=all", "--weight=3", "--write-else=eventual",
+                  "--write-within-ms=500")
+        self.said("backup", "monday", "--namespace=social")
+        self.follow(self.said("restore", "monday", cluster=self.target), "namespace", self.target)
+        self.assertEqual(read_settings(self.target), read_settings(self.source))
+        self.assertEqual(self.copy.get("social", "long").content_type, header)
+        self.said("verify", "monday", "--cluster", cluster=self.target)
 
     def test_prefixes_expiry_and_quotas(self) -> None:
         self.q.batch({"op": "put", "ns": "cache", "key": f"{prefix}/{number}", "value": "x" * 1000}

@@ -60,7 +60,7 @@ class Mirror(MirrorTest):
             self.mirror("--once")
             self.assert_equal()
         self.assertEqual({name[:3] for name in os.listdir(self.folder / "state")},
-                         {"app", "led", "to-"})
+                         {"app", "led", "loc", "to-"})
         self.assertTrue((self.folder / "state/applied/manifest.json").stat().st_mode & 0o004)
 
         with self.subTest("a value that expires on its way replaces the old one"):
@@ -295,6 +295,35 @@ class Guards(MirrorTest):
                 self.q.add("social", "score", step)
             self.mirror("--once")
             self.assert_equal()
+
+    def test_counters_are_copied_while_a_node_is_down(self) -> None:
+        def add_to_all() -> None:
+            self.q.batch({"op": "add", "ns": "social", "key": key, "by": 1} for key in keys)
+        keys = list(map(str, range(30)))
+        self.target = self.cluster(namespaces=[NAMESPACES[2]])
+        self.copy = self.enterContext(quorate.Quorate(url_of(self.target), timeout=60))
+        add_to_all()
+        self.run_it(self.source, "backup", "monday", "--namespace=social")
+        self.target.nodes[2].kill()
+        self.run_it(self.target, "restore", "monday")
+        self.mirror("--once", "--namespace=social")
+        add_to_all()
+        self.mirror("--once", "--namespace=social")
+        self.assertEqual({self.copy.counter("social", key) for key in keys}, {2})
+
+    def test_an_addition_leaves_no_key_and_counts_once_without_its_answer(self) -> None:
+        def hold(request: Any) -> bool:
+            if lost or b'"op":"add"' not in (request[2] or b""):
+                return False
+            lost.append(request[2])
+            return bool(deliver(relay.proxy_port, request))
+        relay, lost = self.relay(self.target), list[bytes]()
+        relay.hold = hold
+        self.q.add("social", "likes", 5)
+        self.run_it(self.source, "mirror", "state", "--once", "--timeout=3", "--to",
+                    relay.option.removeprefix("--url="))
+        self.assertNotIn(b"idempotency-key", lost[0])
+        self.assertEqual(self.copy.counter("social", "likes"), 5)
 
     def test_advice_is_about_the_second_cluster(self) -> None:
         (self.folder / "state" / "lost+found").mkdir(parents=True)

@@ -15,11 +15,16 @@ def option_of(member: str) -> str:
 
 def adding_command(name: str, kind: str, settings: Dict[str, Any]) -> str:
     """Returns the command that adds such a namespace."""
-    words = ["quorate", "namespace", "add", name, "--kind", kind]
-    for member, value in settings.items():
-        words += [option_of(member), {True: "yes", False: "no"}[value]
-                  if isinstance(value, bool) else str(value)]
-    return shlex.join(words)
+    return shlex.join(["quorate", "namespace", "add", name, "--kind", kind, *as_options(settings)])
+
+
+def as_options(settings: Dict[str, Any]) -> List[str]:
+    return [word for member, value in settings.items()
+            for word in (option_of(member), format_setting(value))]
+
+
+def format_setting(value: Any) -> str:
+    return ("yes" if value else "no") if isinstance(value, bool) else str(value or "none")
 
 
 def add_choice(parser: argparse.ArgumentParser) -> None:

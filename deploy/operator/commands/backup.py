@@ -3,6 +3,7 @@ import argparse
 import contextlib
 import math
 import os
+import pathlib
 import re
 import sqlite3
 import stat
@@ -21,7 +22,7 @@ from copies.drafts import Drafts
 from copies.history import read_time
 from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
 from copies.index import Index, temporary_database
-from copies.losses import has_lost_data
+from copies.losses import find_loss
 from copies.records import Reader, in_pieces
 from copies.skipping import find_missing
 from copies.taking import (check_rights, copy_all, counted, one_moment, tell, warn_of_clocks,
@@ -70,6 +71,12 @@ def add_no_snapshot(parser: argparse.ArgumentParser) -> None:
 
 
 def run_backup(client: Client, args: argparse.Namespace) -> int:
+    if args.forget:
+        if any((args.keep, args.base_every, args.chain, args.since, args.namespace, args.metrics,
+                args.no_snapshot, args.skip_unavailable)):
+            raise Misuse("--forget makes no backup; give it only the directory")
+        rotation.forget(pathlib.Path(args.directory), args.forget)
+        return 0
     if args.no_snapshot and (args.chain or args.keep or args.since is not None):
         raise Misuse("a chain needs snapshots; leave out --no-snapshot")
     if args.skip_unavailable and (args.chain or args.keep or args.since is not None):
@@ -156,34 +163,16 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):
             path = os.path.relpath(earlier.folder, archive.folder.resolve())
             manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
-        losses, comparisons = find_comparisons(earlier, kept, namespaces, not args.namespace)
-        if "since" not in manifest and any(
-                has_lost_data(connections, namespaces, manifest, backups, database)
-                for backups in comparisons):
-            warn("most of the records are gone: the cluster may have lost its data")
-            losses += 1
-        return {**manifest, **({"losses": losses} if losses else {})}, progress
+        if kept:
+            new, known = archive.preview(manifest), {one["name"]: one for one in namespaces}
+            kept.note_histories(manifest, lambda name, old: find_loss(
+                connections, known[name], old, new, database, trackers[name].may_have_lost))
+        return manifest, progress
     with NewArchive(args.directory) as archive, temporary_database() as database:
         with Drafts(archive, database) as drafts:
             manifest, progress = with_attempts(source, attempt, drafts.count_done)
         archive.finish({**manifest, **({"job": kept.job} if kept else {})})
     return manifest, progress
-
-
-def find_comparisons(earlier: Optional[Archive], kept: Optional[rotation.Rotation],
-                     namespaces: List[Document], copies_all: bool) \
-        -> Tuple[int, List[Dict[str, Archive]]]:
-    """Returns how many losses are known, and the backups, by namespace, that can show another. The
-    job's own may be old or missing, and the newest ones may be from after the loss."""
-    known = earlier.manifest.get("losses", 0) if earlier else 0
-    names = {one["name"] for one in namespaces}
-    # A cluster that starts again from its map file has lost the namespaces that were added later.
-    own = {entry["name"]: earlier for entry in earlier.namespaces
-           if copies_all or entry["name"] in names} if earlier else {}
-    if not kept:
-        return known, [own]
-    newest = {name: one for name, one in kept.find_newest().items() if name in names}
-    return kept.losses, [newest, own] if known == kept.losses and own != newest else [newest]
 
 
 def find_whole(earlier: Archive, names: Optional[List[str]]) -> List[str]:

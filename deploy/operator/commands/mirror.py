@@ -14,7 +14,7 @@ from cluster.wire import now, parse_moment
 from copies import gauges
 from copies.archive import Damaged
 from copies.files import explain
-from copies.fitting import tell_quota
+from copies.fitting import tell_settings
 from copies.increments import ChainBroken
 from copies.taking import tell, warn_of_clocks
 from copies.verdict import Evidence, Finding, conclude
@@ -184,7 +184,7 @@ class Mirror:
             else "Each part is a point-in-time copy, of its own moment." if len(parts) > 1 else
             "It is a point-in-time copy."))
         for name in sorted(whole.keys() & rounds.second.namespaces.keys()):
-            tell_quota(rounds.second.client, rounds.second.namespaces[name], whole[name])
+            tell_settings(rounds.second.client, rounds.second.namespaces[name], whole[name])
         return status
 
     def follow(self) -> int:

@@ -11,22 +11,22 @@ from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, list_namespaces
 from cluster.wire import moment, now
-from copies.archive import Chain
+from copies.archive import Archive, Chain
+from copies.choosing import choose_backups
 from copies.contents import Contents
 from copies.fence import own_fence
-from copies.fitting import check_fit, check_quota, stored_size, tell_quota
+from copies.fitting import check_fit, check_quota, stored_size, tell_settings
 from copies.index import Subject, temporary_database
 from copies.present import Present, find_other_collection, find_other_keys, read_missing
 from copies.records import Reader
 from copies.sending import CONDITIONAL, Sender
-from copies.shelf import open_backup
 from copies.taking import tell
 from copies.verdict import Finding, conclude, judge_entries
 from tables.lines import Item, is_over, read_lines
 from terminal.progress import Progress, amount, quantity
 
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
-         "and all others stay. --only-missing overwrites nothing.")
+         "and all others stay. --only-missing leaves existing keys alone.")
 # With --merge, the comparison stops after this many keys for each line of the backup, because
 # reading more would cost more than it can save.
 READ_MAX = 2
@@ -37,16 +37,18 @@ def register(subparsers) -> None:
         "restore", help="restore a backup",
         description="Restores a backup into a cluster of any size that has the backup's "
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
-                    "is restored, 3 if the backup is incomplete or a later one is damaged, else 1.")
+                    "is restored, 3 if the backup is incomplete or another one was passed over, "
+                    "else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
-                        help="a backup, or the directory of --keep for its newest whole one; an "
-                             "increment is restored with the backups that it needs")
+                        help="a backup, or the directory of --keep for each namespace's newest "
+                             "whole one; an increment is restored with the backups that it needs")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "
                              "others stay")
     choice.add_argument("--only-missing", action="store_true",
-                        help="restore only what the cluster lacks, and overwrite nothing")
+                        help="restore only what the cluster lacks, and overwrite nothing, except "
+                             "keys that are created meanwhile in kinds lww and crdt")
     add_choice(parser)
     parser.add_argument("--prefix", action="append", metavar="TEXT",
                         help="only keys, timelines, sets and counters that begin with this; may "
@@ -137,12 +139,17 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
         raise Misuse("--prefix is empty; to restore everything, leave it out")
     if args.into == "":
         raise Misuse("--into is empty; it should be the name of a namespace")
-    archive, entries, chains, passed_over = open_backup(args.directory, args.namespace, True)
-    expired = 0
+    chains, damaged, passed_over = choose_backups(args.directory, args.namespace, True)
+    entries, expired = [files[-1][1] for files in chains], 0
+    sources: Dict[Archive, List[str]] = {}
+    for archive, entry in (files[-1] for files in chains):
+        sources.setdefault(archive, []).append(entry["name"])
     if args.into and len(entries) != 1:
         raise Misuse("--into restores one namespace of the backup; name it with --namespace")
     # By then, the name that was given may stand for a later backup.
-    again = f"Restore again from {archive.folder}: it continues where it stopped."
+    again = "Restore again from " + ", and from ".join(
+        str(archive.folder) + "".join(f" --namespace {name}" for name in names if len(sources) > 1)
+        for archive, names in sources.items()) + ": it continues where it stopped."
     with Progress() as progress, connect(client, args) as connections, \
             temporary_database() as database:
         listed = list_namespaces(connections)
@@ -164,12 +171,16 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
             raise
     print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
           f"as JSON lines, in {progress.seconds():.1f} s")
-    print(f"They are as they were at or after {archive.manifest['contains_writes_before']}.")
+    if moments := [archive.manifest["contains_writes_before"] for archive in sources]:
+        print(f"They are as they were at or after {min(moments)}.")
     if count := sum(present.count for _, _, present in plan):
         print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
     if expired:
         print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
-    for namespace, contents, _ in plan if not args.prefix else []:
-        tell_quota(client, namespace, contents.entry)
-    return conclude([], {**judge_entries(entries), **dict.fromkeys(
-        passed_over, (Finding.INCOMPLETE, "it is damaged, so an earlier backup was restored"))})
+    for (namespace, _, _), entry in zip(plan, entries) if not args.prefix else []:
+        tell_settings(client, namespace, entry)
+    if len({files[-1][0] for files in chains if files[-1][1]["kind"] == "cas"}) > 1:
+        passed_over["the copy"] = (Finding.NOT_CHECKED, "its namespaces of kind cas are of several "
+                                   "moments, so it may have half of an atomic batch between them")
+    return conclude([], {**judge_entries(entries), **passed_over, **dict.fromkeys(
+        damaged, (Finding.INCOMPLETE, "it is damaged, so an earlier backup was restored"))})

@@ -15,13 +15,13 @@ from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, choose, list_namespaces
 from cluster.wire import Document
 from copies.archive import Chain
+from copies.choosing import choose_backups
 from copies.contents import Contents
 from copies.differing import find_differences
 from copies.history import find_replicas, is_repeat
 from copies.increments import ChainBroken, Tracker, read_tail
 from copies.index import Index, Subject, temporary_database
 from copies.records import Reader
-from copies.shelf import open_backup
 from copies.taking import counted, one_moment, tell, with_attempts
 from copies.verdict import Evidence, Finding, conclude, judge_entries
 from mirror import second_cluster
@@ -48,7 +48,7 @@ def register(subparsers) -> None:
         description="Checks that a backup and the earlier ones that it needs are undamaged. With "
                     "--cluster or --to, it compares every record with the cluster, while that "
                     "serves clients. Exit status: 0 if nothing is damaged or differs, 3 if "
-                    "something is incomplete or not checked, else 1.")
+                    "something is incomplete, passed over or not checked, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY", help="of backups, or of a mirror")
     parser.add_argument("--cluster", action="store_true", help="compare a backup with the cluster")
     second_cluster.add_options(parser, is_required=False)
@@ -135,20 +135,29 @@ def tell_end(source: Connections, args: argparse.Namespace, names: List[str], ev
     return status
 
 
+def check_lines(chains: List[Chain]) -> None:
+    """Takes chains that end in the same backup."""
+    archive = chains[0][-1][0]
+    for link, entry in chain(*chains):
+        link.count_lines(entry)
+    earlier = {link.folder for link, _ in chain(*chains)} - {archive.folder}
+    print(f"{archive.folder}: {tell([files[-1][1] for files in chains])}, as of "
+          f"{archive.manifest['contains_writes_before']}. Its files are undamaged"
+          + (f", and so are those that it needs of {quantity(len(earlier), 'earlier backups')}."
+             if earlier else "."))
+
+
 def verify_backup(client: Client, args: argparse.Namespace) -> int:
-    archive, entries, chains, passed_over = open_backup(args.directory, args.namespace)
-    archive.check([entry["tail"] for entry in entries if "tail" in entry])
-    evidence, names = judge_entries(entries), [entry["name"] for entry in entries]
-    damaged = dict.fromkeys(passed_over, (Finding.WRONG, ""))
+    chains, damaged, passed_over = choose_backups(args.directory, args.namespace)
+    ends = [files[-1] for files in chains]
+    for archive, entry in ends:
+        archive.check([entry["tail"]] if "tail" in entry else [])
+    evidence = judge_entries([entry for _, entry in ends])
+    names, others = list(evidence), {**passed_over, **dict.fromkeys(damaged, (Finding.WRONG, ""))}
     if not args.cluster:
-        for link, entry in chain(*chains):
-            link.count_lines(entry)
-        earlier = {link.folder for link, _ in chain(*chains)} - {archive.folder}
-        print(f"{archive.folder}: {tell(entries)}, as of "
-              f"{archive.manifest['contains_writes_before']}. Its files are undamaged"
-              + (f", and so are those that it needs of {quantity(len(earlier), 'earlier backups')}."
-                 if earlier else "."))
-        return conclude(names, {**evidence, **damaged})
+        for archive in dict(ends):
+            check_lines([files for files in chains if files[-1][0] is archive])
+        return conclude(names, {**evidence, **others})
 
     def read(files: Chain) -> Iterator[bytes]:
         with temporary_database() as database:
@@ -157,14 +166,14 @@ def verify_backup(client: Client, args: argparse.Namespace) -> int:
     def attempt(source: Connections) -> Evidence:
         return compare(source, [Copy(
             {**archive.manifest, **entry}, read_tail(archive, entry) if "tail" in entry else [],
-            partial(read, files)) for entry, files in zip(entries, chains)], "backup")
+            partial(read, files)) for (archive, entry), files in zip(ends, chains)], "backup")
     source = connect(client, args)
     evidence.update((name, found) for name, found in with_attempts(source, attempt).items()
                     if found[0] != Finding.RIGHT)
     status = tell_end(source, args, names, evidence, "backup",
                       "if the cluster is right, keep this backup and begin a new chain. To look at "
                       "the backup's values, restore it with --into.")
-    return conclude([], damaged) or status
+    return conclude([], others) or status
 
 
 def verify_mirror(client: Client, args: argparse.Namespace) -> int:

@@ -3,6 +3,8 @@
     manifest.json        what there is, with lengths and SHA-256, and a checksum of itself
     NAME.ndjson.gz       the namespace NAME, a JSON object a line
     NAME.tail.gz         in a chain, what the next backup must read again (increments.py)
+    NAME.damaged         an empty file, once a check has found that namespace's file damaged
+    NAME.forgotten       an empty file, once the operator no longer needs its history (shelf.py)
 
 An increment names the backup before it in `since`. If a namespace's entry has `changes`, its file
 holds only those; otherwise it holds the whole namespace.
@@ -19,13 +21,15 @@ import pathlib
 import random
 import zlib
 from collections import deque
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import chain
-from typing import BinaryIO, Callable, Iterable, Iterator, List, Optional, Tuple, Union
+from typing import BinaryIO, Callable, Dict, Iterable, Iterator, List, Optional, Tuple, Union
 
 from cluster.client import Failure, Misuse
 from cluster.wire import Document
-from copies.files import claim_folder, create_file, explain, lock_folder, replace_file, sync_folder
+from copies.files import (Claim, create_file, explain, lock_folder, replace_file, sync_folder,
+                          take_lock)
+from terminal.progress import warn
 
 MANIFEST = "manifest.json"
 FORMAT = "quorate-backup-1"
@@ -61,6 +65,11 @@ def pack(block: bytes) -> bytes:
 def find_checksum(manifest: Document) -> str:
     rest = {name: value for name, value in manifest.items() if name != "checksum"}
     return hashlib.sha256(json.dumps(rest, sort_keys=True).encode()).hexdigest()
+
+
+def write_manifest(folder: pathlib.Path, manifest: Document) -> None:
+    text = json.dumps({**manifest, "checksum": find_checksum(manifest)}, indent=2)
+    replace_file(folder / MANIFEST, text + "\n", owner=folder.stat().st_uid)
 
 
 def is_intact(manifest: Document) -> bool:
@@ -109,16 +118,16 @@ class NewArchive:
     def __init__(self, folder: Union[str, pathlib.Path]) -> None:
         self.folder, self._is_made = pathlib.Path(folder), not os.path.exists(folder)
         self._names: List[str] = []
-        self._lock, names = claim_folder(self.folder, "another backup is being written to")
+        self._claim = Claim(self.folder, "another backup is being written to")
         # The .part files of a backup that was killed are worthless, so they do not count.
-        if others := [name for name in names if not name.endswith(".part")]:
-            os.close(self._lock)
+        if others := [name for name in self._claim.names if not name.endswith(".part")]:
+            self._claim.release()
             raise Misuse(f"{folder} is not empty: it contains {others[0]}\n"
                          "  What to do: choose a directory that is empty or does not exist yet.")
 
     def __enter__(self) -> "NewArchive":
-        for left in self.folder.glob("*.part"):
-            left.unlink()
+        for left in self._claim.names:
+            (self.folder / left).unlink()
         return self
 
     def write(self, name: str, members: Iterable[bytes]) -> Document:
@@ -131,6 +140,11 @@ class NewArchive:
                 (self.folder / (self._names[-1] + end)).unlink(missing_ok=True)
             self._names.pop()
 
+    def preview(self, manifest: Document) -> "Archive":
+        """Opens it for reading before it is finished."""
+        return Archive(self.folder, {**manifest, "namespaces": [
+            {**entry, "file": f"{entry['file']}.part"} for entry in manifest["namespaces"]]})
+
     def finish(self, manifest: Document) -> None:
         is_partial = any("missing_partitions" in entry for entry in manifest["namespaces"])
         manifest = {"format": PARTIAL if is_partial else INCREMENT if "since" in manifest else
@@ -140,17 +154,16 @@ class NewArchive:
                 (self.folder / f"{name}.part").rename(self.folder / name)
             sync_folder(self.folder)
             self._names.append(MANIFEST)
-            replace_file(self.folder / MANIFEST, json.dumps(
-                {**manifest, "checksum": find_checksum(manifest)}, indent=2) + "\n")
+            write_manifest(self.folder, manifest)
         self._names, self._is_made = [], False
 
     def __exit__(self, *_: object) -> None:
         try:
             self.start_again()
-            if self._is_made:
-                self.folder.rmdir()
         finally:
-            os.close(self._lock)
+            self._claim.release()
+        if self._is_made:
+            self.folder.rmdir()
 
 
 def report_damage(path: pathlib.Path, why: str) -> Damaged:
@@ -200,6 +213,11 @@ class Archive:
             raise Misuse(f"there is no directory {folder}")
         self.manifest = manifest or self._read_manifest(self.folder / MANIFEST)
         self.namespaces: List[Document] = self.manifest["namespaces"]
+        self._is_held = False
+
+    @cached_property
+    def entries(self) -> Dict[str, Document]:
+        return {entry["name"]: entry for entry in self.namespaces}
 
     @staticmethod
     def _read_manifest(path: pathlib.Path) -> Document:
@@ -214,9 +232,19 @@ class Archive:
 
     def hold(self) -> "Archive":
         """Keeps a rotation from deleting it, and so its chain, until this process ends."""
-        with contextlib.suppress(OSError):  # where locks do not work, no rotation runs either
-            lock_folder(self.folder, fcntl.LOCK_SH)
+        if not self._is_held:
+            with contextlib.suppress(OSError):  # a later read explains what is wrong
+                lock_folder(self.folder, fcntl.LOCK_SH)
+                take_lock(os.open(self.folder / MANIFEST, os.O_RDONLY), fcntl.LOCK_SH)
+        self._is_held = True
         return self
+
+    def is_empty(self, name: str) -> bool:
+        """Returns whether the manifests show that it has no record of this namespace."""
+        with contextlib.suppress(Damaged):
+            return not (self.entries[name]["lines"] or any(
+                entry["lines"] for _, entry in self.find_chains([self.entries[name]])[0]))
+        return False
 
     def check(self, entries: List[Document], part: int = 0, parts: int = 1) -> None:
         """Compares each file's length and SHA-256 with the manifest. To check only one of several
@@ -255,13 +283,37 @@ class Archive:
         """Finds the chains and checks their files. A quick check reads only a part, which moves on
         as the chain grows. It draws the part of this backup, since many increments may follow the
         same one."""
-        chains = self.find_chains(entries)
+        chains, damage = self.find_chains(entries), None
         for files in chains:
             count = sum(entry["bytes"] for _, entry in files) // PART_BYTES if is_quick else 0
             parts = min(1 << count.bit_length(), PARTS_MAX)
-            for age, (archive, entry) in enumerate(reversed(files)):
-                archive.check([entry], age % parts if age else random.randrange(parts), parts)
+            try:
+                for age, (archive, entry) in enumerate(reversed(files)):
+                    part = age % parts if age else random.randrange(parts)
+                    archive._check_link(entry, part, parts)
+            except Damaged as found:
+                damage = damage or found  # the other namespaces may need their marks too
+        if damage:
+            raise damage
         return chains
+
+    def _check_link(self, entry: Document, part: int, parts: int) -> None:
+        """Marks a damaged file, so that quick checks read all of it until it has been mended."""
+        mark = self.folder / f"{entry['name']}.damaged"
+        is_marked = mark.exists()
+        try:
+            self.check([entry], *((0, 1) if is_marked else (part, parts)))
+        except Damaged:
+            try:
+                if "cluster" in self.manifest and not is_marked:
+                    mark.touch(0o600)
+            except OSError as error:
+                warn(f"the damage cannot be noted in {self.folder}: {error.strerror}. If backups "
+                     "are still added to its chain, begin a new one.")
+            raise
+        if is_marked:
+            with contextlib.suppress(OSError):
+                mark.unlink()
 
     def earlier(self) -> "Archive":
         since = self.manifest["since"]

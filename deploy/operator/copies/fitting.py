@@ -2,8 +2,9 @@
 from typing import List
 
 from cluster.client import Client, Failure
-from cluster.namespaces import adding_command
+from cluster.namespaces import adding_command, as_options, format_setting
 from cluster.wire import Document
+from copies.taking import SETTINGS
 from tables.lines import body_of, key_of
 from terminal.formats import size
 from terminal.progress import warn
@@ -62,8 +63,28 @@ def check_quota(client: Client, namespace: Document, needed: int) -> None:
         raise refuse_for_quota(client, namespace, f"about {size(needed)}")
 
 
-def tell_quota(client: Client, namespace: Document, entry: Document) -> None:
-    """Reminds the operator of the quota that check_fit() has left out of its advice."""
+def tell_settings(client: Client, namespace: Document, entry: Document) -> None:
+    """Says how a namespace differs from its original, and how to change what can be changed."""
+    name, original = namespace["name"], {**SETTINGS, **entry["settings"]}
+    here, quorums = {**SETTINGS, **namespace}, entry.get("quorums", {})
+    original.update(quorums if quorums.get("n") == here["n"] else
+                    {"n": quorums.get("n", here["n"])})
+    # check_fit() has left the quota out of its advice.
     if "bytes_max" in entry["settings"] and not namespace.get("bytes_max"):
-        print(f"The original of {namespace['name']} had a quota. To set it here: {client.command} "
-              f"namespace set {namespace['name']} --bytes-max {entry['settings']['bytes_max']}")
+        print(f"The original of {name} had a quota. To set it here: {client.command} "
+              f"namespace set {name} --bytes-max {original.pop('bytes_max')}")
+    if not (other := {member: value for member, value in original.items()
+                      if value != here[member]}):
+        return
+    print(f"The original of {name} had other settings: " + ", ".join(
+        f"{member} {format_setting(value)} (here {format_setting(here[member])})"
+        for member, value in other.items()) + ".")
+    # A fallback is turned off by naming the default level.
+    other.update({f"{side}_else": original[side] for side in ("read", "write")
+                  if other.get(f"{side}_else", "") is None})
+    settable = {member: value for member, value in other.items()
+                if member not in ("n", "rs", "ws", "idempotency_retention")
+                and (value is not None or member in ("ttl", "bytes_max"))}
+    if settable and entry["kind"] == namespace["kind"]:
+        print(f"  To set {'them' if settable == other else 'some of them'} here: {client.command} "
+              f"namespace set {name} {' '.join(as_options(settable))}")

@@ -1,9 +1,11 @@
-"""Tells histories apart by their replicas, because a cluster can be installed again under its id.
+"""Tells histories apart, because a namespace or a cluster can be made again under its name or id.
 
 A position in the feed of changes names the replicas that it has read. So every chain and mirror
 knows them, whichever release wrote it, and no right beyond reading is needed to learn today's.
 
-Emptied nodes keep their ids, so a manifest also counts the `losses` of data (losses.py).
+In a directory of backups, each namespace's entry names its `history` (losses.py). Releases up to
+0.4.1 wrote none, and only counted the whole cluster's `losses`. Later entries list the full copies
+by those releases that their history `continues`.
 """
 import base64
 import os
@@ -16,12 +18,18 @@ SLOW_WRITE_MS = 60_000
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 
 
-def find_replicas(position: str, with_seats: bool = False) -> Set[bytes]:
-    """The layout is that of proxy/change_feed/position.h. The position "now" knows none. A seat
-    proves no descent, because a cluster that is installed from the old map names it too."""
+def read_cursors(position: str) -> Dict[bytes, bytes]:
+    """Returns each replica's line in six bytes, and its boot in four. The layout is that of
+    proxy/change_feed/position.h. The position "now" has none."""
     raw = base64.urlsafe_b64decode(position + "==")
-    return {raw[at:at + 8] for at in range(15, len(raw) - 8, 18)
-            if raw[at + 8] < 0x80 and (with_seats or raw[at + 8:at + 18] != SEAT)}
+    return {raw[at:at + 8]: raw[at + 8:at + 18] for at in range(15, len(raw) - 8, 18)
+            if raw[at + 8] < 0x80}
+
+
+def find_replicas(position: str, with_seats: bool = False) -> Set[bytes]:
+    """A seat proves no descent, because a cluster that is installed from the old map has it too."""
+    return {replica for replica, cursor in read_cursors(position).items()
+            if with_seats or cursor != SEAT}
 
 
 def read_time(position: str) -> float:
@@ -48,14 +56,31 @@ def check_descent(client: Client, name: str, before: str, after: str) -> None:
 def may_hide_loss(before: str, after: str, namespace: Document) -> bool:
     """Returns whether too few of a position's nodes are left to show that the cluster has gone back
     in time. That takes a write quorum of each partition, but the feed goes on without."""
-    known = find_replicas(before)
+    return are_too_few(find_replicas(before), find_replicas(after), namespace)
+
+
+def are_too_few(known: Set[bytes], left: Set[bytes], namespace: Document) -> bool:
     # With several replicas, a write quorum has a second node that would show the loss.
-    spare = 1 if len(known) > 2 and namespace["n"] > 1 else 0
-    return len(known - find_replicas(after)) > spare
+    return len(known - left) > (1 if len(known) > 2 and namespace["n"] > 1 else 0)
 
 
-def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:
-    """Takes backups by name, the oldest first. Returns the first one of each one's history."""
+def have_kept_running(before: str, after: str, namespace: Document) -> bool:
+    """Returns whether enough nodes have not even restarted, and so have forgotten nothing."""
+    old, new, known = read_cursors(before), read_cursors(after), find_replicas(before)
+    running = {one for one in known & new.keys()
+               if any(old[one][6:]) and old[one][6:] == new[one][6:] and old[one] <= new[one]}
+    return bool(running) and not are_too_few(known, running, namespace)
+
+
+def has_moved(before: str, after: str) -> bool:
+    """Returns whether nodes have left, and the others are their successors or were there before."""
+    return not (find_replicas(before) <= find_replicas(after) or
+                find_replicas(before, True).isdisjoint(find_replicas(after, True)))
+
+
+def name_installations(manifests: Dict[str, Document]) -> Dict[str, str]:
+    """Takes backups by name, the oldest first. Returns for each the first one since its cluster was
+    installed, or lost its data."""
     known: Dict[Tuple[Optional[str], int, bytes], str] = {}
     histories: Dict[str, str] = {}
     for name, manifest in manifests.items():
@@ -67,4 +92,29 @@ def name_histories(manifests: Dict[str, Document]) -> Dict[str, str]:
         histories[name] = histories.get(
             earlier, next((known[node] for node in nodes if node in known), name))
         known.update(dict.fromkeys(nodes, histories[name]))
+    return histories
+
+
+def name_histories(manifests: Dict[str, Document]) -> Dict[Tuple[str, str], str]:
+    """Takes backups by name, the oldest first. Returns a name for the history of each backup and
+    namespace, which no other namespace has."""
+    installations = name_installations(manifests)
+    histories: Dict[Tuple[str, str], str] = {}
+    by_id: Dict[str, str] = {}
+    last: Dict[Tuple[str, str], str] = {}  # by installation and namespace
+    lines: Dict[str, int] = {}  # of each history's last full copy that increments could follow
+    for backup, manifest in manifests.items():
+        for entry in manifest["namespaces"]:
+            name, new = entry["name"], f"{backup}/{entry['name']}"
+            history = last.get((installations[backup], name), new)
+            if "history" in entry:
+                history = by_id.setdefault(entry["history"], next((
+                    histories[one, name] for one in entry.get("continues", [])
+                    if (one, name) in histories), new))
+            elif "since" in manifest and "changes" not in entry and \
+                    entry["lines"] < lines.get(history, 0):
+                history = new  # its changes were not known, and records are gone
+            if "changes" not in entry:
+                lines[history] = 0 if "stage" in entry else entry["lines"]
+            histories[backup, name] = last[installations[backup], name] = history
     return histories

@@ -1,70 +1,52 @@
-"""Notices that a cluster has lost its data, so that its next backups replace no earlier ones.
+"""Decides whether a namespace's new backup continues the history of its last one.
 
-The feed of changes refuses older positions after a loss, but also after a busy node has trimmed its
-list. So it counts as a loss only if most of the records are gone as well.
+It does if the cluster shows that only clients have changed the namespace since. Otherwise the two
+backups are compared, and one record that may have been lost is enough to end the history.
 """
-import json
 import sqlite3
-from itertools import groupby
-from typing import Callable, Dict, List
 
 from cluster.client import Refused
 from cluster.connections import Connections
-from cluster.wire import Document
-from copies.archive import Archive, Chain, Damaged
+from cluster.wire import Document, format_seconds, parse_moment
+from copies.archive import Archive, Damaged
 from copies.contents import Contents
-from copies.history import may_hide_loss
-from copies.increments import read_pages
-from copies.index import SET, subjects_of
-from tables.lines import is_over
+from copies.differing import find_differences
+from copies.fence import SKEW_SECONDS
+from copies.history import has_moved, have_kept_running, is_repeat, may_hide_loss
+from copies.increments import FOLLOW_SECONDS, read_pages, subject_of
+from copies.index import Index
+from terminal.progress import quantity
 
 
-def count_lines(archive: Archive, entry: Document) -> int:
-    return sum(one["lines"] for _, one in archive.find_chains([entry])[0])
-
-
-def count_records(chain: Chain, at: str, database: sqlite3.Connection) -> int:
-    """Counts what has not expired by that moment. A set counts once, because increments spread it
-    over more lines than a full backup does."""
-    items = map(json.loads, Contents(chain, b"", database).lines())
-    subjects = (subjects_of(item)[0] for item in items if not is_over(item, at))
-    return sum(1 for _ in groupby(subjects, lambda one: one[:2] if one.kind == SET else one))
-
-
-def are_changes_unknown(connections: Connections, namespaces: List[Document],
-                        positions: Dict[str, str]) -> bool:
-    """A namespace that is gone, or was added again, was removed on purpose only if another one
-    shows that the cluster still has its history."""
-    has_history = False
-    for namespace in (one for one in namespaces if one["name"] in positions):
-        position = positions[namespace["name"]]
-        try:
-            if any(may_hide_loss(position, page["position"], namespace) for page in read_pages(
-                    connections, namespace["name"], position, "limit=1000&timeout=5s")):
-                return True
-            has_history = True
-        except Refused as refused:
-            if refused.status == 410 or refused.status >= 500:
-                return True
-    return not has_history
-
-
-def has_lost_data(connections: Connections, namespaces: List[Document], manifest: Document,
-                  backups: Dict[str, Archive], database: sqlite3.Connection) -> bool:
-    """Compares a new full backup with these earlier ones, by namespace. The records of a namespace
-    that it lacks count as gone."""
-    earlier = [(archive, entry) for name, archive in backups.items()
-               for entry in archive.namespaces if entry["name"] == name]
-    positions = {entry["name"]: entry["position"] for _, entry in earlier}
-    limit = 2 * sum(entry["lines"] for entry in manifest["namespaces"] if entry["name"] in backups)
-
-    def has_more(count: Callable[[Archive, Document], int]) -> bool:
-        try:
-            return sum(count(archive, entry) for archive, entry in earlier) > limit
-        except Damaged:
-            return True  # it may have had any number of records
-
-    # The manifests alone usually show that the chains are too small, and nothing has to be read.
-    return has_more(count_lines) and are_changes_unknown(connections, namespaces, positions) \
-        and has_more(lambda archive, entry: count_records(
-            archive.chains([entry])[0], manifest["ended"], database))
+def find_loss(connections: Connections, namespace: Document, old: Archive, new: Archive,
+              database: sqlite3.Connection, may_have_lost: bool) -> str:
+    """Returns why the new backup cannot stand in for the old one, or "" if it can.
+    `may_have_lost` is what the new backup's Tracker has found."""
+    name = namespace["name"]
+    before, after = old.entries[name], new.entries[name]
+    if "changes" in after and new.manifest["since"]["id"] == old.manifest["id"] or \
+            old.is_empty(name):
+        return ""
+    position, written, is_known = before["position"], Index(database), True
+    try:
+        for page in read_pages(connections, name, position, "limit=1000&timeout=5s",
+                               FOLLOW_SECONDS):
+            is_known = is_known and not may_hide_loss(position, page["position"], namespace)
+            written.add(subject_of(one) for one in page["changes"] if not is_repeat(position, one))
+    except Refused as refused:
+        # Busy nodes trim their lists between any two backups, and lose nothing by that.
+        is_known = is_known and not may_have_lost and refused.kind != "bad-position" and \
+            have_kept_running(position, after["position"], namespace)
+    if is_known:
+        return ""
+    # Clients go on writing during a move to other machines, so other values are expected then.
+    sides = (0,) if has_moved(position, after["position"]) else (0, None)
+    limit = format_seconds(parse_moment(new.manifest["ended"]).timestamp() + SKEW_SECONDS)
+    try:
+        left, right = (Contents(one.find_chains([one.entries[name]])[0], b"", database).blocks()
+                       for one in (old, new))
+        count = sum(side in sides and subject not in written
+                    for subject, side in find_differences(left, right, lambda: limit))
+    except (Damaged, ValueError, KeyError):  # a damaged line may come before the checksum
+        return f"{old.folder.name} is too damaged to compare"
+    return f"it lacks {quantity(count, 'records')} of {old.folder.name}" if count else ""

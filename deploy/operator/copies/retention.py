@@ -10,13 +10,13 @@ CLOCK_ERROR_MAX = 60.0  # seconds
 
 
 class Backup(NamedTuple):
-    """Times are in seconds. `full` has the namespaces that it can restore alone. Its job may delete
-    it after `keep`, but this run waits for `spared` if that is longer."""
+    """Times are in seconds. Namespaces go by the names of their histories, and `full` has those
+    that it can restore alone. Its job may delete it after `keep`, but this run waits for `spared`
+    if that is longer."""
 
     name: str
     time: float
     keep: float
-    history: str
     namespaces: Set[str]
     full: Set[str]
     follows: Optional[str]
@@ -32,7 +32,7 @@ def find_unneeded(backups: List[Backup], now: float, clock_error: float) -> Dict
     bases, unneeded = [one for one in backups if one.full], {}
     for one in backups:
         later = [base for base in bases if one.time < base.time <= now - max(one.keep, one.spared)
-                 and base.history == one.history and base.keep >= one.keep]
+                 and base.keep >= one.keep]
         stand_ins = {next((base.name for base in later if name in base.full), "")
                      for name in one.namespaces}
         if "" not in stand_ins:

@@ -5,21 +5,22 @@ names, and each backup records its job's --keep, so that no other job deletes it
 """
 import argparse
 import contextlib
+import fcntl
 import os
 import pathlib
 import re
-import shlex
+import secrets
 import shutil
 import time
 from itertools import takewhile
-from typing import Dict, Optional, Tuple
+from typing import Callable, Dict, List, Optional, Set, Tuple
 
 from cluster.client import Failure, Misuse
-from copies.archive import MANIFEST, Archive, Damaged
-from copies.files import claim_folder, explain, lock_folder
-from copies.history import name_histories
+from cluster.wire import Document
+from copies.archive import MANIFEST, Archive, Damaged, write_manifest
+from copies.files import Claim, explain, is_locked, lock_folder
 from copies.retention import CLOCK_ERROR_MAX, Backup, find_unneeded
-from copies.shelf import LATEST, NAME, is_unfinished, name_of, read_shelf, tell_last_copies, time_of
+from copies.shelf import LATEST, NAME, History, Shelf, is_shelf, is_unfinished, name_of, time_of
 from terminal.progress import quantity, warn
 
 DAY = 86400
@@ -38,20 +39,47 @@ def read_duration(text: str) -> float:
 
 def read_keep(text: str) -> float:
     """Other backup tools take m for months, and what is deleted too early cannot be got back."""
-    if not re.fullmatch("[1-5]?[0-9] ?m", text):
-        return read_duration(text)
-    days = 31 * round(read_duration(text) / 60)
-    warn(f"--keep {text} can mean minutes or months, so backups are kept for {days} days. Write "
-         f"{text.replace(' ', '')}in or {days}d.")
-    return days * DAY
+    seconds = read_duration(text)
+    if not re.fullmatch("[0-9]+ ?m", text):
+        return seconds
+    count = round(seconds / 60)
+    seconds, kept = (31 * count * DAY, f"{31 * count} days") if count < 60 else \
+        (seconds, f"only {count} minutes")
+    warn(f"--keep {text} can mean minutes or months, and backups are kept for {kept}. Write "
+         f"{count}min or {31 * count}d.")
+    return seconds
+
+
+def read_base_every(text: str) -> float:
+    seconds = read_duration(text)
+    if re.fullmatch("[0-9]+ ?m", text):
+        warn(f"--base-every {text} is read as minutes. Write min for minutes, and months as days.")
+    return seconds
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--keep", type=read_keep, metavar="DURATION",
                         help="add the next backup of a chain to DIRECTORY, and delete the chains "
                              "that are not needed to go back this far, such as 14d")
-    parser.add_argument("--base-every", type=read_duration, metavar="DURATION",
+    parser.add_argument("--base-every", type=read_base_every, metavar="DURATION",
                         help="with --keep, how often a new chain begins (default: 7d)")
+    parser.add_argument("--forget", action="append", metavar="NAMESPACE",
+                        help="make no backup, but let --keep delete what this namespace had before "
+                             "it was removed or lost data; may be repeated")
+
+
+def forget(folder: pathlib.Path, names: List[str]) -> None:
+    if not is_shelf(folder):
+        raise Misuse(f"--forget needs the directory of --keep, and {folder} is none")
+    ended = [one for one in Shelf(folder).find_ended() if one.namespace in names]
+    if unknown := sorted(set(names) - {one.namespace for one in ended}):
+        raise Misuse(f"{folder} keeps no earlier data of {', '.join(unknown)} beyond --keep\n"
+                     "  What to do: leave it out. quorate verify names what there is to forget.")
+    for history in ended:
+        history.forget()
+        print(f"Forgotten: {history.describe()}")
+    print("--keep deletes these backups when their time is over. Until then, you can restore them "
+          "by name.")
 
 
 class Rotation:
@@ -64,25 +92,27 @@ class Rotation:
         self.args, self.folder, self._cluster = args, pathlib.Path(args.directory), cluster
         self._clock_error = max(abs(clock_error), time.time() - nodes_time)
         self.job = {"namespaces": sorted(set(args.namespace or [])), "keep": args.keep}
-        names = claim_folder(self.folder, "another backup is being written to")[1]
-        if MANIFEST in names:
+        claim = Claim(self.folder, "another backup is being written to")
+        if MANIFEST in claim.names:
+            claim.release()
             raise Misuse(f"{self.folder} is one backup, and --keep needs a directory for several\n"
                          "  What to do: choose another directory.")
-        for name in names:  # a run that was killed may have left these
+        for name in claim.names:  # a run that was killed may have left these
             if NAME.fullmatch(name.removesuffix(".part")) and \
                     (name.endswith(".part") or is_unfinished(self.folder / name)):
                 shutil.rmtree(self.folder / name, ignore_errors=True)
-        self.archives, unreadable = read_shelf(self.folder)
-        # A loss that any job has noticed ends the history for all jobs of this cluster.
-        self.losses: int = max([0, *(one.manifest.get("losses", 0) for one in self.archives.values()
-                                     if one.manifest.get("cluster") == cluster)])
         self._now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
+        self.shelf = Shelf(self.folder, self._now)
         if self._clock_error > CLOCK_ERROR_MAX:
             warn("no old backup is deleted until the clocks agree; check them with quorate status")
-        self._past = [name for name in sorted([*self.archives, *unreadable])
+        self._past = [name for name in sorted([*self.archives, *self.shelf.unreadable])
                       if time_of(name) < self._now + CLOCK_ERROR_MAX]
         # The name sorts last even if the clock was set back a little.
         self.name = name_of(max([self._now, *(time_of(name) + 0.002 for name in self._past)]))
+
+    @property
+    def archives(self) -> Dict[str, Archive]:
+        return self.shelf.archives
 
     def _is_own(self, archive: Archive) -> bool:
         """Releases up to 0.3.0 recorded no job."""
@@ -92,41 +122,61 @@ class Rotation:
         return bool(archive.manifest["job"]["namespaces"] == own) if "job" in archive.manifest \
             else not own or all(entry["name"] in own for entry in archive.namespaces)
 
-    def _describe(self) -> Dict[str, Backup]:
-        histories = name_histories({name: one.manifest for name, one in self.archives.items()})
+    def _describe(self, left_out: List[History]) -> Dict[str, Backup]:
+        """The histories that are `left_out` keep no backup whose time is over."""
         # Another job may have raised its --keep, which only its newest backup shows.
         jobs = {name: one.manifest.get("job", {}) for name, one in sorted(self.archives.items())}
         owners = {name: (one.manifest.get("cluster"), str(jobs[name].get("namespaces")))
                   for name, one in self.archives.items()}
         newest_keep = {owners[name]: job.get("keep", 0) for name, job in jobs.items()}
-        return {name: Backup(
+        backups = {name: Backup(
             name, time_of(name),
-            self.args.keep if self._is_own(one) else jobs[name].get("keep", 1e99),
-            histories[name], {entry["name"] for entry in one.namespaces},
-            {entry["name"] for entry in one.namespaces
-             if entry.keys().isdisjoint(("changes", "missing_partitions"))},
+            self.args.keep if self._is_own(one) else jobs[name].get("keep", 1e99), set(), set(),
             os.path.basename(one.manifest.get("since", {}).get("directory", "")),
             0 if self._is_own(one) else max(self.args.keep, newest_keep[owners[name]]))
             for name, one in self.archives.items()}
+        for history in self.shelf.histories:
+            for name, archive in history.backups.items():
+                backup, entry = backups[name], archive.entries[history.namespace]
+                keep = max(backup.spared, jobs[name].get("keep", 0)) if backup.spared else \
+                    backup.keep
+                if history not in left_out or backup.time > self._now - keep:
+                    backup.namespaces.add(history.name)
+                if entry.keys().isdisjoint(("changes", "missing_partitions")):
+                    backup.full.add(history.name)
+        return backups
 
     def find_earlier(self) -> Tuple[Optional[Archive], bool]:
         """Returns the backup to continue from, and whether a new chain is due."""
         own = [name for name in self._past
                if name in self.archives and self._is_own(self.archives[name])]
-        base = max(["", *(name for name in own if "since" not in self.archives[name].manifest
-                          and self.archives[name].manifest.get("losses", 0) == self.losses)])
+        base = max(["", *(name for name in own if "since" not in self.archives[name].manifest)])
         return (self.archives[own[-1]] if own else None,
                 base <= name_of(self._now - (self.args.base_every or 7 * DAY)))
 
-    def find_newest(self) -> Dict[str, Archive]:
-        """Returns each namespace's newest backup since the last loss, whichever job made it."""
-        archives = (self.archives[name] for name in self._past if name in self.archives)
-        return {entry["name"]: one for one in archives for entry in one.namespaces
-                if one.manifest.get("cluster") == self._cluster
-                and one.manifest.get("losses", 0) == self.losses}
+    def note_histories(self, manifest: Document, find_loss: Callable[[str, Archive], str]) -> None:
+        """Lets each namespace of the new backup continue the history of its newest one, whichever
+        job made that, unless `find_loss` gives a reason."""
+        newest = {one.namespace: one for one in self.shelf.histories
+                  if one.cluster == self._cluster}
+        # Releases up to 0.4.1 tell histories apart by this count alone.
+        losses = max([0, *(one.last.manifest.get("losses", 0) for one in newest.values())])
+        for entry in manifest["namespaces"]:
+            name, entry["history"] = entry["name"], secrets.token_hex(8)
+            if name in newest and (why := find_loss(name, newest[name].last)):
+                warn(f"{name} may have lost its data: its changes are not known, and {why}")
+                losses += 1
+            elif name in newest:
+                for backup, archive in newest[name].backups.items():
+                    if "history" in (earlier := archive.entries[name]):
+                        entry["history"] = earlier["history"]
+                    elif "changes" not in earlier:
+                        entry.setdefault("continues", []).append(backup)
+        manifest.update({"losses": losses} if losses else {})
 
     def finish(self) -> None:
         self.archives[self.name] = Archive(self.folder / self.name)
+        self.shelf.find_histories()
         latest = self.folder / LATEST
         with contextlib.suppress(OSError, Failure):
             # Tools that follow links have turned it into a second copy of a backup.
@@ -140,41 +190,92 @@ class Rotation:
             warn(f"{latest} is out of date, and cannot be replaced by a link; move it away")
         self._now = max(time.time(), time_of(self.name))
         self.delete_old()
-        # Only the operator knows whether new nodes have got the data of the old ones.
-        for names in tell_last_copies(self.archives, self.name):
-            print(f"Once you no longer need {names[-1]} and the backups before it:\n    cd "
-                  f"{shlex.quote(str(self.folder.resolve()))} && rm -r {' '.join(names)}")
+        # Another cluster that has made a backup since this one's first may still be in use.
+        first = min(name for name, one in self.archives.items()
+                    if one.manifest.get("cluster") == self._cluster)
+        ended = [one for one in self.shelf.find_ended()
+                 if (one.is_over or max(one.backups) < first) and one.matters()]
+        for history in ended:
+            print(f"Kept as the last copy of {history.describe()}")
+        if ended:
+            print(self.shelf.advise_forgetting(ended))
 
     def delete_old(self) -> None:
-        backups = self._describe()
+        def find_spent() -> List[History]:
+            return [one for one in self.shelf.find_ended()
+                    if one.is_forgotten() or one.is_over and not one.matters()]
+        if deleted := list(takewhile(self._delete, self._find_old(find_spent()))):
+            print(f"Deleted {quantity(len(deleted), 'backups')}, up to {deleted[0]}.")
+            self.shelf.find_histories()
+        spent = find_spent()
+        if kept := [one for one in self.shelf.histories if one.is_over and one not in spent]:
+            self._trim_all(self._find_old(spent + kept), kept)
+            self.shelf.find_histories()
+
+    def _find_old(self, left_out: List[History]) -> List[str]:
+        backups = self._describe(left_out)
         old = find_unneeded(list(backups.values()), self._now, self._clock_error)
-        while damaged := [name for name in set().union(*old.values())
-                          if not self._is_whole(backups[name])]:
+        while damaged := [name for name in set().union(*old.values()) if not self._is_whole(name)]:
             backups.update({name: backups[name]._replace(full=set()) for name in damaged})
             old = find_unneeded(list(backups.values()), self._now, self._clock_error)
-        if deleted := list(takewhile(self._delete, old)):
-            print(f"Deleted {quantity(len(deleted), 'backups')}, up to {deleted[0]}.")
+        return [name for name in old if name != self.name]
 
-    def _is_whole(self, backup: Backup) -> bool:
-        archive = self.archives[backup.name]
+    def _is_whole(self, name: str) -> bool:
+        archive = self.archives[name]
         try:
-            archive.check([entry for entry in archive.namespaces if entry["name"] in backup.full])
+            archive.chains([entry for entry in archive.namespaces if "changes" not in entry])
         except Damaged as damaged:
             warn(f"{str(damaged).splitlines()[0]}. So the backups before it are kept.")
             return False
         return True
 
+    def _trim_all(self, old: List[str], kept: List[History]) -> None:
+        """Deletes all other namespaces from the backups that stay only for these histories."""
+        needed = {name: {one.namespace for one in kept if name in one.backups} for name in old}
+        for name in old:
+            archive = self.archives[name]
+            if since := archive.manifest.get("since"):
+                needed.get(os.path.basename(since["directory"]), set()).update(
+                    one for one in needed[name] if "changes" in archive.entries.get(one, {}))
+            if not self._change(name, lambda: self._trim(name, needed[name])):
+                return
+
+    def _trim(self, name: str, needed: Set[str]) -> None:
+        archive = self.archives[name]
+        gone = sorted(archive.entries.keys() - needed)
+        trimmed = archive.manifest.get("trimmed", []) + gone
+        if gone:
+            write_manifest(archive.folder, {**archive.manifest, "trimmed": trimmed, "namespaces": [
+                entry for entry in archive.namespaces if entry["name"] in needed]})
+            self.archives[name] = Archive(archive.folder)
+            print(f"Deleted {', '.join(gone)} from {name}.")
+        # A run that was killed may have left the files of earlier ones.
+        for file in {f"{one}.{kind}.gz" for one in trimmed for kind in ("ndjson", "tail")} \
+                .intersection(os.listdir(archive.folder)):
+            (archive.folder / file).unlink()
+
     def _delete(self, name: str) -> bool:
         """Returns False if it has to stay, and so the backups that it may need."""
+        def remove() -> None:
+            part = (self.folder / name).rename(self.folder / f"{name}.part")
+            del self.archives[name]
+            shutil.rmtree(part)
+        self._change(name, remove)
+        return name not in self.archives
+
+    def _change(self, name: str, change: Callable[[], None]) -> bool:
+        """Returns False if that fails, or if the backup is being restored or verified."""
         try:
             if (lock := lock_folder(self.folder / name)) is None:
-                return False  # it is being restored or verified
+                return False
             try:
-                (self.folder / name).rename(self.folder / f"{name}.part")
+                # This lock is only tried, because SMB cannot rename what has an open file.
+                if is_locked(self.folder / name / MANIFEST, fcntl.LOCK_EX):
+                    return False
+                change()
             finally:
                 os.close(lock)
-            del self.archives[name]
-            shutil.rmtree(self.folder / f"{name}.part")
         except OSError as error:
             warn(f"{self.folder / name} cannot be deleted: {explain(error, self.folder)}")
-        return name not in self.archives
+            return False
+        return True

@@ -1,4 +1,4 @@
-"""Opens a backup for reading. A directory of chains stands for its newest whole backup.
+"""Reads a directory of backups, and finds the histories of their namespaces.
 
     2026-12-29T08-00-00.000Z/   a backup, named by when it began
     latest                      a link to the newest one, for people; nothing needs it
@@ -8,15 +8,14 @@ import pathlib
 import re
 import shlex
 import time
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import Dict, List, Tuple
 
-from cluster.client import Failure, Misuse
-from cluster.namespaces import choose
-from cluster.wire import Document, format_seconds, parse_moment
+from cluster.client import Misuse
+from cluster.wire import format_seconds, parse_moment
 from copies.archive import MANIFEST, Archive, Chain, Damaged
-from copies.files import is_claimed, names_in
+from copies.files import is_claimed, names_in, sync_folder
 from copies.history import name_histories
-from terminal.progress import warn
+from terminal.progress import quantity, warn
 
 NAME = re.compile(r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z")
 LATEST = "latest"
@@ -59,77 +58,90 @@ def is_unfinished(folder: pathlib.Path) -> bool:
     return False
 
 
-def tell_last_copies(archives: Dict[str, Archive], newest: str) -> List[List[str]]:
-    """Names the backups that have something which the newest one cannot stand in for. Returns the
-    backups of each history that ended before its own began."""
-    histories = name_histories({name: one.manifest for name, one in archives.items()})
-    last = {(histories[name], entry["name"]): name for name in [*archives, newest]
-            for entry in archives[name].namespaces}
-    for name in sorted(set(last.values()) - {newest}):
-        print(f"{archives[name].folder} is the last backup of "
-              + ", ".join(namespace for (_, namespace), one in last.items() if one == name)
-              + ("." if histories[name] == histories[newest] else
-                 " from another cluster, or from before this one was installed again, lost its "
-                 "data or had all its nodes replaced."))
-    # Another cluster may share the directory, and its history has not ended.
-    others = ([name for name in archives if histories[name] == history]
-              for history in sorted(set(histories.values()) - {histories[newest]}))
-    return [names for names in others if max(names) < histories[newest]]
+def is_shelf(folder: pathlib.Path) -> bool:
+    return any(NAME.fullmatch(one.name) for one in folder.glob("*Z")) and \
+        not (folder / MANIFEST).exists()
 
 
-def check_one_history(archives: Dict[str, Archive], fitting: List[str]) -> None:
-    """After a disaster, the timer may have reached the new, empty cluster before the operator."""
-    histories = name_histories({name: one.manifest for name, one in archives.items()})
-    last = {histories[name]: name for name in fitting}
-    if len(last) > 1:
-        raise Failure("there are backups of several clusters, or of one that was installed again, "
-                      "lost its data or had all its nodes replaced\n  What to do: name the backup "
-                      "that you want; after a loss, the newest may be empty. These are the last "
-                      "ones of each:" + "".join(
-                          f"\n    {archives[name].folder}" for name in sorted(last.values())))
+def tell_chain(files: Chain) -> str:
+    """Says what a backup has of one namespace, from the manifests alone."""
+    (_, full), (archive, _) = files[0], files[-1]
+    changes = sum(entry["lines"] for _, entry in files[1:])
+    records = sum(full[kind] for kind in ("keys", "entries", "elements", "counters")) \
+        if "elements" in full else full["lines"]
+    return (f"{full['name']}: {quantity(records, 'records')}"
+            + (f" and {quantity(changes, 'later changes')}" if changes else "")
+            + f", as of {archive.manifest['contains_writes_before']}, in {archive.folder}")
 
 
-class Opened(NamedTuple):
-    """A backup whose files were checked, and that no rotation deletes while the process runs.
-    `passed_over` names the later backups of its directory that are not whole."""
+class History:
+    """The `backups` of a namespace, oldest first, between which only clients have changed it. It
+    `is_over` once a later backup of its cluster should have continued it, and has not."""
 
-    archive: Archive
-    entries: List[Document]
-    chains: List[Chain]
-    passed_over: List[str]
+    def __init__(self, name: str, namespace: str, first: Archive) -> None:
+        self.name, self.namespace, self.last = name, namespace, first
+        self.cluster = first.manifest.get("cluster")
+        self.backups: Dict[str, Archive] = {}
+        self.is_over = False
+
+    def _mark(self, archive: Archive) -> pathlib.Path:
+        return archive.folder / f"{self.namespace}.forgotten"
+
+    def forget(self) -> None:
+        """Each backup gets a mark, because the last one is deleted first."""
+        for archive in self.backups.values():
+            if not self._mark(archive).exists():
+                self._mark(archive).touch(0o600)
+                sync_folder(archive.folder)
+
+    def is_forgotten(self) -> bool:
+        return self._mark(self.last).exists()
+
+    def matters(self) -> bool:
+        return not (self.is_forgotten() or self.last.is_empty(self.namespace))
+
+    def describe(self) -> str:
+        with contextlib.suppress(Damaged):
+            return tell_chain(self.last.find_chains([self.last.entries[self.namespace]])[0])
+        return f"{self.namespace}: a damaged chain, in {self.last.folder}"
 
 
-def open_backup(directory: str, names: Optional[List[str]], is_restore: bool = False) -> Opened:
-    def check(archive: Archive) -> Opened:
-        entries = choose(archive.hold().namespaces, names, directory)
-        return Opened(archive, entries, archive.chains(entries), [])
-    given = pathlib.Path(directory)
-    folder = given.parent if given.name == LATEST else given
-    if not any(NAME.fullmatch(one.name) for one in folder.glob("*Z")) or \
-            (folder / MANIFEST).exists():
-        return check(Archive(directory))
-    archives, spoilt = read_shelf(folder)
-    future = name_of(time.time() + FUTURE_SECONDS)
-    fitting = [name for name, one in archives.items()
-               if {entry["name"] for entry in one.namespaces}.issuperset(names or [])]
-    if is_restore:
-        check_one_history(archives, fitting)
-    if given != folder and given.is_dir():
-        return check(Archive(directory))
-    if fitting and fitting[0] < future < fitting[-1]:
-        warn(f"{folder / fitting[-1]} is dated in the future, so it does not count as the newest")
-    for name in sorted(fitting, key=lambda one: (one < future, one), reverse=True):
-        try:
-            opened = check(archives[name])
-        except Damaged as damaged:
-            warn(f"{name} cannot be restored: {str(damaged).splitlines()[0]}")
-            del archives[name]
-            spoilt.append(name)
-            continue
-        print(f"The newest whole backup is {folder / name}.")
-        if not names:
-            tell_last_copies(archives, name)
-        return opened._replace(passed_over=[one for one in spoilt if one > name])
-    raise Failure(f"{folder} has no whole backup{' of ' + ', '.join(names) if names else ''}\n"
-                  "  What to do: copy it again from its source, or name a namespace that is "
-                  "undamaged with --namespace.")
+class Shelf:
+    """`archives` are sorted by age, and `histories` by that of their last backups, oldest first."""
+
+    def __init__(self, folder: pathlib.Path, now: float = 0) -> None:
+        self.folder, self._future = folder, name_of((now or time.time()) + FUTURE_SECONDS)
+        self.archives, self.unreadable = read_shelf(folder)
+        self.histories: List[History] = []
+        if self.archives and min(self.archives) < self._future < max(self.archives):
+            warn(f"{folder / max(self.archives)} is dated in the future, so it does not count as "
+                 "the newest")
+        self.find_histories()
+
+    def find_histories(self) -> None:
+        """This has to be called after `archives` has changed."""
+        names = name_histories({name: one.manifest for name, one in sorted(self.archives.items())})
+        self.archives = dict(sorted(self.archives.items(),
+                                    key=lambda pair: (pair[0] < self._future, pair[0])))
+        found: Dict[str, History] = {}
+        for backup, archive in self.archives.items():
+            copies_all = archive.manifest.get("job", {}).get("namespaces") == []
+            for one in found.values():
+                one.is_over |= one.cluster == archive.manifest.get("cluster") and \
+                    (copies_all or one.namespace in archive.entries)
+            for namespace in archive.entries:
+                name = names[backup, namespace]
+                # This moves it to the end.
+                one = found[name] = found.pop(name, History(name, namespace, archive))
+                one.backups[backup], one.last, one.is_over = archive, archive, False
+        self.histories = list(found.values())
+
+    def find_ended(self) -> List[History]:
+        """Returns those that are over, and those of other clusters than the newest backup's."""
+        return [one for one in self.histories
+                if one.is_over or one.cluster != self.histories[-1].cluster]
+
+    def advise_forgetting(self, histories: List[History]) -> str:
+        return "Once you no longer need the earlier data: " + shlex.join([
+            "quorate", "backup", str(self.folder.resolve()),
+            *sorted({f"--forget={one.namespace}" for one in histories})])

@@ -188,6 +188,8 @@ def copy_draft(connections: Connections, namespace: Dict[str, Any], snapshot: Di
 
 def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:
     return {"name": namespace["name"], "kind": namespace["kind"],
+            # A cluster of another size needs other numbers, so these are kept apart.
+            "quorums": {name: namespace[name] for name in ("n", "rs", "ws") if name in namespace},
             "settings": {name: namespace[name] for name, usual in SETTINGS.items()
                          if namespace.get(name, usual) != usual}}
 

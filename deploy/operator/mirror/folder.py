@@ -1,6 +1,7 @@
 """The directory in which a mirror keeps its state.
 
     to-ID                  an empty file that names the cluster which holds the copy
+    lock.part              an empty file, which the running mirror locks
     ledger.db              what the copy has, and what it is about to get (ledger.py)
     round-ID/              a backup of the first cluster that is not yet applied completely
     fence-NAMESPACE        until when a write that was given up may take effect (fence.py)
@@ -19,7 +20,7 @@ from typing import Any, Dict, Optional
 
 from cluster.client import Misuse
 from copies.archive import MANIFEST, Archive
-from copies.files import claim_folder, make_folder, replace_file, sync_folder
+from copies.files import Claim, make_folder, replace_file, sync_folder
 from copies.increments import read_tail
 from copies.verdict import Evidence, Finding
 from mirror import ledger
@@ -61,10 +62,11 @@ class MirrorFolder:
     def __init__(self, directory: str, may_make: bool) -> None:
         self.path = pathlib.Path(directory)
         # Other users may read what is there for monitors; all else has its own modes.
-        names = claim_folder(self.path, "another mirror is running in", 0o755 if may_make else 0)[1]
-        if names and not is_mirror(self.path):
+        claim = Claim(self.path, "another mirror is running in", 0o755 if may_make else 0)
+        if claim.names and not is_mirror(self.path):
+            claim.release()
             raise Misuse(f"{self.path} is neither empty nor the directory of a mirror")
-        self.is_finished = "finished" in names
+        self.is_finished = "finished" in claim.names
         self.ledger = ledger.Ledger(self.path)
         if not self.ledger.states():
             self._take_over()

@@ -11,7 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"
 from cluster.client import Failure, Refused
 from copies.increments import OPEN, SETTLED, SETTLING, ChainBroken, Tracker, settle_all
 from copies.index import KEY, Index, Subject, temporary_database
-from copies.losses import are_changes_unknown
+from copies.losses import find_loss
 from mirror.ledger import State
 from mirror.rounds import PATIENCE, RETRY_FACTOR, Changed, Damaged, Misuse, Rounds
 from mirror.second_cluster import SecondCluster
@@ -92,13 +92,20 @@ class Chains(FeedTest):
         self.assertRaises(Refused, settle, FORBIDDEN)
         self.assertRaises(Refused, settle, page(NEXT), FORBIDDEN)
 
-    def test_one_namespace_can_vouch_for_a_removed_one_but_not_for_one_that_cannot_tell(self):
-        for answers, is_unknown in (([page(LAST), REMOVED], False), ([REMOVED, REMOVED], True),
-                                    ([page(LAST), OLD], True), ([page(LAST), page(LAST)], True),
-                                    ([page(LAST), Refused("", 500, {})], True)):
-            self.assertEqual(are_changes_unknown(
-                self.connect(*answers), [{**NAMESPACE, "name": name} for name in "abc"],
-                {"a": "past", "c": START}), is_unknown, answers)
+    @mock.patch("copies.losses.Contents", mock.Mock())
+    @mock.patch("copies.losses.find_differences", lambda *_: [(Subject(KEY, b"a"), 0)])
+    def test_a_missing_record_is_a_loss_unless_the_feed_or_running_nodes_explain_it(self):
+        def backup(position):
+            return mock.MagicMock(entries={"n": {"position": position}}, is_empty=lambda _: False,
+                                  manifest={"ended": "2030-01-01T00:00:00Z"})
+        running, restarted = START[:-1] + "C", START[:-1] + "D"
+        for answer, after, is_loss in (
+                (page(restarted, complete=True), restarted, False), (page(LAST), LAST, True),
+                (page(LAST, "a"), LAST, False), (OLD, running, False), (OLD, restarted, True),
+                (DOWN, restarted, True), (REMOVED, running, True)):
+            with temporary_database() as database:
+                self.assertEqual(bool(find_loss(self.connect(answer), NAMESPACE, backup(running),
+                                                backup(after), database, False)), is_loss, answer)
 
 
 class Mirrors(FeedTest):

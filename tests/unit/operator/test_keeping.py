@@ -6,6 +6,7 @@ import contextlib
 import io
 import itertools
 import json
+import os
 import pathlib
 import random
 import sys
@@ -16,9 +17,11 @@ from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
-from cluster.client import Refused
+from cluster.client import Failure, Refused
 from copies.archive import Archive, Damaged, NewArchive, pack
-from copies.history import check_descent, is_repeat, may_hide_loss, name_histories
+from copies.files import LOCK, Claim
+from copies.history import (check_descent, has_moved, have_kept_running, is_repeat, may_hide_loss,
+                            name_histories, name_installations)
 from copies.retention import Backup, find_unneeded
 from copies.rotation import DAY, read_duration, read_keep
 from copies.verdict import Finding, conclude
@@ -30,8 +33,9 @@ def draw_backups(chance):
     for time in range(chance.randrange(1, 40)):
         job, history = chance.choice([3, 10]), history + (chance.random() < 0.05)
         names = set(chance.sample("abc", chance.randint(1, 3))) if job == 3 else set("abc")
+        names = {f"{name}{history}" for name in names}
         earlier = last.get((job, history)) if chance.random() < 0.7 else None
-        last[job, history] = Backup(f"at {time}", time, job, str(history), names,
+        last[job, history] = Backup(f"at {time}", time, job, names,
                                     names - earlier.namespaces if earlier else names,
                                     earlier and earlier.name)
         backups.append(last[job, history])
@@ -52,7 +56,7 @@ class Retention(unittest.TestCase):
                 self.assertLess(gone.time, now - gone.keep, seed)
                 for namespace in gone.namespaces:
                     self.assertTrue([one for one in map(left.get, old[name] - old.keys())
-                                     if namespace in one.full and one.history == gone.history
+                                     if namespace in one.full
                                      and gone.time < one.time <= now - gone.keep], seed)
             self.assertEqual(find_unneeded(list(left.values()), now, 0), {}, seed)
             for error in 61, -61:
@@ -63,7 +67,7 @@ class Retention(unittest.TestCase):
     def test_a_timer_keeps_no_more_than_one_chain_beyond_its_time(self):
         backups = []
         for hour in range(200):
-            backups.append(Backup(str(hour), hour, 48, "", {"a"}, set() if hour % 24 else {"a"},
+            backups.append(Backup(str(hour), hour, 48, {"a"}, set() if hour % 24 else {"a"},
                                   str(hour - 1) if hour % 24 else None))
             old = find_unneeded(backups, hour, 0)
             backups = [one for one in backups if one.name not in old]
@@ -73,7 +77,8 @@ class Retention(unittest.TestCase):
         with mock.patch("copies.rotation.warn") as warn:
             self.assertEqual([read_keep(text) for text in ("2w", "14days", "6min", "90m", "6m")],
                              [14 * DAY, 14 * DAY, 360, 5400, 186 * DAY])
-        warn.assert_called_once()
+        self.assertRegex(str(warn.mock_calls), "(?s)only 90 minutes.*for 186 days")
+        self.assertEqual(warn.call_count, 2)
         with mock.patch("copies.rotation.warn"):
             self.assertEqual(read_keep("6 m"), 186 * DAY)
         for text in "6M", "6months", "1y", "0m", "7":
@@ -88,20 +93,20 @@ def position(*nodes):
 
 class Histories(unittest.TestCase):
     def test_a_history_outlasts_its_nodes_but_not_all_at_once(self):
-        self.assertEqual(name_histories({
+        self.assertEqual(name_installations({
             name: {"cluster": cluster, "namespaces": [{"position": position(*nodes)}]}
             for name, cluster, nodes in (("a", "x", [1, 2]), ("b", "x", [2, 3]), ("c", "x", [3, 4]),
                                          ("d", "x", [5, 6]), ("e", "y", [1]))}),
             {"a": "a", "b": "a", "c": "a", "d": "d", "e": "e"})
 
     def test_an_increment_continues_its_history_on_other_nodes(self):
-        self.assertEqual(name_histories({
+        self.assertEqual(name_installations({
             "a": {"namespaces": [{"position": position(1)}]},
             "b": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}},
             "c": {"namespaces": [{"position": position(2)}]}}), dict.fromkeys("abc", "a"))
 
     def test_a_chain_has_one_history_although_another_job_has_met_the_new_nodes_first(self):
-        self.assertEqual(name_histories({
+        self.assertEqual(name_installations({
             "a": {"namespaces": [{"position": position(1)}]},
             "b": {"namespaces": [{"position": position(2)}]},
             "c": {"namespaces": [{"position": position(2)}], "since": {"directory": "../a"}}}),
@@ -109,9 +114,34 @@ class Histories(unittest.TestCase):
 
     def test_a_loss_ends_a_history_although_the_nodes_stay(self):
         same = {"namespaces": [{"position": position(1)}]}
-        self.assertEqual(name_histories({
+        self.assertEqual(name_installations({
             "a": same, "b": {**same, "losses": 1}, "c": {**same, "losses": 1}}),
             {"a": "a", "b": "b", "c": "b"})
+
+    def test_each_namespace_has_a_history_of_its_own(self):
+        def find_firsts(**entries):
+            histories = name_histories({backup: {"since": {}, "namespaces": [
+                {"name": name, "position": position(1), "lines": 5, **more}
+                for name, more in (("n", entry), ("other", {}))]}
+                for backup, entry in entries.items()})
+            self.assertEqual({histories[backup, "other"] for backup in entries}, {"a/other"})
+            return "".join(histories[backup, "n"][0] for backup in entries)
+        old, new = {"history": "1", "continues": ["deleted", "a"]}, {"history": "2"}
+        self.assertEqual(find_firsts(a={}, b=old, c=old, d=new, e={}, f=new), "aaaddd")
+        self.assertEqual(find_firsts(a={}, b={"changes": 1, "lines": 1}, c={}, d={"lines": 4}),
+                         "aaad")
+
+    def test_nodes_that_keep_running_have_forgotten_nothing(self):
+        def at(*cursors):
+            return base64.urlsafe_b64encode(b"?" * 15 + b"".join(
+                bytes([node] * 8 + [line] * 6 + [boot] * 4)
+                for node, (line, boot) in enumerate(cursors))).decode()
+        on, restarted, back = (9, 7), (9, 8), (1, 7)
+        self.assertEqual([have_kept_running(at(*3 * [(5, 7)]), at(*after), {"n": 3}) for after in (
+            [on, on, restarted], [on, on], [on, restarted, restarted], [on, back, back])],
+            [True, True, False, False])
+        self.assertEqual([has_moved(position(1, 2), position(*after))
+                          for after in ([1, 2], [2, 3], [3, 4])], [False, True, False])
 
     def test_a_position_ends_although_an_earlier_proxy_takes_it(self):
         def check(today):
@@ -155,7 +185,7 @@ class Damage(unittest.TestCase):
 
     def write(self, name, blocks, since=None):
         with NewArchive(self.folder / name) as new:
-            new.finish({"id": name, "namespaces": [{
+            new.finish({"id": name, "cluster": "c", "namespaces": [{
                 "name": "n", **new.write("n.gz", map(pack, blocks)),
                 **({"changes": 1} if since else {})}],
                 **({"since": {"id": since, "directory": f"../{since}"}} if since else {})})
@@ -182,6 +212,7 @@ class Damage(unittest.TestCase):
             try:
                 archive.chains(archive.namespaces, is_quick=True)
             except Damaged:
+                (self.folder / "0/n.damaged").unlink()
                 return True
             return False
         chance = random.Random(1)
@@ -197,6 +228,29 @@ class Damage(unittest.TestCase):
             self.assertIn(sum(map(finds_damage, chain[1:])), (1, 2), place)
         with mock.patch("copies.archive.random", chance):
             self.assertIn(sum(finds_damage(chain[0]) for _ in range(80)), range(1, 40))
+
+    @mock.patch("copies.archive.PART_BYTES", 40)
+    def test_damage_that_was_found_stops_every_increment_until_it_is_mended(self):
+        self.write("0", [b"%d\n" % number for number in range(99)])
+        last, file = self.write("1", [b"x\n"], "0"), self.folder / "0/n.gz"
+        file.write_bytes((whole := file.read_bytes())[:-1] + b"?")
+        os.utime(file, (1, 1))
+        last.chains(last.namespaces, is_quick=True)
+        for is_quick in False, True:
+            self.assertRaises(Damaged, last.chains, last.namespaces, is_quick)
+        file.write_bytes(whole)
+        last.chains(last.namespaces, is_quick=True)
+        self.assertEqual(list(self.folder.glob("*/*.damaged")), [])
+
+    def test_a_claim_holds_where_directories_cannot_be_locked(self):
+        with mock.patch("copies.files.lock_folder", lambda folder: os.open(folder, os.O_RDONLY)):
+            (self.folder / LOCK).touch()  # a run that was killed has left it
+            first = Claim(self.folder, "busy")
+            for _ in range(2):
+                self.assertRaisesRegex(Failure, "busy", Claim, self.folder, "busy")
+            first.release()
+            Claim(self.folder, "busy").release()
+        self.assertEqual((first.names, os.listdir(self.folder)), ([], []))
 
     def test_a_file_that_is_replaced_after_its_check_is_noticed(self):
         archive = self.write("a", [b"x\n"])
