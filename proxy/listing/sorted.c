@@ -56,7 +56,9 @@ static void finish_listing(struct quo_sorted_list *l, enum quo_verdict verdict,
 /* Ends the listing because too few nodes are available. Keys found earlier are still returned. */
 static void fail_listing(struct quo_sorted_list *l, const bool *nodes, bool have_answered)
 {
-    const bool is_late = quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(1000);
+    /* A deletion gives the nodes only half of its time (round_timeout_ms). */
+    const uint64_t limit_us = l->want.timeout_ms * UINT64_C(1000) / (l->acks > 0 ? 2 : 1);
+    const bool is_late = quo_job_elapsed_us(&l->job) >= limit_us;
     struct quo_receipt failed = {
         .level = l->want.level,
         .n = l->want.n,

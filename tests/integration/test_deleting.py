@@ -90,6 +90,12 @@ class Deleting(ClusterTest):
             answer = self.client.counter(self.prefix, namespace="bank", method="DELETE")
             self.assertEqual(answer.json["deleted"], deleted)
 
+    def test_nodes_that_are_only_late_are_not_called_unreachable(self):
+        with self.cluster.paused():
+            late = self.client.request("DELETE", f"/v1/kv/bank?prefix={self.prefix}&timeout=100ms")
+        self.assertGreater(late.status, 500)
+        self.assertNotIn(b"cannot be reached", late.body)
+
     def test_nothing_comes_back_with_a_node(self):
         self.append(3)
         keys = [new_key() for _ in range(12)]  # so that every replica has a slot
