@@ -71,7 +71,8 @@ static bool write_file(int directory, const struct quo_identity *identity)
 {
     char text[TEXT_MAX];
     size_t len = format_text(identity, text);
-    int fd = openat(directory, NEW_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int fd =
+        openat(directory, NEW_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     bool written;
 
     if (fd < 0)
@@ -88,8 +89,8 @@ static bool write_file(int directory, const struct quo_identity *identity)
     return false;
 }
 
-/* Leaves out what the root of a new file system has. Returns -1 with errno when it cannot be read.
- */
+/* Leaves out what the root of a new file system has, and what a crash during --init leaves. Returns
+ * -1 with errno when it cannot be read. */
 static int count_entries(const char *directory)
 {
     DIR *stream = opendir(directory);
@@ -100,7 +101,7 @@ static int count_entries(const char *directory)
         return -1;
     while ((entry = readdir(stream)) != NULL)
         count += strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-                 strcmp(entry->d_name, "lost+found") != 0;
+                 strcmp(entry->d_name, "lost+found") != 0 && strcmp(entry->d_name, NEW_NAME) != 0;
     closedir(stream);
     return count;
 }
@@ -131,7 +132,8 @@ enum quo_status quo_identity_create(const char *directory, uint64_t cluster,
     if (mkdir(directory, 0700) != 0 && errno != EEXIST)
         goto failed;
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    entries = fd < 0 ? -1 : count_entries(directory);
+    /* Of two calls at once, the second waits, and then finds the first one's identity. */
+    entries = fd < 0 || flock(fd, LOCK_EX) != 0 ? -1 : count_entries(directory);
     if (entries < 0)
         goto failed;
     if (entries > 0) {
@@ -169,8 +171,9 @@ static void explain_missing(const char *directory, char *why, size_t why_size)
     else
         snprintf(
             why, why_size,
-            "%s has no identity: make one with \"quorate-node --init --data %s --cluster ID\" and "
-            "put the replica id it prints into the cluster map",
+            "%s has no identity: make one with \"quorate-node --init --data %s --cluster ID\". "
+            "In a new cluster, put the replica id it prints into the cluster map. If this node has "
+            "lost its disk, leave the map alone, and ask quorate status",
             directory, directory);
 }
 

@@ -1,5 +1,6 @@
 /* A damaged block of a table: what is read is whole or an error, what is missing is told, and the
  * store goes on without the block. */
+#include "api/derived_keys.h"
 #include "tests/conformance/engine_fixture.h"
 
 #include <dirent.h>
@@ -606,6 +607,35 @@ TEST(a_bit_of_what_only_the_node_has_is_set_right)
     assert_int_equal(blocks_found(w), 1);
 }
 
+TEST(a_block_of_the_journal_is_dropped_with_the_mark_that_makes_it_valid)
+{
+    struct world *w = *state;
+    uint8_t value[VALUE];
+    char tables[TABLES_MAX][512], key[32];
+
+    open_store(w);
+    for (uint32_t i = 0; i <= 200; i++) {
+        value_of(i, value);
+        snprintf(key, sizeof key, QUO_JOURNAL_PREFIX "%03u", i);
+        assert_int_equal(put_wait(&w->pump, w->store, QUO_FAMILY_META,
+                                  quo_slice_of(i > 0 ? key : QUO_TREES_MARK),
+                                  quo_slice(value, VALUE), i == 200),
+                         QUO_OK);
+    }
+    close_store(w);
+    open_store(w);
+    close_store(w);
+    const char *table = tables[list_tables(w, tables) - 1];
+    for (off_t at = 0; at < 4; at++)
+        flip(table, size_of(table) / 2 + at);
+    open_and_watch(w);
+    assert_int_equal(blocks_found(w), 1);
+    assert_false(w->store->ops->is_unrepairable(w->store));
+    assert_int_equal(w->hole_count, 0);
+    expect_read(&w->pump, w->store, QUO_FAMILY_META, quo_slice_of(key), quo_slice(value, VALUE));
+    expect_missing(&w->pump, w->store, QUO_FAMILY_META, quo_slice_of(QUO_TREES_MARK));
+}
+
 /* As when memory was wrong and the disk is right. */
 TEST(a_sound_block_stays)
 {
@@ -642,7 +672,7 @@ TEST(a_table_that_cannot_be_mended_is_named)
     assert_int_equal(count_records(w, &found), QUO_CORRUPT);
     quo_store_rocksdb_get_advice(w->store, advice, sizeof(advice));
     assert_non_null(strstr(advice, tables[1]));
-    assert_non_null(strstr(advice, "remove the directory store/"));
+    assert_non_null(strstr(advice, "move store/ aside only if"));
     assert_int_equal(w->hole_count, 0);
     write_all_again(w);
 }

@@ -4,7 +4,6 @@
 what it lost."""
 import json
 import random
-import shutil
 import unittest
 
 from cluster import PATIENCE, Cluster, ClusterTest, wait_until
@@ -95,7 +94,7 @@ class Damage(ClusterTest):
         self.assertGreater(self.metric(node, "quorate_node_records_healed_total"), 0)
 
 
-def damage_largest_table(node, containing=b""):
+def damage_largest_table(node, containing=b"", tenths=7):
     """Restarts the node, which turns its log into tables, and leaves it stopped."""
     node.terminate()
     node.start()
@@ -103,14 +102,14 @@ def damage_largest_table(node, containing=b""):
     table = max((path for path in (node.data / "store").glob("*.sst")
                  if containing in path.read_bytes()), key=lambda path: path.stat().st_size)
     with open(table, "r+b") as file:
-        file.seek(table.stat().st_size * 7 // 10)
+        file.seek(table.stat().st_size * tenths // 10)
         file.write(bytes(16))
 
 
 class LastingDamage(unittest.TestCase):
     """More than one bit is damaged, in what only this node has."""
 
-    def damage(self, keys, **changes):
+    def damage(self, keys, tenths=7, **changes):
         cluster = self.cluster = Cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
         cluster.write_map(**changes)
         self.enterContext(cluster)
@@ -120,33 +119,26 @@ class LastingDamage(unittest.TestCase):
                                  "ttl": "1h"}) for number in range(first, first + 400))
             client.request("POST", "/v1/batch", body="\n".join(lines).encode(),
                            headers={"Content-Type": "application/x-ndjson"})
-        damage_largest_table(node, containing=b"namemeta")
+        damage_largest_table(node, containing=b"namemeta", tenths=tenths)
         return node.start(wait=False), client
 
-    def test_the_cluster_reports_damage_in_the_expiry_index(self):
-        def is_reported():
+    def test_a_damaged_expiry_index_is_rebuilt(self):
+        def is_found():
             """A compaction finds it, and each start adds a table to those that it merges."""
             node.wait_ready()
-            if "cannot be mended in place" not in node.last_log():
-                client.put("key", b"x", "ttl=1h")
-                node.terminate()
-                node.start()
-            return "node-1 has lost keys to a damaged block" in str(
-                client.request("GET", "/v1/cluster").json["troubles"])
-        node, client = self.damage(12000, partitions=4)
-        wait_until(is_reported, 60, "it is reported")
-        self.assertIn("empty its store. Back up the namespaces with only one replica first",
-                      str(client.request("GET", "/v1/cluster").json["troubles"]))
-        with self.subTest("the advice loses nothing"):
-            client.put("kept", b"x", namespace="bank")
-            backup = self.cluster.folder / "backup"
-            self.assertEqual(quorate(self.cluster, "backup", backup, "--namespace=bank")[0], 0)
+            client.put("key", b"x", "ttl=1h")
+            if "event=storage.damaged" in node.log():
+                return True
             node.terminate()
-            shutil.rmtree(node.data / "store")
             node.start()
-            self.cluster.wait_for_links()
-            self.assertEqual(quorate(self.cluster, "restore", backup, "--only-missing")[0], 0)
-            self.assertEqual(client.get("kept", namespace="bank").body, b"x")
+            return False
+        node, client = self.damage(12000, partitions=4)
+        wait_until(is_found, 60, "it is found")
+        self.assertIn("the node rebuilds it from its records", node.log())
+        wait_until(lambda: client.put("key", b"y", "ttl=1h").status == 204 and
+                   client.request("GET", "/v1/cluster").json["well"], 60, "all is well")
+        for number in range(0, 12000, 100):
+            self.assertEqual(client.get(value_of(number)[:40].hex()).status, 200)
 
     def test_a_namespace_with_one_replica_comes_back_from_its_last_backup(self):
         cluster = Cluster(nodes=1, replicas=1, node_settings="vote_wait_ms = 1000;")
@@ -174,9 +166,9 @@ class LastingDamage(unittest.TestCase):
         self.assertEqual({key: client.get(key).body for key in values}, values)
 
     def test_a_node_that_cannot_start_blames_its_store(self):
-        node, _ = self.damage(400)
+        node, _ = self.damage(400, tenths=0)  # The first block has the entries of partitions.
         self.assertEqual(node.process.wait(60 * PATIENCE), 1)
-        self.assertRegex(node.last_log(), "(?s)remove the directory store/.*cannot be read: stored")
+        self.assertRegex(node.last_log(), "(?s)move store/ aside only.*cannot be read: stored")
 
 
 if __name__ == "__main__":

@@ -83,10 +83,26 @@ static struct quo_version highest_possible_version(struct quo_server *server)
     return (struct quo_version){.hlc = ms << 16 | UINT16_MAX, .node = UINT64_MAX};
 }
 
+/* The trees in memory are still right. They are saved again, and sweeps build a new expiry index.
+ */
+static void renew_derived_keys(struct quo_server *server)
+{
+    struct quo_trees *trees = server->background->trees;
+    for (uint32_t i = 0; trees != NULL && i < server->partition_count; i++) {
+        quo_saved_trees_drop_partition(server, i);
+        if (trees->partitions[i].gone > 0)
+            trees->partitions[i].gone_ms = 0;
+    }
+}
+
 static void register_new_hole(struct quo_hole_watcher *watcher, uint64_t id,
                               const struct quo_hole *hole)
 {
     struct quo_server *server = QUO_CONTAINER_OF(watcher, struct quo_healing, watcher)->server;
+    if (hole->family == QUO_FAMILY_META) {
+        renew_derived_keys(server);
+        return;
+    }
     struct quo_lost *lost = calloc(1, sizeof *lost);
     /* If the node continued without recording the hole, it would vote on keys that it has lost. */
     QUO_INVARIANT(lost != NULL);

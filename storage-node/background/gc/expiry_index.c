@@ -1,7 +1,8 @@
+#include "api/derived_keys.h"
 #include "storage-node/background/internal.h"
 
 /* A start reads all of META that sorts before these bytes, and should not read the index. */
-#define PREFIX "\xff\xffgone"
+#define PREFIX QUO_EXPIRY_PREFIX
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define TIME_AT (PREFIX_LEN + 2)
 #define DAY_MS UINT64_C(86400000)

@@ -6,9 +6,10 @@
  *
  * An entry is committed with the group that it describes, so no crash leaves one without the other.
  */
+#include "api/derived_keys.h"
 #include "storage-node/background/internal.h"
 
-#define PREFIX "journal"
+#define PREFIX QUO_JOURNAL_PREFIX
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 8)
 #define STEP_LEN 14u

@@ -16,12 +16,13 @@
  */
 #include <stdlib.h>
 
+#include "api/derived_keys.h"
 #include "storage-node/background/internal.h"
 
-#define PREFIX "tree"
+#define PREFIX QUO_TREES_PREFIX
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
-#define MARK "trees"
+#define MARK QUO_TREES_MARK
 #define MARK_LEN (sizeof MARK - 1)
 #define MARK_VALUE_LEN 16u
 #define PAGE_LEN (QUO_TREE_LEAVES * 8u)

@@ -5,13 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/derived_keys.h"
 #include "storage-node/engine/ordered.h"
 
 #define OTHERS_MAX 3u /* how many overlapping damaged tables are followed */
 
 static const char remedy[] =
-    "stop the node, remove the directory store/ in its data directory and start it again: it takes "
-    "its data from the other replicas, so first back up any namespace that has none";
+    "its store may have the last copy of other keys, so move store/ aside only if quorate status "
+    "says so, or reports nothing but this node's silence";
 
 /* Reporting */
 
@@ -266,11 +267,27 @@ static bool find_block_key_range(struct probe *probe, struct bounds *ret)
 
 /* Finding */
 
+static bool starts_with(struct quo_slice key, const char *prefix)
+{
+    return key.len >= strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0;
+}
+
+static bool has_only_derived_keys(const struct quo_hole *hole)
+{
+    static const char *const prefixes[] = {QUO_TREES_PREFIX, QUO_JOURNAL_PREFIX};
+
+    for (size_t i = 0; i < QUO_COUNT(prefixes); i++)
+        if (starts_with(hole->lo, prefixes[i]) && starts_with(hole->hi, prefixes[i]))
+            return true;
+    return starts_with(hole->lo, QUO_EXPIRY_PREFIX); /* No other key sorts after the index. */
+}
+
 static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *hole,
                             const struct quo_table_block *block)
 {
+    if (hole->family == QUO_FAMILY_META && !has_only_derived_keys(hole))
+        return report_unrepairable(damage, block->file, "no other node has what it held");
     struct quo_hole_entry *entry = quo_holes_add(&damage->holes, hole, block);
-
     if (entry == NULL)
         return report_unrepairable(damage, block->file, "too much else is damaged");
     if (quo_holes_write_file(&damage->holes, damage->directory) != QUO_OK) {
@@ -278,12 +295,14 @@ static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *ho
         return report_unrepairable(damage, block->file, "what is missing cannot be written down");
     }
     atomic_fetch_add(&damage->blocks, 1);
-    if (hole->family == QUO_FAMILY_CHANGES) {
+    if (hole->family == QUO_FAMILY_CHANGES || hole->family == QUO_FAMILY_META) {
         log_event(damage, "storage.damaged",
-                  "a block of the table %s/%s at byte %" PRIu64
-                  " cannot be read: it is a part of the "
-                  "list of changes, and followers who have not passed it must start again",
-                  damage->path, block->file, block->offset);
+                  "a block of the table %s/%s at byte %" PRIu64 " cannot be read: %s", damage->path,
+                  block->file, block->offset,
+                  hole->family == QUO_FAMILY_META
+                      ? "the node rebuilds it from its records, and nothing is lost"
+                      : "it is a part of the list of changes, and followers who have not passed it "
+                        "must start again");
         return true;
     }
     log_event(damage, "storage.damaged",
@@ -332,8 +351,6 @@ static bool triage_damaged_block(struct quo_damage *damage, enum quo_family fami
         *ret_told = report_unrepairable(damage, block->file, "the disk does not read it");
     else if (!is_data)
         *ret_told = report_unrepairable(damage, block->file, "it is not in a block of data");
-    else if (family == QUO_FAMILY_META)
-        *ret_told = report_unrepairable(damage, block->file, "no other node has what it held");
     else
         ret = quo_holes_find_by_block(&damage->holes, block) == NULL;
     pthread_mutex_unlock(&damage->mutex);
@@ -512,6 +529,18 @@ void quo_damage_forget_healed_hole(struct quo_damage *damage, uint64_t id)
     quo_holes_remove(&damage->holes, id);
     quo_holes_write_file(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);
+}
+
+uint64_t quo_damage_find_derived_hole(struct quo_damage *damage, bool is_emptied)
+{
+    uint64_t id = 0;
+
+    pthread_mutex_lock(&damage->mutex);
+    for (const struct quo_hole_entry *at = damage->holes.first; at != NULL; at = at->next)
+        if (at->hole.family == QUO_FAMILY_META && at->emptied == is_emptied)
+            id = at->id;
+    pthread_mutex_unlock(&damage->mutex);
+    return id;
 }
 
 /* Opening and freeing */

@@ -69,4 +69,8 @@ void quo_damage_get_advice(struct quo_damage *damage, char *out, size_t size);
 /* How many holes there are. */
 uint32_t quo_damage_count_holes(struct quo_damage *damage);
 
+/* Returns the id of a hole among the keys of derived_keys.h whose block has been removed, or has
+ * not been yet. Returns 0 if there is none. */
+uint64_t quo_damage_find_derived_hole(struct quo_damage *damage, bool is_emptied);
+
 #endif

@@ -1,4 +1,5 @@
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
+#include "api/derived_keys.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -94,6 +95,30 @@ enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s)
     return status;
 }
 
+/* The holes stay listed until the mark is gone, so that no start trusts what is left around them.
+ */
+bool quo_rocks_invalidate_derived_keys(struct rocks_store *s)
+{
+    uint64_t id = quo_damage_find_derived_hole(&s->damage, true);
+    char *message = NULL;
+
+    if (id == 0)
+        return true;
+    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
+    rocksdb_writeoptions_set_sync(options, 1);
+    rocksdb_delete_cf(s->database.db, options, s->database.families[QUO_FAMILY_META],
+                      QUO_TREES_MARK, strlen(QUO_TREES_MARK), &message);
+    rocksdb_writeoptions_destroy(options);
+    if (message != NULL) {
+        snprintf(s->failure, MESSAGE_MAX, "%s", message);
+        rocksdb_free(message);
+        return false;
+    }
+    for (; id != 0; id = quo_damage_find_derived_hole(&s->damage, true))
+        quo_damage_forget_healed_hole(&s->damage, id);
+    return true;
+}
+
 void quo_rocks_notify_damage_watcher(struct rocks_store *s)
 {
     if (s->watcher == NULL || !atomic_exchange(&s->damage_found, false))
@@ -114,6 +139,8 @@ void quo_rocks_remove_bad_blocks(struct rocks_store *s)
         /* The cache may hold old copies of the blocks that were just replaced. */
         quo_database_clear_block_cache(&s->database);
         s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
+        if (!s->log_broken)
+            quo_rocks_invalidate_derived_keys(s);
     }
     pthread_rwlock_unlock(&s->gate);
 }

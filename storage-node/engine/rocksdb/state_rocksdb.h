@@ -109,4 +109,8 @@ static inline void disable_perf_counters(void)
     rocksdb_set_perf_level(rocksdb_disable);
 }
 
+/* If a block with keys of derived_keys.h was removed, deletes their mark. Requires an open database
+ * without a commit under way. Returns false, with s->failure, if that cannot be written. */
+bool quo_rocks_invalidate_derived_keys(struct rocks_store *s);
+
 #endif

@@ -19,9 +19,10 @@
 #define INSPECTION_BYTES (32u << 20) /* for each of the block cache and the write buffer */
 
 /* Appended to the message about a corrupt log. */
-static const char corrupt_advice[] =
-    "; writes that were acknowledged may be missing, so this replica must not serve: while all "
-    "other nodes are up, move store/ out of its data directory, leave the rest there, and start it";
+static const char corrupt_advice[] = "; writes that were acknowledged may be missing, so this "
+                                     "replica must not serve: if quorate status "
+                                     "reports nothing but this node's silence, move store/ out of "
+                                     "its data directory, leave the rest there, and start it";
 
 #if defined(__SANITIZE_THREAD__)
 /* RocksDB is not instrumented: the sanitizer does not see its synchronisation. */
@@ -111,11 +112,23 @@ static bool ignore_entry(void *context, struct quo_slice key, struct quo_slice v
     return true;
 }
 
-/* A start needs all of META. Reading it once in advance corrects any flipped bits. */
-static void scan_meta_to_repair_it(struct rocks_store *s)
+/* A start needs all of META. Reading it in advance corrects any flipped bits, and finds the damaged
+ * blocks that can be dropped. */
+static enum quo_status open_and_repair_meta(struct rocks_store *s)
 {
-    quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2),
-                   ignore_entry, NULL);
+    for (uint32_t round = 0;; round++) {
+        quo_damage_remove_bad_blocks(&s->damage, true);
+        const enum quo_status status = quo_rocks_open_database(s, s->failure);
+        if (status != QUO_OK)
+            return status;
+        quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2),
+                       ignore_entry, NULL);
+        if (quo_damage_find_derived_hole(&s->damage, false) == 0 ||
+            quo_damage_is_unrepairable(&s->damage) || round == QUO_HOLES_MAX)
+            return quo_rocks_invalidate_derived_keys(s) ? QUO_OK : QUO_IO_ERROR;
+        quo_database_close(&s->database);
+        quo_database_clear_block_cache(&s->database);
+    }
 }
 
 static void rocks_set_hole_watcher(struct quo_store *store, struct quo_hole_watcher *watcher)
@@ -333,11 +346,8 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
         status = quo_database_build_options(&s->database, options, s->failure, MESSAGE_MAX);
     if (status == QUO_OK) {
         make_read_write_options(s);
-        quo_damage_remove_bad_blocks(&s->damage, true);
-        status = quo_rocks_open_database(s, s->failure);
+        status = open_and_repair_meta(s);
     }
-    if (status == QUO_OK)
-        scan_meta_to_repair_it(s);
     if (status == QUO_OK)
         status = start_threads(s, options, s->failure);
     if (status != QUO_OK) {
