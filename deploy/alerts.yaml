@@ -72,7 +72,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a damaged table that it cannot repair"
-          description: "Empty its store as deploy/docs/trouble.md says."
+          description: "Run `quorate status`, which says whether its store may be moved aside."
       - alert: QuorateReplicasDiffer
         expr: quorate_node_unequal_seconds > 3600
         for: 5m

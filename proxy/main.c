@@ -211,9 +211,9 @@ static int await_signal(const sigset_t *signals)
     int received = 0;
 
     while (received <= 0) {
-        quo_proxy_save_map();
         received = settings->state[0] != '\0' ? sigtimedwait(signals, NULL, &wait)
                                               : sigwaitinfo(signals, NULL);
+        quo_proxy_save_map();
     }
     return received;
 }

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "api/map/io/program_map.h"
+#include "api/map/keeping.h"
 #include "made/build_name.h"
 #include "quorate/exposure.h"
 #include "quorate/kept_map.h"
@@ -287,13 +289,14 @@ static void read_mark(void)
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
 }
 
-static struct quo_listeners listen_on(const char *host, uint16_t port, uint16_t *ret_port)
+static struct quo_listeners listen_on(const char *host, uint16_t port, const char *remedy,
+                                      uint16_t *ret_port)
 {
     struct quo_listeners listeners;
     char why[WHY_MAX];
 
     if (quo_listen(host, port, 1, &listeners, ret_port, why, sizeof why) != QUO_OK)
-        quo_fail("cannot listen on %s", why);
+        quo_fail("cannot listen on %s%s", why, remedy);
     return listeners;
 }
 
@@ -314,12 +317,14 @@ static void warn_of_strangers(const char *host, const struct quo_listeners *list
 
 static void make_acceptor(void)
 {
+    static const char remedy[] = "; if this node has a new address, set listen.host and "
+                                 "listen.port, start it, and run quorate address";
     const char *host = settings->listen_host[0] != '\0' ? settings->listen_host : node.info.host;
     const uint16_t port =
         settings->listen_port != 0 ? (uint16_t)settings->listen_port : node.info.port;
     const struct quo_acceptor_options options = {
         .loop = node.loop,
-        .listeners = listen_on(host, port, &node.port),
+        .listeners = listen_on(host, port, remedy, &node.port),
         .tls = node.links,
         .cluster = node.identity.cluster,
         .replica = node.identity.replica,
@@ -361,6 +366,7 @@ static void make_server(bool new_replicas)
         .replica = node.identity.replica,
         .build = QUO_BUILD,
         .map = node.map,
+        .ignores_map_file = quo_program_ignores_map_file,
         .fixed_replicas = true,
         .new_replicas = new_replicas,
         .is_node = quo_acceptor_is_node,
@@ -427,7 +433,7 @@ static void make_admin(void)
     if (node.links != NULL)
         read_admin_certificate();
     options.tls = node.tls;
-    options.listeners = listen_on(settings->admin_host, (uint16_t)settings->admin_port, &port);
+    options.listeners = listen_on(settings->admin_host, (uint16_t)settings->admin_port, "", &port);
     node.admin = quo_admin_new(&options);
     if (node.admin == NULL)
         quo_fail("out of memory");
@@ -607,6 +613,8 @@ static void tell_of_address(void)
         quo_log(QUO_LOG_INFO, "node.added", "name=%s", info->name);
         return;
     }
+    if (info->port == node.port && strcmp(info->host, settings->listen_host) == 0)
+        node.info = *info;
     if ((info->port == node.info.port && strcmp(info->host, node.info.host) == 0))
         return;
     quo_log(QUO_LOG_WARN, "node.moved",
@@ -626,18 +634,10 @@ static void write_map(void)
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
 }
 
-/* Nobody is served while the file comes to disk, and the steps of a plan are many. What those
- * change, entries, is kept one by one; and who is started with an earlier step asks the others. But
- * where a majority is lost, this node may be the only one that has the map. */
-static bool needs_writing(const struct quo_map *newer)
-{
-    return !node.keeps_map || newer->plan.accept_loss ||
-           !quo_map_is_step_of_same_plan(&node.snapshot->map, newer);
-}
-
 static void follow_map(void *context, struct quo_map_snapshot *newer)
 {
-    const bool is_news = needs_writing(&newer->map);
+    const bool is_news = !node.keeps_map || quo_map_must_be_kept(&node.snapshot->map, &newer->map,
+                                                                 node.identity.replica);
 
     (void)context;
     if (!node.grace_is_set)

@@ -3221,7 +3221,8 @@ paths:
       description: |
         One plan is carried out at a time, by whichever proxy comes first; reads and writes go on. If the plan
         under way does all that this one wants, the answer is that plan, so the request may be repeated.
-        `destroyed` is added to it. A request that only replaces or removes unreachable nodes amends that plan.
+        `destroyed` is added to it. A request that only replaces or removes unreachable nodes amends that plan, or
+        supersedes it with a new one.
       responses:
         '202':
           description: It was taken up.
@@ -4341,6 +4342,23 @@ components:
         accept_loss:
           description: Continue although fewer replicas are left than certainly have every completed write.
           type: boolean
+        addresses:
+          description: |
+            New addresses, by the names of nodes, each of which must answer there. Like `remove_proxies`, this takes
+            effect at once, also during a plan, and can be combined with no other change. If the answer is 503, repeat
+            the request for a few seconds: the proxy is connecting to nodes whose votes it needs.
+          type: object
+          additionalProperties:
+            type: object
+            properties:
+              host: {type: string}
+              port: {type: integer, minimum: 1, maximum: 65535}
+            required: [host, port]
+            additionalProperties: false
+        remove_proxies:
+          description: The names of proxies to take out of the cluster map.
+          type: array
+          items: {type: string}
         add_namespace:
           description: |
             A namespace to add, with members as in `/v1/namespaces`. What is missing gets the default of a map
@@ -4413,13 +4431,16 @@ components:
         partitions: {type: integer, minimum: 1}
         replicas: {type: integer, minimum: 1}
         namespace: {type: string, description: The namespace to which a proposed plan gives more replicas.}
+        supersedes: {type: integer, minimum: 1, description: The running plan that ends as cancelled if this one begins.}
+        next: {type: string, description: 'What to do about a node that the plan may wait for, as in `/v1/cluster`.'}
         fewest_replicas:
           description: For the keys that move, the smallest number of replicas that answer until the plan has ended.
           type: integer
           minimum: 0
         partitions_without_quorum:
           description: |
-            Moving partitions in which too few replicas answer for a namespace; 0 unless a loss is accepted.
+            Moving partitions in which too few replicas answer for a namespace, and at least 1 whenever the plan
+            needs `accept_loss`.
             Strong requests fail there until the plan has ended, and data that only the missing nodes had is lost.
           type: integer
           minimum: 0
@@ -4691,6 +4712,11 @@ components:
           description: >-
             Whether every process is in working order, so that one may be stopped for an upgrade or a restart. Troubles
             that a restart does not make worse, such as a full quota, do not count.
+        next:
+          type: string
+          description: >-
+            What to do while nodes are missing: the least harmful step that leads on. A command in it has passed the
+            same checks as a request.
         why_not_stop: {type: string, description: 'The first reason why `may_stop` is false.'}
         serves: {type: boolean, description: 'Whether requests are served in spite of the troubles, if there are any.'}
         headline: {type: string, description: One short sentence that says so.}

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/runtime/address_hints.h"
 #include "api/runtime/link.h"
 #include "api/runtime/log_once.h"
 #include "quorate/log.h"
@@ -48,6 +49,7 @@ struct peer {
     bool is_late;                    /* it is not reached by then, and should be */
     bool is_name;                    /* the host is no address: looked up before every attempt */
     char aimed_at[QUO_HOST_MAX + 1]; /* the host that attempts go to */
+    bool follows_hint;               /* the last attempt went to another address than the map's */
     uint32_t reason_count;
     char reasons[REASONS_MAX][REASON_LEN]; /* logged since it was up */
     struct quo_lookup *lookup;
@@ -157,9 +159,9 @@ static void connect_peer(struct peer *peer)
     fail_attempt(peer, "peer.unreachable", "cannot connect", start_it);
 }
 
-static void start_lookup(struct peer *peer)
+static void start_lookup(struct peer *peer, const char *host, uint16_t port)
 {
-    peer->lookup = quo_lookup_start(peer->target.host, peer->target.port);
+    peer->lookup = quo_lookup_start(host, port);
     if (peer->lookup == NULL)
         fail_attempt(peer, "peer.unresolved", "no thread to look it up",
                      "let this program have more threads");
@@ -184,12 +186,30 @@ static void poll_lookup(struct peer *peer)
         connect_peer(peer);
 }
 
+/* If the node is said to have another address, attempts alternate between the two. */
+static void begin_attempt(struct peer *peer)
+{
+    const bool followed_hint = peer->follows_hint;
+    const bool is_hints_turn = peer->link.plain ? followed_hint : !followed_hint;
+    struct quo_address_hint hint;
+
+    peer->follows_hint =
+        is_hints_turn && quo_address_hints_find(peer->target.replica, &hint) &&
+        (hint.port != peer->target.port || strcmp(hint.host, peer->target.host) != 0);
+    if (peer->follows_hint)
+        start_lookup(peer, hint.host, hint.port);
+    else if (peer->is_name || followed_hint)
+        start_lookup(peer, peer->target.host, peer->target.port);
+    else
+        connect_peer(peer);
+}
+
 static void try_peer(struct peer *peer)
 {
-    if (!peer->is_name || peer->tried > 0)
+    if (peer->tried > 0)
         connect_peer(peer);
     else if (peer->lookup == NULL)
-        start_lookup(peer);
+        begin_attempt(peer);
     else
         poll_lookup(peer);
 }
@@ -214,7 +234,7 @@ static enum quo_status on_hello(struct quo_link *link, const struct quo_msg_hell
         quo_log(QUO_LOG_ERROR, "peer.refused",
                 "%s=%s host=%s port=%u cluster=%016" PRIx64 " expected_cluster=%016" PRIx64
                 " replica=%016" PRIx64 " expected_replica=%016" PRIx64
-                " do=\"another node listens there: correct the map, or start the right one\"",
+                " do=\"another node listens there: start the right one, or ask quorate status\"",
                 peer->peers->role, peer->target.name, peer->target.host,
                 (unsigned)peer->target.port, hello->cluster, peers->cluster, hello->replica,
                 replica);

@@ -32,6 +32,8 @@ enum quo_gauge {
     /* The wall clock, in ms, since which it has been found equal to every peer in every partition,
      * or 0. It is never after a write that is still displaced here. */
     QUO_GAUGE_EQUAL_MS,
+    QUO_GAUGE_HEALING,      /* 1 while it takes part in no move, because it has to heal a hole */
+    QUO_GAUGE_IGNORES_FILE, /* 1 if it has refused its map file at its start */
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_BUILD_MAX 32u

@@ -39,6 +39,8 @@ struct quo_map_sharing_options {
      * no newer one was in force at `asked_us`, by the monotonic clock. Called again and again. May
      * be NULL; otherwise all nodes are asked every QUO_MAP_SHARING_US. */
     void (*on_current)(void *context, uint64_t asked_us);
+    /* Called in a proxy with a newer map, before it is known to be in force. May be NULL. */
+    void (*on_candidate)(const struct quo_map *map);
     void *context;
 };
 
@@ -57,14 +59,17 @@ struct quo_map_sharing {
     uint64_t received_us;               /* ...and when */
     uint32_t fetched;                   /* the last epoch whose text was asked for, ... */
     uint64_t fetched_us;                /* ...and when */
-    uint32_t refused;                   /* the last epoch that was refused */
+    uint64_t refused_digest;            /* of the last text that was refused, and our epoch then */
     struct quo_map_snapshot *candidate; /* in a proxy: a map that too few nodes use yet, or NULL */
+    uint32_t candidate_node;            /* the node that sent it, ... */
+    uint64_t candidate_us;              /* ...and when */
     struct {
         bool up;
         bool deaf;         /* the node does not support the MAP message */
         uint32_t offered;  /* the last epoch sent to the node */
         uint32_t has;      /* the last epoch that the node reported */
         uint64_t asked_us; /* when the request for that report was sent */
+        uint32_t refused;  /* the last epoch that was refused on this connection */
         uint32_t compared; /* the last epoch whose text was compared on this connection */
         uint32_t differs;  /* the epoch for which the node had another map than ours, or 0 */
     } nodes[QUO_NODES_MAX];

@@ -131,8 +131,10 @@ static bool find_map_arbiter_node(struct survivors_call *call)
 
     if (quo_map_snapshot_parse(quo_slice(call->text, call->len), &next, why, sizeof why) != QUO_OK)
         return false;
+    const struct quo_map *lossy =
+        next->map.plan.accept_loss ? &next->map : &(*call->survivors->newest)->map;
     for (uint32_t i = 0; i < next->map.node_count; i++) {
-        if (!is_node_leaving_or_lost(&(*call->survivors->newest)->map, &next->map.nodes[i])) {
+        if (!is_node_leaving_or_lost(lossy, &next->map.nodes[i])) {
             judge = quo_map_node(own, next->map.nodes[i].replica);
             break;
         }

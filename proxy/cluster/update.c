@@ -25,6 +25,7 @@ struct quo_update {
     struct quo_updates *updates;
     struct quo_cluster_state *state; /* The authoritative store for this update. */
     bool is_alone;
+    bool is_stored_invalid;
     quo_update_decide_fn *decide; /* NULL: the map is only announced */
     quo_updated_fn *done;
     void *context;
@@ -244,14 +245,22 @@ static bool keep_state_store_or_restart(struct quo_update *update, const struct 
     return false;
 }
 
-/* Skips EPOCH_GAP epochs in the first map made without the cluster's state. No partition has moved
- * under this map yet, so only the plan's id needs the new epoch too. */
+/* Skips EPOCH_GAP epochs in a map that is not made from the stored one, and in all that it adds. */
 static void skip_epochs_after_state_loss(struct quo_map *next)
 {
     if (quo_map_cluster_namespace(next) == NULL && next->namespace_count < QUO_NAMESPACES_MAX)
         add_cluster_state_namespace(next);
-    next->epoch += QUO_MIN(EPOCH_GAP, UINT32_MAX - next->epoch);
-    next->plan.id = next->epoch;
+    const uint32_t epoch = next->epoch;
+    next->epoch += QUO_MIN(EPOCH_GAP, UINT32_MAX - epoch);
+    if (next->plan.id == epoch)
+        next->plan.id = next->epoch;
+    if (!quo_map_has_entries(next))
+        return;
+    for (uint32_t i = 0; i < next->partition_count; i++) {
+        if (next->entries[i].epoch == epoch)
+            next->entries[i].epoch = next->epoch;
+    }
+    next->entries_digest = quo_map_digest_entries(next);
 }
 
 /* The stored map is the newest, unless an operator has since loaded a newer file. `kept` is NULL if
@@ -284,7 +293,7 @@ static void make_and_store_next_map(struct quo_update *update, const struct quo_
             finish_update(update, QUO_UPDATE_NOTHING);
         return;
     }
-    if (update->is_alone)
+    if (update->is_alone || update->is_stored_invalid)
         skip_epochs_after_state_loss(next);
     quo_plan_record_removed_nodes(map, next, quo_wall_ms(updates->env));
     quo_text_free(&update->text);
@@ -314,8 +323,7 @@ static bool is_stored_map_ours(const struct quo_update *update, struct quo_slice
 
 /* Returns a reference to the stored map, or NULL if it cannot be parsed. It usually equals this
  * proxy's own, which saves parsing; the mover reads it several times a second. */
-static struct quo_map_snapshot *parse_stored_map(const struct quo_update *update,
-                                                 struct quo_slice text)
+static struct quo_map_snapshot *parse_stored_map(struct quo_update *update, struct quo_slice text)
 {
     struct quo_map_snapshot *newest = *update->updates->newest, *kept;
     char why[256];
@@ -323,9 +331,32 @@ static struct quo_map_snapshot *parse_stored_map(const struct quo_update *update
     if (quo_slice_equal(text, newest->text))
         return quo_map_snapshot_acquire(newest);
     const enum quo_status status = quo_map_snapshot_parse(text, &kept, why, sizeof why);
-    if (status != QUO_OK && status != QUO_NO_MEMORY)
+    update->is_stored_invalid = status != QUO_OK && status != QUO_NO_MEMORY;
+    if (update->is_stored_invalid)
         log_invalid_map(update->updates, "the cluster's state", why);
     return status == QUO_OK ? kept : NULL;
+}
+
+/* [G7] A map that no process can read would block every change. But one that a node has adopted is
+ * only too new for this proxy. */
+static void replace_invalid_map_if_unused(void *context, const struct quo_survey_answer *answers,
+                                          uint32_t count)
+{
+    struct quo_update *update = context;
+    const struct quo_map *own = &(*update->updates->newest)->map;
+    uint32_t agreeing = 0, newest = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct quo_msg_mapped mapped;
+        if (!answers[i].is_there || quo_msg_mapped_decode(answers[i].body, &mapped) != QUO_OK)
+            continue;
+        agreeing += mapped.epoch == own->epoch;
+        newest = QUO_MAX(newest, mapped.epoch);
+    }
+    if (newest == own->epoch && 2 * agreeing > own->node_count - quo_map_count_leaving(own))
+        make_and_store_next_map(update, NULL, quo_slice(NULL, 0));
+    else
+        fail_update(update);
 }
 
 static void on_stored_map_read(void *context, const struct quo_state_answer *answer)
@@ -346,8 +377,12 @@ static void on_stored_map_read(void *context, const struct quo_state_answer *ans
         return;
     }
     update->version = answer->version;
+    update->is_stored_invalid = false;
     if (answer->bytes.len > 0 && (kept = parse_stored_map(update, answer->bytes)) == NULL) {
-        fail_update(update);
+        update->epoch = UINT32_MAX; /* Nodes then answer with their epoch alone. */
+        if (!update->is_stored_invalid ||
+            send_map_to_nodes(update, quo_slice(NULL, 0), replace_invalid_map_if_unused) != QUO_OK)
+            fail_update(update);
         return;
     }
     make_and_store_next_map(update, kept != NULL ? &kept->map : NULL, answer->bytes);

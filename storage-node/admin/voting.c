@@ -19,11 +19,10 @@ static void describe_catch_up(struct quo_text *text, const struct quo_server_vot
     quo_text_add(text, "does not vote in %" PRIu32 " partitions: %s; ", voting->partitions,
                  quo_data_loss_reason_text(voting->loss));
     if (voting->missing != 0)
-        quo_text_add(
-            text,
-            "it waits for %s, with which it has to compare its data; only if that node's disk is "
-            "lost for good, run quorate-node --accept-loss here and restart this node",
-            node_name(map, voting->missing));
+        quo_text_add(text,
+                     "it waits for %s, with which it has to compare its data; start that node, or "
+                     "ask quorate status",
+                     node_name(map, voting->missing));
     else if (voting->wait_ms > 0)
         quo_text_add(text,
                      "it copies what it lacks from the other nodes, and votes in %" PRIu64
@@ -31,7 +30,7 @@ static void describe_catch_up(struct quo_text *text, const struct quo_server_vot
                      (voting->wait_ms + 999) / 1000);
     else if (voting->moves)
         quo_text_add(text, "it waits until a plan has taken back the move of some of them; if all "
-                           "nodes wait for that, start each with --accept-loss");
+                           "nodes wait for that, ask quorate status");
     else
         quo_text_add(text, "it compares its data with the other nodes");
 }

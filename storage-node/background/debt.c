@@ -162,6 +162,8 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
         store->is_unrepairable != NULL && store->is_unrepairable(server->store);
     for (const struct quo_lost *hole = server->holes; hole != NULL; hole = hole->next)
         ret[QUO_GAUGE_DAMAGED]++;
+    ret[QUO_GAUGE_HEALING] = quo_holes_has_healable(server);
+    ret[QUO_GAUGE_IGNORES_FILE] = server->ignores_map_file != NULL && server->ignores_map_file();
     ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);
     ret[QUO_GAUGE_SETTLED_MS] = quo_intents_settled_ms(server);
     ret[QUO_GAUGE_EQUAL_MS] = QUO_MIN(quo_pairs_all_equal_ms(server),

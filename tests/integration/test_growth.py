@@ -92,7 +92,7 @@ class Growth(unittest.TestCase):
         wait_until(self.filled_epochs, 60, "a partition is filled")
         self.check_snapshot_of_other_namespace()
         number = str(self.map()["plan"]["id"])
-        self.expect("is under way", "remove", "node-7", "--yes", status=1)
+        self.expect("is under way", "remove", "node-1", "--yes", status=1)
         self.expect("was stopped", "cancel", number)
         self.cluster.nodes[6].start()
         self.cluster.wait_for_links()

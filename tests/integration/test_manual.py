@@ -163,7 +163,7 @@ class Repairing(Installed):
         self.assert_nothing_is_lost()
         # node-3 loses its store once more, and now cannot catch up with node-2.
         self.machines[1].switch_off()
-        self.type(2, block("trouble", "rm -r"))
+        self.type(2, block("trouble", "store.old"))
         self.await_status("node-3 is catching up")
         self.type(2, block("trouble", "--accept-loss"))
         self.await_status("node-2 has been silent.*Every key still has its quorum")

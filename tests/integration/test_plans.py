@@ -171,7 +171,7 @@ class Plans(unittest.TestCase):
         self.assertIn("node-2 and node-4 both hold partitions",
                       cancel.communicate(timeout=120 * PATIENCE)[0])
         self.assertEqual(cancel.returncode, 1)
-        shutil.rmtree(new.data / "store")  # The refusal says that a new disk will do.
+        shutil.rmtree(new.data / "store")  # A new disk will do.
         self.finish_at_full_speed(new, replace)
 
 

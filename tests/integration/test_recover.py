@@ -68,7 +68,7 @@ class Recover(unittest.TestCase):
         # From the first change on the cluster keeps its own state, which loses its quorum as well.
         self.output(self.operate("weights", "--yes", "node-1=100"), 0)
         lost = self.lose_two()
-        self.assertIn("bring one of them back", self.output(self.operate("recover"), 1))
+        self.assertIn("Start the silent nodes", self.output(self.operate("recover"), 1))
         new = [f"{node.name}=127.0.0.1:{node.port}"
                for node in (self.cluster.start_waiting_node(number) for number in (4, 5))]
 

@@ -242,7 +242,7 @@ class Advice(StatusTest):
 
     def test_a_zone_had_the_majority(self) -> None:
         self.lose_zone_c("acc")
-        advice = await_trouble(self.cluster, r"gone for good: quorate (.*) NEW=", serves=False)
+        advice = await_trouble(self.cluster, r"gone for good: quorate (.*) NEW1=", serves=False)
         new = [f"node-{n}=127.0.0.1:{self.cluster.start_waiting_node(n).port}" for n in (4, 5)]
         self.follow(advice[1], *new, "--accept-loss", "--yes", "--no-wait")
 

@@ -337,6 +337,8 @@ class Commands(UsedTest):
             number = said.split("quorate cancel ")[1].split()[0]
             self.quorate("cancel", number, says="was stopped")
         wait_until(lambda: "plan" not in self.download_map(), 60, "the plan is taken back")
+        node = self.cluster.nodes[0]
+        self.quorate("address", f"{node.name}=127.0.0.1:{node.port}", says="Done")
         self.await_health()
 
     def lose_a_majority(self) -> None:

@@ -38,6 +38,7 @@ add_library(quo_sim STATIC acknowledged.c again.c choose.c claims.c client.c col
     ${CMAKE_SOURCE_DIR}/storage-node/engine/merge.c ${CMAKE_SOURCE_DIR}/storage-node/engine/names.c
     ${CMAKE_SOURCE_DIR}/proxy/session/token.c
     ${CMAKE_SOURCE_DIR}/proxy/cluster/inquiry.c ${CMAKE_SOURCE_DIR}/proxy/cluster/mover.c ${CMAKE_SOURCE_DIR}/proxy/cluster/update.c
+    incidents.c ${CMAKE_SOURCE_DIR}/proxy/cluster/survivors.c ${CMAKE_SOURCE_DIR}/proxy/cluster/state/embedded.c
     ${map_io}/map_file.c ${map_io}/map_json.c ${map_io}/map_memory.c ${map_io}/map_sharing.c ${map_io}/map_text.c
     ${CMAKE_SOURCE_DIR}/api/runtime/metrics.c ${CMAKE_SOURCE_DIR}/api/runtime/read_file.c)
 target_link_libraries(quo_sim PUBLIC quo_collections quo_listing quo_deletion quo_change_feed quo_cluster_rules quo_check_trees quo_checker PkgConfig::XXHASH)

@@ -35,6 +35,7 @@ LWW, CAS, MIXED, CRDT, SHOPS = (["--kind", kind]
                                 for kind in ("lww", "cas", "mixed", "crdt", "shops"))
 BANK = CAS + ["--accounts"]
 REPEATS = ["--kind", "repeats"]
+INCIDENTS = ["--kind", "incidents"]
 OLDER_BANK = BANK + ["--older"]
 SPECIAL = {
     "DEFERRED_REFUSED_AGAIN": (SHOPS, 300, 300),
@@ -162,6 +163,9 @@ SPECIAL = {
     "ZONES_NOT_SPREAD": (LWW, 5000, 0),
     "GROWTH_UNFILLED": (["--growth"], 10000, 0),
     "GROWTH_OLD_QUORUM_ONLY": (["--growth"], 10000, 0),
+    "LOSS_TAKES_LIVING_NODE": (INCIDENTS, 3000, 3000),
+    "OLDER_MOVER_AMENDED": (INCIDENTS, 3000, 3000),
+    "OWN_STEP_NOT_KEPT": (INCIDENTS, 3000, 3000),
     "LAST_MOVES_UP": (LWW, 20000, 20000),
     "TAIL_OF_ANY_QUORUM": (LWW, 30000, 30000),
     "POSITION_IS_TIME": (LWW, 30000, 30000),

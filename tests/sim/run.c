@@ -305,6 +305,11 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     struct sim_swarm swarm = sim_swarm_draw(seed, kind);
     sim->kind = kind;
     sim_begin(sim, seed, &swarm);
+    if (kind == SIM_KIND_INCIDENTS) {
+        sim_incidents_play(sim);
+        sim_end(sim);
+        return;
+    }
     if (swarm.features != 0 || swarm.repeats) {
         (swarm.repeats ? sim_repeats_play : sim_shops_play)(sim);
         sim_end(sim);

@@ -25,8 +25,10 @@ void sim_share_follow(struct sim_process *p, struct quo_map_snapshot *newer, boo
     if (p->is_node)
         sim->draft->namespaces[1].kind = QUO_KIND_CAS;
     if (quo_map_check_successor(p->map, sim->draft, in_force, why, sizeof why) != QUO_OK) {
-        sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s does not take map %u: %s",
-                    sim_process_name(p), newer->map.epoch, why);
+        /* Without the state's quorum, this refusal tells a proxy that another was first [G2]. */
+        if (!newer->map.plan.accept_loss)
+            sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s does not take map %u: %s",
+                        sim_process_name(p), newer->map.epoch, why);
         return;
     }
     sim_note(sim, "%s takes map %u", sim_process_name(p), newer->map.epoch);

@@ -25,6 +25,7 @@
  *   share.c    runs the sharing of maps in each process
  *   state.c    the cluster's state; runs the proxies' updates and movers
  *   move.c     an operator, who makes plans
+ *   incidents.c  a world of its own, in which nodes are lost during plans and given up
  *   namespaces.c  removes a namespace and adds it again, while clients use it
  *   zones.c    judges how they spread replicas over zones
  *   growth.c   and that they fill the new replicas of a namespace
@@ -95,7 +96,8 @@
 /* Two more values of enum quo_kind name worlds of shops: with some features, and with all. */
 #define SIM_KIND_SHOPS ((enum quo_kind)6)
 #define SIM_KIND_EVERYTHING ((enum quo_kind)7)
-#define SIM_KIND_REPEATS ((enum quo_kind)8) /* repeats.h */
+#define SIM_KIND_REPEATS ((enum quo_kind)8)   /* repeats.h */
+#define SIM_KIND_INCIDENTS ((enum quo_kind)9) /* incidents.c */
 
 /* How a seed ended. The values are exit codes. */
 enum sim_class { SIM_HELD = 0, SIM_CRASH = 127, SIM_LIVENESS = 128, SIM_CONSISTENCY = 129 };
@@ -1194,6 +1196,10 @@ void sim_move_finish(struct sim *sim);
 /* The first begins a growth or a replacement, if one is possible. The second waits for its end. */
 void sim_operator_plans(struct sim *sim);
 void sim_move_await(struct sim *sim);
+
+/* incidents.c */
+struct sim_swarm sim_incidents_draw(uint64_t seed);
+void sim_incidents_play(struct sim *sim);
 
 /* namespaces.c */
 /* Requires that all is healed and judged. */

@@ -538,6 +538,8 @@ static enum quo_kind kind_of(uint64_t seed)
 
 struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
 {
+    if (kind == SIM_KIND_INCIDENTS)
+        return sim_incidents_draw(seed);
     if (kind == SIM_KIND_REPEATS)
         return sim_repeats_draw(seed);
     if (kind == SIM_KIND_SHOPS || kind == SIM_KIND_EVERYTHING)

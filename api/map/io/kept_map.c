@@ -5,8 +5,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "api/map/io/program_map.h"
+#include "api/map/keeping.h"
 #include "quorate/config.h"
 #include "quorate/log.h"
+#include "quorate/own_namespace.h"
 
 #define WHY_MAX 2048u
 #define NEW_NAME QUO_KEPT_MAP_NAME ".new"
@@ -63,6 +66,25 @@ static bool may_be_successor_map(const struct quo_map *map, const struct quo_map
     return quo_map_check_no_moves_lost(map, newer, why, why_size) == QUO_OK;
 }
 
+/* Commands and people both raise the epoch, so it does not show that the file is newer [C11]. */
+static bool would_undo_command(const struct quo_map *kept, const struct quo_map *file, char *why,
+                               size_t why_size)
+{
+    static const char remedy[] =
+        "take the newest map, GET /v1/cluster/map, change that one, and raise its epoch";
+    const struct quo_namespace *ns = quo_map_find_undone_namespace(kept, file);
+
+    if (ns != NULL)
+        snprintf(why, why_size, "namespaces: the file would undo what a command did to %s; %s",
+                 ns->name, remedy);
+    else if (kept->epoch == file->epoch && quo_map_cluster_namespace(kept) != NULL &&
+             !quo_program_are_maps_equal(kept, file))
+        snprintf(why, why_size, "epoch: the cluster has another map of this epoch; %s", remedy);
+    else
+        return false;
+    return true;
+}
+
 /* Returns whether the program starts with the kept map instead of the map file. If the file is
  * rejected although its epoch is not lower, `why` gives the reason. */
 static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *file,
@@ -75,7 +97,8 @@ static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *f
     if (kept->partition_count != file->partition_count)
         return kept->epoch > file->epoch;
     if (kept->epoch <= file->epoch)
-        return !may_be_successor_map(kept, file, why, why_size);
+        return !may_be_successor_map(kept, file, why, why_size) ||
+               would_undo_command(kept, file, why, why_size);
     if (may_be_successor_map(file, kept, reason, sizeof reason))
         return true;
     snprintf(reason, sizeof reason,

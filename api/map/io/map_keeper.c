@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "api/map/io/program_map.h"
+#include "api/runtime/address_hints.h"
 #include "api/runtime/read_file.h"
 #include "quorate/map_file.h"
 
@@ -86,6 +87,9 @@ static void adopt_or_refuse_map_file(struct quo_task *task)
             "file is right, restart the proxy");
     else
         adopt_map_if_valid(keeper, newer, keeper->options.path, false);
+    if (newer->map.epoch < own->epoch ||
+        quo_program_are_maps_equal(&(*keeper->options.newest)->map, &newer->map))
+        quo_program_note_map_file_mended();
     quo_map_snapshot_release(newer);
     if (keeper->options.on_file_judged != NULL)
         keeper->options.on_file_judged(keeper->options.context);
@@ -96,6 +100,13 @@ static void on_map_confirmed_current(void *context, uint64_t asked_us)
     const struct quo_map_keeper *keeper = context;
 
     keeper->options.on_current(keeper->options.context, asked_us);
+}
+
+/* A proxy follows a map once most nodes confirm it, and may have to find them by that very map. */
+static void hint_at_addresses(const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < map->node_count; i++)
+        quo_address_hints_add(&map->nodes[i]);
 }
 
 void quo_map_keeper_open(struct quo_map_keeper *keeper,
@@ -110,6 +121,7 @@ void quo_map_keeper_open(struct quo_map_keeper *keeper,
         .on_map = adopt_map_if_valid,
         .on_shared = on_nodes_have_our_map,
         .on_current = options->on_current != NULL ? on_map_confirmed_current : NULL,
+        .on_candidate = hint_at_addresses,
         .context = keeper,
     };
 

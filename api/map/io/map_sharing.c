@@ -2,6 +2,9 @@
 
 #include <stdlib.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "api/map/io/program_map.h"
 #include "quorate/log.h"
 #include "quorate/map_file.h"
@@ -17,10 +20,11 @@ static uint32_t own_epoch(const struct quo_map_sharing *sharing)
     return (*sharing->options.newest)->map.epoch;
 }
 
-/* Returns the newest epoch whose text we no longer need. */
-static uint32_t newest_epoch_already_seen(const struct quo_map_sharing *sharing)
+/* Returns the newest epoch whose text we no longer need from this node. A refusal counts only for
+ * its sender, because another node may have the right map under the same epoch. */
+static uint32_t newest_epoch_already_seen(const struct quo_map_sharing *sharing, uint32_t node)
 {
-    const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->refused);
+    const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->nodes[node].refused);
 
     return sharing->candidate != NULL ? QUO_MAX(epoch, sharing->candidate->map.epoch) : epoch;
 }
@@ -35,7 +39,7 @@ static void request_or_send_map(struct quo_map_sharing *sharing, uint32_t node, 
                                 uint64_t id)
 {
     const struct quo_msg_map message = {
-        .epoch = offers ? own_epoch(sharing) : newest_epoch_already_seen(sharing),
+        .epoch = offers ? own_epoch(sharing) : newest_epoch_already_seen(sharing, node),
         .text = offers ? (*sharing->options.newest)->text : quo_slice(NULL, 0),
     };
 
@@ -71,8 +75,8 @@ static void fetch_map(struct quo_map_sharing *sharing, uint32_t node)
 {
     const uint64_t now_us = quo_mono_us(sharing->options.env);
 
-    if (sharing->nodes[node].has <= newest_epoch_already_seen(sharing) ||
-        (sharing->fetched > newest_epoch_already_seen(sharing) &&
+    if (sharing->nodes[node].has <= newest_epoch_already_seen(sharing, node) ||
+        (sharing->fetched > newest_epoch_already_seen(sharing, node) &&
          now_us < sharing->fetched_us + RELAY_AFTER_US))
         return;
     sharing->fetched = sharing->nodes[node].has;
@@ -80,19 +84,24 @@ static void fetch_map(struct quo_map_sharing *sharing, uint32_t node)
     request_or_send_map(sharing, node, false, new_request_id(sharing));
 }
 
-/* Returns a reference to the parsed map, or NULL if it is already known or cannot be parsed. */
-static struct quo_map_snapshot *parse_map_if_newer(struct quo_map_sharing *sharing, uint32_t epoch,
-                                                   struct quo_slice text, const char *from)
+static uint64_t digest_offer(const struct quo_map_sharing *sharing, struct quo_slice text)
+{
+    return XXH3_64bits(text.data, text.len) + own_epoch(sharing);
+}
+
+/* Returns a reference to the parsed map, or NULL if it was just refused or cannot be parsed. */
+static struct quo_map_snapshot *parse_offered_map(struct quo_map_sharing *sharing,
+                                                  struct quo_slice text, const char *from)
 {
     struct quo_map_snapshot *snapshot;
     char why[512];
 
-    if (text.len == 0 || epoch <= newest_epoch_already_seen(sharing))
+    if (sharing->refused_digest != 0 && sharing->refused_digest == digest_offer(sharing, text))
         return NULL;
     if (quo_map_snapshot_parse(text, &snapshot, why, sizeof why) == QUO_OK)
         return snapshot;
     quo_program_log_map_refused(from, why);
-    sharing->refused = epoch;
+    sharing->refused_digest = digest_offer(sharing, text);
     return NULL;
 }
 
@@ -165,7 +174,7 @@ static void try_adopt_map(struct quo_map_sharing *sharing, struct quo_map_snapsh
     sharing->received = epoch;
     sharing->received_us = quo_mono_us(sharing->options.env);
     if (own_epoch(sharing) < epoch)
-        sharing->refused = epoch;
+        sharing->refused_digest = digest_offer(sharing, snapshot->text);
     else if (in_force)
         report_nodes_have_our_map(sharing);
     quo_map_snapshot_release(snapshot);
@@ -238,14 +247,24 @@ static bool do_old_replicas_have_map(const struct quo_map_sharing *sharing,
     return true;
 }
 
+static void drop_candidate(struct quo_map_sharing *sharing)
+{
+    quo_map_snapshot_release(sharing->candidate);
+    sharing->candidate = NULL;
+}
+
 /* A proxy waits until most nodes have a map [C5], because a single node may have been started with
  * the wrong file. Requests that need the newer map then also succeed on most nodes. */
 static void adopt_once_most_have_map(struct quo_map_sharing *sharing,
-                                     struct quo_map_snapshot *newer, const char *from)
+                                     struct quo_map_snapshot *newer, uint32_t node)
 {
     if (newer != NULL) {
-        quo_map_snapshot_release(sharing->candidate);
+        drop_candidate(sharing);
         sharing->candidate = newer;
+        sharing->candidate_node = node;
+        sharing->candidate_us = quo_mono_us(sharing->options.env);
+        if (sharing->options.on_candidate != NULL)
+            sharing->options.on_candidate(&newer->map);
         ask_nodes_for_epochs(sharing);
     }
     newer = sharing->candidate;
@@ -253,7 +272,7 @@ static void adopt_once_most_have_map(struct quo_map_sharing *sharing,
         !do_old_replicas_have_map(sharing, &newer->map))
         return;
     sharing->candidate = NULL;
-    try_adopt_map(sharing, newer, from, true);
+    try_adopt_map(sharing, newer, sharing->options.map->nodes[node].name, true);
 }
 
 /* If each node passed a new map on at once, the last ones would get it from all others. */
@@ -276,11 +295,20 @@ static void on_map_reply(struct quo_map_sharing *sharing, uint32_t node, uint64_
     sharing->nodes[node].has = message.epoch;
     sharing->nodes[node].asked_us = asked_us;
     compare_with_node_map(sharing, node, &message, from);
-    struct quo_map_snapshot *newer = parse_map_if_newer(sharing, message.epoch, message.text, from);
+    /* A map that has not spread for so long must not hide the one that the other nodes take. */
+    if (sharing->candidate != NULL && node != sharing->candidate_node &&
+        message.epoch > own_epoch(sharing) && asked_us > sharing->candidate_us + SETTLED_US)
+        drop_candidate(sharing);
+    const bool is_news =
+        message.text.len > 0 && message.epoch > newest_epoch_already_seen(sharing, node);
+    struct quo_map_snapshot *newer =
+        is_news ? parse_offered_map(sharing, message.text, from) : NULL;
     if (sharing->options.asked == NULL)
-        adopt_once_most_have_map(sharing, newer, from);
+        adopt_once_most_have_map(sharing, newer, node);
     else if (newer != NULL)
         try_adopt_map(sharing, newer, from, false);
+    if (is_news && message.epoch > newest_epoch_already_seen(sharing, node))
+        sharing->nodes[node].refused = message.epoch;
     if (message.epoch < own_epoch(sharing) && may_send_map_to_node(sharing, node, asked_us))
         request_or_send_map(sharing, node, true, new_request_id(sharing));
     if (message.text.len == 0)
@@ -299,7 +327,6 @@ static int compare_times_latest_first(const void *a, const void *b)
 static void report_map_confirmed_current(const struct quo_map_sharing *sharing)
 {
     const struct quo_map *map = sharing->options.map;
-    const uint32_t epoch = QUO_MAX(own_epoch(sharing), sharing->refused);
     uint64_t asked_us[QUO_NODES_MAX];
     uint32_t count = 0, agreeing = 0;
 
@@ -311,7 +338,7 @@ static void report_map_confirmed_current(const struct quo_map_sharing *sharing)
         count += map->nodes[i].port != 0;
         if (sharing->nodes[i].deaf && sharing->nodes[i].up)
             asked_us[agreeing++] = quo_mono_us(sharing->options.env);
-        else if (has != 0 && has <= epoch)
+        else if (has != 0 && has <= QUO_MAX(own_epoch(sharing), sharing->nodes[i].refused))
             asked_us[agreeing++] = sharing->nodes[i].asked_us;
     }
     if (count == 0 || 2 * agreeing < count)
@@ -343,6 +370,7 @@ static void on_node_up(void *receiver, uint64_t peer)
     sharing->of_nodes.events->on_up(sharing->of_nodes.receiver, peer);
     sharing->nodes[peer].up = true;
     sharing->nodes[peer].deaf = false;
+    sharing->nodes[peer].refused = 0;
     sharing->nodes[peer].offered = sharing->nodes[peer].has = sharing->nodes[peer].compared = 0;
     request_or_send_map(sharing, (uint32_t)peer, false, new_request_id(sharing));
 }
@@ -352,6 +380,8 @@ static void on_node_down(void *receiver, uint64_t peer)
     struct quo_map_sharing *sharing = receiver;
 
     sharing->nodes[peer].up = false;
+    if (peer == sharing->candidate_node)
+        drop_candidate(sharing);
     sharing->of_nodes.events->on_down(sharing->of_nodes.receiver, peer);
 }
 
@@ -373,8 +403,9 @@ static void on_inbound_peer_frame(void *receiver, uint64_t peer, const struct qu
         sharing->of_asked.events->on_frame(sharing->of_asked.receiver, peer, frame);
         return;
     }
+    const bool is_news = message.text.len > 0 && message.epoch > own_epoch(sharing);
     struct quo_map_snapshot *newer =
-        parse_map_if_newer(sharing, message.epoch, message.text, stranger);
+        is_news ? parse_offered_map(sharing, message.text, stranger) : NULL;
     if (newer != NULL)
         try_adopt_map(sharing, newer, stranger, false);
     const struct quo_msg_mapped answer = {

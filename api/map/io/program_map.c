@@ -1,5 +1,6 @@
 #include "api/map/io/program_map.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "api/map/names.h"
@@ -62,9 +63,22 @@ void quo_program_log_map_refused(const char *from, const char *why)
             quo_log_quote(quo_slice_of(why), quoted_why, sizeof quoted_why));
 }
 
+static atomic_bool ignores_map_file;
+
+bool quo_program_ignores_map_file(void)
+{
+    return ignores_map_file;
+}
+
+void quo_program_note_map_file_mended(void)
+{
+    ignores_map_file = false;
+}
+
 void quo_program_log_map_file_unused(const char *path, const struct quo_map *file,
                                      const struct quo_map *own, const char *why)
 {
+    ignores_map_file = why[0] != '\0';
     if (why[0] != '\0')
         quo_program_log_map_refused(path, why);
     else
@@ -74,8 +88,7 @@ void quo_program_log_map_file_unused(const char *path, const struct quo_map *fil
                 (unsigned)file->epoch, (unsigned)own->epoch);
 }
 
-/* Both were parsed into zeroed memory, so that equal maps have equal bytes. */
-static bool are_maps_equal(const struct quo_map *a, const struct quo_map *b)
+bool quo_program_are_maps_equal(const struct quo_map *a, const struct quo_map *b)
 {
     return memcmp(a, b, offsetof(struct quo_map, entries)) == 0;
 }
@@ -85,7 +98,7 @@ bool quo_program_may_adopt_map(const struct quo_map *own, const struct quo_map_s
 {
     const struct quo_map *newer = &offer->map->map;
     char why[WHY_MAX / 2], advice[WHY_MAX];
-    if (are_maps_equal(&current->map, newer))
+    if (quo_program_are_maps_equal(&current->map, newer))
         return false;
     if (quo_map_check_successor(own, newer, offer->in_force, why, sizeof why) != QUO_OK) {
         if (offer->in_force)

@@ -37,4 +37,12 @@ void quo_program_log_map_adopted(const struct quo_map_offer *offer, uint32_t epo
 enum quo_status quo_program_check_map_hosts(const struct quo_map_snapshot *snapshot,
                                             const char *path, char *why, size_t why_size);
 
+/* Returns whether the process has refused its map file at its start, and has not read a harmless
+ * one since. Any thread may call these two. */
+bool quo_program_ignores_map_file(void);
+void quo_program_note_map_file_mended(void);
+
+/* Requires that both were parsed into zeroed memory, so that equal maps have equal bytes. */
+bool quo_program_are_maps_equal(const struct quo_map *a, const struct quo_map *b);
+
 #endif

@@ -91,26 +91,6 @@ def _describe_zones(plan: Dict[str, Any]) -> List[str]:
     return lines
 
 
-def _warn_of_silence(client: Client, plan: Dict[str, Any], accepts_loss: bool) -> None:
-    """Warns of unreachable nodes that the plan will wait for. It does not wait for nodes that it
-    removes, nor for any node if no data moves."""
-    if not any(node["gets"] for node in plan["nodes"]):
-        return
-    leaving = [node["name"] for node in plan["nodes"] if node["leaves"]]
-    when = "before the plan" if "namespace" in plan or accepts_loss else "now or during the plan"
-    try:
-        nodes = client.get("/v1/cluster")["nodes"]
-    except Failure:  # the token may have the right `operate` without the right `watch`
-        return
-    for node in nodes:
-        if node["state"] == "silent" and node["name"] not in leaving:
-            name = printable(node["name"])
-            print(f"{name} has been silent for {duration(node['silent_seconds'])}: the plan will "
-                  "stop at partitions that it holds, and wait for it.\n  What to do: start it. "
-                  f"If it is gone for good, let a new node take its place, {when}: "
-                  f"quorate replace {name} NEW=HOST:PORT")
-
-
 def _agrees(args: argparse.Namespace) -> bool:
     if args.yes:
         return True
@@ -129,11 +109,15 @@ def _agrees(args: argparse.Namespace) -> bool:
 def follow_plan(client: Client, args: argparse.Namespace, plan: Dict[str, Any], what: str) -> int:
     """Shows a proposed plan, begins it if the user agrees, and waits until it has done `what`."""
     print(_describe(plan, "sets_replicas" in args))
-    _warn_of_silence(client, plan, getattr(args, "accept_loss", False))
+    if "supersedes" in plan:
+        print(f"This ends plan {plan['supersedes']}. If that was to do more than replace lost "
+              "nodes, ask for it again afterwards.")
+    if "next" in plan:
+        print(f"The plan may wait for a node.\n  What to do: {printable(plan['next'])}")
     sys.stdout.flush()
     if not _agrees(args):
         return 1
-    number = _begin(client, plan)
+    number = begin_plan(client, plan)
     try:
         if args.plan_file:
             args.plan_file.write_text(str(number))
@@ -151,7 +135,7 @@ def follow_plan(client: Client, args: argparse.Namespace, plan: Dict[str, Any], 
     return 0
 
 
-def _begin(client: Client, plan: Dict[str, Any]) -> int:
+def begin_plan(client: Client, plan: Dict[str, Any]) -> int:
     try:
         return client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")["id"]
     except Refused:
@@ -181,6 +165,8 @@ def _await_end(clients: List[Client], number: int) -> str:
             return plan["state"]
         if plan:
             text = describe_plan(plan, is_stuck=standstill.lasts(plan))
+            if ";" in text and "next" in plan:
+                text += f"\n  What to do: {printable(plan['next'])}"
             tenths = 10 * (plan["partitions"] - plan["left"]) // plan["partitions"]
             wait = text.partition(";")[2]
             if tenths != said[0] or wait not in ("", said[1]):

@@ -2,10 +2,14 @@
 import argparse
 import datetime
 import pathlib
+import time
 from typing import Any, Dict, List, Tuple
 
 from cluster.client import Client, Failure, Misuse, Refused, printable
-from cluster.plans import PLANS, follow_plan
+from cluster.plans import PLANS, begin_plan, follow_plan
+
+# A proxy tries a new address within four seconds.
+CONNECT_SECONDS = 15
 
 
 def register(subparsers) -> None:
@@ -23,6 +27,14 @@ def register(subparsers) -> None:
                      "Switch them off when the command has finished.")
     remove.add_argument("old", metavar="NAME", nargs="*")
     remove.add_argument("--zone", help="all nodes of this zone")
+    remove.add_argument("--proxy", metavar="NAME", action="append",
+                        help="take this proxy out of the cluster map instead, at once")
+    address = subparsers.add_parser(
+        "address", help="tell the cluster that nodes have new addresses",
+        description="Changes the addresses of nodes in the cluster map, also during a plan. Start "
+                    "each node there first, with the settings listen.host and listen.port.")
+    address.add_argument("nodes", metavar="NODE=HOST:PORT", nargs="+")
+    address.set_defaults(run=run_address)
     weights = _parser(subparsers, "weights", run_weights,
                       "change the nodes' shares of the partitions",
                       "A node of weight 200 holds twice as many as one of 100, the default.")
@@ -37,11 +49,12 @@ def register(subparsers) -> None:
     replicas.add_argument("number", metavar="NUMBER", help="up to 7, and at most one per node")
     replicas.set_defaults(sets_replicas=True)
     recover = _parser(subparsers, "recover", run_recover,
-                      "recover after a majority of nodes was lost for good",
-                      "New nodes take the place of those that do not answer. It reports what is "
-                      "safe and what may be lost, and stops there without --accept-loss.")
-    recover.add_argument("new", metavar="NAME=HOST:PORT", nargs="*",
-                         help="running nodes with empty data directories, as many as were lost")
+                      "give up nodes that are lost for good, even a majority",
+                      "New nodes take their places, also during another plan. If writes may be "
+                      "lost, it reports what is safe, and stops there without --accept-loss.")
+    recover.add_argument("nodes", metavar="LOST | NEW=HOST:PORT", nargs="*",
+                         help="the lost nodes, by default all that do not answer, and running "
+                              "nodes with empty data directories")
     cancel = subparsers.add_parser(
         "cancel", help="stop the plan that is under way",
         description="Cancels a plan. Partitions that have moved stay where they are, and those in "
@@ -132,8 +145,7 @@ def _expect_answers(client: Client, names: List[str]) -> None:
               if node["name"] in names and node["state"] == "silent"]
     if silent:
         raise Failure(f"the cluster has {' and '.join(names)} already, but {silent[0]} does not "
-                      f"answer\n  What to do: start it. If it has lost its data, let a new node "
-                      f"take its place: quorate replace {silent[0]} NEW=HOST:PORT")
+                      "answer\n  What to do: start it, or ask quorate status.")
 
 
 def _nodes_of_zone(client: Client, zone: str) -> List[str]:
@@ -147,8 +159,10 @@ def _nodes_of_zone(client: Client, zone: str) -> List[str]:
 
 
 def run_remove(client: Client, args: argparse.Namespace) -> int:
-    if bool(args.old) == bool(args.zone):
-        raise Misuse("name either the nodes to remove, or their --zone")
+    if bool(args.old) + bool(args.zone) + bool(args.proxy) != 1:
+        raise Misuse("name either the nodes to remove, or their --zone, or a --proxy")
+    if args.proxy:
+        return _remove_proxies(client, _once(args.proxy))
     names = _nodes_of_zone(client, args.zone) if args.zone else _once(args.old)
     try:
         return _remove(client, args, names)
@@ -167,6 +181,30 @@ def run_remove(client: Client, args: argparse.Namespace) -> int:
 
 def _remove(client: Client, args: argparse.Namespace, names: List[str]) -> int:
     return _carry_out(client, args, {"remove": names}, " and ".join(names) + " removed")
+
+
+def _remove_proxies(client: Client, names: List[str]) -> int:
+    begin_plan(client, client.send("POST", PLANS, {"remove_proxies": names}))
+    print(f"Done: {' and '.join(names)} removed. A proxy with such a name no longer starts.")
+    return 0
+
+
+def run_address(client: Client, args: argparse.Namespace) -> int:
+    nodes = [_node(text) for text in args.nodes]
+    names = _once([node.pop("name") for node in nodes])
+    plan = client.send("POST", PLANS, {"addresses": dict(zip(names, nodes))})
+    deadline = time.monotonic() + CONNECT_SECONDS
+    while True:
+        try:
+            begin_plan(client, plan)
+            break
+        except Refused as refusal:
+            # The change may need the votes of these nodes, to which the proxy is now connecting.
+            if refusal.status < 500 or time.monotonic() > deadline:
+                raise
+            time.sleep(0.5)
+    print(f"Done: {' and '.join(text.replace('=', ' is at ', 1) for text in args.nodes)}.")
+    return 0
 
 
 def _once(names: List[str]) -> List[str]:
@@ -223,45 +261,47 @@ def run_replicas(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_recover(client: Client, args: argparse.Namespace) -> int:
-    new = [_node(text) for text in args.new]
-    cluster = client.get("/v1/cluster")
-    nodes = cluster["nodes"]
-    lost = [node["name"] for node in nodes if node["state"] == "silent"]
-    needed = client.get("/v1/cluster/map")["replicas"] - (len(nodes) - len(lost))
-    if not lost and new and all(_is_member(client, node) for node in new):
-        print("Every node answers, the new ones too: this was done before.")
+    new = [_node(text) for text in args.nodes if "=" in text]
+    named = _once([text for text in args.nodes if "=" not in text])
+    members, removed = _members(client), _removed(client)
+    silent = [node["name"] for node in client.get("/v1/cluster")["nodes"]
+              if node["state"] == "silent"]
+    lost = [name for name in named or silent if name not in removed]
+    # A repeated command names new nodes that have their places already.
+    spares = [node for node in new
+              if not _is_member(client, node) or members.get(node["name"], {}).get("leaving")]
+    if not lost and args.nodes and not spares:
+        print("The lost nodes have left the cluster: this was done before.")
         return 0
     if not lost:
         raise Failure("every node answers: nothing is lost")
-    names = " and ".join(lost)
-    if len(new) > len(lost):
-        raise Misuse(f"{len(new)} nodes cannot take the places of {names}")
-    if len(new) < needed:
-        raise Failure(f"no answer from {names}\n"
-                      "  What to do: bring one of them back, then nothing is lost. Only if they "
-                      f"are gone for good, start new nodes, at least {needed}, and name them here.")
-    spec: Dict[str, Any] = {"replace": dict(zip(lost, new)), "remove": lost[len(new):]}
-    # A running plan means that this is a repeat, and the loss was accepted before.
-    if not cluster["plan"]:
-        _weigh_loss(client, args, spec, names)
+    vacant = [name for name in lost if not members.get(name, {}).get("leaving")]
+    for name in vacant:
+        if name in members and name not in silent:
+            raise Failure(f"{name} answers, so it is not lost\n  What to do: ask quorate status.")
+    if len(spares) > len(vacant):
+        raise Misuse(f"{len(spares)} nodes cannot take the places of "
+                     f"{' and '.join(vacant) or 'nodes that have successors already'}")
+    places = dict(zip(vacant, spares))
+    spec: Dict[str, Any] = {"replace": places,
+                            "remove": [name for name in lost if name not in places]}
+    args.accept_loss = args.accept_loss and _may_lose_writes(client, spec)
     args.destroyed = True
     return _carry_out(client, args, spec,
                       " and ".join([f"{node['name']} takes the place of {old}"
-                                    for old, node in spec["replace"].items()] +
+                                    for old, node in places.items()] +
                                    [f"{old} removed" for old in spec["remove"]]))
 
 
-def _weigh_loss(client: Client, args: argparse.Namespace, spec: Dict[str, Any], names: str) -> None:
-    """Prints what may be lost. Fails without --accept-loss, or if no majority is lost at all."""
+def _may_lose_writes(client: Client, spec: Dict[str, Any]) -> bool:
+    """Asks without consent first, so that none is given in vain, and prints what is safe."""
     try:
-        client.send("POST", PLANS, spec)
+        return bool(client.send("POST", PLANS, spec).get("partitions_without_quorum"))
     except Refused as refusal:
-        if refusal.kind != "too-few-replicas" or not args.accept_loss:
+        if refusal.kind != "too-few-replicas":
             raise
         print(f"{printable(refusal.problem['detail'])}\nWhat was written later may be gone.")
-    else:
-        raise Failure(f"no majority is lost with {names}: quorate replace can do this without "
-                      "losing data")
+        return True
 
 
 def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], what: str) -> int:

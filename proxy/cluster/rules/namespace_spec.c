@@ -2,12 +2,10 @@
 
 #include <stdio.h>
 
+#include "api/map/keeping.h"
 #include "api/map/names.h"
 #include "quorate/collection.h"
 #include "quorate/own_namespace.h"
-
-/* Ids that people choose for map files are below this. */
-#define FIRST_ID 0x10000u
 
 /* Returns the rest of the message "... cannot change", or NULL if the setting can change. */
 static const char *why_setting_is_fixed(const struct quo_map_member *member)
@@ -94,7 +92,7 @@ static enum quo_status check_namespace(const struct quo_map *map, const struct q
  * derived from the epoch, which no two maps share. */
 static uint32_t choose_namespace_id(const struct quo_map *map, uint32_t epoch)
 {
-    uint32_t id = FIRST_ID + epoch % (QUO_NAMESPACE_ID_MAX / 2);
+    uint32_t id = QUO_COMMAND_NAMESPACE_ID_MIN + epoch % (QUO_NAMESPACE_ID_MAX / 2);
 
     while (quo_map_namespace_by_id(map, id) != NULL)
         id++;

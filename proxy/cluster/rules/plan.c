@@ -6,6 +6,7 @@
 #include "api/map/entry_text.h"
 #include "proxy/cluster/rules/growth.h"
 #include "quorate/own_namespace.h"
+#include "quorate/testpoints.h"
 
 #define WEIGHT_DEFAULT 100u
 /* Bytes reserved in a map's text for everything but partitions, and for growth during moves. */
@@ -154,6 +155,9 @@ static bool is_change_in_plan(struct quo_map *map, const struct quo_plan_change 
         return old != NULL && old->weight == change->weight;
     case QUO_PLAN_NAME_ZONE:
         return old != NULL && strcmp(old->zone, change->node.zone) == 0;
+    case QUO_PLAN_ADDRESS:
+    case QUO_PLAN_REMOVE_PROXY:
+        break;
     }
     QUO_UNREACHABLE();
 }
@@ -197,12 +201,27 @@ static enum quo_plan_fault join_running_plan(struct draft *draft, const struct q
     return QUO_PLAN_FINE;
 }
 
+static enum quo_plan_fault remove_proxy(struct draft *draft, const char *name)
+{
+    struct quo_map *map = draft->map;
+
+    for (uint32_t i = 0; i < map->proxy_count; i++) {
+        if (strcmp(map->proxies[i].name, name) != 0)
+            continue;
+        map->proxy_count--;
+        memmove(&map->proxies[i], &map->proxies[i + 1],
+                (map->proxy_count - i) * sizeof *map->proxies);
+        return QUO_PLAN_FINE;
+    }
+    return REFUSE(draft, QUO_PLAN_INVALID, "The cluster map lists no proxy %s.", name);
+}
+
 static enum quo_plan_fault apply_node_change(struct draft *draft,
                                              const struct quo_plan_change *change)
 {
     struct quo_node_info *node = NULL;
 
-    if (change->type != QUO_PLAN_ADD) {
+    if (change->type != QUO_PLAN_ADD && change->type != QUO_PLAN_REMOVE_PROXY) {
         node = find_node(draft->map, change->name);
         if (node == NULL)
             return refuse_unknown_node(draft, change->name);
@@ -222,6 +241,12 @@ static enum quo_plan_fault apply_node_change(struct draft *draft,
     case QUO_PLAN_NAME_ZONE:
         memcpy(node->zone, change->node.zone, sizeof node->zone);
         return QUO_PLAN_FINE;
+    case QUO_PLAN_ADDRESS:
+        memcpy(node->host, change->node.host, sizeof node->host);
+        node->port = change->node.port;
+        return QUO_PLAN_FINE;
+    case QUO_PLAN_REMOVE_PROXY:
+        return remove_proxy(draft, change->name);
     }
     QUO_UNREACHABLE();
 }
@@ -375,19 +400,79 @@ static enum quo_plan_fault plan_more_namespace_replicas(struct draft *draft,
     return change_namespace(draft, map, &rest);
 }
 
-/* [K4] Returns whether the request amends the running plan. One that accepts a loss must keep its
- * leaving nodes, because they determine which node decides its maps [G2]. */
-static bool does_request_amend_plan(struct quo_map *map, const struct quo_plan_spec *spec)
+static enum quo_plan_fault check_draft(struct draft *draft)
+{
+    char trouble[256];
+
+    if (quo_map_check(draft->map, trouble, sizeof trouble) != QUO_OK)
+        return REFUSE(draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
+    return QUO_PLAN_FINE;
+}
+
+/* A running plan goes on, because its target depends on no address. */
+static enum quo_plan_fault change_addresses(struct draft *draft, const struct quo_plan_spec *spec)
+{
+    enum quo_plan_fault fault = QUO_PLAN_FINE;
+
+    for (uint32_t i = 0; i < spec->count && fault == QUO_PLAN_FINE; i++)
+        fault = apply_node_change(draft, &spec->changes[i]);
+    draft->map->epoch++;
+    return fault == QUO_PLAN_FINE ? check_draft(draft) : fault;
+}
+
+bool quo_plan_gives_up_nodes(const struct quo_plan_spec *spec)
 {
     for (uint32_t i = 0; i < spec->count; i++) {
-        const struct quo_plan_change *change = &spec->changes[i];
-        const struct quo_node_info *node = find_node(map, change->name);
-        if ((change->type != QUO_PLAN_REPLACE && change->type != QUO_PLAN_REMOVE) || node == NULL ||
-            node->leaving)
+        if (spec->changes[i].type != QUO_PLAN_REPLACE && spec->changes[i].type != QUO_PLAN_REMOVE)
             return false;
     }
-    return spec->may_amend && spec->count > 0 && spec->replicas == 0 && !spec->accept_loss &&
-           map->plan.id != 0 && !map->plan.accept_loss && map->plan.ns == 0;
+    return spec->may_amend && spec->count > 0 && spec->replicas == 0;
+}
+
+/* [K4] Returns whether the request gives up more than the running plan does. */
+static bool gives_up_more_than_plan(struct quo_map *map, const struct quo_plan_spec *spec)
+{
+    bool is_more = spec->accept_loss && !map->plan.accept_loss;
+
+    for (uint32_t i = 0; i < spec->count; i++) {
+        const struct quo_node_info *node = find_node(map, spec->changes[i].name);
+        is_more |= node != NULL && !node->leaving;
+    }
+    return is_more && map->plan.id != 0 && quo_plan_gives_up_nodes(spec);
+}
+
+static bool is_node_named(const struct quo_plan_spec *spec, const struct quo_node_info *node)
+{
+    for (uint32_t i = 0; i < spec->count; i++) {
+        if (strcmp(spec->changes[i].name, node->name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* [G5] A plan that accepts a loss goes on without any leaving node that falls silent. So a node
+ * that was only to be relieved stays, because it may by now have the last copy. */
+static void keep_nodes_not_given_up(struct quo_map *next, const struct quo_plan_spec *spec)
+{
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        struct quo_node_info *node = &next->nodes[i];
+        if (!node->leaving || is_node_named(spec, node) ||
+            !holds_any_partition(next, node->replica))
+            continue;
+        node->seat = find_free_placement_id(next, node->replica);
+        node->leaving = false;
+    }
+}
+
+/* [K4] Ends the running plan within the map that begins the next one. */
+static void supersede_plan(struct quo_map *next, const struct quo_plan_spec *spec)
+{
+    if (spec->accept_loss && (!next->plan.accept_loss || spec->needs_returned) &&
+        !QUO_MUTANT(LOSS_TAKES_LIVING_NODE))
+        keep_nodes_not_given_up(next, spec);
+    next->cancelled = next->plan.id;
+    next->plan = (struct quo_map_plan){0};
+    quo_ns_growth_cancel_in_map(next);
 }
 
 /* Returns whether the running plan moves more than the leaving nodes' partitions. `copy` begins as
@@ -411,9 +496,10 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
 {
     struct draft draft = {next, why, why_size};
     enum quo_plan_fault fault = QUO_PLAN_FINE;
-    char trouble[256];
 
     quo_map_copy(next, map);
+    if (quo_plan_changes_only_addresses(spec))
+        return change_addresses(&draft, spec);
     if (quo_ns_growth_is_requested(map, &spec->ns)) {
         fault = plan_more_namespace_replicas(&draft, map, &spec->ns);
         if (fault != QUO_PLAN_FINE || map->plan.id != 0)
@@ -421,12 +507,18 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     } else if (spec->ns.verb != QUO_NAMESPACE_KEEP) {
         return change_namespace(&draft, map, &spec->ns);
     }
-    const bool amends = does_request_amend_plan(next, spec);
+    const bool amends = gives_up_more_than_plan(next, spec);
     if (map->plan.id != 0 && !amends)
         return join_running_plan(&draft, spec);
     const bool was_balancing = amends && is_plan_rebalancing(map, next);
-    for (uint32_t i = 0; i < spec->count && fault == QUO_PLAN_FINE; i++)
-        fault = apply_node_change(&draft, &spec->changes[i]);
+    next->epoch = map->epoch + 1;
+    if (amends && (spec->accept_loss || map->plan.accept_loss || map->plan.ns != 0 ||
+                   (spec->has_older_mover && !QUO_MUTANT(OLDER_MOVER_AMENDED))))
+        supersede_plan(next, spec);
+    for (uint32_t i = 0; i < spec->count && fault == QUO_PLAN_FINE; i++) {
+        if (!amends || !is_change_in_plan(next, &spec->changes[i]))
+            fault = apply_node_change(&draft, &spec->changes[i]);
+    }
     if (fault == QUO_PLAN_FINE)
         fault = check_nodes_have_zones(&draft, map->node_count);
     if (fault == QUO_PLAN_FINE && spec->replicas != 0)
@@ -435,15 +527,15 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
         fault = check_enough_nodes(&draft);
     if (fault != QUO_PLAN_FINE)
         return fault;
-    next->epoch = map->epoch + 1;
-    next->plan.id = amends ? map->plan.id : next->epoch;
+    next->plan.id = next->plan.id != 0 ? next->plan.id : next->epoch;
     next->plan.destroyed = spec->destroyed;
     next->plan.accept_loss = spec->accept_loss;
     next->entries_digest = quo_map_digest_entries(next);
-    if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
-        return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
-    quo_map_compute_target_replicas(next,
-                                    was_balancing || does_plan_change_node_shares(next, spec));
+    if (check_draft(&draft) != QUO_PLAN_FINE)
+        return QUO_PLAN_INVALID;
+    const bool may_balance = !(spec->accept_loss && quo_plan_gives_up_nodes(spec)); /* [G5] */
+    quo_map_compute_target_replicas(
+        next, may_balance && (was_balancing || does_plan_change_node_shares(next, spec)));
     if (!fits_map_file(next))
         return REFUSE(&draft, QUO_PLAN_INVALID,
                       "So much would move that the cluster map would be too large; change fewer "

@@ -13,6 +13,9 @@ enum quo_plan_change_type {
     QUO_PLAN_REMOVE,      /* The node `name` gives away its partitions and leaves. */
     QUO_PLAN_WEIGH,       /* The node `name` gets another weight. */
     QUO_PLAN_NAME_ZONE,   /* The node `name` gets the zone node.zone. */
+    /* These two move no data. They need no plan, and cannot be combined with the others. */
+    QUO_PLAN_ADDRESS,      /* The node `name` gets node.host and node.port. */
+    QUO_PLAN_REMOVE_PROXY, /* The proxy `name` leaves the map. */
 };
 
 struct quo_plan_change {
@@ -28,8 +31,19 @@ struct quo_plan_spec {
     uint8_t replicas;             /* The new number of replicas; 0 leaves it unchanged. */
     struct quo_namespace_spec ns; /* A change of a namespace, instead of the above. */
     bool accept_loss, destroyed;  /* As in struct quo_map_plan. */
-    bool may_amend; /* The nodes that it replaces or removes are down, so it cannot wait [K4]. */
+    /* quo_judge_request sets the rest from the facts [K4]. */
+    bool may_amend;       /* The nodes that it replaces or removes are down, so it cannot wait. */
+    bool has_older_mover; /* Some proxy would not notice an amendment. */
+    bool needs_returned;  /* Only nodes that are leaving still answer. */
 };
+
+static inline bool quo_plan_changes_only_addresses(const struct quo_plan_spec *spec)
+{
+    return spec->count > 0 && spec->changes[0].type >= QUO_PLAN_ADDRESS;
+}
+
+/* Returns whether the request does nothing but replace or remove nodes that are down. */
+bool quo_plan_gives_up_nodes(const struct quo_plan_spec *spec);
 
 static inline bool quo_plan_change_adds_node(const struct quo_plan_change *change)
 {
@@ -53,14 +67,15 @@ enum quo_plan_fault {
 /* Makes the map that starts the plan. Its epoch is the plan's id, and its entries are unchanged. A
  * change of a namespace needs no plan: it is complete with this map, or was made before. If the
  * running plan already covers the request, its id stays, and so does the epoch unless the request
- * adds something. A request that amends it keeps the id too. `next` must be zeroed before its first
- * use. Returns the fault, with a message in `why`. The replica ids of new nodes may be 0, but then
- * QUO_PLAN_INVALID is meaningless. */
+ * adds something. A request that amends it keeps the id too; one that supersedes it does not.
+ * `next` must be zeroed before its first use. Returns the fault, with a message in `why`. The
+ * replica ids of new nodes may be 0, but then QUO_PLAN_INVALID is meaningless. */
 enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_spec *spec,
                                    struct quo_map *next, char *why, size_t why_size);
 
 /* The amount of data that a plan moves. */
 struct quo_plan_size {
+    uint32_t supersedes;          /* The running plan that it ends, or 0; judge.h sets this. */
     uint32_t moving;              /* The number of partitions that move. */
     uint32_t lacking;             /* How many of those lack a strong quorum. */
     uint8_t fewest;               /* The fewest reachable replicas of any moving partition. */

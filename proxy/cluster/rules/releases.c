@@ -104,7 +104,7 @@ static enum quo_plan_fault check_feature_support(const struct news *one, const s
     for (uint32_t i = 0; i < next->node_count; i++) {
         const char *name = next->nodes[i].name;
         /* Otherwise a dead node could never be replaced, once a map file has brought a feature. */
-        const bool is_excused = next->nodes[i].leaving && one->is_known(map);
+        const bool is_excused = quo_map_count_leaving(next) > 0 && one->is_known(map);
         if (known[i] == QUO_GAUGE_UNKNOWN && is_first && !is_excused)
             snprintf(why, why_size,
                      "%s does not answer. Before the cluster uses %s for the first time, each node "

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proxy/http/cluster/facts.h"
 #include "proxy/http/server/traffic.h"
 #include "proxy/service/nodes/survey.h"
 
@@ -29,21 +30,11 @@ struct status_work {
 
 /* Status and repair backlog */
 
-/* A node is up if any loop reaches it. */
-static bool is_node_up(const struct quo_http_sources *sources, uint32_t node)
-{
-    bool up = false;
-
-    for (uint32_t i = 0; i < sources->loops; i++)
-        up = up || quo_counted(&sources->at[i].service->node_up[node]) > 0;
-    return up;
-}
-
 static void fill_node_view(const struct quo_http *http, uint32_t index, struct quo_node_view *ret)
 {
     const uint64_t now_us = quo_mono_us(http->env);
 
-    if (is_node_up(http->options.sources, index)) {
+    if (quo_http_is_node_up(http, index)) {
         ret->state = quo_node_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
         ret->latency_us = quo_service_node_latency_us(http->options.service, index);
     } else {
@@ -121,6 +112,29 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
         progress_us != 0 && now_us > progress_us ? (now_us - progress_us) / 1000000 : 0;
 }
 
+/* Returns false when out of memory. */
+static bool fill_advice(const struct quo_http *http, struct quo_overview *ret)
+{
+    const struct quo_map *map = &(*http->options.snapshot)->map;
+    struct quo_cluster_facts facts;
+
+    quo_http_gather_facts(http, &facts);
+    for (uint32_t i = 0; i < facts.count; i++) {
+        facts.nodes[i].answers = ret->nodes[i].state != QUO_NODE_SILENT;
+        /* A node that has just failed to send its gauges may be in any state. */
+        facts.nodes[i].refuses_writes |= facts.nodes[i].oldest_peer == QUO_GAUGE_UNKNOWN;
+    }
+    for (uint32_t i = 0; i < facts.count; i++) {
+        if (facts.nodes[i].is_damaged)
+            ret->nodes[i].unsound_peer = quo_judge_emptying(map, &facts, facts.nodes[i].replica);
+    }
+    ret->fragile = quo_judge_stop(map, &facts);
+    const bool has_advice = quo_http_advise(map, &facts, &ret->advice);
+    ret->takes_plans = map->plan.id == 0 && ret->advice.silent == 0 && facts.obstacle == NULL &&
+                       !quo_judge_state_lacks_quorum(map, &facts);
+    return has_advice;
+}
+
 static void render_overview(struct quo_http *http, const struct status_work *work,
                             const struct quo_node_debt *debts, uint32_t count,
                             struct quo_text *text)
@@ -130,6 +144,7 @@ static void render_overview(struct quo_http *http, const struct status_work *wor
 
     quo_http_publish_quorum_shortage(http);
     fill_overview(http, &overview);
+    text->failed |= !fill_advice(http, &overview);
     overview.state_service = state->service;
     overview.is_elsewhere = quo_state_do_peers_use_other_store(state);
     if (state->service != NULL)

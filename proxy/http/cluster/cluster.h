@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "api/map/zone_loss.h"
+#include "proxy/cluster/rules/advice.h"
 #include "proxy/http/common/parsed.h"
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/shortage.h"
@@ -120,7 +121,8 @@ struct quo_node_view {
     uint32_t partitions; /* The partitions of which it has a replica. */
     uint32_t epoch;      /* Its map; 0 if unknown. */
     bool knows_clock;
-    int64_t ahead_ms; /* How far its clock is ahead of ours. */
+    int64_t ahead_ms;         /* How far its clock is ahead of ours. */
+    const char *unsound_peer; /* If it is damaged, the result of quo_judge_emptying. */
     uint64_t gauges[QUO_GAUGE_COUNT];
 };
 
@@ -144,8 +146,11 @@ struct quo_overview {
     const char *build; /* The proxy's release and commit. */
     const struct quo_map *map;
     struct quo_shortage shortage;
-    uint32_t refusing;                         /* The partitions whose nodes refuse our map. */
-    bool is_alone;                             /* No node was ever reached. */
+    struct quo_advice advice;
+    uint32_t fragile;  /* The result of quo_judge_stop. */
+    bool takes_plans;  /* No plan runs, all nodes answer, and the map can be changed. */
+    uint32_t refusing; /* The partitions whose nodes refuse our map. */
+    bool is_alone;     /* No node was ever reached. */
     struct quo_node_view nodes[QUO_NODES_MAX]; /* By index in the map. */
     const struct quo_node_debt *debts;         /* From the nodes that were asked. */
     uint32_t debt_count;
@@ -183,7 +188,7 @@ static inline uint64_t quo_state_store_trouble_seconds(const struct quo_state_tr
 /* Returns the worst effect that losing one zone would have now, on top of the unreachable nodes. */
 struct quo_zone_loss quo_overview_worst_zone_loss(const struct quo_overview *overview);
 
-#define QUO_TROUBLE_MAX 512u /* The bytes that describe one trouble. */
+#define QUO_TROUBLE_MAX 768u /* The bytes that describe one trouble. */
 
 /* Appends sentences, each followed by a space, about what replicas still lack, if anything.
  * `differing` counts pairs of replicas. `seconds` is the time until all are equal, or NULL if

@@ -363,6 +363,8 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
     quo_json_string(w, "build", overview->build);
     write_state_store_status_json(w, overview);
     write_running_plan_url_json(w, map);
+    if (overview->advice.step != QUO_ADVICE_NONE)
+        quo_json_string(w, "next", overview->advice.sentence);
     if (quo_overview_is_plan_stalled(overview))
         quo_json_number(w, "plan_stalled_seconds", overview->stalled_s);
     quo_json_number(w, "replicas", map->replicas);

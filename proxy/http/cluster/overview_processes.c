@@ -24,6 +24,7 @@ static bool is_latest_proxy_report(const struct quo_traffic_sum *sum,
     for (const struct quo_proxy_facts *other = sum->facts; other < sum->facts + sum->proxy_count;
          other++) {
         if (other->is_known && strcmp(other->address, proxy->address) == 0 &&
+            (!proxy->is_known || strcmp(other->name, proxy->name) == 0) &&
             (other == sum->facts ||
              other->values[QUO_FACT_UPTIME_S] < proxy->values[QUO_FACT_UPTIME_S]))
             return proxy == sum->facts;
@@ -152,8 +153,8 @@ static void add_silent_proxy_troubles(struct quo_troubles *troubles,
         else if (listed->is_silent)
             quo_troubles_add(troubles,
                              "Proxy %s has been silent for %s. Start it, with the setting name = "
-                             "\"%s\"; if it is gone for good, take it out of the map.",
-                             name, quo_format_duration(listed->silent_s, text), name);
+                             "\"%s\"; if it is gone for good: quorate remove --proxy %s.",
+                             name, quo_format_duration(listed->silent_s, text), name, name);
         else if (listed->has_reported && keeps_reports && overview->has_all_reports &&
                  find_proxy_report(overview, i) == NULL)
             QUO_TROUBLE_FAILS(troubles,
@@ -173,6 +174,16 @@ static void add_old_map_trouble(struct quo_troubles *troubles, const struct quo_
                          "%s%s still has map %" PRIu64
                          ", and has not taken map %u. map.not_taken in its log says what to do.",
                          role, name, epoch, overview->due_epoch);
+}
+
+static void add_ignored_file_trouble(struct quo_troubles *troubles, const char *role,
+                                     const char *name)
+{
+    quo_troubles_add_safe_to_stop(
+        troubles,
+        "%s%s ignores its map file, which would undo a change to the cluster. Replace the file "
+        "with GET /v1/cluster/map, make any edit there, and reload it.",
+        role, name);
 }
 
 /* A process of an earlier release says nothing about its map, but the nodes know that it is there.
@@ -226,6 +237,9 @@ void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
         if (quo_overview_has_node(overview, i))
             add_old_map_trouble(troubles, overview, "", overview->map->nodes[i].name,
                                 overview->nodes[i].epoch);
+        if (quo_overview_has_node(overview, i) &&
+            overview->nodes[i].gauges[QUO_GAUGE_IGNORES_FILE] == 1)
+            add_ignored_file_trouble(troubles, "", overview->map->nodes[i].name);
     }
     add_old_release_trouble(troubles, overview);
     FOR_EACH_PROXY(proxy, overview)
@@ -236,6 +250,8 @@ void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
 
         add_old_map_trouble(troubles, overview, "Proxy ", proxy_label(proxy),
                             values[QUO_FACT_EPOCH]);
+        if (values[QUO_FACT_IGNORES_FILE] != 0)
+            add_ignored_file_trouble(troubles, "Proxy ", proxy_label(proxy));
         if (proxy == overview->traffic->facts) /* The rest is told of this proxy in more detail. */
             continue;
         if (values[QUO_FACT_REFUSED] > 0)

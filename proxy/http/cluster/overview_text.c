@@ -100,6 +100,30 @@ static bool has_unreplicated_namespace(const struct quo_map *map)
     return false;
 }
 
+static void add_damage_trouble(struct quo_troubles *troubles, const struct quo_map *map,
+                               const struct quo_node_view *node, const char *name)
+{
+    if (node->unsound_peer != NULL) {
+        quo_troubles_add(
+            troubles,
+            "%s has lost keys to a damaged block. Keep its store, which may have the last copy of "
+            "other keys, until %s is sound again or replaced.",
+            name, node->unsound_peer);
+        return;
+    }
+    quo_troubles_add(
+        troubles,
+        "%s has lost keys to a damaged block. Stop no other node until it has them again. If "
+        "storage.damaged in its log says \"cannot be mended in place\", stop it, move its store/ "
+        "aside, and start it.%s",
+        name,
+        has_unreplicated_namespace(map)
+            ? " Back up the namespaces with only one replica first, and restore them "
+              "afterwards. If one of them is damaged, it never heals, and backups fail: see "
+              "deploy/docs/trouble.md."
+            : "");
+}
+
 static void add_node_troubles(struct quo_troubles *troubles, const struct quo_map *map,
                               const struct quo_node_view *node, const char *name)
 {
@@ -109,16 +133,7 @@ static void add_node_troubles(struct quo_troubles *troubles, const struct quo_ma
     add_disk_trouble(troubles, node, name);
     if (node->gauges[QUO_GAUGE_DAMAGED] != 0 &&
         node->gauges[QUO_GAUGE_DAMAGED] != QUO_GAUGE_UNKNOWN)
-        quo_troubles_add(
-            troubles,
-            "%s has lost keys to a damaged block. Stop no other node until it has them again. If "
-            "storage.damaged in its log says \"cannot be mended in place\", empty its store.%s",
-            name,
-            has_unreplicated_namespace(map)
-                ? " Back up the namespaces with only one replica first, and restore them "
-                  "afterwards. If one of them is damaged, it never heals, and backups fail: see "
-                  "deploy/docs/trouble.md."
-                : "");
+        add_damage_trouble(troubles, map, node, name);
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
         quo_troubles_add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.",
                          name, quo_format_duration((uint64_t)llabs(node->ahead_ms) / 1000, text),
@@ -171,66 +186,15 @@ static void describe_next_zone_loss(const struct quo_overview *overview, char ou
                  next.zone, next.without_quorum, overview->map->partition_count);
 }
 
-/* Returns whether the cluster would accept a plan now, or an amendment to the one that runs. */
-static bool can_change_map(const struct quo_overview *overview)
-{
-    return overview->shortage.partitions == 0 && overview->state_trouble.us == 0 &&
-           !overview->is_elsewhere && overview->refusing == 0;
-}
-
-static bool can_start_plan(const struct quo_overview *overview)
-{
-    return overview->map->plan.id == 0 && can_change_map(overview);
-}
-
-/* Some changes need every node's consent. */
-static bool can_start_plan_needing_all_nodes(const struct quo_overview *overview)
-{
-    for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (quo_overview_has_node(overview, i) && is_node_silent(overview, i))
-            return false;
-    }
-    return can_start_plan(overview);
-}
-
-/* Says what to do if a silent node, or its whole zone, is gone for good. It names only a command
- * that would be accepted now. */
-static void advise_on_loss(const struct quo_overview *overview, uint32_t node, bool is_zone,
-                           char out[NEXT_MAX])
-{
-    const struct quo_map *map = overview->map;
-    const struct quo_node_info *lost = &map->nodes[node];
-    const uint8_t majority = (uint8_t)(map->replicas / 2 + 1);
-    const bool lacks_majority = overview->shortage.below[map->replicas][majority] > 0;
-    uint32_t staying = 0;
-
-    for (uint32_t i = 0; i < map->node_count; i++)
-        staying += quo_overview_has_node(overview, i) && !map->nodes[i].leaving &&
-                   !quo_same_zone(lost, &map->nodes[i]);
-    if (map->plan.id != 0 && lost->leaving)
-        snprintf(out, NEXT_MAX, "let plan %u remove %s", map->plan.id, lost->name);
-    else if (map->plan.id != 0 && (map->plan.ns != 0 || map->plan.accept_loss) && !lacks_majority)
-        snprintf(out, NEXT_MAX, "quorate cancel %u, and then replace %s", map->plan.id, lost->name);
-    else if (map->plan.id == 0 && lacks_majority)
-        snprintf(out, NEXT_MAX,
-                 "quorate recover NEW=HOST:PORT, naming a new node for each lost one");
-    else if (is_zone && can_start_plan(overview) && staying >= map->replicas)
-        snprintf(out, NEXT_MAX, "quorate remove --zone %s", lost->zone);
-    else if (can_change_map(overview))
-        snprintf(out, NEXT_MAX, "quorate replace %s NEW=HOST:PORT", lost->name);
-    else
-        snprintf(out, NEXT_MAX, "see deploy/docs/trouble.md");
-}
-
 static void add_silent_node_trouble(struct quo_troubles *troubles,
                                     const struct quo_overview *overview, uint32_t node)
 {
-    char advice[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
+    char text[QUO_AMOUNT_TEXT_MAX];
 
-    advise_on_loss(overview, node, false, advice);
-    quo_troubles_add(troubles, "%s has been silent for %s. Start it; if it is gone for good: %s.",
-                     overview->map->nodes[node].name,
-                     quo_format_duration(overview->nodes[node].silent_s, text), advice);
+    quo_troubles_add(
+        troubles, "%s has been silent for %s. Start it; if %s gone for good: %s.",
+        overview->map->nodes[node].name, quo_format_duration(overview->nodes[node].silent_s, text),
+        overview->advice.silent > 1 ? "all silent nodes are" : "it is", overview->advice.remedy);
 }
 
 /* Reports all nodes of a zone together; `first` is the index of its first node. */
@@ -240,15 +204,15 @@ static void add_lost_zone_trouble(struct quo_troubles *troubles,
     const struct quo_map *map = overview->map;
     const char *zone = map->nodes[first].zone;
     uint64_t silent_s = UINT64_MAX;
-    char names[NAMES_MAX] = "", next[NEXT_MAX], advice[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
-    size_t len = 0;
+    char names[NAMES_MAX] = "", next[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
+    size_t len = 0, count = 0;
 
     describe_next_zone_loss(overview, next);
-    advise_on_loss(overview, first, true, advice);
     for (uint32_t i = first; i < map->node_count; i++) {
         if (!quo_overview_has_node(overview, i) ||
             !quo_same_zone(&map->nodes[first], &map->nodes[i]))
             continue;
+        count++;
         silent_s = QUO_MIN(silent_s, overview->nodes[i].silent_s);
         if (len < sizeof names)
             len += (size_t)snprintf(names + len, sizeof names - len, "%s%s", len > 0 ? ", " : "",
@@ -256,9 +220,9 @@ static void add_lost_zone_trouble(struct quo_troubles *troubles,
     }
     quo_troubles_add(
         troubles,
-        "Zone %s has been silent for %s: %s%s.%s Start its nodes; if they are gone for good: %s.",
+        "Zone %s has been silent for %s: %s%s.%s Start its nodes; if %s are gone for good: %s.",
         zone, quo_format_duration(silent_s, text), names, len < sizeof names ? "" : "...", next,
-        advice);
+        overview->advice.silent > count ? "all silent nodes" : "they", overview->advice.remedy);
 }
 
 static bool is_first_node_of_zone(const struct quo_overview *overview, uint32_t node)
@@ -344,7 +308,7 @@ static void add_replicas_share_zone_trouble(struct quo_troubles *troubles,
 
     while (crowded > 0 && (node->port == 0 || node->zone[0] == '\0'))
         node++;
-    if (can_start_plan_needing_all_nodes(overview))
+    if (overview->takes_plans)
         snprintf(advice, sizeof advice, " To spread them, name a zone again: quorate zones %s=%s.",
                  node->zone, node->name);
     if (crowded > 0)
@@ -364,7 +328,7 @@ static void add_quota_troubles(struct quo_troubles *troubles, const struct quo_o
 
         if (quo_namespace_is_hidden(ns) || ns->bytes_max == 0 || overview->bytes[i] < ns->bytes_max)
             continue;
-        if (can_start_plan_needing_all_nodes(overview))
+        if (overview->takes_plans)
             snprintf(advice, sizeof advice,
                      ", or raise it: quorate namespace set %s --bytes-max SIZE", ns->name);
         troubles->fails = true;
@@ -441,6 +405,8 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
         add_quorum_trouble(troubles, overview);
     add_replicas_share_zone_trouble(troubles, overview);
     add_node_and_zone_troubles(troubles, overview);
+    if (overview->advice.silent == 0 && overview->advice.step != QUO_ADVICE_NONE)
+        quo_troubles_add(troubles, "%s", overview->advice.sentence);
     if (trouble->us > 0)
         quo_troubles_add_safe_to_stop(
             troubles, "%s %s for %s: %s. %s", overview->state_service,
@@ -467,6 +433,11 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     quo_troubles_add_failed_trial_requests(troubles, overview);
     add_traffic_troubles(troubles, overview->traffic);
     troubles->fails |= may_lack_write_quorum(overview);
+    if (overview->fragile > 0 && troubles->why_not_stop[0] == '\0')
+        snprintf(
+            troubles->why_not_stop, sizeof troubles->why_not_stop,
+            "%u of %u partitions need every replica that votes there. Wait until they have moved.",
+            overview->fragile, map->partition_count);
     quo_troubles_await_started_processes(troubles, overview);
 }
 

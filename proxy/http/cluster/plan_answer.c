@@ -34,8 +34,15 @@ static void write_zone_loss_before_after_json(struct quo_json_writer *w, const s
     quo_json_close(w);
 }
 
+static void write_next_step_json(struct quo_json_writer *w, const struct quo_advice *advice)
+{
+    if (advice->step != QUO_ADVICE_NONE && advice->step != QUO_ADVICE_WAIT)
+        quo_json_string(w, "next", advice->sentence);
+}
+
 void quo_plan_render_proposal(const char *name, const struct quo_map *next,
-                              const struct quo_plan_size *size, struct quo_text *text)
+                              const struct quo_plan_size *size, const struct quo_advice *advice,
+                              struct quo_text *text)
 {
     const struct quo_namespace *grown = quo_map_namespace_by_id(next, next->plan.ns);
     struct quo_json_writer writer, *w = &writer;
@@ -43,6 +50,8 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
     quo_json_begin(w, text);
     quo_json_string(w, "id", name);
     quo_json_string(w, "state", "proposed");
+    if (size->supersedes != 0)
+        quo_json_number(w, "supersedes", size->supersedes);
     quo_json_number(w, "partitions", next->partition_count);
     quo_json_number(w, "moving", size->moving);
     quo_json_number(w, "replicas", next->replicas);
@@ -55,6 +64,7 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
         quo_json_number(w, "seconds", size->seconds);
     }
     write_zone_loss_before_after_json(w, next);
+    write_next_step_json(w, advice);
     quo_json_open_list(w, "nodes");
     for (uint32_t i = 0; i < next->node_count; i++) {
         if (size->gets[i] == 0 && size->gives[i] == 0 && !next->nodes[i].leaving)
@@ -78,26 +88,17 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
 static const char *const causes[] = {
     [QUO_MOVE_FOR_NOTHING] = "is about to move on",
     [QUO_MOVE_FOR_ITS_TURN] = "waits for its turn",
-    [QUO_MOVE_FOR_STAYING] = "waits for %s, which does not answer; start it, or if it is gone for "
-                             "good, replace or remove it, which amends the plan",
-    [QUO_MOVE_FOR_COMING] =
-        "waits for the new node %s, which does not answer; start it, or replace "
-        "it, which amends the plan",
+    [QUO_MOVE_FOR_STAYING] = "waits for %s, which does not answer",
+    [QUO_MOVE_FOR_COMING] = "waits for the new node %s, which does not answer",
     [QUO_MOVE_FOR_LEAVING] = "waits for %s, which is being removed and has just stopped answering",
     [QUO_MOVE_FOR_ADOPTION] = "waits for %s to know of the move",
     [QUO_MOVE_FOR_EMPTYING] = "waits for %s to delete its old records",
     [QUO_MOVE_FOR_FILLING] = "waits for %s to have all records that %s has",
-    [QUO_MOVE_FOR_QUORUM] = "waits for %s: without it writes may be lost; if it is gone for good, "
-                            "cancel the plan, and remove the node with accept_loss (--accept-loss)",
-    [QUO_MOVE_FOR_DESTRUCTION] =
-        "waits for %s, which could come back and serve old values; if it never runs again, ask for "
-        "the same change once more with destroyed (--destroyed)",
+    [QUO_MOVE_FOR_QUORUM] = "waits for %s: without it writes may be lost",
+    [QUO_MOVE_FOR_DESTRUCTION] = "waits for %s, which could come back and serve old values",
     [QUO_MOVE_FOR_HINTS] = "waits for %s to deliver its hints",
 };
 
-static const char unamendable[] =
-    "waits for %s, which does not answer; start it, or if it is gone for "
-    "good, cancel the plan, replace the node, and begin again";
 static const char starting[] = "waits for %s, which runs and does not serve; its log says why";
 static const char catching_up[] = "waits for %s, which may have forgotten writes and first catches "
                                   "up with the others; its /readyz says how far it is";
@@ -122,23 +123,13 @@ static bool waits_for_silent_node(const struct quo_map *map, const struct quo_mo
            !silences[node].catches_up;
 }
 
-/* A plan that grows a namespace or accepts a loss cannot be amended. */
-static const char *choose_wait_reason_template(const struct quo_map *map, enum quo_move_cause cause)
-{
-    const bool is_silent = cause == QUO_MOVE_FOR_STAYING || cause == QUO_MOVE_FOR_COMING;
-
-    return is_silent && (map->plan.ns != 0 || map->plan.accept_loss) ? unamendable : causes[cause];
-}
-
 static void describe_wait_reason(const struct quo_map *map, const struct quo_plan_silence *silences,
                                  const struct quo_move_wait *wait, char text[WHY_MAX])
 {
     const int node = quo_map_node(map, wait->replica);
     const bool is_starting = node >= 0 && silences[node].is_starting;
     const bool catches_up = node >= 0 && silences[node].catches_up;
-    const char *form = is_starting  ? starting
-                       : catches_up ? catching_up
-                                    : choose_wait_reason_template(map, wait->cause);
+    const char *form = is_starting ? starting : catches_up ? catching_up : causes[wait->cause];
     const char *first = strstr(form, "%s");
     const char *second = first != NULL ? strstr(first + 2, "%s") : NULL;
     size_t len = 0;
@@ -272,7 +263,8 @@ static void write_progress_summary_json(struct quo_json_writer *w, const struct 
 void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char *service,
                               const struct quo_state_trouble *trouble,
                               struct quo_move_reports *reports,
-                              const struct quo_plan_silence *silences, struct quo_text *text)
+                              const struct quo_plan_silence *silences,
+                              const struct quo_advice *advice, struct quo_text *text)
 {
     const bool is_new = id > map->epoch; /* This proxy does not have the plan's map yet. */
     const bool is_running = map->plan.id == id || is_new;
@@ -302,6 +294,7 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
         };
 
         write_progress_summary_json(w, &of, reports, silences);
+        write_next_step_json(w, advice);
         quo_json_number(w, "left", of.left);
         quo_json_number(w, "moving", progress.moving);
         quo_json_number(w, "records", progress.records);

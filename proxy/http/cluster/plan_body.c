@@ -113,6 +113,14 @@ static struct quo_plan_change *append_change(struct plan_reader *r, enum quo_pla
     return change;
 }
 
+static bool parse_address(struct plan_reader *r, yajl_val value, struct quo_plan_change *change)
+{
+    memcpy(change->node.name, change->name, sizeof change->name);
+    if (!YAJL_IS_OBJECT(value) || YAJL_GET_OBJECT(value)->len != 2)
+        return REFUSE(r, "An address must be an object with only host and port.");
+    return parse_new_node(r, value, &change->node);
+}
+
 static bool parse_node_change(struct plan_reader *r, enum quo_plan_change_type type,
                               const char *name, yajl_val value)
 {
@@ -125,6 +133,8 @@ static bool parse_node_change(struct plan_reader *r, enum quo_plan_change_type t
     memcpy(change->name, name, strlen(name) + 1);
     if (type == QUO_PLAN_REPLACE)
         return parse_new_node(r, value, &change->node);
+    if (type == QUO_PLAN_ADDRESS)
+        return parse_address(r, value, change);
     return type != QUO_PLAN_WEIGH || parse_number(r, "weight", "node", value, QUO_WEIGHT_MAX,
                                                   &change->weight, sizeof change->weight);
 }
@@ -175,7 +185,7 @@ static bool parse_zones(struct plan_reader *r, yajl_val value)
 static bool parse_node_changes(struct plan_reader *r, const char *member,
                                enum quo_plan_change_type type, yajl_val value)
 {
-    if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH) {
+    if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH || type == QUO_PLAN_ADDRESS) {
         if (!YAJL_IS_OBJECT(value))
             return REFUSE(r, "%s must be an object whose members are named as nodes.", member);
         for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
@@ -190,9 +200,10 @@ static bool parse_node_changes(struct plan_reader *r, const char *member,
     for (size_t i = 0; i < YAJL_GET_ARRAY(value)->len; i++) {
         yajl_val item = YAJL_GET_ARRAY(value)->values[i];
         struct quo_plan_change *change;
-        if (type == QUO_PLAN_REMOVE && !YAJL_IS_STRING(item))
-            return REFUSE(r, "%s must be a list of names of nodes.", member);
-        if (type == QUO_PLAN_REMOVE && !parse_node_change(r, type, YAJL_GET_STRING(item), NULL))
+        if (type != QUO_PLAN_ADD && !YAJL_IS_STRING(item))
+            return REFUSE(r, "%s must be a list of names of %s.", member,
+                          type == QUO_PLAN_REMOVE ? "nodes" : "proxies");
+        if (type != QUO_PLAN_ADD && !parse_node_change(r, type, YAJL_GET_STRING(item), NULL))
             return false;
         if (type == QUO_PLAN_ADD &&
             ((change = append_change(r, type)) == NULL || !parse_new_node(r, item, &change->node)))
@@ -315,10 +326,9 @@ static bool parse_plan_field(struct plan_reader *r, const char *name, yajl_val v
     static const struct {
         const char *name;
         enum quo_plan_change_type type;
-    } members[] = {{"replace", QUO_PLAN_REPLACE},
-                   {"add", QUO_PLAN_ADD},
-                   {"remove", QUO_PLAN_REMOVE},
-                   {"weights", QUO_PLAN_WEIGH}};
+    } members[] = {{"replace", QUO_PLAN_REPLACE},   {"add", QUO_PLAN_ADD},
+                   {"remove", QUO_PLAN_REMOVE},     {"weights", QUO_PLAN_WEIGH},
+                   {"addresses", QUO_PLAN_ADDRESS}, {"remove_proxies", QUO_PLAN_REMOVE_PROXY}};
 
     for (size_t i = 0; i < QUO_COUNT(members); i++) {
         if (strcmp(name, members[i].name) == 0)
@@ -342,7 +352,8 @@ static bool parse_plan_field(struct plan_reader *r, const char *name, yajl_val v
     return REFUSE(
         r,
         "There is no member %s; there are replace, add, remove, weights, zones, replicas, "
-        "destroyed, accept_loss, add_namespace, set_namespace and remove_namespace.",
+        "destroyed, accept_loss, addresses, remove_proxies, add_namespace, set_namespace and "
+        "remove_namespace.",
         QUO_QUOTE(quo_slice_of(name)));
 }
 
@@ -358,6 +369,11 @@ static bool parse_plan_object(struct plan_reader *r, yajl_val document)
     if (r->spec->ns.verb != QUO_NAMESPACE_KEEP)
         return YAJL_GET_OBJECT(document)->len == 1 ||
                REFUSE(r, "A plan changes nodes or a namespace; make two.");
+    uint32_t addresses = 0;
+    for (uint32_t i = 0; i < r->spec->count; i++)
+        addresses += r->spec->changes[i].type >= QUO_PLAN_ADDRESS;
+    if (addresses > 0 && (addresses < r->spec->count || r->spec->replicas != 0))
+        return REFUSE(r, "A plan with addresses or remove_proxies changes nothing else; make two.");
     return r->spec->count > 0 || r->spec->replicas != 0 ||
            REFUSE(r, "The plan changes no node, and not the number of replicas.");
 }

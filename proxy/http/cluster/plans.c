@@ -5,14 +5,45 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/cluster/rules/growth.h"
+#include "api/runtime/address_hints.h"
+#include "proxy/cluster/inquiry.h"
 #include "proxy/cluster/rules/removal.h"
-#include "proxy/http/cluster/plan_work.h"
+#include "proxy/http/cluster/facts.h"
 #include "proxy/http/common/read_json.h"
 #include "quorate/greeting.h"
 
 #define PATH "/v1/cluster/plans/"
 #define GAUGES_MS 1000u
+
+/* The work for one request. It lives until its last step has ended, even if the request is gone. */
+struct quo_plan_work {
+    struct quo_http *http;
+    struct quo_http_exchange *exchange; /* NULL once nobody waits for the answer. */
+    enum quo_route route;
+    uint32_t number; /* The number of a plan that has begun; 0 if `spec` is a proposal. */
+    char name[QUO_PLAN_NAME_MAX];
+    struct quo_plan_spec spec;
+    uint32_t greeted; /* The changes whose new nodes have been identified. */
+    struct quo_node_facts guests[QUO_PLAN_CHANGES_MAX]; /* What those nodes have said. */
+    struct quo_cluster_facts facts;
+    struct quo_inquiry inquiry;
+    struct quo_map *next; /* The map with which the plan begins. */
+    struct quo_plan_size size;
+    struct quo_sample sample;
+    enum quo_plan_fault fault;
+    struct quo_safety safety;
+    uint32_t joined;  /* A running plan that already makes this change; 0 if none. */
+    bool is_alone;    /* The plan begins without the stored state of the cluster. */
+    uint32_t changed; /* The id of the namespace that `next` adds, sets or removes; 0 if none. */
+    /* The map that was announced to the nodes before a namespace is added; epoch 0: none was. */
+    uint32_t announced_epoch, announced_removals;
+    char why[QUO_PROBLEM_DETAIL_MAX];
+};
+
+static const struct quo_map *newest_map(const struct quo_plan_work *work)
+{
+    return &(*work->http->options.snapshot)->map;
+}
 
 static void free_plan_request(struct quo_plan_work *work)
 {
@@ -59,6 +90,17 @@ static void send_json_answer(struct quo_plan_work *work, int status, const char 
     quo_http_reply(exchange, 0);
 }
 
+/* Missing nodes are the likely cause of this problem, so it gets the advice of the status. */
+static void refuse_with_next_step(struct quo_plan_work *work, struct quo_problem problem)
+{
+    struct quo_advice advice;
+
+    quo_http_advise(newest_map(work), &work->facts, &advice);
+    if (advice.step != QUO_ADVICE_NONE)
+        problem.advice = advice.sentence;
+    refuse_request(work, &problem);
+}
+
 static void refuse_faulty_plan(struct quo_plan_work *work)
 {
     static const enum quo_problem_type types[] = {
@@ -85,17 +127,20 @@ static void refuse_faulty_plan(struct quo_plan_work *work)
     }
     if (work->fault == QUO_PLAN_SILENT_NODE) {
         problem.title = "A node does not answer";
-        problem.advice = "Start the node, or replace it if it is lost, and try again.";
+        problem.advice = "Try again when quorate status shows that it is up.";
     }
     if (work->fault == QUO_PLAN_MUST_FINISH) {
         problem.title = "The plan has to finish";
-        problem.advice = "Let it finish. If it waits for a node that is lost, start that node with "
-                         "a new disk, as deploy/docs/trouble.md describes.";
+        problem.advice = "Let it finish.";
     }
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
     quo_http_blame_unconfirmed_map(work->http, &problem);
-    refuse_request(work, &problem);
+    if (problem.type == QUO_PROBLEM_PLAN_UNDER_WAY ||
+        problem.type == QUO_PROBLEM_TOO_FEW_REPLICAS || work->fault == QUO_PLAN_SILENT_NODE)
+        refuse_with_next_step(work, problem);
+    else
+        refuse_request(work, &problem);
 }
 
 /* Beginning and stopping */
@@ -114,7 +159,7 @@ static void find_nodes_with_epoch(const struct quo_plan_work *work, const struct
 
 static void answer_plan_accepted(struct quo_plan_work *work, uint32_t id)
 {
-    const struct quo_map *map = &(*work->http->options.snapshot)->map;
+    const struct quo_map *map = newest_map(work);
     bool informed[QUO_NODES_MAX];
     char name[16];
 
@@ -170,7 +215,10 @@ static void refuse_unstored_change(struct quo_plan_work *work, enum quo_update_r
         quo_problem_set(
             &problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
             "The state of the cluster, which is kept by its own nodes, lacks a quorum.");
-    refuse_request(work, &problem);
+    if (problem.type == QUO_PROBLEM_QUORUM_UNAVAILABLE && service == NULL)
+        refuse_with_next_step(work, problem);
+    else
+        refuse_request(work, &problem);
 }
 
 /* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
@@ -189,14 +237,16 @@ static enum quo_plan_fault check_nodes_know_ns_removals(struct quo_plan_work *wo
 static bool start_plan_in_map(void *context, const struct quo_map *map, struct quo_map *next)
 {
     struct quo_plan_work *work = context;
+    const bool is_immediate = quo_judge_is_immediate(map, &work->spec);
 
-    work->grows = quo_ns_growth_is_requested(map, &work->spec.ns);
-    work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
-    work->joined = quo_plan_is_namespace_only(work) ? 0 : map->plan.id;
+    /* The stored map may be newer than the one by which the proposal was judged. */
+    work->fault = quo_judge_request(map, &work->facts, &work->spec, next, &work->size, work->why,
+                                    sizeof work->why);
+    work->joined = !is_immediate && next->plan.id == map->plan.id ? map->plan.id : 0;
     work->changed = 0;
     if (work->fault != QUO_PLAN_FINE || next->epoch <= map->epoch)
         return false;
-    if (!quo_plan_is_namespace_only(work))
+    if (!is_immediate || work->spec.ns.verb == QUO_NAMESPACE_KEEP)
         return true;
     const bool adds = work->spec.ns.verb == QUO_NAMESPACE_ADD;
     if (adds && (work->fault = check_nodes_know_ns_removals(work, map)) != QUO_PLAN_FINE) {
@@ -248,7 +298,8 @@ static void on_plan_start_result(void *context, enum quo_update_result result, u
         start_without_quorum(work);
     else if (result == QUO_UPDATE_AWAY || result == QUO_UPDATE_UNKNOWN)
         refuse_unstored_change(work, result);
-    else if (work->fault == QUO_PLAN_SILENT_NODE && work->announced_epoch == 0)
+    else if (work->fault == QUO_PLAN_SILENT_NODE && work->spec.ns.verb == QUO_NAMESPACE_ADD &&
+             work->announced_epoch == 0)
         announce_map_and_retry(work);
     else if (work->fault != QUO_PLAN_FINE)
         refuse_faulty_plan(work);
@@ -300,8 +351,9 @@ static void answer_plan_progress(struct quo_plan_work *work)
     struct quo_cluster_state *state = http->options.updates->state;
     struct quo_state_trouble trouble = {0};
     struct quo_plan_silence silences[QUO_NODES_MAX] = {0};
+    struct quo_advice advice;
 
-    work->http->text.failed = reports == NULL;
+    work->http->text.failed = !quo_http_advise(map, &work->facts, &advice) || reports == NULL;
     if (state->service != NULL)
         state->ops->describe_trouble(state, &trouble);
     if (reports != NULL) {
@@ -318,7 +370,7 @@ static void answer_plan_progress(struct quo_plan_work *work)
                                              (uint32_t)own, quo_mono_us(http->env));
         }
         quo_plan_render_progress(work->number, map, state->service, &trouble, reports, silences,
-                                 &work->http->text);
+                                 &advice, &work->http->text);
     }
     free(reports);
     send_json_answer(work, 200, "");
@@ -338,7 +390,11 @@ static const char *find_node_without_plan_support(const struct quo_plan_work *wo
 
 static void answer_proposal(struct quo_plan_work *work)
 {
-    quo_plan_render_proposal(work->name, work->next, &work->size, &work->http->text);
+    struct quo_advice advice = {0};
+
+    if (work->size.moving > 0)
+        work->http->text.failed = !quo_http_advise(work->next, &work->facts, &advice);
+    quo_plan_render_proposal(work->name, work->next, &work->size, &advice, &work->http->text);
     send_json_answer(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
 }
 
@@ -365,7 +421,8 @@ static void init_state_store_and_start_plan(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
-    if (may_start_without_quorum(work) && !quo_updates_is_map_in_state_store(options->updates))
+    if (may_start_without_quorum(work) &&
+        (options->map->plan.accept_loss || !quo_updates_is_map_in_state_store(options->updates)))
         start_without_quorum(work);
     else if (quo_updates_is_map_in_state_store(options->updates) &&
              !quo_updates_is_map_in_state_store(options->nodes_updates))
@@ -375,6 +432,20 @@ static void init_state_store_and_start_plan(struct quo_plan_work *work)
         on_ready_to_start_plan(work, QUO_UPDATE_NOTHING, 0);
 }
 
+/* Adds what the nodes have just said to this request. */
+static void refresh_facts(struct quo_plan_work *work)
+{
+    struct quo_cluster_facts *facts = &work->facts;
+
+    quo_http_gather_facts(work->http, facts);
+    for (uint32_t i = 0; i < facts->count; i++)
+        facts->nodes[i].is_busy |= !work->inquiry.nodes[i].answers;
+    for (uint32_t i = 0; i < work->spec.count; i++) {
+        if (work->guests[i].answers)
+            facts->nodes[facts->count++] = work->guests[i];
+    }
+}
+
 static void on_move_reports(void *context)
 {
     struct quo_plan_work *work = context;
@@ -382,6 +453,7 @@ static void on_move_reports(void *context)
     const char *old = find_node_without_plan_support(work);
     struct quo_problem problem;
 
+    refresh_facts(work);
     if (work->route == QUO_ROUTE_PLAN && work->number != 0) {
         answer_plan_progress(work);
         return;
@@ -391,7 +463,8 @@ static void on_move_reports(void *context)
         refuse_request(work, &problem);
         return;
     }
-    quo_plan_check_proposal(work);
+    work->fault = quo_judge_request(newest_map(work), &work->facts, &work->spec, work->next,
+                                    &work->size, work->why, sizeof work->why);
     if (work->fault == QUO_PLAN_NO_QUORUM)
         quo_safety_assess_data_loss(&work->safety, options->service, options->map,
                                     on_data_loss_assessed, work);
@@ -399,7 +472,7 @@ static void on_move_reports(void *context)
         refuse_faulty_plan(work);
     else if (work->route == QUO_ROUTE_PLAN_APPLY)
         init_state_store_and_start_plan(work);
-    else if (quo_plan_is_namespace_only(work))
+    else if (quo_judge_is_immediate(newest_map(work), &work->spec))
         answer_proposal(work);
     else
         quo_sample_ask_partition_sizes(&work->sample, options->service, options->map, work->next,
@@ -455,14 +528,18 @@ static void on_new_node_greeted(void *context, const struct quo_greeted *greeted
         return;
     }
     node->replica = greeted->replica;
-    memcpy(work->guests[work->greeted++], greeted->gauges, sizeof greeted->gauges);
+    /* The new map may need this very node's vote. */
+    if (work->spec.changes[work->greeted].type == QUO_PLAN_ADDRESS &&
+        work->route == QUO_ROUTE_PLAN_APPLY)
+        quo_address_hints_add(node);
+    work->guests[work->greeted++] = quo_facts_from_gauges(node->replica, greeted->gauges);
     greet_next_new_node(work);
 }
 
 /* Repeating a command joins its running plan, even if the new node has died since. */
 static bool is_node_already_joining(const struct quo_plan_work *work, struct quo_node_info *node)
 {
-    const struct quo_map *map = &(*work->http->options.snapshot)->map;
+    const struct quo_map *map = newest_map(work);
 
     for (uint32_t i = 0; i < map->node_count && map->plan.id != 0; i++) {
         const struct quo_node_info *known = &map->nodes[i];
@@ -475,14 +552,27 @@ static bool is_node_already_joining(const struct quo_plan_work *work, struct quo
     return false;
 }
 
+/* A node with a new address has to prove that it is the replica that the map knows by its name. */
+static bool prepare_greeting(const struct quo_plan_work *work, struct quo_plan_change *change)
+{
+    const struct quo_map *map = newest_map(work);
+
+    for (uint32_t i = 0; i < map->node_count && change->type == QUO_PLAN_ADDRESS; i++) {
+        if (strcmp(map->nodes[i].name, change->name) == 0) {
+            change->node.replica = map->nodes[i].replica;
+            return true;
+        }
+    }
+    return quo_plan_change_adds_node(change) && !is_node_already_joining(work, &change->node);
+}
+
 static void greet_next_new_node(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
     struct quo_problem problem;
 
     while (work->greeted < work->spec.count &&
-           (!quo_plan_change_adds_node(&work->spec.changes[work->greeted]) ||
-            is_node_already_joining(work, &work->spec.changes[work->greeted].node)))
+           !prepare_greeting(work, &work->spec.changes[work->greeted]))
         work->greeted++;
     if (work->greeted == work->spec.count) {
         ask_for_gauges_and_move_reports(work);
@@ -543,28 +633,37 @@ static void fetch_plan_progress(struct quo_plan_work *work)
 {
     struct quo_updates *updates = work->http->options.updates;
 
-    if (work->number > (*work->http->options.snapshot)->map.epoch &&
-        quo_updates_is_map_in_state_store(updates))
+    if (work->number > newest_map(work)->epoch && quo_updates_is_map_in_state_store(updates))
         quo_update_begin(updates, quo_update_decide_no_change, on_newest_map_read, work);
     else
         ask_for_gauges_and_move_reports(work);
 }
 
+/* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked. */
+static bool fails_local_checks(struct quo_plan_work *work)
+{
+    work->fault = quo_judge_draft(newest_map(work), &work->facts, &work->spec, work->next,
+                                  work->why, sizeof work->why);
+    return work->fault != QUO_PLAN_FINE &&
+           (work->fault != QUO_PLAN_INVALID || work->spec.ns.verb != QUO_NAMESPACE_KEEP);
+}
+
 static void dispatch_plan_request(struct quo_plan_work *work)
 {
+    quo_http_gather_facts(work->http, &work->facts);
     if (work->route == QUO_ROUTE_PLAN_CANCEL &&
         !quo_updates_is_map_in_state_store(work->http->options.updates))
         refuse_plan_not_running(work);
     else if (work->route == QUO_ROUTE_PLAN_CANCEL)
         quo_update_begin(work->http->options.updates, cancel_plan_in_map, on_plan_cancel_result,
                          work);
-    else if (work->number == 0 && quo_plan_fails_local_checks(work))
+    else if (work->number == 0 && fails_local_checks(work))
         refuse_faulty_plan(work);
     else if (work->number == 0)
         greet_next_new_node(work);
     else if (work->route == QUO_ROUTE_PLAN)
         fetch_plan_progress(work);
-    else if ((*work->http->options.snapshot)->map.plan.id == work->number)
+    else if (newest_map(work)->plan.id == work->number)
         answer_plan_accepted(work, work->number);
     else
         refuse_plan_not_running(work);

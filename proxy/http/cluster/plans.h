@@ -1,10 +1,9 @@
-/* Plans: plan_body.c parses, plan_checks.c checks, plans.c begins and stops them, and plan_answer.c
- * answers. */
+/* Plans: plan_body.c parses, plans.c begins and stops them, and plan_answer.c answers. */
 #ifndef QUORATE_HTTP_CLUSTER_PLANS_H
 #define QUORATE_HTTP_CLUSTER_PLANS_H
 
+#include "proxy/cluster/rules/advice.h"
 #include "proxy/cluster/rules/move.h"
-#include "proxy/cluster/rules/plan.h"
 #include "proxy/http/common/route.h"
 #include "quorate/cluster_state.h"
 #include "quorate/metrics.h"
@@ -21,6 +20,10 @@
  *
  *   {"add_namespace": {"name": "shop", "kind": "cas"}}
  *   {"set_namespace": {"name": "shop", "read": "session"}}
+ *
+ * Or it changes only addresses:
+ *
+ *   {"addresses": {"node-2": {"host": "10.0.0.22", "port": 7001}}, "remove_proxies": ["proxy-3"]}
  *
  * Parsing is pure, except that the JSON library allocates.
  */
@@ -44,7 +47,8 @@ bool quo_plan_decode_url_name(struct quo_slice name, uint32_t *ret_number,
 
 /* Writes a proposed plan. `next` is the map that it would begin with. */
 void quo_plan_render_proposal(const char *name, const struct quo_map *next,
-                              const struct quo_plan_size *size, struct quo_text *text);
+                              const struct quo_plan_size *size, const struct quo_advice *advice,
+                              struct quo_text *text);
 
 /* Adds members to the answer to a plan that has changed the namespace with this id: the nodes that
  * have not confirmed `next`, and after a removal whether they can still serve it. `informed`: by
@@ -65,6 +69,7 @@ struct quo_plan_silence {
 void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char *service,
                               const struct quo_state_trouble *trouble,
                               struct quo_move_reports *reports,
-                              const struct quo_plan_silence *silences, struct quo_text *text);
+                              const struct quo_plan_silence *silences,
+                              const struct quo_advice *advice, struct quo_text *text);
 
 #endif

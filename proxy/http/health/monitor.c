@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "api/map/io/program_map.h"
+
 #define SECOND_US UINT64_C(1000000)
 #define SETTLE_US (QUO_MONITOR_SETTLE_S * SECOND_US)
 #define TRIAL_MS 4000u
@@ -110,6 +112,7 @@ void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,
                    [QUO_FACT_UPTIME_S] = (now_us - began_us) / SECOND_US,
                    [QUO_FACT_REFUSED] = quo_http_count_map_refused_partitions(sources),
                    [QUO_FACT_MAP_DIFFERS] = monitor->differing,
+                   [QUO_FACT_IGNORES_FILE] = quo_program_ignores_map_file(),
                    [QUO_FACT_VIOLATIONS] = violations,
                    [QUO_FACT_VIOLATED_S] = (now_us - violated_us) / SECOND_US}};
     for (int kind = 0; kind < QUO_TRIAL_KINDS; kind++)

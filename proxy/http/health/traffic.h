@@ -57,6 +57,7 @@ enum quo_fact {
     QUO_FACT_FAILED, /* One value for each kind, as in struct quo_trial_result. */
     /* The id of a node that has another map of the same epoch, or 0. */
     QUO_FACT_MAP_DIFFERS = QUO_FACT_FAILED + QUO_TRIAL_KINDS,
+    QUO_FACT_IGNORES_FILE, /* It has refused its map file at its start. */
     QUO_FACTS,
 };
 

@@ -18,7 +18,11 @@ static int setup(void **state)
     small_map_begin(&map, 7, 8, 101);
     snprintf(map.nodes[1].host, sizeof map.nodes[1].host, "::1");
     map.node_count = NODES + 1;
-    overview = (struct quo_overview){.build = "7.0+gabc", .map = &map, .traffic = &traffic};
+    overview = (struct quo_overview){.build = "7.0+gabc",
+                                     .map = &map,
+                                     .traffic = &traffic,
+                                     .takes_plans = true,
+                                     .advice.remedy = "REMEDY"};
     memset(&traffic, 0, sizeof traffic);
     for (uint32_t i = 0; i < NODES; i++) {
         overview.nodes[i] = (struct quo_node_view){
@@ -157,11 +161,11 @@ TEST(a_plan_may_rest_but_not_for_long)
     EXPECT("\"plan_stalled_seconds\":120,");
 }
 
-TEST(no_plan_is_advised_while_one_runs)
+TEST(no_plan_is_advised_that_would_be_refused)
 {
     small_map_add_namespace(&map, 1, "feed", 3)->bytes_max = overview.bytes[0] = 5000;
     EXPECT("Delete some, or raise it: quorate namespace set feed --bytes-max SIZE.\"");
-    map.plan.id = 7;
+    overview.takes_plans = false;
     EXPECT("refuses new data. Delete some.\"");
 }
 
@@ -204,18 +208,30 @@ TEST(nothing_is_stopped_while_a_node_is_impaired)
     EXPECT("\"why_not_stop\":\"This proxy has just started.");
 }
 
-TEST(advice_on_a_dead_node_fits_the_plan_and_the_quorum)
+TEST(the_verdicts_on_stopping_emptying_and_giving_up_are_printed)
 {
+    overview.fragile = 3;
+    EXPECT("\"may_stop\":false,\"why_not_stop\":\"3 of 8 partitions need every replica");
+    overview.nodes[0].gauges[QUO_GAUGE_DAMAGED] = 1;
+    EXPECT("move its store/ aside");
+    overview.nodes[0].unsound_peer = "node-2";
+    EXPECT("block. Keep its store, which may have the last copy of other keys, until node-2");
     overview.nodes[1].state = QUO_NODE_SILENT;
-    map.plan.id = 7;
-    EXPECT("gone for good: quorate replace node-2 NEW=HOST:PORT.");
-    map.plan.accept_loss = true;
-    EXPECT("gone for good: quorate cancel 7, and then replace node-2.");
-    map.nodes[1].leaving = true;
-    EXPECT("gone for good: let plan 7 remove node-2.");
-    map.plan.id = 0;
-    overview.shortage.partitions = overview.shortage.below[3][2] = 8;
-    EXPECT("gone for good: quorate recover NEW=HOST:PORT,");
+    overview.advice = (struct quo_advice){
+        .step = QUO_ADVICE_REQUEST, .silent = 2, .remedy = "this", .sentence = "Do this."};
+    EXPECT("Start it; if all silent nodes are gone for good: this.");
+    EXPECT("\"next\":\"Do this.\"");
+}
+
+TEST(proxies_with_one_host_name_and_port_are_told_apart_by_name)
+{
+    map.proxy_count = traffic.proxy_count = 2;
+    map.proxies[0] = (struct quo_proxy_info){.name = "east"};
+    map.proxies[1] = (struct quo_proxy_info){.name = "west"};
+    traffic.facts[0] = (struct quo_proxy_facts){.is_known = true, .name = "east", .address = "a:1"};
+    traffic.facts[1] = (struct quo_proxy_facts){.is_known = true, .name = "west", .address = "a:1"};
+    overview.has_all_reports = overview.listed[1].has_reported = true;
+    EXPECT("{\"well\":true");
 }
 
 TEST(a_silent_proxy_that_reports_need_not_be_started)
@@ -294,15 +310,15 @@ TEST(a_zone_is_lost_as_a_whole)
 {
     static const char *const parts[] = {
         ("\"troubles\":[\"Zone b has been silent for 40 s: node-2, node-3. Start its nodes; if "
-         "they are gone for good: quorate replace node-2 NEW=HOST:PORT.\"]"),
+         "they are gone for good: REMEDY.\"]"),
         "\"partitions_not_spread\":0,\"zone_loss\":{\"zone\":\"",
         "\"weight\":100,\"zone\":\"b\",",
     };
     static const char *const one_of_two[] = {
-        "\"summary\":\"node-3 has been silent for 50 s. Start it; if it is gone for good: quorate "
-        "replace node-3 NEW=HOST:PORT. Every key still has its quorum.\"",
+        "\"summary\":\"node-3 has been silent for 50 s. Start it; if it is gone for good: REMEDY. "
+        "Every key still has its quorum.\"",
         "\"troubles\":[\"node-3 has been silent for 50 s. Start it; if it is gone for good: "
-        "quorate replace node-3 NEW=HOST:PORT.\"]"};
+        "REMEDY.\"]"};
 
     for (uint32_t i = 0; i < NODES; i++)
         map.nodes[i].zone[0] = i == 0 ? 'a' : 'b';
@@ -384,8 +400,7 @@ TEST(troubles_are_told_worst_first)
          "restart it."),
         ("2 of 8 partitions lack a quorum: strong requests fail there. Bring back the nodes that "
          "are missing."),
-        ("node-1 has been silent for 2 hours. Start it; if it is gone for good: see "
-         "deploy/docs/trouble.md."),
+        ("node-1 has been silent for 2 hours. Start it; if it is gone for good: REMEDY."),
         ("The disk of node-2 is nearly full: less than 5 % is free. Delete data, enlarge the disk, "
          "or add a node."),
         "The clock of node-2 is 6 s behind this proxy's. Correct the wrong one.",

@@ -9,6 +9,7 @@ static struct quo_plan_spec spec;
 static struct quo_plan_size size;
 static struct quo_move_reports reports;
 static struct quo_plan_silence silences[QUO_NODES_MAX];
+static const struct quo_advice advice = {.step = QUO_ADVICE_REQUEST, .sentence = "Start it."};
 static struct quo_text text;
 
 /* A node comes to three others. */
@@ -57,7 +58,7 @@ TEST(a_loss_is_said_before_it_is_accepted)
     assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
                      QUO_PLAN_FINE);
     assert_int_not_equal(size.lacking, 0);
-    quo_plan_render_proposal("x", &next, &size, &text);
+    quo_plan_render_proposal("x", &next, &size, &advice, &text);
     snprintf(part, sizeof part, "\"partitions_without_quorum\":%u,", (unsigned)size.lacking);
     assert_says(part);
 }
@@ -69,23 +70,27 @@ TEST(who_runs_and_does_not_serve_is_not_called_silent)
     for (uint32_t i = 0; i < 3; i++)
         reports.nodes[i].answers = true;
     silences[3].seconds = 12;
-    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
-    assert_says("cancel the plan, replace the node, and begin again");
+    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &advice,
+                             &text);
+    assert_says("\"next\":\"Start it.\"");
     teardown(NULL);
     next.plan.accept_loss = false;
-    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
+    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &advice,
+                             &text);
     assert_says("waits for the new node node-4, which does not answer");
     assert_says("\"silent_seconds\":12");
     assert_says("\"summary\":\"plan 4: 0 of 8 partitions are where they should be; partition ");
-    assert_says("which amends the plan (silent for 12 s)\",");
+    assert_says("which does not answer (silent for 12 s)\",");
     teardown(NULL);
     silences[3].is_starting = true;
-    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
+    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &advice,
+                             &text);
     assert_says("waits for node-4, which runs and does not serve");
     assert_null(strstr(text.data, "silent_seconds"));
     teardown(NULL);
     silences[3] = (struct quo_plan_silence){.catches_up = true};
-    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);
+    quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &advice,
+                             &text);
     assert_says("waits for node-4, which may have forgotten writes");
     assert_null(strstr(text.data, "silent_seconds"));
 }
@@ -98,16 +103,16 @@ TEST(a_growth_names_its_stages)
     map.plan.id = map.epoch;
     map.plan.ns = 1;
     map.plan.n = 3;
-    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &text);
+    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &advice, &text);
     assert_says("plan 3, stage 1 of 2: 0 of 8 partitions have 3 replicas of one");
     teardown(NULL);
     own->n = 3;
-    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &text);
+    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &advice, &text);
     assert_says("plan 3: 0 of 8 partitions have 3 replicas of one");
     teardown(NULL);
     own->n = 1;
     map.namespaces[0].n = 3;
-    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &text);
+    quo_plan_render_progress(map.epoch, &map, NULL, &trouble, &reports, silences, &advice, &text);
     assert_says("plan 3, stage 2 of 2: 0 of 8 partitions have 3 replicas of the cluster's own");
 }
 
@@ -115,7 +120,8 @@ TEST(all_waits_for_a_service_that_takes_no_changes)
 {
     const struct quo_state_trouble trouble = {.us = 1, .answers = true, .why = "no space"};
 
-    quo_plan_render_progress(next.plan.id, &next, "etcd", &trouble, &reports, silences, &text);
+    quo_plan_render_progress(next.plan.id, &next, "etcd", &trouble, &reports, silences, &advice,
+                             &text);
     assert_says(
         "\"waits\":[{\"why\":\"waits for etcd, which keeps the cluster's state and takes no "
         "changes: no space\"}");
@@ -124,6 +130,6 @@ TEST(all_waits_for_a_service_that_takes_no_changes)
         "no space\",");
     teardown(NULL);
     next.plan.id = 0;
-    quo_plan_render_progress(4, &next, "etcd", &trouble, &reports, silences, &text);
+    quo_plan_render_progress(4, &next, "etcd", &trouble, &reports, silences, &advice, &text);
     assert_says("\"summary\":\"plan 4 is over\"");
 }

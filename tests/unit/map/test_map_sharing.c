@@ -242,6 +242,28 @@ TEST_WITH(a_proxy_follows_most_nodes, set_up_proxy, tear_down)
     assert_int_equal(bed.newest->map.epoch, 9);
 }
 
+TEST_WITH(a_refused_map_does_not_block_another_of_its_epoch, set_up, tear_down)
+{
+    up(0);
+    up(1);
+    bed.takes = false;
+    receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 6, true);
+    bed.takes = bed.other_host = true;
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 6, true);
+    assert_int_equal(bed.newest->map.epoch, 6);
+}
+
+TEST_WITH(a_proxy_forgets_the_map_of_a_node_that_has_gone, set_up_proxy, tear_down)
+{
+    for (uint64_t node = 0; node < 3; node++)
+        up(node);
+    receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 9, true);
+    bed.nodes.events->on_down(bed.nodes.receiver, 0);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 6, true);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 6, false);
+    assert_int_equal(bed.newest->map.epoch, 6);
+}
+
 TEST_WITH(only_one_node_at_a_time_is_asked_for_the_text, set_up_proxy, tear_down)
 {
     for (uint64_t node = 0; node < 3; node++)

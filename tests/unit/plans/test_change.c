@@ -383,7 +383,7 @@ TEST(an_amended_replacement_moves_nothing_else)
     assert_int_equal(size.moving, size.gives[1]);
 }
 
-TEST(an_amendment_extends_no_promise_and_accepts_no_loss)
+TEST(an_amendment_extends_no_promise_and_a_loss_takes_a_new_plan)
 {
     spec.destroyed = true;
     want(QUO_PLAN_REPLACE, "node-2");
@@ -391,9 +391,10 @@ TEST(an_amendment_extends_no_promise_and_accepts_no_loss)
     assert_int_equal(amend("node-3"), QUO_PLAN_FINE);
     assert_false(next.plan.destroyed);
     spec.accept_loss = true;
-    assert_int_equal(start(), QUO_PLAN_BUSY);
-    next.plan.accept_loss = true;
-    assert_int_equal(amend("node-3"), QUO_PLAN_BUSY);
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(next.cancelled, map.plan.id);
+    assert_int_equal(next.plan.id, next.epoch);
+    assert_true(!next.nodes[1].leaving && next.nodes[2].leaving);
 }
 
 TEST(a_spec_joins_no_plan_that_does_something_else)
@@ -660,7 +661,8 @@ TEST(only_a_request_that_just_gives_up_nodes_amends_a_plan)
         spec = (struct quo_plan_spec){.may_amend = true, .replicas = i == SETS_REPLICAS ? 3 : 0};
         want(i == WEIGHS ? QUO_PLAN_WEIGH : QUO_PLAN_REMOVE, "node-2")->weight = 50;
         map.plan.ns = i == DURING_GROWTH;
-        assert_int_equal(start(), i == ONLY_REMOVES ? QUO_PLAN_FINE : QUO_PLAN_BUSY);
+        assert_int_equal(start(), i >= DURING_GROWTH ? QUO_PLAN_FINE : QUO_PLAN_BUSY);
+        assert_int_equal(next.plan.id != map.plan.id, i == DURING_GROWTH);
     }
 }
 

@@ -115,15 +115,29 @@ TEST(the_first_changes_wait_for_a_namespace_that_keeps_the_state)
     assert_int_equal(newest->map.epoch, 4);
 }
 
-TEST(a_stored_map_that_cannot_be_read_is_not_replaced)
+static void report_epochs(uint32_t first_is_ahead_by)
+{
+    for (const int end = f.count; f.first < end;) {
+        const struct fake_frame *frame = &f.frames[f.first++];
+        REPLY(MAPPED, mapped, .epoch = newest->map.epoch + (frame->peer == 0) * first_is_ahead_by);
+    }
+}
+
+TEST(a_stored_map_that_cannot_be_read_is_replaced_unless_a_node_has_it)
 {
     start_proxy("etcd");
     usual.values[QUO_STATE_MAP].bytes = calloc(1, 1);
     usual.values[QUO_STATE_MAP].len = 1;
     quo_update_begin(&updates, begin_plan, keep_result, NULL);
+    report_epochs(1);
     assert_int_equal(calls, 1);
     assert_int_equal(result, QUO_UPDATE_AWAY);
     assert_int_equal(usual.last, 0);
+    quo_update_begin(&updates, begin_plan, keep_result, NULL);
+    report_epochs(0);
+    answer_requests();
+    assert_int_equal(result, QUO_UPDATE_DONE);
+    assert_true(newest->map.epoch > 10000);
 }
 
 static bool clear_a_port(void *context, const struct quo_map *map, struct quo_map *next)

@@ -136,6 +136,8 @@ TEST(zones_of_a_map_file_do_not_keep_a_dead_node_from_leaving)
     name_zones(&map);
     assert_true(is_understood());
     known[1] = QUO_GAUGE_UNKNOWN;
+    assert_true(is_understood());
+    next.nodes[2].leaving = false;
     assert_false(is_understood());
     map.epoch = 1;
     assert_true(is_understood());

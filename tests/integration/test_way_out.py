@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+# labels: integration
+"""No incident needs an edit of the map, and no map file undoes a command."""
+import signal
+import subprocess
+import unittest
+
+from cluster import BIN, nightly, wait_until
+from on_call import OnCall
+from test_damage import damage_largest_table
+
+
+class WayOut(OnCall):
+    def test_a_second_loss_supersedes_the_plan(self) -> None:
+        self.begin(lost_proxy="gone")
+        self.write(10)
+        self.lose("node-3")
+        self.type("replace", "node-3", self.spare(self.node("node-3").port), "--yes", "--no-wait")
+        wait_until(lambda: "node-4" in str(self.get()["nodes"]), 30, "the proxy knows the plan")
+        self.lose("node-4", "node-2")
+        self.spares = [self.spare(), self.spare()]
+        self.assertIn(" --accept-loss", self.type("recover", *self.spares, "--yes", status=1)[1])
+        self.assertIn("node-1 answers", self.type("recover", "node-1", "--yes", status=1)[1])
+        self.follow_advice()
+        self.assertFalse(self.get("/v1/cluster/map").get("proxies"))
+
+    def test_a_node_whose_vote_is_needed_gets_a_new_address(self) -> None:
+        self.begin()
+        self.write(10)
+        self.lose("node-3")
+        self.type("replace", "node-3", self.spare(), "--yes", "--no-wait")
+        node, port = self.node("node-2"), self.cluster.ports.take()
+        node.terminate()
+        with open(node.config, "a", encoding="utf-8") as config:
+            config.write(f'listen : {{ host = "127.0.0.1"; port = {port}; }};\n')
+        node.start()
+        self.assertIn("another replica",
+                      self.type("address", f"node-1=127.0.0.1:{port}", status=1)[1])
+        self.type("address", f"node-2=127.0.0.1:{port}")
+        self.follow_advice()
+
+    @nightly
+    def test_an_emptied_node_waits_for_a_lost_one(self) -> None:
+        self.begin()
+        self.write(10)
+        self.lose("node-3")
+        self.empty("node-2")
+        self.follow_advice()
+
+    @nightly
+    def test_a_damaged_store_is_kept_while_another_node_is_missing(self) -> None:
+        self.begin()
+        self.write(200, 4000)
+        self.lose("node-3")
+        damage_largest_table(self.node("node-2"))
+        self.node("node-2").start()
+        wait_until(lambda: [self.client.get(key) for key in self.written] and
+                   "stop it, keep its disk" in self.get()["next"], 30, "the damage is found")
+        said = self.type("status", status=1)[1]
+        self.assertIn("Keep its store", said)
+        self.assertNotIn("aside", said)
+        self.lose("node-2")
+        self.follow_advice()
+
+    def test_a_stale_file_is_ignored_and_named(self) -> None:
+        self.begin(nodes=1, replicas=1)
+        self.type("namespace", "add", "shop", "--kind", "cas")
+        newest, node = self.get("/v1/cluster/map"), self.node("node-1")
+        others = [ns for ns in newest["namespaces"] if ns["name"] != "shop"]
+        for stale in ({"namespaces": [{**ns, "timeout_ms": 77} for ns in newest["namespaces"]]},
+                      {"epoch": 9, "namespaces": others},
+                      {"epoch": 9, "namespaces": self.cluster.namespaces}):
+            self.cluster.write_map(**{**newest, **stale})
+            check = subprocess.run([BIN / node.program, "--check", "--config", node.config],
+                                   capture_output=True, text=True, check=False)
+            self.assertIn("take the newest map", check.stderr)
+        node.terminate()
+        node.start()
+        wait_until(lambda: "node-1 ignores its map file" in self.get()["summary"], 30, "its name")
+        self.assertEqual(self.client.get("key", namespace="shop").slug, "key-not-found")
+        self.cluster.write_map(**newest)
+        node.process.send_signal(signal.SIGHUP)
+        self.follow_advice()
+
+    def test_init_can_be_repeated_after_a_crash(self) -> None:
+        self.begin(nodes=1, replicas=1)
+        data = self.cluster.folder / "crashed"
+        data.mkdir()
+        (data / "IDENTITY.new").write_text("quorate-id")
+        replica = self.cluster.init_node(data, self.cluster.cluster_id)
+        self.assertIn(replica, (data / "IDENTITY").read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()
