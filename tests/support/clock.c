@@ -98,6 +98,8 @@ static void find_real(void)
     /* The oldest version of this one, which dlsym would find first, takes other conditions. */
     REAL(pthread_cond_timedwait) = (__typeof__(&pthread_cond_timedwait))dlvsym(
         RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
+    if (REAL(pthread_cond_timedwait) == NULL) /* On arm64 there is only one version. */
+        FIND_REAL(pthread_cond_timedwait);
     FIND_REAL(pthread_cond_clockwait);
     FIND_REAL(sem_timedwait);
     FIND_REAL(sem_clockwait);

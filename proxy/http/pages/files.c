@@ -22,7 +22,10 @@ __asm__(".pushsection .rodata\n"
         "quo_page_end:\n"
         ".popsection\n");
 
-extern const uint8_t quo_page_begin[], quo_page_end[];
+/* Unless the compiler knows that the labels are local, it gives them all one address on arm64. */
+#define LOCAL __attribute__((visibility("hidden")))
+
+LOCAL extern const uint8_t quo_page_begin[], quo_page_end[];
 
 struct quo_slice quo_index_page_html(void)
 {
@@ -72,7 +75,7 @@ __asm__(".pushsection .rodata\n"
         "quo_openapi_end:\n"
         ".popsection\n");
 
-extern const uint8_t quo_openapi_begin[], quo_openapi_end[];
+LOCAL extern const uint8_t quo_openapi_begin[], quo_openapi_end[];
 
 struct quo_slice quo_openapi_document(void)
 {
