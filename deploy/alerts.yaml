@@ -163,6 +163,20 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ or $labels.exported_namespace $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
           description: "Beyond it, its writes get 507. Delete keys, or raise it with `quorate namespace set --bytes-max`."
+      - alert: QuorateProxiesDiffer
+        expr: count by (job) (count by (job, access, session_key) (quo_security_info)) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The proxies of {{ $labels.job }} have different access files or session keys"
+          description: "A removed token may still work, or sessions may fail. `quorate status` names the proxies."
+      - alert: QuorateReloadFailed
+        expr: quo_reload_failed == 1 or quorate_node_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last reload of {{ $labels.instance }} did not take effect ({{ $labels.part }})"
+          description: "It still uses what it had, and may not start again. `quorate status` says what to do."
       - alert: QuorateOpenToStrangers
         expr: quo_open == 1 or quorate_node_open == 1
         for: 1h

@@ -18,6 +18,8 @@
 #include "quorate/exposure.h"
 #include "quorate/log.h"
 #include "quorate/program.h"
+#include "quorate/reload.h"
+#include "quorate/sha256.h"
 #include "quorate/tls.h"
 
 #define WHY_MAX 1024u
@@ -48,6 +50,9 @@ static void read_session_key(const struct quo_program *program)
         quo_program_fail_on_setting(program, "session_key",
                                     "must be an even number of hexadecimal digits, %u to %u",
                                     QUO_TOKEN_SECRET_DIGITS_MIN, QUO_TOKEN_SECRET_DIGITS_MAX);
+    if (!quo_sha256_short(quo_slice(common.secret.bytes, common.secret.size),
+                          &common.sources.session_digest))
+        quo_fail("out of memory");
 }
 
 static void read_origins(const struct quo_program *program)
@@ -63,7 +68,8 @@ static void read_access_again(void)
     struct quo_access *before = common.access, *next;
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 
-    if (quo_access_read_file(settings->access, &next, why, sizeof why) != QUO_OK) {
+    if (!quo_reload_note(QUO_RELOAD_ACCESS, quo_access_read_file(settings->access, &next, why,
+                                                                 sizeof why) == QUO_OK)) {
         quo_log(QUO_LOG_ERROR, "access.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the file, and send SIGHUP again\"",
@@ -73,6 +79,7 @@ static void read_access_again(void)
     quo_access_inherit_rate_meters(next, before);
     quo_workers_set_access_rules(next);
     quo_access_free(before);
+    common.sources.access_digest = next->digest;
     struct quo_map_snapshot *snapshot = quo_workers_acquire_newest_map();
     quo_proxy_log_access_rules(next, &snapshot->map);
     quo_map_snapshot_release(snapshot);
@@ -133,7 +140,7 @@ static void read_certificate_again(void)
 {
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 
-    if (quo_tls_reload(common.tls, why, sizeof why) != QUO_OK)
+    if (!quo_reload_note(QUO_RELOAD_HTTPS, quo_tls_reload(common.tls, why, sizeof why) == QUO_OK))
         quo_log(QUO_LOG_ERROR, "tls.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the files, and send SIGHUP again\"",
@@ -273,6 +280,8 @@ int main(int argc, char **argv)
         return 0;
     }
     common.sources.build = QUO_BUILD;
+    common.sources.access_digest =
+        common.access != NULL ? common.access->digest : QUO_NO_ACCESS_FILE;
     common.sources.name = quo_proxy_is_in_map(&common) ? settings->name : "";
     common.sources.loops = choose_loops();
     common.sources.clocks = &common.node_clocks;

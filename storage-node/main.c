@@ -11,12 +11,14 @@
 #include "api/map/keeping.h"
 #include "made/build_name.h"
 #include "quorate/exposure.h"
+#include "quorate/gauge.h"
 #include "quorate/kept_map.h"
 #include "quorate/listen.h"
 #include "quorate/log.h"
 #include "quorate/map_keeper.h"
 #include "quorate/net.h"
 #include "quorate/program.h"
+#include "quorate/reload.h"
 #include "storage-node/admin/admin.h"
 #include "storage-node/background/background.h"
 #include "storage-node/engine/engine.h"
@@ -179,6 +181,14 @@ static struct quo_map_snapshot *read_map(const struct quo_node_arguments *argume
     node.was_removed = node.waits && quo_node_was_removed(settings->data);
     settle_grace(&arguments->common, map);
     return snapshot;
+}
+
+static void fill_program_gauges(uint64_t *gauges)
+{
+    gauges[QUO_GAUGE_IGNORES_FILE] = quo_program_ignores_map_file();
+    gauges[QUO_GAUGE_NOT_RELOADED] = quo_reload_failures();
+    if (node.links != NULL)
+        gauges[QUO_GAUGE_LINKS_END_S] = (uint64_t)quo_member_tls_earliest_expiry(node.links);
 }
 
 static void read_links(const struct quo_program *program)
@@ -365,8 +375,8 @@ static void make_server(bool new_replicas)
         .store = node.store,
         .replica = node.identity.replica,
         .build = QUO_BUILD,
+        .fill_program_gauges = fill_program_gauges,
         .map = node.map,
-        .ignores_map_file = quo_program_ignores_map_file,
         .fixed_replicas = true,
         .new_replicas = new_replicas,
         .is_node = quo_acceptor_is_node,
@@ -676,7 +686,7 @@ static void read_certificates_again(void)
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 
     if (quo_program_reload_link_tls(node.links) && node.tls != NULL &&
-        quo_tls_reload(node.tls, why, sizeof why) != QUO_OK)
+        !quo_reload_note(QUO_RELOAD_HTTPS, quo_tls_reload(node.tls, why, sizeof why) == QUO_OK))
         quo_log(QUO_LOG_ERROR, "tls.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the files, and send SIGHUP again\"",
@@ -694,7 +704,7 @@ static int await_end(const struct quo_node_arguments *arguments)
             continue;
         quo_notify_reloading();
         quo_program_read_settings_again(&arguments->common, settings->log_level);
-        quo_map_keeper_read_file(&node.keeper);
+        quo_reload_note(QUO_RELOAD_MAP, quo_map_keeper_read_file(&node.keeper));
         read_certificates_again();
         quo_notify_reloaded();
     }

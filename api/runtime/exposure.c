@@ -44,6 +44,8 @@ void quo_warn_if_world_readable(const char *path, const char *what)
     if (path[0] == '\0' || stat(path, &info) != 0 || (info.st_mode & S_IROTH) == 0)
         return;
     quo_log(QUO_LOG_WARN, "file.readable",
-            "file=%s why=\"every user of this machine can read %s\" do=\"chmod o= that file\"",
+            "file=%s why=\"every user of this machine can read %s\" "
+            "do=\"give it to the service's group and hide it from others: "
+            "chgrp quorate FILE && chmod g+r,o= FILE\"",
             quo_log_quote(quo_slice_of(path), quoted, sizeof quoted), what);
 }

@@ -5,6 +5,7 @@
 #include "quorate/base.h"
 #include "quorate/log.h"
 #include "quorate/program.h"
+#include "quorate/reload.h"
 
 #define WHY_MAX 2048u
 
@@ -51,7 +52,8 @@ bool quo_program_reload_link_tls(struct quo_member_tls *tls)
 {
     char why[WHY_MAX], quoted[2 * WHY_MAX];
 
-    if (tls == NULL || quo_member_tls_reload(tls, why, sizeof why) == QUO_OK)
+    if (tls == NULL ||
+        quo_reload_note(QUO_RELOAD_LINKS, quo_member_tls_reload(tls, why, sizeof why) == QUO_OK))
         return true;
     quo_log(QUO_LOG_ERROR, "tls.not_reloaded",
             "why=%s stays=\"what was read before\""

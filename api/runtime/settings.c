@@ -7,6 +7,7 @@
 #include "quorate/base.h"
 #include "quorate/log.h"
 #include "quorate/program.h"
+#include "quorate/reload.h"
 
 #define WHY_MAX 2048u
 #define NAMES_MAX 512u
@@ -123,13 +124,38 @@ static void list_changed_settings(const struct copy *now, size_t count, size_t a
     }
 }
 
+static bool is_security_setting(const char *name)
+{
+    return strcmp(name, "access") == 0 || strcmp(name, "session_key") == 0 ||
+           strcmp(name, "listen.plain") == 0 || strncmp(name, "tls.", 4) == 0 ||
+           strncmp(name, "cluster.", 8) == 0;
+}
+
+/* After a reload, the operator would otherwise believe that the program is protected. */
+static void warn_of_unapplied_security(const struct copy *now, size_t count)
+{
+    bool is_applied = true;
+
+    for (size_t i = 0; i < count; i++) {
+        if (!is_security_setting(now->keys[i].name) ||
+            have_same_value(&now->keys[i], &last.keys[i]))
+            continue;
+        is_applied = false;
+        quo_log(QUO_LOG_WARN, "settings.not_applied",
+                "setting=%s why=\"a reload does not apply it\" do=\"restart the program\"",
+                now->keys[i].name);
+    }
+    quo_reload_note(QUO_RELOAD_RESTART, is_applied);
+}
+
 void quo_program_read_settings_again(const struct quo_program *program, const char *log_level)
 {
     char why[WHY_MAX], quoted[WHY_MAX], names[NAMES_MAX];
     size_t applied = 0;
     struct copy now;
 
-    if (read_settings_copy(program, &now, why, sizeof why) != QUO_OK) {
+    if (!quo_reload_note(QUO_RELOAD_SETTINGS,
+                         read_settings_copy(program, &now, why, sizeof why) == QUO_OK)) {
         quo_log(QUO_LOG_ERROR, "settings.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the file, and send SIGHUP again\"",
@@ -139,6 +165,7 @@ void quo_program_read_settings_again(const struct quo_program *program, const ch
     while (program->keys[applied].value != log_level)
         applied++;
     set_log_level(now.values[applied]);
+    warn_of_unapplied_security(&now, program->key_count);
     list_changed_settings(&now, program->key_count, applied, names, sizeof names);
     quo_log(QUO_LOG_INFO, "settings.reloaded", "log_level=%s wants_restart=\"%s\"",
             now.values[applied], names);

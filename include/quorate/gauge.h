@@ -34,6 +34,8 @@ enum quo_gauge {
     QUO_GAUGE_EQUAL_MS,
     QUO_GAUGE_HEALING,      /* 1 while it takes part in no move, because it has to heal a hole */
     QUO_GAUGE_IGNORES_FILE, /* 1 if it has refused its map file at its start */
+    QUO_GAUGE_NOT_RELOADED, /* The result of quo_reload_failures. */
+    QUO_GAUGE_LINKS_END_S,  /* When its certificate expires, in seconds since 1970, or 0. */
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_BUILD_MAX 32u

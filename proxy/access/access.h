@@ -63,6 +63,7 @@ struct quo_access {
     const struct quo_access_identity
         *anyone;                          /* For clients without credentials; NULL refuses them. */
     char sha256[2 * QUO_SHA256_SIZE + 1]; /* The file's hash, in hexadecimal. */
+    uint64_t digest;                      /* Its first 64 bits. */
 };
 
 /* The credentials that a client presents. */

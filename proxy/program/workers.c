@@ -11,6 +11,7 @@
 #include "proxy/program/settings.h"
 #include "proxy/proposers/seats.h"
 #include "quorate/map_keeper.h"
+#include "quorate/reload.h"
 
 #define DRAIN_CHECK_US 20000u
 
@@ -560,7 +561,7 @@ void quo_workers_read_map_file(void)
     pthread_mutex_lock(&progress.mutex);
     const uint32_t judged = progress.judged;
     pthread_mutex_unlock(&progress.mutex);
-    if (!quo_map_keeper_read_file(&keeper))
+    if (!quo_reload_note(QUO_RELOAD_MAP, quo_map_keeper_read_file(&keeper)))
         return;
     pthread_mutex_lock(&progress.mutex);
     while (progress.judged == judged)

@@ -1,3 +1,4 @@
+#include "quorate/reload.h"
 #include "storage-node/admin/admin.h"
 
 #include <inttypes.h>
@@ -194,6 +195,7 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
               quo_server_serving(options->server));
     add_gauge(text, "quorate_node_writable", "Whether the node accepts writes.",
               quo_server_writable(options->server));
+    quo_reload_render_metric(text, "quorate_node_reload_failed");
     options->engine_metrics(options->context, text);
     quo_metric_process(text);
 }

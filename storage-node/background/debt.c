@@ -163,12 +163,14 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     for (const struct quo_lost *hole = server->holes; hole != NULL; hole = hole->next)
         ret[QUO_GAUGE_DAMAGED]++;
     ret[QUO_GAUGE_HEALING] = quo_holes_has_healable(server);
-    ret[QUO_GAUGE_IGNORES_FILE] = server->ignores_map_file != NULL && server->ignores_map_file();
     ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);
     ret[QUO_GAUGE_SETTLED_MS] = quo_intents_settled_ms(server);
     ret[QUO_GAUGE_EQUAL_MS] = QUO_MIN(quo_pairs_all_equal_ms(server),
                                       quo_version_ms(quo_displaced_oldest(server, UINT32_MAX)));
     count_unreachable_peers(server, ret);
+    ret[QUO_GAUGE_IGNORES_FILE] = ret[QUO_GAUGE_NOT_RELOADED] = ret[QUO_GAUGE_LINKS_END_S] = 0;
+    if (server->fill_program_gauges != NULL)
+        server->fill_program_gauges(ret);
     if (server->build != NULL)
         memcpy(build, server->build, QUO_MIN(strlen(server->build), sizeof build));
     for (size_t i = 0; i < sizeof build / 8; i++)

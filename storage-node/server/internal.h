@@ -241,8 +241,8 @@ struct quo_server {
     struct quo_transport *mesh; /* NULL: there is none */
     struct quo_store *store;
     uint64_t replica;
-    const char *build;              /* or NULL */
-    bool (*ignores_map_file)(void); /* or NULL */
+    const char *build; /* or NULL */
+    void (*fill_program_gauges)(uint64_t *gauges);
     bool fixed_replicas;
     bool may_take_replicas; /* at start, from the map */
     bool took_replicas;     /* and it had some to take */

@@ -127,7 +127,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
     server->tasks = options->tasks;
     server->replica = options->replica;
     server->build = options->build;
-    server->ignores_map_file = options->ignores_map_file;
+    server->fill_program_gauges = options->fill_program_gauges;
     server->fixed_replicas = options->fixed_replicas;
     server->may_take_replicas =
         options->new_replicas && options->mark != NULL && options->mesh != NULL;

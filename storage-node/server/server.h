@@ -42,9 +42,10 @@ struct quo_server_options {
     const struct quo_node_tasks *tasks; /* what it does by itself: &quo_background_tasks */
     struct quo_store *store;            /* borrowed; outlives the server */
     uint64_t replica;                   /* our id */
-    const char *build;              /* The release and commit, in static storage; may be NULL. */
-    bool (*ignores_map_file)(void); /* For QUO_GAUGE_IGNORES_FILE; may be NULL. */
-    const struct quo_map *map;      /* to adopt at start; borrowed for the call */
+    const char *build;         /* The release and commit, in static storage; may be NULL. */
+    const struct quo_map *map; /* to adopt at start; borrowed for the call */
+    /* Sets the gauges (gauge.h) that only the program around the server knows. May be NULL. */
+    void (*fill_program_gauges)(uint64_t *gauges);
     /* Nobody moves partitions: whatever names other replicas for one, the map or a request, comes
      * from a file that was changed by hand, and is refused whatever its epoch. */
     bool fixed_replicas;

@@ -291,6 +291,7 @@ enum quo_status quo_access_parse(const char *path, struct quo_slice bytes, struc
     }
     for (size_t i = 0; i < sizeof sha256; i++)
         snprintf(file->access.sha256 + 2 * i, 3, "%02x", sha256[i]);
+    file->access.digest = quo_get_u64(sha256);
     config_init(&file->config);
     if (!parse_access_file(&r, bytes)) {
         quo_access_free(&file->access);

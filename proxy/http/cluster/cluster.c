@@ -107,6 +107,7 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
         fill_proxy_view(http, i, &ret->listed[i]);
     for (uint32_t i = 0; i < map->namespace_count; i++)
         ret->bytes[i] = quo_usages_get_namespace_size(&shared->usages, map, &map->namespaces[i]);
+    ret->wall_s = quo_wall_ms(http->env) / 1000;
     ret->due_epoch = shared->monitor.due_epoch;
     ret->stalled_s =
         progress_us != 0 && now_us > progress_us ? (now_us - progress_us) / 1000000 : 0;

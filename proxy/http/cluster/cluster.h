@@ -164,6 +164,7 @@ struct quo_overview {
     struct quo_listed_proxy listed[QUO_PROXIES_MAX]; /* By index in the map. */
     struct quo_trial_result trial;                   /* This proxy has just tried it. */
     uint32_t due_epoch;                              /* Every process should have this map. */
+    uint64_t wall_s;                                 /* The time, in seconds since 1970. */
     uint64_t stalled_s; /* For how long the plan, if there is one, has made no progress. */
     uint64_t bytes[QUO_NAMESPACES_MAX]; /* The space of each namespace, by index in the map. */
 };

@@ -48,6 +48,18 @@ static const struct quo_proxy_facts *next_proxy_report(const struct quo_overview
     for (const struct quo_proxy_facts *proxy = next_proxy_report(overview, NULL); (proxy) != NULL; \
          (proxy) = next_proxy_report(overview, proxy))
 
+uint32_t quo_overview_list_proxy_reports(const struct quo_overview *overview,
+                                         struct quo_proxy_report ret[QUO_PROXIES_MAX + 1])
+{
+    uint32_t count = 0;
+
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        ret[count++] = (struct quo_proxy_report){proxy_label(proxy), proxy->values};
+    }
+    return count;
+}
+
 static const struct quo_proxy_facts *find_proxy_report(const struct quo_overview *overview,
                                                        uint32_t listed)
 {

@@ -421,6 +421,7 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
             overview->state_service != NULL ? "another etcd than this one"
                                             : "etcd, and this one does not");
     quo_troubles_add_for_nodes_and_proxies(troubles, overview);
+    quo_troubles_add_for_security(troubles, overview);
     add_quota_troubles(troubles, overview);
     if (overview->shortage.partitions == 0) /* Otherwise the lost quorum is the cause. */
         add_stuck_keys_trouble(troubles, overview);

@@ -1,4 +1,4 @@
-/* The list of troubles that overview_text.c and overview_processes.c fill. Pure. */
+/* The list of troubles that the files overview_*.c fill. Pure. */
 #ifndef QUORATE_HTTP_CLUSTER_TROUBLES_H
 #define QUORATE_HTTP_CLUSTER_TROUBLES_H
 
@@ -37,6 +37,19 @@ void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
                                             const struct quo_overview *overview);
 void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
                                             const struct quo_overview *overview);
+
+/* Adds access rules and session keys that differ, failed reloads, and certificates that expire. */
+void quo_troubles_add_for_security(struct quo_troubles *troubles,
+                                   const struct quo_overview *overview);
+
+/* A proxy's latest report, and the name by which operators know that proxy. */
+struct quo_proxy_report {
+    const char *label;
+    const uint64_t *values; /* By enum quo_fact. */
+};
+/* Lists them, this proxy's first. Returns their number. */
+uint32_t quo_overview_list_proxy_reports(const struct quo_overview *overview,
+                                         struct quo_proxy_report ret[QUO_PROXIES_MAX + 1]);
 
 /* Sets `why_not_stop`, if it is empty, while a process has run too briefly to be judged. */
 void quo_troubles_await_started_processes(struct quo_troubles *troubles,

@@ -53,6 +53,9 @@ struct quo_http_sources {
     const struct quo_tls *tls;          /* NULL without TLS for clients. */
     const struct quo_member_tls *links; /* NULL without TLS to nodes and proxies. */
     struct quo_http_open open;
+    /* These are values of enum quo_fact. The atomic ones change while the loops run. */
+    uint64_t session_digest;
+    _Atomic uint64_t access_digest;
     struct {
         const struct quo_service_stats *service;
         const struct quo_net_stats *net;

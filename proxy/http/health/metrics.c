@@ -4,6 +4,7 @@
 #include "proxy/http/health/health.h"
 #include "quorate/member_tls.h"
 #include "quorate/own_namespace.h"
+#include "quorate/reload.h"
 
 #define NODE_LABELS_MAX (QUO_NAME_MAX + 64u)
 
@@ -345,6 +346,19 @@ static void add_namespace_quorum_gauges(const struct quo_http_sources *sources,
     }
 }
 
+static void add_security_digests(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    char labels[64];
+
+    quo_metric_head(
+        text, "quo_security_info", "gauge",
+        "Always 1; the labels are digests of the access file (00000001 without one) and "
+        "of the session key, which should be the same at all proxies.");
+    snprintf(labels, sizeof labels, "access=\"%08x\",session_key=\"%08x\"",
+             (unsigned)quo_counted(&sources->access_digest), (unsigned)sources->session_digest);
+    quo_metric_value(text, "quo_security_info", labels, 1);
+}
+
 static void add_open_access_gauges(const struct quo_http_open *open, struct quo_text *text)
 {
     static const char metric[] = "quo_open";
@@ -420,6 +434,8 @@ void quo_http_render_metrics(const struct quo_http_sources *sources, const struc
     add_proxy_gauges(sources, text);
     add_namespace_quorum_gauges(sources, map, text);
     add_open_access_gauges(&sources->open, text);
+    add_security_digests(sources, text);
+    quo_reload_render_metric(text, "quo_reload_failed");
     add_node_link_gauges(sources, map, env, text);
     add_status_code_counters(sources, text);
     add_http2_flood_counters(sources, text);

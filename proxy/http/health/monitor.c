@@ -3,6 +3,9 @@
 #include <stdio.h>
 
 #include "api/map/io/program_map.h"
+#include "quorate/member_tls.h"
+#include "quorate/reload.h"
+#include "quorate/tls.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define SETTLE_US (QUO_MONITOR_SETTLE_S * SECOND_US)
@@ -94,6 +97,17 @@ void quo_monitor_run_trial_reads_if_failing(struct quo_monitor *monitor,
         monitor->is_trying = false;
 }
 
+static void get_security_facts(const struct quo_http_sources *sources, uint64_t ret[QUO_FACTS])
+{
+    ret[QUO_FACT_ACCESS] = sources->access_digest;
+    ret[QUO_FACT_SESSION_KEY] = sources->session_digest;
+    ret[QUO_FACT_NOT_RELOADED] = quo_reload_failures();
+    if (sources->tls != NULL)
+        ret[QUO_FACT_HTTPS_END_S] = (uint64_t)quo_tls_expires(sources->tls);
+    if (sources->links != NULL)
+        ret[QUO_FACT_LINKS_END_S] = (uint64_t)quo_member_tls_earliest_expiry(sources->links);
+}
+
 void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,
                                       const struct quo_http_sources *sources,
                                       const struct quo_sights *sights, const struct quo_map *map,
@@ -124,6 +138,7 @@ void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,
         ret->values[QUO_FACT_UNREACHED]++;
         ret->values[QUO_FACT_UNREACHED_FIRST] = map->nodes[i].replica;
     }
+    get_security_facts(sources, ret->values);
     snprintf(ret->build, sizeof ret->build, "%s", sources->build);
     snprintf(ret->name, sizeof ret->name, "%s", sources->name);
 }

@@ -58,8 +58,16 @@ enum quo_fact {
     /* The id of a node that has another map of the same epoch, or 0. */
     QUO_FACT_MAP_DIFFERS = QUO_FACT_FAILED + QUO_TRIAL_KINDS,
     QUO_FACT_IGNORES_FILE, /* It has refused its map file at its start. */
+    /* Release 0.4.1 and earlier ones do not send the rest, which then is 0. */
+    QUO_FACT_ACCESS,       /* A digest of its access file, or QUO_NO_ACCESS_FILE. */
+    QUO_FACT_SESSION_KEY,  /* A digest of that key. */
+    QUO_FACT_NOT_RELOADED, /* The result of quo_reload_failures. */
+    QUO_FACT_HTTPS_END_S,  /* When its certificates expire, in seconds since 1970, or 0. */
+    QUO_FACT_LINKS_END_S,
     QUO_FACTS,
 };
+
+#define QUO_NO_ACCESS_FILE 1u
 
 struct quo_proxy_facts {
     char address[QUO_TRAFFIC_TEXT_MAX + 1]; /* Its machine's name, and its port for clients. */

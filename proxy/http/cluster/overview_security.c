@@ -1,0 +1,131 @@
+/* This file judges the processes' access rules, session keys, certificates and reloads. */
+#include <stdio.h>
+
+#include "proxy/http/cluster/troubles.h"
+#include "proxy/text/amount.h"
+#include "quorate/reload.h"
+
+/* Tools that renew certificates usually do so 30 days ahead, and get time to try again. */
+#define EXPIRY_TOLD_S (UINT64_C(14) * 86400)
+#define WHO_MAX (QUO_TRAFFIC_TEXT_MAX + sizeof "Proxy ")
+
+/* Returns a proxy that disagrees with the first, or NULL. Earlier releases report 0. */
+static const struct quo_proxy_report *find_differing_proxy(const struct quo_proxy_report *proxies,
+                                                           uint32_t count, enum quo_fact fact)
+{
+    for (uint32_t i = 1; i < count; i++) {
+        if (proxies[i].values[fact] != 0 && proxies[i].values[fact] != proxies->values[fact])
+            return &proxies[i];
+    }
+    return NULL;
+}
+
+/* None of these forbids a stop, because restarting the proxies one by one is how they end. */
+static void add_difference_troubles(struct quo_troubles *troubles,
+                                    const struct quo_proxy_report *proxies, uint32_t count)
+{
+    const struct quo_proxy_report *other = find_differing_proxy(proxies, count, QUO_FACT_ACCESS);
+    bool is_any_open = false;
+
+    for (uint32_t i = 0; other != NULL && i < count; i++) {
+        if (proxies[i].values[QUO_FACT_ACCESS] != QUO_NO_ACCESS_FILE)
+            continue;
+        is_any_open = true;
+        quo_troubles_add_safe_to_stop(
+            troubles,
+            "Proxy %s lets anybody do everything, while others have an access file. Give it the "
+            "setting access, and restart it.",
+            proxies[i].label);
+    }
+    if (other != NULL && !is_any_open)
+        quo_troubles_add_safe_to_stop(
+            troubles,
+            "Proxies %s and %s use different access files, so a removed token may still work. Give "
+            "all proxies the same file, and reload them.",
+            proxies->label, other->label);
+    other = find_differing_proxy(proxies, count, QUO_FACT_SESSION_KEY);
+    if (other != NULL)
+        quo_troubles_add_safe_to_stop(
+            troubles,
+            "Proxies %s and %s have different session keys, so each refuses the other's sessions. "
+            "Give all proxies the same session_key, and restart those that had another.",
+            proxies->label, other->label);
+}
+
+/* A process would not start with a file that it cannot reload, so nothing should be stopped. */
+static void add_reload_troubles(struct quo_troubles *troubles, const char *who, uint64_t failures)
+{
+    static const char *const parts[][2] = {
+        [QUO_RELOAD_SETTINGS] = {"settings", "settings.not_reloaded"},
+        [QUO_RELOAD_MAP] = {"map file", "map.not_taken"},
+        [QUO_RELOAD_LINKS] = {"certificate for links", "tls.not_reloaded"},
+        [QUO_RELOAD_HTTPS] = {"certificate for HTTPS", "tls.not_reloaded"},
+        [QUO_RELOAD_ACCESS] = {"access file", "access.not_reloaded"},
+    };
+
+    if (failures == QUO_GAUGE_UNKNOWN)
+        return;
+    for (size_t part = 0; part < QUO_COUNT(parts); part++) {
+        if ((failures >> part & 1) != 0)
+            quo_troubles_add(
+                troubles,
+                "%s could not reload its %s, and still uses what it had. Correct what %s in its "
+                "log names, and reload it again.",
+                who, parts[part][0], parts[part][1]);
+    }
+    if ((failures >> QUO_RELOAD_RESTART & 1) != 0)
+        quo_troubles_add_safe_to_stop(
+            troubles,
+            "%s has a changed security setting that a reload does not apply; settings.not_applied "
+            "in its log names it. Restart it.",
+            who);
+}
+
+/* Open links outlive their certificates, but a process that restarts could open no new ones. */
+static void add_expiry_trouble(struct quo_troubles *troubles, const char *who, bool is_for_links,
+                               uint64_t end_s, uint64_t now_s)
+{
+    const bool has_expired = end_s <= now_s;
+    char span[QUO_AMOUNT_TEXT_MAX], text[QUO_TROUBLE_MAX];
+
+    if (end_s == 0 || end_s > now_s + EXPIRY_TOLD_S)
+        return;
+    snprintf(text, sizeof text,
+             "%s has a certificate for %s that %s %s%s. Renew it and reload, as "
+             "deploy/docs/tls.md says.",
+             who, is_for_links ? "links" : "HTTPS", has_expired ? "expired" : "expires in",
+             quo_format_duration(has_expired ? now_s - end_s : end_s - now_s, span),
+             has_expired ? " ago" : "");
+    troubles->fails |= has_expired && !is_for_links;
+    if (has_expired)
+        quo_troubles_add(troubles, "%s", text);
+    else
+        quo_troubles_add_safe_to_stop(troubles, "%s", text);
+}
+
+void quo_troubles_add_for_security(struct quo_troubles *troubles,
+                                   const struct quo_overview *overview)
+{
+    struct quo_proxy_report proxies[QUO_PROXIES_MAX + 1];
+    const uint32_t count = quo_overview_list_proxy_reports(overview, proxies);
+    char who[WHO_MAX];
+
+    for (uint32_t i = 0; i < count; i++) {
+        const uint64_t *values = proxies[i].values;
+
+        snprintf(who, sizeof who, "Proxy %s", proxies[i].label);
+        add_reload_troubles(troubles, who, values[QUO_FACT_NOT_RELOADED]);
+        add_expiry_trouble(troubles, who, false, values[QUO_FACT_HTTPS_END_S], overview->wall_s);
+        add_expiry_trouble(troubles, who, true, values[QUO_FACT_LINKS_END_S], overview->wall_s);
+    }
+    add_difference_troubles(troubles, proxies, count);
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        const uint64_t *gauges = overview->nodes[i].gauges;
+        const char *name = overview->map->nodes[i].name;
+
+        if (!quo_overview_has_node(overview, i) || overview->nodes[i].state == QUO_NODE_SILENT)
+            continue;
+        add_reload_troubles(troubles, name, gauges[QUO_GAUGE_NOT_RELOADED]);
+        add_expiry_trouble(troubles, name, true, gauges[QUO_GAUGE_LINKS_END_S], overview->wall_s);
+    }
+}
