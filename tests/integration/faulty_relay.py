@@ -46,8 +46,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def relay(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        is_preflight = self.command == "OPTIONS"
-        fault = None if is_preflight else self.server.take_fault(self)
+        is_aside = self.command == "OPTIONS" or self.path == "/livez"
+        fault = None if is_aside else self.server.take_fault(self)
         self.close_connection = fault is not None
         if fault == "request-lost":
             return
@@ -88,7 +88,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
 
 class FaultyRelay(http.server.ThreadingHTTPServer):
-    """`requests`: method, target and headers of each since plan(), but a browser's preflights."""
+    """`requests`: method, target and headers of each since plan(), but preflights and probes."""
 
     request_queue_size = 128
 

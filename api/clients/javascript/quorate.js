@@ -24,6 +24,11 @@ const ATTEMPT = 30000; // an attempt gets half of the time that is left, but at 
 // No attempt begins with less time than this, or than a tenth of the timeout if that is less. It
 // would time out, and turn a call that is known to have failed into one whose outcome is unknown.
 const ATTEMPT_MIN = 100;
+// After this time without an answer, a proxy is asked for a sign of life. If it gives none in the
+// same time again, the others are asked too, and it is left if one of them answers first.
+const QUIET = 350;
+const LOOK = 50; // how often a request that waits looks at the result of that
+const PROBE_TIMEOUT = 2000;
 const TIMER_MAX = 2 ** 31 - 1; // setTimeout() treats anything longer as 1 ms
 const WAIT_SECONDS = 50; // this is below the usual idle timeout of load balancers
 const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, in addition to any Retry-After
@@ -215,6 +220,7 @@ class Call {
     isKeyOptional = false; // the write may go on without its Idempotency-Key
     isOnce = false; // the write must not be sent again if an attempt may have taken effect
     doubt = null; // the error of an earlier attempt that may have taken effect
+    departures = 0; // how many silent proxies it has left
 
     /* `names` lists the options that the method takes. A null option counts as not given. */
     constructor(options, names, timeout) {
@@ -238,6 +244,7 @@ class Call {
 
     restart(wait = 0) {
         this.end = performance.now() + this.timeout + wait;
+        this.departures = 0;
     }
 
     left() {
@@ -354,6 +361,7 @@ export class Quorate {
     #lostSession = null;
     #namespaces = new Map();
     #namespacesEnd = 0;
+    #probes = new Map(); // the last one of each proxy, by its URL
     #calls = 0;
     #waiting = new Set(); // functions that begin the calls which wait for their turn
 
@@ -932,6 +940,7 @@ export class Quorate {
     async #sendLines(lines, call) {
         call.isOnce = lines.some((line) => line.isOnce);
         call.doubt = null;
+        const hasKeys = lines.every((line) => !line.isWrite || 'idempotency-key' in line.members);
         let answers, token;
         try {
             await this.#joinSession(lines[0].namespace, lines[0].key, lines, call);
@@ -939,7 +948,8 @@ export class Quorate {
             const body = lines.map((line) =>
                 `${JSON.stringify({ 'session-token': token, ...line.members })}\n`).join('');
             answers = linesOf(await this.#run({ method: 'POST', path: '/v1/batch', isWrite: true,
-                headers: { 'Content-Type': 'application/x-ndjson' }, body }, call), lines.length);
+                headers: { 'Content-Type': 'application/x-ndjson' }, body, hasKeys }, call),
+            lines.length);
         } catch (thrown) {
             const error = thrown === call.options.signal?.reason ?
                 recast(cancelled(thrown), 'not-applied') : thrown;
@@ -1249,10 +1259,14 @@ export class Quorate {
         const { target, patience, parameters } = attemptOf(request, left);
         const [path, message] = request.line ? asBatch({ ...request.line, ...parameters }, headers) :
             [target, { method: request.method, headers, body: request.body }];
+        // The silent proxy may still carry out the request, so a repetition has to be harmless.
+        const mayLeave = (!request.isWrite || call.key || request.hasKeys) && !request.wait &&
+            call.departures < this.#urls.length - 1;
         let error;
         try {
             let answer = await this.#exchange(url + path,
-                { ...message, cache: 'no-store', redirect: 'manual' }, patience, call);
+                { ...message, cache: 'no-store', redirect: 'manual' }, patience, call,
+                mayLeave ? url : null);
             // A load balancer may replace the id, so only one from this library shows a mix-up.
             const itsId = answer.headers.get('Request-Id');
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
@@ -1275,11 +1289,46 @@ export class Quorate {
         throw error;
     }
 
-    /* Sends a request and reads the answer. It gives up if nothing arrives for `patience`. */
-    async #exchange(target, options, patience, call) {
+    /* Returns a recent request for /livez, which a proxy answers at once however slow the cluster
+     * is. All requests that wait share it. */
+    #probe(url) {
+        const last = this.#probes.get(url);
+        if (last && performance.now() <= last.ended + QUIET)
+            return last;
+        const probe = { began: performance.now(), ended: Infinity, isAlive: false };
+        this.#probes.set(url, probe);
+        this.#exchange(`${url}/livez`, { cache: 'no-store', redirect: 'manual' }, PROBE_TIMEOUT,
+            new Call({}, [], PROBE_TIMEOUT), null)
+            .then(({ status }) => status === 200, () => false)
+            .then((isAlive) => Object.assign(probe, { ended: performance.now(), isAlive }));
+        return probe;
+    }
+
+    /* Another proxy has to answer first, or else a slow network would look like silence. */
+    #isSilent(url) {
+        const own = this.#probe(url), overdue = own.began + QUIET;
+        return own.ended === Infinity && performance.now() > overdue &&
+            this.#urls.filter((other) => other !== url).map((other) => this.#probe(other))
+                .some((probe) => probe.isAlive && probe.began >= overdue);
+    }
+
+    /* Sends a request and reads the answer. It gives up if nothing arrives for `patience`, or if
+     * the proxy at `watched`, which may be null, falls silent. */
+    async #exchange(target, options, patience, call, watched) {
         const controller = new AbortController();
-        let forget = () => {};
+        let forget = () => {}, nextLook;
+        const look = () => {
+            if (this.#isSilent(watched)) {
+                call.departures++;
+                controller.abort(new Error('it has fallen silent'));
+            } else {
+                nextLook = setTimeout(look, LOOK);
+            }
+        };
         const waitOn = () => {
+            clearTimeout(nextLook);
+            if (watched)
+                nextLook = setTimeout(look, QUIET);
             forget();
             forget = call.watch(Math.min(patience, call.left()),
                 () => controller.abort(new Error('it did not answer in time')));
@@ -1300,6 +1349,7 @@ export class Quorate {
             controller.abort();
             throw error;
         } finally {
+            clearTimeout(nextLook);
             forget();
         }
     }

@@ -24,6 +24,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
+import functools
 import http.client
 import io
 import itertools
@@ -32,6 +33,7 @@ import numbers
 import os
 import random
 import re
+import selectors
 import socket
 import ssl
 import threading
@@ -52,6 +54,10 @@ ATTEMPT_SECONDS = 30.0  # an attempt gets half of the time that is left, but at 
 # No attempt begins with less time than this, or than a tenth of the timeout if that is less. It
 # would time out, and turn a call that is known to have failed into one whose outcome is unknown.
 ATTEMPT_MIN_SECONDS = 0.1
+# After this time without an answer, a proxy is asked for a sign of life. If it gives none in the
+# same time again, the others are asked too, and it is left if one of them answers first.
+QUIET_SECONDS = 0.35
+LOOK_SECONDS = 0.05  # how often a request that waits looks at the result of that
 WAIT_SECONDS = 50  # this is below the usual idle timeout of load balancers
 STOP_SECONDS = 0.2  # how often a follower that waits checks whether it was closed
 PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, in addition to any Retry-After
@@ -393,7 +399,8 @@ class _Request:
     """An HTTP request. `namespace` is set if it takes a level and session tokens, and `is_timed` if
     it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. With
     `is_for_token`, any answer that carries a session token counts as success. An atomic batch
-    has no namespace, but takes tokens: it `joins` the session by reading this namespace and key."""
+    has no namespace, but takes tokens: it `joins` the session by reading this namespace and key.
+    `has_keys` marks a batch in which every write has its own Idempotency-Key."""
 
     method: str
     path: str
@@ -406,6 +413,7 @@ class _Request:
     is_timed: bool = False
     wait: int = 0
     is_for_token: bool = False
+    has_keys: bool = False
     joins: Optional[Tuple[str, object]] = None
 
     def attempt(self, left: float) -> Tuple[str, float]:
@@ -434,6 +442,8 @@ class _Call:
     is_key_given  the caller has chosen it, and may have sent the write before
     is_once  the write must not be sent again if an attempt may have taken effect
     doubt    the error of an earlier attempt that may have taken effect
+    is_silent  says whether the proxy of this attempt has fallen silent; may be None
+    departures  how many silent proxies the call has left
     """
 
     def __init__(self, timeout: float, on_receipt: OnReceipt, key: object = None) -> None:
@@ -444,10 +454,12 @@ class _Call:
         self.key = None if key is None else _idempotency_key(key)
         self.is_key_given, self.is_once = key is not None, False
         self.doubt: Optional[QuorateError] = None
+        self.is_silent: Optional[Callable[[float], bool]] = None
         self.restart()
 
     def restart(self, wait: float = 0) -> None:
         self.end = time.monotonic() + self.timeout + wait
+        self.departures = 0
 
     def left(self) -> float:
         if self.stop and self.stop.is_set():
@@ -464,10 +476,14 @@ class _Call:
             raise _Stopped()
 
     def slices(self, seconds: float) -> Iterator[float]:
-        """Splits a wait into timeouts that are short enough to notice a follower's close()."""
-        end = time.monotonic() + seconds
-        while (left := min(end - time.monotonic(), self.left())) > 0:
-            yield min(left, STOP_SECONDS) if self.stop else left
+        """Splits a wait into timeouts that are short enough to notice a follower's close(), or a
+        silent proxy. For that it raises TimeoutError."""
+        began = time.monotonic()
+        while (left := min(began + seconds - time.monotonic(), self.left())) > 0:
+            if self.is_silent and self.is_silent(began):
+                self.departures += 1
+                raise TimeoutError("it has fallen silent")
+            yield min(left, LOOK_SECONDS if self.is_silent else STOP_SECONDS if self.stop else left)
 
     def tell(self, receipt: Optional[Receipt]) -> None:
         if receipt and self._on_receipt:
@@ -513,7 +529,7 @@ class _Backoff:
         return retry_after + pause * random.uniform(0.5, 1)
 
 
-class _Reader(io.RawIOBase):
+class _Wire(io.RawIOBase):
     """Wraps a socket for http.client, and enforces the call's deadline. A plain socket's timeout
     would start again with every byte."""
 
@@ -528,16 +544,42 @@ class _Reader(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int:
+        count = self.wait_for(self._sock.recv_into, buffer)
+        self.has_ended = count == 0
+        return count
+
+    def send(self, data: bytes) -> None:
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self.wait_for(self._sock.send, rest):]
+
+    def wait_for(self, step: Callable[..., _T], *arguments: Any) -> _T:
         for seconds in self._call.slices(self._seconds):
             self._sock.settimeout(seconds)
             try:
-                count = self._sock.recv_into(buffer)
-                self.has_ended = count == 0
-                return count
+                return step(*arguments)
             except socket.timeout as error:
                 if error.errno:  # the connection has timed out, not this wait
                     raise
         raise TimeoutError("it did not answer in time")
+
+
+class _Probe:
+    """Asks a proxy for /livez, which it answers at once however slow the cluster is. `ended` is
+    the time of the answer or of an error, and infinite until then."""
+
+    def __init__(self, proxy: _Proxy) -> None:
+        self.began, self.ended, self.is_alive = time.monotonic(), float("inf"), False
+        with contextlib.suppress(RuntimeError):  # no thread can start while the program exits
+            _in_thread(self._ask, proxy)
+
+    def _ask(self, proxy: _Proxy) -> None:
+        call = _Call(2 * CONNECT_SECONDS, None)
+        with contextlib.suppress(_NotSent, OSError, http.client.HTTPException):
+            answer = proxy.exchange(_Request("GET", "/livez"), call.timeout,
+                                    {"Connection": "close"}, call)
+            self.is_alive = answer.status == 200
+        self.ended = time.monotonic()
 
 
 class _Proxy:
@@ -548,6 +590,25 @@ class _Proxy:
         self._context = context if url.scheme == "https" else None
         self._idle: Deque[Tuple[float, socket.socket]] = collections.deque()
         self._lookup: Optional[concurrent.futures.Future[Any]] = None
+        self._probe: Optional[_Probe] = None
+        self._probe_lock = threading.Lock()
+
+    def probe(self) -> _Probe:
+        """Returns a recent probe. All requests that wait share it."""
+        with self._probe_lock:
+            if not self._probe or time.monotonic() > self._probe.ended + QUIET_SECONDS:
+                self._probe = _Probe(self)
+            return self._probe
+
+    def is_silent(self, proxies: List[_Proxy], waiting_since: float) -> bool:
+        """Another proxy has to answer first, or else a slow network would look like silence."""
+        if time.monotonic() < waiting_since + QUIET_SECONDS:
+            return False
+        own = self.probe()
+        overdue = own.began + QUIET_SECONDS
+        others = (other.probe() for other in proxies if other is not self)
+        return overdue < time.monotonic() < own.ended and \
+            any(probe.is_alive and probe.began >= overdue for probe in others)
 
     def close(self) -> None:
         while idle := self._take_idle():
@@ -582,15 +643,17 @@ class _Proxy:
                 break
             try:
                 sock = socket.socket(family, kind, protocol)
-                sock.settimeout(limit)
-                sock.connect(address)
+                _connect_socket(sock, address, call.slices(limit))
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                return self._context.wrap_socket(sock, server_hostname=self._parts.hostname) \
-                    if self._context else sock
-            except OSError as error:
+                if self._context:
+                    sock = self._context.wrap_socket(sock, server_hostname=self._parts.hostname,
+                                                     do_handshake_on_connect=False)
+                    _Wire(sock, limit, call).wait_for(sock.do_handshake)
+                return sock
+            except (OSError, _Stopped) as error:
                 if sock:
                     sock.close()
-                if isinstance(error, ssl.SSLError):
+                if isinstance(error, (ssl.SSLError, _Stopped)):
                     raise
                 failure = error
         raise failure
@@ -622,16 +685,15 @@ class _Proxy:
         sock = self._connection(request.is_write and call.is_once, seconds, call)
         is_kept = False
         try:
-            sock.settimeout(max(min(seconds, call.left()), 0.001))
+            wire: Any = _Wire(sock, seconds, call)
             try:
-                sock.sendall(head.encode("latin-1") + (request.body or b""))
+                wire.send(head.encode("latin-1") + (request.body or b""))
             except (ConnectionError, ssl.SSLEOFError):
                 pass  # the proxy refuses a large body before its end, and its answer says so
-            reader: Any = _Reader(sock, seconds, call)
-            with http.client.HTTPResponse(reader, method=request.method) as response:
+            with http.client.HTTPResponse(wire, method=request.method) as response:
                 response.begin()
                 # http.client mistakes a closed connection for the end of the headers.
-                if reader.has_ended:
+                if wire.has_ended:
                     raise http.client.HTTPException("the answer ends within its head")
                 body = _read_body(response)
             # A load balancer may replace the id, so only one from this library shows a mix-up.
@@ -647,6 +709,18 @@ class _Proxy:
         _restore_etag(request.method, response)
         return _Answer(response.status, response.headers, body,
                        _receipt(response.headers["Consistency-Receipt"]))
+
+
+def _connect_socket(sock: socket.socket, address: Any, slices: Iterable[float]) -> None:
+    sock.setblocking(False)
+    with contextlib.suppress(BlockingIOError):
+        sock.connect(address)
+    with selectors.DefaultSelector() as selector:
+        selector.register(sock, selectors.EVENT_WRITE)
+        if not any(selector.select(seconds) for seconds in slices):
+            raise TimeoutError("timed out")
+    if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+        raise OSError(code, os.strerror(code))
 
 
 def _is_open(sock: socket.socket) -> bool:
@@ -1395,6 +1469,7 @@ class Quorate:
     def _send_lines(self, lines: List[_Line], call: _Call) -> List[_Line]:
         """Sends the lines as one batch, and returns those that should be sent again."""
         call.is_once, call.doubt = any(line.is_once for line in lines), None
+        has_keys = all(not line.is_write or "idempotency-key" in line.members for line in lines)
         tokens: List[str] = []
         try:
             self._join_session(lines[0].namespace, lines[0].key, lines, call)
@@ -1403,7 +1478,7 @@ class Quorate:
             answers = _lines_of(self._run(_Request(
                 "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
                 b"".join(_json({**session, **line.members}) + b"\n" for line in lines),
-                is_write=True), call), len(lines))
+                is_write=True, has_keys=has_keys), call), len(lines))
         except QuorateError as error:
             later = {"retry-after": f"{error._retry_after:g}"} if error._retry_after else {}
             answers = [{"status": error.status, "outcome": error.outcome, **later,
@@ -1631,6 +1706,10 @@ class Quorate:
                              "The request was not sent.", "Give the call a longer timeout.")
         place = self._rotation.current
         proxy = self._proxies[place]
+        # The silent proxy may still carry out the request, so a repetition has to be harmless.
+        may_leave = (not request.is_write or call.key or request.has_keys) and \
+            not request.wait and call.departures < len(self._proxies) - 1
+        call.is_silent = functools.partial(proxy.is_silent, self._proxies) if may_leave else None
         try:
             answer = proxy.exchange(request, left, headers, call)
         except _NotSent as error:
