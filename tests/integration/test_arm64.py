@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 # labels: integration night clock
-"""The programs are cross-compiled for arm64, and do the main job and open the data of all releases
-under qemu. That shows no faults of memory order: qemu keeps that of the machine below it."""
+"""The programs are cross-compiled for arm64, and under qemu do the main job, serve every route and
+open the data of all releases. That shows no faults of memory order: qemu keeps that of the machine
+below it."""
+import errno
 import os
 import pathlib
 import platform
 import shlex
 import shutil
 import sys
+import tempfile
 import unittest
 
 import other_systems
@@ -16,6 +19,19 @@ from first_release import PROGRAMS, call, compile_in
 
 TRIPLET = "aarch64-linux-gnu"
 FOLDER = BIN / "arm64"
+PRINT_SIZES = """#include <stdio.h>
+#include "proxy/http/pages/files.h"
+int main(void) { printf("%zu %zu", quo_index_page_html().len, quo_openapi_document().len); }
+"""
+TIMED_WAIT = """#include <pthread.h>
+#include <stdio.h>
+int main(void) {
+    static pthread_cond_t never = PTHREAD_COND_INITIALIZER;
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&lock);
+    printf("%d", pthread_cond_timedwait(&never, &lock, &(struct timespec){1, 0}));
+}
+"""
 
 
 def make_libraries() -> pathlib.Path:
@@ -54,9 +70,32 @@ class Arm64(unittest.TestCase):
                                   f"LD_LIBRARY_PATH={libraries}", str(build / program)])
             (FOLDER / program).write_text(f'#!/bin/sh\nexec {command} "$@"\n')
             (FOLDER / program).chmod(0o755)
-        for test in ("test_main_job.py", "test_first_release.py"):
-            print(test, call(sys.executable, pathlib.Path(__file__).with_name(test),
+        for test, *cases in (["test_main_job.py"], ["test_first_release.py"],
+                             ["test_access.py", "Rights.test_every_operation"]):
+            print(test, call(sys.executable, pathlib.Path(__file__).with_name(test), *cases,
                              QUORATE_BIN=str(FOLDER), QUORATE_PATIENCE="4"))
+
+    def run_program(self, source, *files):
+        """Compiles it with the optimisation of a release, and returns what it prints."""
+        other_systems.require(f"{TRIPLET}-gcc", "qemu-aarch64-static")
+        gcc = [f"{TRIPLET}-gcc", "-O3", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/include"]
+        with tempfile.TemporaryDirectory() as folder:
+            pathlib.Path(folder, "main.c").write_text(source)
+            call(*gcc, "-shared", "-o", f"{folder}/clock.so", ROOT / "tests/support/clock.c")
+            call(*gcc, "-ffunction-sections", "-Wl,--gc-sections", "-o", f"{folder}/main",
+                 f"{folder}/main.c", *files)
+            return call("qemu-aarch64-static", "-L", f"/usr/{TRIPLET}", "-E",
+                        f"LD_PRELOAD={folder}/clock.so", f"{folder}/main")
+
+    def test_the_embedded_files_are_whole(self):
+        pages = ROOT / "proxy/http/pages"
+        printed = self.run_program(PRINT_SIZES, pages / "files.c")
+        self.assertEqual(list(map(int, printed.split())),
+                         [sum(part.stat().st_size for part in pages.glob("browser/*")),
+                          (ROOT / "api/http/openapi.yaml").stat().st_size])
+
+    def test_the_clock_of_tests_lets_a_wait_time_out(self):
+        self.assertEqual(int(self.run_program(TIMED_WAIT)), errno.ETIMEDOUT)
 
 
 if __name__ == "__main__":
