@@ -65,7 +65,8 @@ class Examples(ClusterTest):
         said = re.search(r"^```\n(.*?)^```", OTHER_LANGUAGES.read_text(), re.S | re.M)[1]
         self.client.put("stock", b"42")
         self.relay.plan(["contention", None, None, "silence-in-body"])
-        self.assertEqual(self.call(*command), said)
+        self.assertEqual(self.call(*command, QUORATE_TOKEN="secret"), said)
+        self.assertIn("Authorization: Bearer secret", self.relay.requests[-1])
         self.client.put("stock", b"0")
         self.assertIn("/problems/counter-bound", self.call(*command))
 
