@@ -186,7 +186,7 @@ quo_layer(quo_http_collections proxy/http/collections DEPENDS quo_http_server qu
 quo_layer(quo_http_batches proxy/http/batches DEPENDS quo_http_keys)
 quo_layer(quo_http_sessions proxy/http/sessions DEPENDS quo_http_server)
 quo_layer(quo_http_snapshots proxy/http/snapshots DEPENDS quo_http_server)
-quo_layer(quo_http_cluster proxy/http/cluster DEPENDS quo_http_server)
+quo_layer(quo_http_cluster proxy/http/cluster DEPENDS quo_http_server quo_access_file)
 quo_layer(quo_http_pages proxy/http/pages DEPENDS quo_http_server)
 # Their bytes are part of the object, by way of the assembler.
 file(GLOB page_parts CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/proxy/http/pages/browser/*)

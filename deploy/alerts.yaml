@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "deploy/docs/install.md says how to renew certificates."
+          description: "deploy/docs/tls.md says how to renew certificates."
       - alert: QuorateRefusesMap
         expr: quo_partitions_refusing_map > 0
         for: 5m
@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: "The proxies of {{ $labels.job }} have different access files or session keys"
           description: "A removed token may still work, or sessions may fail. `quorate status` names the proxies."
+      - alert: QuorateTokensInDoubt
+        expr: quo_tokens_trouble == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} may accept a revoked token, or refuse a valid one"
+          description: "`quorate status` says why, and what to do."
       - alert: QuorateReloadFailed
         expr: quo_reload_failed == 1 or quorate_node_reload_failed == 1
         for: 5m

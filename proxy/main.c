@@ -8,8 +8,9 @@
 #include <unistd.h>
 
 #include "api/runtime/machine.h"
+#include "api/runtime/reload.h"
 #include "made/build_name.h"
-#include "proxy/access/file/access_file.h"
+#include "proxy/program/access_rules.h"
 #include "proxy/program/newest_map.h"
 #include "proxy/program/ports.h"
 #include "proxy/program/settings.h"
@@ -18,7 +19,6 @@
 #include "quorate/exposure.h"
 #include "quorate/log.h"
 #include "quorate/program.h"
-#include "quorate/reload.h"
 #include "quorate/sha256.h"
 #include "quorate/tls.h"
 
@@ -61,28 +61,6 @@ static void read_origins(const struct quo_program *program)
 
     if (quo_origins_parse(settings->cors_origins, &common.origins, why, sizeof why) != QUO_OK)
         quo_program_fail_on_setting(program, "cors_origins", "%s", why);
-}
-
-static void read_access_again(void)
-{
-    struct quo_access *before = common.access, *next;
-    char why[WHY_MAX], quoted[2 * WHY_MAX];
-
-    if (!quo_reload_note(QUO_RELOAD_ACCESS, quo_access_read_file(settings->access, &next, why,
-                                                                 sizeof why) == QUO_OK)) {
-        quo_log(QUO_LOG_ERROR, "access.not_reloaded",
-                "why=%s stays=\"what was read before\""
-                " do=\"correct the file, and send SIGHUP again\"",
-                quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
-        return;
-    }
-    quo_access_inherit_rate_meters(next, before);
-    quo_workers_set_access_rules(next);
-    quo_access_free(before);
-    common.sources.access_digest = next->digest;
-    struct quo_map_snapshot *snapshot = quo_workers_acquire_newest_map();
-    quo_proxy_log_access_rules(next, &snapshot->map);
-    quo_map_snapshot_release(snapshot);
 }
 
 static void read_certificate(const struct quo_program *program)
@@ -237,8 +215,7 @@ static int await_end(const struct quo_program *program, const sigset_t *signals)
         if (common.tls != NULL)
             read_certificate_again();
         quo_program_reload_link_tls(common.links);
-        if (common.access != NULL)
-            read_access_again();
+        quo_access_rules_reload_file();
         quo_notify_reloaded();
     }
     return received;
@@ -280,8 +257,6 @@ int main(int argc, char **argv)
         return 0;
     }
     common.sources.build = QUO_BUILD;
-    common.sources.access_digest =
-        common.access != NULL ? common.access->digest : QUO_NO_ACCESS_FILE;
     common.sources.name = quo_proxy_is_in_map(&common) ? settings->name : "";
     common.sources.loops = choose_loops();
     common.sources.clocks = &common.node_clocks;
@@ -292,7 +267,9 @@ int main(int argc, char **argv)
     look_for_readers(&program);
     if (common.access != NULL || settings->etcd_user[0] != '\0')
         quo_program_keep_memory_private();
+    quo_access_rules_open(&common);
     quo_workers_start(&common);
+    quo_access_rules_follow_cluster();
     quo_log(QUO_LOG_INFO, "proxy.started",
             "host=%s port=%u tls_port=%u loops=%u name=%s release=%s build=%s",
             quo_log_quote(quo_slice_of(settings->listen_host), host, sizeof host), ports.plain,

@@ -9,6 +9,7 @@
 
 #include "api/map/io/program_map.h"
 #include "api/map/keeping.h"
+#include "api/runtime/reload.h"
 #include "made/build_name.h"
 #include "quorate/exposure.h"
 #include "quorate/gauge.h"
@@ -18,7 +19,6 @@
 #include "quorate/map_keeper.h"
 #include "quorate/net.h"
 #include "quorate/program.h"
-#include "quorate/reload.h"
 #include "storage-node/admin/admin.h"
 #include "storage-node/background/background.h"
 #include "storage-node/engine/engine.h"

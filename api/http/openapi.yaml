@@ -195,7 +195,8 @@ info:
     `Authorization: Bearer TOKEN` or, over TLS, by its certificate; if it sends both, the token counts.
     The file gives each identity rights: `read` and `write` for namespaces, or for keys with a certain
     prefix (for timelines, sets and counters: names with that prefix); `watch` for `/metrics` and
-    `/v1/cluster`; `operate` for changes of the cluster. The right to write includes the right to read. A
+    `/v1/cluster`; `operate` for changes of the cluster; `grant` for `/v1/cluster/tokens`.
+    The right to write includes the right to read. A
     listing needs a `prefix` that the right covers. Each line of a batch is checked like a request of its
     own; a `check` needs `write`. Any right to read allows taking and ending snapshots.
     `/v1/namespaces` shows the namespaces that the identity may read. `/`, `/livez`, `/readyz`,
@@ -2538,6 +2539,7 @@ paths:
         '429': {$ref: '#/components/responses/RateExceeded'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
         '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
     head:
       tags: [operation]
       operationId: headNamespaces
@@ -2551,6 +2553,7 @@ paths:
         '429': {$ref: '#/components/responses/RateExceeded'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
         '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
     options:
       tags: [operation]
       operationId: optionsNamespaces
@@ -2778,6 +2781,7 @@ paths:
         '429': {$ref: '#/components/responses/RateExceeded'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
         '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
     head:
       tags: [operation]
       operationId: headMetrics
@@ -3030,6 +3034,7 @@ paths:
         '429': {$ref: '#/components/responses/RateExceeded'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
         '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
     head:
       tags: [operation]
       operationId: headClusterMap
@@ -3043,6 +3048,7 @@ paths:
         '429': {$ref: '#/components/responses/RateExceeded'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
         '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
     options:
       tags: [operation]
       operationId: optionsClusterMap
@@ -3104,6 +3110,142 @@ paths:
     options:
       tags: [operation]
       operationId: optionsEquality
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/cluster/tokens:
+    parameters:
+      - $ref: '#/components/parameters/RequestId'
+    get:
+      tags: [operation]
+      operationId: listTokens
+      summary: The cluster's tokens
+      description: |
+        Needs the right `grant`. Tokens that stand only in access files are not listed. After a change, repeat
+        this request until `unconfirmed` is empty: all known proxies then use the list.
+      responses:
+        '200':
+          description: All tokens, including the revoked ones.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: false
+                required: [tokens, unconfirmed]
+                properties:
+                  tokens:
+                    type: array
+                    items:
+                      type: object
+                      additionalProperties: false
+                      required: [name, sha256, revoked]
+                      properties:
+                        name: {type: string}
+                        sha256: {type: string, pattern: '^[0-9a-f]{64}$'}
+                        revoked: {type: boolean}
+                        rights: {type: string, description: 'In words, and cut at 2 KiB; only for a valid token.'}
+                        rate: {type: integer, description: Requests per second at each proxy.}
+                        rate_bytes: {type: integer, description: Written bytes per second at each proxy.}
+                  unconfirmed:
+                    description: A sentence for each known proxy that has not confirmed this list.
+                    type: array
+                    items: {type: string}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/TokensRefused'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    head:
+      tags: [operation]
+      operationId: headTokens
+      summary: What GET would answer, without the body
+      description: Answers with the status and the headers that GET would, and without a body.
+      responses:
+        '200': {$ref: '#/components/responses/HeadersOfGet'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/TokensRefused'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    post:
+      tags: [operation]
+      operationId: addTokens
+      summary: Adds tokens for all proxies
+      description: |
+        Adds all tokens of the body, or none. The sender needs the right `grant`, every right that it hands out,
+        and those of any identity with the same name or token. Repeating the request is harmless.
+      requestBody:
+        required: true
+        description: The text of an access file, up to 1 MiB. Certificates and `anyone` are left out.
+        content:
+          text/plain:
+            schema: {type: string}
+      responses:
+        '200': {$ref: '#/components/responses/TokensChanged'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/TokensRefused'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
+    options:
+      tags: [operation]
+      operationId: optionsTokens
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/cluster/tokens/{sha256}:
+    parameters:
+      - name: sha256
+        in: path
+        required: true
+        description: The SHA-256 of the token, as the list shows it.
+        schema: {type: string}
+      - $ref: '#/components/parameters/RequestId'
+    delete:
+      tags: [operation]
+      operationId: revokeToken
+      summary: Revokes a token for good
+      description: |
+        The sender needs the right `grant`, and all rights of the token. Repeating the request is harmless.
+      responses:
+        '200': {$ref: '#/components/responses/TokensChanged'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/TokensRefused'}
+        '409': {$ref: '#/components/responses/TokensRefused'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
+    options:
+      tags: [operation]
+      operationId: optionsToken
       summary: Which methods there are
       description: The answer has no body; Allow lists the methods of this path.
       responses:
@@ -5050,6 +5192,8 @@ components:
             - /problems/too-little-room
             - /problems/node-unreachable
             - /problems/release-too-old
+            - /problems/token-refused
+            - /problems/access-off
             - /problems/state-elsewhere
             - /problems/changes-off
             - /problems/kind-mismatch
@@ -5335,6 +5479,30 @@ components:
       description: |
         No such plan is under way (`plan-not-found`), or it names no node of the cluster (`node-unknown`), or no
         namespace (`namespace-not-found`).
+      headers:
+        Request-Id: {$ref: '#/components/headers/Request-Id'}
+        Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+        Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+        Vary: {$ref: '#/components/headers/Vary'}
+      content:
+        application/problem+json:
+          schema: {$ref: '#/components/schemas/Problem'}
+    TokensChanged:
+      description: The nodes have stored the change. Proxies take it over in about a second.
+      headers:
+        Request-Id: {$ref: '#/components/headers/Request-Id'}
+        Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+        Vary: {$ref: '#/components/headers/Vary'}
+      content:
+        application/json:
+          schema:
+            type: object
+            additionalProperties: false
+            required: [tokens]
+            properties:
+              tokens: {type: integer, description: How many tokens the request named.}
+    TokensRefused:
+      description: '`access-off`, `token-refused`, `release-too-old` or `not-found`. Nothing was changed.'
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}

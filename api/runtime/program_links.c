@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/runtime/reload.h"
 #include "quorate/base.h"
 #include "quorate/log.h"
 #include "quorate/program.h"
-#include "quorate/reload.h"
 
 #define WHY_MAX 2048u
 

@@ -1,4 +1,4 @@
-#include "quorate/reload.h"
+#include "api/runtime/reload.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -26,8 +26,8 @@ void quo_reload_render_metric(struct quo_text *text, const char *name)
     char labels[32];
 
     quo_metric_head(text, name, "gauge",
-                    "1 if the last reload could not read that part; for restart, if a changed "
-                    "security setting needs one.");
+                    "Whether the last reload could not read that part; for restart, whether "
+                    "a changed security setting needs one.");
     for (unsigned part = 0; part < QUO_RELOAD_PARTS; part++) {
         snprintf(labels, sizeof labels, "part=\"%s\"", parts[part]);
         quo_metric_value(text, name, labels, quo_reload_failures() >> part & 1);

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/runtime/reload.h"
 #include "quorate/base.h"
 #include "quorate/log.h"
 #include "quorate/program.h"
-#include "quorate/reload.h"
 
 #define WHY_MAX 2048u
 #define NAMES_MAX 512u

@@ -11,6 +11,7 @@ enum quo_state_key {
     QUO_STATE_MAP = 0, /* the newest cluster map, as the text of a map file */
     QUO_STATE_MOVER,   /* the proxy that carries out the current plan */
     QUO_STATE_ID,      /* only in an external service: its id, chosen by its first user */
+    QUO_STATE_TOKENS,  /* only in the nodes: the list of the cluster's tokens */
 };
 
 enum quo_state_result {

@@ -15,6 +15,9 @@
  * QUO_IO_ERROR with a sentence in `why`; the previous map is then still saved. */
 enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text, char *why,
                                    size_t why_size);
+/* Does the same for another file beside it, whose name has at most 59 bytes. */
+enum quo_status quo_kept_file_write(const char *directory, const char *name, struct quo_slice text,
+                                    char *why, size_t why_size);
 
 /* Returns the saved map if the program should start with it instead of `file`; the caller must
  * release it. That is the case if it is a newer map of the same cluster (`why` is then empty), or

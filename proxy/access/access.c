@@ -1,37 +1,47 @@
 #include "proxy/access/access.h"
 
+#include "proxy/access/issued.h"
 #include "quorate/testpoints.h"
 
 const char *quo_refusal_name(enum quo_refusal refusal)
 {
     static const char *const names[QUO_REFUSAL_COUNT] = {
         "none",     "nothing-shown", "malformed-header", "unknown-token", "certificate",
-        "no-right", "rate",
+        "no-right", "rate",          "tokens-unread",
     };
 
     QUO_REQUIRE(refusal < QUO_REFUSAL_COUNT);
     return names[refusal];
 }
 
-/* Returns the token's identity, or NULL. Only hashes are compared, so the time taken reveals
- * nothing about a token. */
-static const struct quo_access_identity *find_identity_by_token(const struct quo_access *access,
-                                                                const uint8_t *sha256)
+/* Only hashes are compared, so the time taken reveals nothing about a token. */
+const void *quo_access_search_hashes(const void *items, uint32_t count, size_t size,
+                                     const uint8_t *sha256)
 {
-    uint32_t low = 0, high = access->token_count;
+    uint32_t low = 0, high = count;
 
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
-        const int order = memcmp(sha256, access->tokens[middle].sha256, QUO_SHA256_SIZE);
+        const uint8_t *item = (const uint8_t *)items + middle * size;
+        const int order = memcmp(sha256, item, QUO_SHA256_SIZE);
 
         if (order == 0)
-            return access->tokens[middle].of;
+            return item;
         if (order < 0)
             high = middle;
         else
             low = middle + 1;
     }
     return NULL;
+}
+
+const struct quo_access_identity *quo_access_find_in_file(const struct quo_access *access,
+                                                          const uint8_t *sha256)
+{
+    const struct quo_access_token *token =
+        quo_access_search_hashes(access->tokens, access->token_count, sizeof *token, sha256);
+
+    return token != NULL ? token->of : NULL;
 }
 
 static const struct quo_access_identity *
@@ -51,7 +61,15 @@ enum quo_refusal quo_access_identify_client(const struct quo_access *access,
     const struct quo_access_identity *who = NULL;
 
     if (shown->sha256 != NULL) {
-        who = find_identity_by_token(access, shown->sha256);
+        const struct quo_issued_token *issued = quo_issued_find(access->issued, shown->sha256);
+
+        if (issued != NULL && issued->is_revoked)
+            return QUO_REFUSAL_TOKEN;
+        who = quo_access_find_in_file(access, shown->sha256);
+        if (who == NULL && access->awaits_issued)
+            return QUO_REFUSAL_TOKENS_UNREAD;
+        if (who == NULL)
+            who = quo_issued_identity(issued);
         if (who == NULL)
             return QUO_REFUSAL_TOKEN;
     } else if (shown->certificate != NULL) {
@@ -115,4 +133,17 @@ bool quo_identity_may_access(const struct quo_access_identity *who, enum quo_rig
             return true;
     }
     return false;
+}
+
+bool quo_identity_covers(const struct quo_access_identity *who,
+                         const struct quo_access_identity *other)
+{
+    /* A right to everything has the namespace "*", which no narrower right can name. */
+    for (uint32_t i = 0; i < other->grant_count; i++) {
+        const struct quo_grant *grant = &other->grants[i];
+
+        if (!quo_identity_may_access(who, grant->right, grant->ns, true, grant->prefix))
+            return false;
+    }
+    return (other->rights & ~who->rights) == 0;
 }

@@ -18,6 +18,7 @@ enum quo_right {
     QUO_RIGHT_WRITE = 1u << 1,
     QUO_RIGHT_WATCH = 1u << 2,   /* The cluster's metrics and pages. */
     QUO_RIGHT_OPERATE = 1u << 3, /* Changes to the cluster. */
+    QUO_RIGHT_GRANT = 1u << 4,   /* Lists, adds and revokes the cluster's tokens. */
 };
 
 /* A right to the keys of one namespace that begin with `prefix`. */
@@ -38,7 +39,7 @@ struct quo_access_identity {
     const char *name; /* letters, digits and . _ - @ */
     const struct quo_grant *grants;
     uint32_t grant_count;
-    uint32_t rights;     /* WATCH and OPERATE, as bits */
+    uint32_t rights;     /* WATCH, OPERATE and GRANT, as bits */
     uint32_t rate;       /* Requests per second; 0 means no limit. */
     uint32_t rate_bytes; /* Bytes of data that it sends per second; 0 means no limit. */
     struct quo_identity_meter *meter;
@@ -64,6 +65,9 @@ struct quo_access {
         *anyone;                          /* For clients without credentials; NULL refuses them. */
     char sha256[2 * QUO_SHA256_SIZE + 1]; /* The file's hash, in hexadecimal. */
     uint64_t digest;                      /* Its first 64 bits. */
+    const struct quo_issued *issued;      /* The cluster's tokens (issued.h), or NULL. */
+    /* They have not been read since the start, so any of them may have been revoked. */
+    bool awaits_issued;
 };
 
 /* The credentials that a client presents. */
@@ -83,16 +87,25 @@ enum quo_refusal {
     QUO_REFUSAL_CERTIFICATE,
     QUO_REFUSAL_NO_RIGHT,
     QUO_REFUSAL_RATE,
+    QUO_REFUSAL_TOKENS_UNREAD, /* The token may be one of the cluster's, which are not known yet. */
     QUO_REFUSAL_COUNT
 };
 
 /* Returns a static name such as "no-right". */
 const char *quo_refusal_name(enum quo_refusal refusal);
 
+/* Searches items of `size` bytes, which begin with a hash and are sorted by it. Returns NULL if
+ * none has this one. */
+const void *quo_access_search_hashes(const void *items, uint32_t count, size_t size,
+                                     const uint8_t *sha256);
+/* Returns the identity that has this token in the file, or NULL. */
+const struct quo_access_identity *quo_access_find_in_file(const struct quo_access *access,
+                                                          const uint8_t *sha256);
+
 /* Identifies the client by its token if it has one, or else by its certificate. An unknown token or
  * an untrusted certificate is refused, never treated as anonymous. A trusted certificate without an
  * identity is anonymous, because clients send theirs to any server that asks. Returns NONE with
- * *ret set, or NOTHING_SHOWN, TOKEN or CERTIFICATE. */
+ * *ret set, or NOTHING_SHOWN, TOKEN, TOKENS_UNREAD or CERTIFICATE. */
 enum quo_refusal quo_access_identify_client(const struct quo_access *access,
                                             const struct quo_shown *shown,
                                             const struct quo_access_identity **ret);
@@ -102,12 +115,16 @@ enum quo_refusal quo_access_identify_client(const struct quo_access *access,
 bool quo_identity_may_access(const struct quo_access_identity *who, enum quo_right right,
                              struct quo_slice ns, bool has_key, struct quo_slice key);
 
-/* Returns whether the identity has the right, which is WATCH or OPERATE. */
+/* Returns whether the identity has the right, which is WATCH, OPERATE or GRANT. */
 static inline bool quo_identity_has_right(const struct quo_access_identity *who,
                                           enum quo_right right)
 {
     return (who->rights & right) != 0;
 }
+
+/* Returns whether `who` has every right that `other` has. */
+bool quo_identity_covers(const struct quo_access_identity *who,
+                         const struct quo_access_identity *other);
 
 /* Describes all rights in printable ASCII, cut to fit: "write bank, default/shop/; read social;
  * watch". Returns `out`. */

@@ -65,6 +65,7 @@ const char *quo_identity_describe_rights(const struct quo_access_identity *who, 
     append_grants(&out, who, QUO_RIGHT_READ, "read ");
     append_right_if_held(&out, who, QUO_RIGHT_WATCH, "watch");
     append_right_if_held(&out, who, QUO_RIGHT_OPERATE, "operate");
+    append_right_if_held(&out, who, QUO_RIGHT_GRANT, "grant");
     if (out.len == 0)
         append_text(&out, "nothing");
     if (out.len == size - 1)

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "api/runtime/reload.h"
 #include "proxy/cluster/mover.h"
 #include "proxy/cluster/state/handover.h"
 #include "proxy/cluster/survivors.h"
@@ -11,7 +12,6 @@
 #include "proxy/program/settings.h"
 #include "proxy/proposers/seats.h"
 #include "quorate/map_keeper.h"
-#include "quorate/reload.h"
 
 #define DRAIN_CHECK_US 20000u
 
@@ -554,6 +554,11 @@ void quo_workers_set_access_rules(struct quo_access *access)
     while (progress.judging < common->sources.loops)
         pthread_cond_wait(&progress.changed, &progress.mutex);
     pthread_mutex_unlock(&progress.mutex);
+}
+
+struct quo_http *quo_workers_first_server(void)
+{
+    return workers[0].http;
 }
 
 void quo_workers_read_map_file(void)

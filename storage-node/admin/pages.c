@@ -1,4 +1,4 @@
-#include "quorate/reload.h"
+#include "api/runtime/reload.h"
 #include "storage-node/admin/admin.h"
 
 #include <inttypes.h>

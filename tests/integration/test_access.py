@@ -25,13 +25,15 @@ from test_tls import Certificates, TlsTest
 
 MIB = 1024 * 1024
 TOKENS = {name: f"{name}-" + 32 * "x" for name in
-          ("reader", "writer", "watcher", "operator", "prefix", "namespace", "slow", "gone")}
+          ("reader", "writer", "watcher", "operator", "prefix", "namespace", "slow", "gone",
+           "granter")}
 OPENING = '{ name = "anyone"; write = "*"; watch = true; }'
 # What a path is filled in with; data is under shop/.
 NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social",
               "changes": "default"}
-PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation"}
-BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}',
+PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation",
+              "sha256": 64 * "0"}
+BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}', "/v1/cluster/tokens": b"identities = ();",
           "/v1/batch": b"", "/v1/sessions:merge": b"",
           "/v1/counters/{ns}/{key}:add": b'{"by":1}',
           "/v1/timelines/{ns}:merge": b'{"names":["shop/x"]}',
@@ -53,6 +55,7 @@ IDENTITIES = (
     identity("watcher", "watch = true;"), identity("operator", "operate = true;"),
     identity("prefix", 'write = [ "default/other/", "social/other/" ];'),
     identity("namespace", 'write = "bank"; rate_bytes = 1000;'),
+    identity("granter", "grant = true;"),
     identity("slow", 'write = "default"; rate = 1;'))
 
 
@@ -129,7 +132,9 @@ def who_may(method, template, guarded):
     if not guarded or template in ("/v1/batch", "/v1/sessions:merge", "/v1/namespaces"):
         return set(TOKENS) - {"gone"}
     if template.startswith("/v1/snapshots"):
-        return set(TOKENS) - {"gone", "watcher"}
+        return set(TOKENS) - {"gone", "watcher", "granter"}
+    if template.startswith("/v1/cluster/tokens"):
+        return {"granter"}
     if template == "/metrics" or template.startswith("/v1/cluster"):
         return {"watcher"} if reads else {"operator"}
     return {"reader", "writer"} if reads else {"writer"}
@@ -155,7 +160,7 @@ class Rights(AccessTest):
     def test_every_operation(self):
         for method, template, guarded in operations():
             allowed = who_may(method, template, guarded)
-            for name in ("reader", "writer", "watcher", "operator", "prefix", "namespace"):
+            for name in sorted(set(TOKENS) - {"slow", "gone"}):
                 with self.subTest(f"{method} {template} as {name}"):
                     answer = self.ask(method, template, TOKENS[name])
                     if name in allowed:

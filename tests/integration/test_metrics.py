@@ -80,9 +80,15 @@ class Alerts(unittest.TestCase):
                   'quorate_node_changes_trimmed_total{job="busy"}': "1+600000x30",
                   'quo_namespace_requests_total{job="failing",result="failed"}': "0+3000x30",
                   'quo_positions_too_old_total{job="behind"}': "0x9 1x20",
+                  **{f'quo_security_info{{job="{job}",instance="{proxy}",access="{file}"}}': "1x30"
+                     for job, files in (("busy", "aa"), ("uneven", "ab"))
+                     for proxy, file in enumerate(files)},
+                  'quo_reload_failed{job="busy"}': "0x30", 'quo_reload_failed{job="old"}': "1x30",
+                  'quo_tokens_trouble{job="old"}': "1x30",
                   'up{job="dark"}': "1x4 0x25", 'quo_open{job="dark"}': "0x4 stale"}
         firing = {"NamespaceFails": "failing", "PositionsTooOld": "behind", "ProcessDown": "dark",
-                  "AllProxiesDown": "dark"}
+                  "AllProxiesDown": "dark", "ProxiesDiffer": "uneven", "ReloadFailed": "old",
+                  "TokensInDoubt": "old"}
         self.assert_cases([{
             "interval": "1m",
             "input_series": [{"series": name, "values": values} for name, values in series.items()],

@@ -14,6 +14,7 @@ from typing import Any
 
 from client import Client
 from cluster import BIN, PATIENCE, ROOT, Cluster, Process, Threads, wait_until
+from guarded import ADMIN, ADMIN_IDENTITY, add_settings
 from quickstart import Quickstart
 
 SMALL_TABLES = {"QUORATE_NODE_WRITE_BUFFER_BYTES": str(1 << 20)}
@@ -92,6 +93,7 @@ class Commands(UsedTest):
         self.continue_the_chain()
         self.lose_a_disk()
         self.lose_a_majority()
+        self.manage_tokens()
 
         wanted = {name for name in documented_commands() if not name.startswith("try ")}
         for program in ("quorate-node", "quorate-proxy"):
@@ -153,6 +155,18 @@ class Commands(UsedTest):
         self.quorate("namespace", "add", "gone", "--kind", "mixed", says="gone is there")
         self.quorate("put", "gone/key", "value", "--level", "all")
         self.quorate("namespace", "remove", "--yes", "gone")
+
+    def manage_tokens(self) -> None:
+        """This comes last, because the other steps send no token."""
+        file, admin = self.cluster.folder / "access.conf", ("-H", f"Authorization: Bearer {ADMIN}")
+        file.write_text(f"identities = ( {ADMIN_IDENTITY} );")
+        add_settings(self.proxy, f'access = "{file}";')
+        self.assertEqual(self.proxy.terminate(), 0)
+        self.proxy.start()
+        self.quorate("token", "import", file, "--wait", "0", *admin, says="Added 1 token")
+        self.quorate("token", "add", "shop", "--read", "default", "--wait", "0", *admin)
+        self.quorate("token", "list", *admin, says="read default")
+        self.quorate("token", "revoke", "shop", "--wait", "200", *admin, says="Revoked 1 token")
 
     def restart_and_compare(self) -> None:
         """The nodes come first, so that for a while the proxy has run longer than they have."""

@@ -12,7 +12,6 @@
 #include "quorate/own_namespace.h"
 
 #define WHY_MAX 2048u
-#define NEW_NAME QUO_KEPT_MAP_NAME ".new"
 
 /* Writes and syncs the text. Returns false on failure, with errno set. */
 static bool write_and_sync(int fd, struct quo_slice text)
@@ -28,23 +27,31 @@ static bool write_and_sync(int fd, struct quo_slice text)
     return fsync(fd) == 0;
 }
 
-enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text, char *why,
-                                   size_t why_size)
+enum quo_status quo_kept_file_write(const char *directory, const char *name, struct quo_slice text,
+                                    char *why, size_t why_size)
 {
+    char new_name[64];
+
+    snprintf(new_name, sizeof new_name, "%s.new", name);
     const int at = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const int fd =
-        at < 0 ? -1 : openat(at, NEW_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        at < 0 ? -1 : openat(at, new_name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     const bool done = fd >= 0 && write_and_sync(fd, text) &&
-                      renameat(at, NEW_NAME, at, QUO_KEPT_MAP_NAME) == 0 && fsync(at) == 0;
+                      renameat(at, new_name, at, name) == 0 && fsync(at) == 0;
 
     if (!done)
-        snprintf(why, why_size, "cannot write %s/%s: %s", directory, QUO_KEPT_MAP_NAME,
-                 strerror(errno));
+        snprintf(why, why_size, "cannot write %s/%s: %s", directory, name, strerror(errno));
     if (fd >= 0)
         close(fd);
     if (at >= 0)
         close(at);
     return done ? QUO_OK : QUO_IO_ERROR;
+}
+
+enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text, char *why,
+                                   size_t why_size)
+{
+    return quo_kept_file_write(directory, QUO_KEPT_MAP_NAME, text, why, why_size);
 }
 
 static void log_kept_map_ignored(const char *why)

@@ -14,6 +14,7 @@ import urllib.parse
 from typing import Any, Dict, Iterable, Iterator, List, Mapping, NoReturn, Optional, Union
 
 from cluster.library import restore_etag
+from terminal.formats import printable
 
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
@@ -100,11 +101,6 @@ def until_refused(*kinds: str, then: Optional[Failure] = None) -> Iterator[None]
             raise then from None
 
 
-def printable(text: str) -> str:
-    """Escapes control characters and invisible ones, so that the text is safe for a terminal."""
-    return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
-
-
 def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) -> None:
     """Adds the options that all commands have."""
     group = parser.add_argument_group("connection")
@@ -142,7 +138,7 @@ def _read_lines(path: str) -> List[str]:
     return [line for line in re.split("[\r\n]", text) if line.strip() and not line.startswith("#")]
 
 
-def _read_headers(lines: List[str]) -> Dict[str, str]:
+def read_headers(lines: List[str]) -> Dict[str, str]:
     headers: Dict[str, str] = {}
     for line in lines:
         found = [line]
@@ -187,7 +183,8 @@ class Client:
     sent again by itself. Advice uses `names` for the options that chose this cluster, and begins a
     command for it with `command`."""
 
-    names = {"url": "--url or QUORATE_URL", "cacert": "--cacert"}
+    names = {"url": "--url or QUORATE_URL", "cacert": "--cacert",
+             "header": "-H @FILE or QUORATE_HEADER=@FILE"}
     command = "quorate"
 
     def __init__(self, url: str = URL, headers: Optional[Dict[str, str]] = None,
@@ -240,7 +237,7 @@ class Client:
             except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
                 files = [name for name in map(value, ("cacert", "cert", "key")) if name]
                 raise Misuse(f"{' or '.join(files)} cannot be used: {error}") from None
-        first = cls(urls[0], _read_headers(lines), tls, _read_timeout(args.timeout))
+        first = cls(urls[0], read_headers(lines), tls, _read_timeout(args.timeout))
         first.command = _begin_command(args)
         if len(urls) == 1 or "outlasts_proxies" in args:
             return first
@@ -344,6 +341,10 @@ class Client:
         except (OSError, http.client.HTTPException, ValueError):
             pass  # the status alone is enough to report the error
         self._connection.close()
+        if answer.status == 401 and isinstance(problem, dict):
+            problem["do"] = ("Save the line 'Authorization: Bearer TOKEN' in a file, and give "
+                             f"{self.names['header']}. deploy/docs/access.md says how to get a "
+                             "token, also for the services that make backups and mirrors.")
         return Refused(self.url + path, answer.status, problem if isinstance(problem, dict) else {},
                        text if kind == "text/plain" else "", answer.headers["Retry-After"])
 

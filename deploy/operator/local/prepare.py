@@ -17,7 +17,7 @@ from local.spec import Spec
 NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt"}
 TIMEOUT_MS = 5000  # a busy machine or a slow disk should not make a trial fail
 CERTIFICATE_SECONDS_LEFT = 86400
-RIGHTS = {"admin": 'write = "*"; watch = true; operate = true;',
+RIGHTS = {"admin": 'write = "*"; watch = true; operate = true; grant = true;',
           "app": f"write = {json.dumps(list(NAMESPACES))};"}
 
 

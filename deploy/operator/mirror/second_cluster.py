@@ -46,7 +46,7 @@ def read_options(args: argparse.Namespace) -> Callable[[], Connections]:
     # The environment holds the first cluster's token, which the second must not see: neither now,
     # nor when the operator pastes a command into the same shell.
     client = Client.of(to, environment={})
-    client.names = {"url": "--to", "cacert": "--to-cacert"}
+    client.names = {"url": "--to", "cacert": "--to-cacert", "header": "--to-header @FILE"}
     client.command = "".join(f"QUORATE_{name.upper()}= " for name in
                              ("header", "cacert", "cert", "key") if not getattr(to, name)
                              and os.environ.get(f"QUORATE_{name.upper()}")) + client.command

@@ -1,7 +1,10 @@
 """Formats durations, sizes and tables for people."""
 from typing import List
 
-from cluster.client import printable
+
+def printable(text: str) -> str:
+    """Escapes control characters and invisible ones, so that the text is safe for a terminal."""
+    return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
 
 
 def duration(seconds: int) -> str:

@@ -97,6 +97,8 @@ static bool parse_identity_setting(const struct quo_access_reader *r,
         return parse_right(r, setting, QUO_RIGHT_WATCH, ret);
     if (strcmp(name, "operate") == 0)
         return parse_right(r, setting, QUO_RIGHT_OPERATE, ret);
+    if (strcmp(name, "grant") == 0)
+        return parse_right(r, setting, QUO_RIGHT_GRANT, ret);
     if (strcmp(name, "rate") == 0)
         return parse_rate_limit(r, setting, "requests", QUO_ACCESS_RATE_MAX, &ret->rate);
     if (strcmp(name, "rate_bytes") == 0)
@@ -104,7 +106,7 @@ static bool parse_identity_setting(const struct quo_access_reader *r,
     return quo_access_fail_parse(
         r, setting,
         "unknown key '%s'; an identity has name, tokens, certificate, read, "
-        "write, watch, operate, rate and rate_bytes",
+        "write, watch, operate, grant, rate and rate_bytes",
         name);
 }
 
@@ -145,7 +147,15 @@ static bool parse_identity(const struct quo_access_reader *r, const config_setti
         if (!parse_identity_setting(r, config_setting_get_elem(setting, i), identity))
             return false;
     }
-    return true;
+    if (!quo_identity_has_right(identity, QUO_RIGHT_GRANT))
+        return true;
+    if (is_anonymous_identity(identity))
+        return quo_access_fail_parse(r, setting, "\"anyone\" cannot have the right grant");
+    return (identity->rate == 0 && identity->rate_bytes == 0) ||
+           quo_access_fail_parse(r, setting,
+                                 "\"%s\" cannot have both grant and a rate, which it could "
+                                 "escape with a new token",
+                                 identity->name);
 }
 
 /* The file */

@@ -10,7 +10,7 @@
  * Tokens are given as their SHA-256. Anything unknown is an error, because an ignored word might
  * have been meant to restrict access.
  *
- * Threads: any one at a time.
+ * Threads: any, each with its own tables.
  */
 #ifndef QUORATE_PROXY_ACCESS_FILE_H
 #define QUORATE_PROXY_ACCESS_FILE_H

@@ -1,9 +1,9 @@
 /* This file judges the processes' access rules, session keys, certificates and reloads. */
 #include <stdio.h>
 
+#include "api/runtime/reload.h"
 #include "proxy/http/cluster/troubles.h"
 #include "proxy/text/amount.h"
-#include "quorate/reload.h"
 
 /* Tools that renew certificates usually do so 30 days ahead, and get time to try again. */
 #define EXPIRY_TOLD_S (UINT64_C(14) * 86400)
@@ -103,6 +103,24 @@ static void add_expiry_trouble(struct quo_troubles *troubles, const char *who, b
         quo_troubles_add_safe_to_stop(troubles, "%s", text);
 }
 
+const char *quo_proxy_describe_token_trouble(const uint64_t values[QUO_FACTS])
+{
+    if (values[QUO_FACT_ACCESS] == 0)
+        return "is of a release that ignores the cluster's tokens. Upgrade it.";
+    switch (values[QUO_FACT_TOKEN_TROUBLE]) {
+    case QUO_TOKENS_FINE:
+        return NULL;
+    case QUO_TOKENS_UNSAVED:
+        return "cannot save the cluster's tokens. Correct what tokens.not_kept in its log names.";
+    case QUO_TOKENS_IN_FILE:
+        return "has a revoked token in its access file, which could work again just after a "
+               "restart. Remove it from the file, and reload the proxy.";
+    default:
+        return "cannot read the cluster's tokens, so it may accept revoked ones and refuse valid "
+               "ones. Check that it reaches a majority of the nodes.";
+    }
+}
+
 void quo_troubles_add_for_security(struct quo_troubles *troubles,
                                    const struct quo_overview *overview)
 {
@@ -112,8 +130,12 @@ void quo_troubles_add_for_security(struct quo_troubles *troubles,
 
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t *values = proxies[i].values;
+        const char *token_trouble = quo_proxy_describe_token_trouble(values);
 
         snprintf(who, sizeof who, "Proxy %s", proxies[i].label);
+        if (token_trouble != NULL &&
+            proxies->values[QUO_FACT_TOKEN_COUNT] + values[QUO_FACT_TOKEN_COUNT] > 0)
+            quo_troubles_add_safe_to_stop(troubles, "%s %s", who, token_trouble);
         add_reload_troubles(troubles, who, values[QUO_FACT_NOT_RELOADED]);
         add_expiry_trouble(troubles, who, false, values[QUO_FACT_HTTPS_END_S], overview->wall_s);
         add_expiry_trouble(troubles, who, true, values[QUO_FACT_LINKS_END_S], overview->wall_s);

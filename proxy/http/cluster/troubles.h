@@ -42,6 +42,10 @@ void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
 void quo_troubles_add_for_security(struct quo_troubles *troubles,
                                    const struct quo_overview *overview);
 
+/* Says why a proxy with these facts cannot be relied on for the cluster's tokens, in a static text
+ * that follows its name. Returns NULL if it can. */
+const char *quo_proxy_describe_token_trouble(const uint64_t values[QUO_FACTS]);
+
 /* A proxy's latest report, and the name by which operators know that proxy. */
 struct quo_proxy_report {
     const char *label;

@@ -231,6 +231,8 @@ size_t quo_body_limit(struct quo_slice target, const struct quo_map *map)
     case QUO_ROUTE_PLAN_APPLY:
     case QUO_ROUTE_PLAN_CANCEL:
         return QUO_PLAN_BODY_MAX;
+    case QUO_ROUTE_TOKENS:
+        return QUO_ACCESS_FILE_MAX;
     default:
         return quo_body_limit_of_all(map);
     }

@@ -34,6 +34,7 @@ enum quo_route_access {
     QUO_ROUTE_IS_READER,
     QUO_ROUTE_IS_DATA,
     QUO_ROUTE_IS_CLUSTER,
+    QUO_ROUTE_IS_TOKENS,
 };
 
 #define QUO_CAPTURES_MAX 3u
@@ -58,7 +59,7 @@ static inline bool quo_method_is_write(enum quo_method method)
 static inline bool quo_route_is_bulk_delete(enum quo_route route, enum quo_method method)
 {
     return method == QUO_METHOD_DELETE && route != QUO_ROUTE_KEY && route != QUO_ROUTE_ENTRY &&
-           route != QUO_ROUTE_SNAPSHOT;
+           route != QUO_ROUTE_SNAPSHOT && route != QUO_ROUTE_TOKEN;
 }
 
 /* Splits a request target, origin or absolute form (RFC 9112 section 3.2), and finds its route;

@@ -55,7 +55,7 @@ struct quo_http_sources {
     struct quo_http_open open;
     /* These are values of enum quo_fact. The atomic ones change while the loops run. */
     uint64_t session_digest;
-    _Atomic uint64_t access_digest;
+    _Atomic uint64_t access_digest, tokens_digest, token_count, token_trouble;
     struct {
         const struct quo_service_stats *service;
         const struct quo_net_stats *net;

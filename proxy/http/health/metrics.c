@@ -1,10 +1,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "api/runtime/reload.h"
+#include "proxy/access/issued.h"
 #include "proxy/http/health/health.h"
 #include "quorate/member_tls.h"
 #include "quorate/own_namespace.h"
-#include "quorate/reload.h"
 
 #define NODE_LABELS_MAX (QUO_NAME_MAX + 64u)
 
@@ -457,20 +458,45 @@ static void add_access_refusal_counters(const struct quo_http_sources *sources,
     }
 }
 
+/* Several tokens can have one name, which gets one series. Returns false for all but the first. */
+static bool sum_requests_of_name(const struct quo_access *access, uint32_t count, uint32_t index,
+                                 uint64_t *ret)
+{
+    const char *name = quo_issued_identity_at(access, access->issued, index)->name;
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_access_identity *other = quo_issued_identity_at(access, access->issued, i);
+
+        if (other == NULL || strcmp(other->name, name) != 0)
+            continue;
+        if (i < index)
+            return false;
+        sum += quo_counted(&other->meter->requests);
+    }
+    *ret = sum;
+    return true;
+}
+
 static void add_requests_per_identity(const struct quo_access *access, struct quo_text *text)
 {
     const char *name = "quo_identity_requests_total";
     char labels[QUO_IDENTITY_NAME_MAX + 16];
+    const uint32_t count =
+        access->identity_count + (access->issued != NULL ? access->issued->count : 0);
 
     quo_metric_head(text, name, "counter",
                     "Requests, and lines of batches, by the identity that sent them, refused ones "
                     "as well.");
-    for (uint32_t i = 0; i < access->identity_count; i++) {
-        const struct quo_access_identity *identity = &access->identities[i];
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_access_identity *identity =
+            quo_issued_identity_at(access, access->issued, i);
+        uint64_t requests;
 
+        if (identity == NULL || !sum_requests_of_name(access, count, i, &requests))
+            continue;
         snprintf(labels, sizeof labels, "identity=\"%s\"", identity->name);
-        quo_metric_value(text, name, labels,
-                         atomic_load_explicit(&identity->meter->requests, memory_order_relaxed));
+        quo_metric_value(text, name, labels, requests);
     }
 }
 
@@ -484,6 +510,10 @@ void quo_http_render_access_metrics(const struct quo_http_sources *sources,
                     "be the same at all proxies.");
     snprintf(labels, sizeof labels, "sha256=\"%s\"", access->sha256);
     quo_metric_value(text, "quo_access_info", labels, 1);
+    quo_metric_head(text, "quo_tokens_trouble", "gauge",
+                    "Whether the proxy cannot read or save the cluster's tokens, or its access "
+                    "file lists a revoked one.");
+    quo_metric_value(text, "quo_tokens_trouble", "", sources->token_trouble != QUO_TOKENS_FINE);
     add_access_refusal_counters(sources, text);
     add_requests_per_identity(access, text);
 }

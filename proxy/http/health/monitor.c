@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "api/map/io/program_map.h"
+#include "api/runtime/reload.h"
 #include "quorate/member_tls.h"
-#include "quorate/reload.h"
 #include "quorate/tls.h"
 
 #define SECOND_US UINT64_C(1000000)
@@ -102,6 +102,10 @@ static void get_security_facts(const struct quo_http_sources *sources, uint64_t 
     ret[QUO_FACT_ACCESS] = sources->access_digest;
     ret[QUO_FACT_SESSION_KEY] = sources->session_digest;
     ret[QUO_FACT_NOT_RELOADED] = quo_reload_failures();
+    /* The digest is read first and written last, so it never comes without its trouble. */
+    ret[QUO_FACT_TOKENS] = sources->tokens_digest;
+    ret[QUO_FACT_TOKEN_COUNT] = sources->token_count;
+    ret[QUO_FACT_TOKEN_TROUBLE] = sources->token_trouble;
     if (sources->tls != NULL)
         ret[QUO_FACT_HTTPS_END_S] = (uint64_t)quo_tls_expires(sources->tls);
     if (sources->links != NULL)

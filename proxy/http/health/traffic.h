@@ -64,10 +64,20 @@ enum quo_fact {
     QUO_FACT_NOT_RELOADED, /* The result of quo_reload_failures. */
     QUO_FACT_HTTPS_END_S,  /* When its certificates expire, in seconds since 1970, or 0. */
     QUO_FACT_LINKS_END_S,
+    QUO_FACT_TOKENS, /* The digest of the cluster's tokens that all its loops use, or 0. */
+    QUO_FACT_TOKEN_COUNT,
+    QUO_FACT_TOKEN_TROUBLE, /* An enum quo_token_trouble. */
     QUO_FACTS,
 };
 
 #define QUO_NO_ACCESS_FILE 1u
+
+enum quo_token_trouble {
+    QUO_TOKENS_FINE,
+    QUO_TOKENS_UNREAD,  /* It has long been unable to read the cluster's tokens. */
+    QUO_TOKENS_UNSAVED, /* It cannot keep them in its directory. */
+    QUO_TOKENS_IN_FILE, /* Its access file lists one that is revoked. */
+};
 
 struct quo_proxy_facts {
     char address[QUO_TRAFFIC_TEXT_MAX + 1]; /* Its machine's name, and its port for clients. */

@@ -70,6 +70,23 @@ static bool is_connecting_to_nodes(struct quo_http *http)
            quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US;
 }
 
+/* Nodes that have not confirmed the map by then may never do so. */
+#define CONFIRMATION_US 60000000u
+
+/* Without a quorum the tokens may stay unread, and the proxy still serves those of its file. */
+static bool is_about_to_read_tokens(const struct quo_http *http)
+{
+    const struct quo_http_sources *sources = http->options.sources;
+    const uint64_t uptime_us = quo_mono_us(http->env) - http->began_us;
+
+    if (http->access == NULL || sources->tokens_digest != 0 ||
+        quo_http_count_no_quorum_partitions(sources) > 0)
+        return false;
+    if (!http->parsed.needs_quorum)
+        return uptime_us < QUO_HTTP_CONNECT_US;
+    return quo_http_is_map_confirmed(http) || uptime_us < CONFIRMATION_US;
+}
+
 static bool parse_readiness_query(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
@@ -92,6 +109,8 @@ static void serve_readiness(struct quo_http_exchange *exchange)
              !quo_http_is_map_confirmed(http) &&
              quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US)
         quo_text_add(text, "not ready: asking the nodes for their cluster map\n");
+    else if (is_about_to_read_tokens(http))
+        quo_text_add(text, "not ready: asking the nodes for the cluster's tokens\n");
     else
         ready = quo_http_render_readiness(http->options.sources, http->options.map,
                                           http->parsed.needs_quorum || is_connecting_to_nodes(http),

@@ -179,6 +179,8 @@ static enum quo_right required_right(enum quo_route_access access, enum quo_meth
 {
     const bool reads = method == QUO_METHOD_GET || method == QUO_METHOD_HEAD;
 
+    if (access == QUO_ROUTE_IS_TOKENS)
+        return QUO_RIGHT_GRANT;
     if (access == QUO_ROUTE_IS_CLUSTER)
         return reads ? QUO_RIGHT_WATCH : QUO_RIGHT_OPERATE;
     return reads || access == QUO_ROUTE_IS_READER ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
@@ -271,6 +273,7 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
         return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key) ||
                (want->merge != NULL && may_read_names(who, want, &(struct name_check){0}));
     case QUO_ROUTE_IS_CLUSTER:
+    case QUO_ROUTE_IS_TOKENS:
         return quo_identity_has_right(who, want->right);
     }
     QUO_UNREACHABLE();
@@ -288,6 +291,7 @@ static const struct {
     [QUO_RIGHT_WRITE] = {"write", LACKS("write")},
     [QUO_RIGHT_WATCH] = {"watch", LACKS("watch")},
     [QUO_RIGHT_OPERATE] = {"operate", LACKS("operate")},
+    [QUO_RIGHT_GRANT] = {"grant access to", LACKS("grant")},
 };
 
 /* Describes the target like `"default" at "cart"`, with the client's text made printable. */
@@ -371,6 +375,12 @@ static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_
         return;
     case QUO_REFUSAL_RATE:
         describe_rate_limit(who, problem);
+        return;
+    case QUO_REFUSAL_TOKENS_UNREAD:
+        quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+                        "The token is not in the access file, and this proxy has not been able to "
+                        "read the cluster's tokens since it started.");
+        problem->advice = "Try again, or ask another proxy.";
         return;
     case QUO_REFUSAL_NONE:
     case QUO_REFUSAL_COUNT:
@@ -532,6 +542,13 @@ bool quo_access_may_read_key(struct quo_http_exchange *exchange, const struct qu
     return exchange->http->access == NULL ||
            (identify_batch_line_sender(exchange, &who) == QUO_REFUSAL_NONE &&
             quo_identity_may_access(who, QUO_RIGHT_READ, quo_slice_of(ns->name), true, key));
+}
+
+const struct quo_access_identity *quo_access_identify_again(struct quo_http_exchange *exchange)
+{
+    const struct quo_access_identity *who;
+
+    return identify_batch_line_sender(exchange, &who) == QUO_REFUSAL_NONE ? who : NULL;
 }
 
 void quo_access_force_reauth(struct quo_http *http)

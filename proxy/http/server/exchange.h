@@ -179,6 +179,10 @@ bool quo_http_may_show_namespace(const struct quo_http *http, const struct quo_n
 bool quo_access_may_read_key(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
                              struct quo_slice key);
 
+/* Returns the sender with its current rights, until the loop's next event, or NULL if it has lost
+ * its identity. Requires http->access, and a route of the access TOKENS. */
+const struct quo_access_identity *quo_access_identify_again(struct quo_http_exchange *exchange);
+
 /* Waiting */
 
 /* Call this before passing work to the service. */

@@ -245,6 +245,32 @@ TEST(a_silent_proxy_that_reports_need_not_be_started)
     EXPECT("Proxy east runs, but has been silent for 10 s at e, port 7201.");
 }
 
+TEST(a_certificate_is_told_for_two_weeks_and_forbids_a_stop_once_it_has_expired)
+{
+    overview.nodes[1].gauges[QUO_GAUGE_LINKS_END_S] = 15 * 86400;
+    overview.nodes[2].gauges[QUO_GAUGE_LINKS_END_S] = QUO_GAUGE_UNKNOWN;
+    overview.nodes[2].gauges[QUO_GAUGE_NOT_RELOADED] = QUO_GAUGE_UNKNOWN;
+    EXPECT("\"well\":true");
+    overview.wall_s = 86400;
+    EXPECT("node-2 has a certificate for links that expires in 14 days.");
+    EXPECT("\"may_stop\":true");
+    overview.wall_s = 15 * 86400 + 5;
+    EXPECT("node-2 has a certificate for links that expired 5 s ago.");
+    EXPECT("\"may_stop\":false");
+}
+
+TEST(proxies_that_differ_may_be_restarted_and_older_ones_are_not_compared)
+{
+    traffic.proxy_count = 2;
+    traffic.facts[0] = (struct quo_proxy_facts){.name = "east",
+                                                .values = {[QUO_FACT_ACCESS] = QUO_NO_ACCESS_FILE}};
+    traffic.facts[1] = (struct quo_proxy_facts){.name = "west"};
+    EXPECT("\"well\":true");
+    traffic.facts[1].values[QUO_FACT_ACCESS] = 7;
+    EXPECT("Proxy east lets anybody do everything");
+    EXPECT("\"may_stop\":true");
+}
+
 TEST(a_node_is_not_silent_for_longer_than_it_is_known)
 {
     static struct quo_sights sights = {.replicas = {101}, .known_us = {50000000}};

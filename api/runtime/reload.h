@@ -1,10 +1,10 @@
-/* Remembers what the last SIGHUP could not put in force. Whoever sent the signal sees no error, so
+/* Remembers what the last SIGHUP could not put in force. The operator sees no error, so
  * the status and the metrics have to show it.
  *
  * Threads: any.
  */
-#ifndef QUORATE_RELOAD_H
-#define QUORATE_RELOAD_H
+#ifndef QUORATE_API_RUNTIME_RELOAD_H
+#define QUORATE_API_RUNTIME_RELOAD_H
 
 #include "quorate/base.h"
 #include "quorate/metrics.h"

@@ -1,0 +1,222 @@
+"""quorate token: adds, lists and revokes the tokens that all proxies accept."""
+import argparse
+import contextlib
+import hashlib
+import json
+import os
+import re
+import secrets
+import sys
+import time
+from typing import Any, Dict, List, Optional
+
+from cluster.client import (Client, Failure, Misuse, Refused, add_options, read_headers,
+                            until_refused)
+from terminal.formats import printable, table
+
+TOKENS = "/v1/cluster/tokens"
+ID_DIGITS = 12
+ATTEMPTS, PAUSE_SECONDS = 8, 0.5
+FILE_MAX = 1024 * 1024
+SWITCHES = {"watch": "see the cluster's status and metrics", "operate": "change the cluster",
+            "grant": "list, add and revoke tokens, within its own rights"}
+RATES = {"rate": "requests", "rate_bytes": "written bytes"}
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "token", help="add, list or revoke tokens for all proxies",
+        description="Manages the tokens that the cluster keeps for all its proxies. This needs "
+                    "the right grant.",
+        epilog="quorate token COMMAND --help explains each command.")
+    commands = parser.add_subparsers(metavar="COMMAND", required=True)
+    add = commands.add_parser(
+        "add", help="make a token",
+        description="Makes a token and prints it; it cannot be shown again. You can hand out only "
+                    "rights that you have. Exit status: 0 if the cluster has stored it, 1 if not.")
+    add.add_argument("name", metavar="NAME", help="who uses it; appears in logs and metrics")
+    for right in ("read", "write"):
+        add.add_argument(f"--{right}", action="append", default=[], metavar="WHERE",
+                         help=f"it may {right} this NAMESPACE, NAMESPACE/PREFIX, or * for "
+                              "everything; can be repeated")
+    for right, text in SWITCHES.items():
+        add.add_argument(f"--{right}", action="store_true", help=f"it may {text}")
+    for rate, unit in RATES.items():
+        add.add_argument(f"--{rate.replace('_', '-')}", type=int, metavar="NUMBER",
+                         help=f"the {unit} per second that each proxy accepts with it")
+    add.add_argument("--token-file", metavar="FILE",
+                     help="save it for -H @FILE instead of printing it; if the file exists, add "
+                          "the token that it has, so that the command can be repeated")
+    every = commands.add_parser(
+        "list", help="list the tokens",
+        description="Lists the cluster's tokens, but not those that stand only in access files.")
+    every.add_argument("--json", action="store_true",
+                       help="print the proxy's answer, which includes revoked tokens")
+    revoke = commands.add_parser(
+        "revoke", help="revoke tokens for good",
+        description="Revokes tokens for good. It can be repeated. Exit status: 0 once every known "
+                    "proxy has confirmed it, otherwise 1.")
+    revoke.add_argument("name", metavar="NAME", help="whose tokens")
+    revoke.add_argument("--id", metavar="ID", help="only this one, as quorate token list shows it")
+    bring = commands.add_parser(
+        "import", help="add the tokens of an access file",
+        description="Adds all tokens of an access file with their rights, or none. Certificates "
+                    "and the identity anyone are left out.")
+    bring.add_argument("file", metavar="FILE")
+    for command, run in ((add, run_add), (every, run_list), (revoke, run_revoke),
+                         (bring, run_import)):
+        if command is not every:
+            command.add_argument("--wait", type=int, default=20, metavar="SECONDS",
+                                 help="how long the proxies get to confirm it (default: 20)")
+        command.set_defaults(run=run)
+        add_options(command, default=argparse.SUPPRESS)
+
+
+def _send(client: Client, method: str, path: str, body: Optional[bytes] = None) -> Any:
+    """Outlasts a short outage, since all these requests can be repeated."""
+    def attempt() -> Any:
+        answer = client.open(method, path, body, is_safe=True)
+        return client.document(path, answer).require("tokens")
+
+    for _ in range(ATTEMPTS - 1):
+        with until_refused("quorum-unavailable"):
+            return attempt()
+        time.sleep(PAUSE_SECONDS)
+    return attempt()
+
+
+def _ask(client: Client, body: Optional[bytes] = None) -> Any:
+    """Reads the list, or adds the tokens of an access file to it."""
+    too_old = Failure(f"{client.url} is of a release that keeps no tokens; upgrade all proxies")
+    with until_refused("not-found", then=too_old):
+        return _send(client, "GET" if body is None else "POST", TOKENS, body)
+
+
+def _await_proxies(client: Client, seconds: int) -> List[str]:
+    """Returns a line for each proxy that has not confirmed the list in that time."""
+    end = time.monotonic() + seconds
+    while True:
+        try:
+            missing = _ask(client)["unconfirmed"]
+        except Failure as failure:
+            if isinstance(failure, Refused) and failure.status == 401:
+                return ["  Your own token no longer works, so ask with another one."]
+            missing = str(failure).splitlines()[:1]
+        if not missing or time.monotonic() >= end:
+            return [f"  {printable(line)}" for line in missing]
+        time.sleep(PAUSE_SECONDS)
+
+
+def _report_added(client: Client, args: argparse.Namespace, what: str) -> None:
+    missing = _await_proxies(client, args.wait)
+    print(f"Added {what}, but not all proxies have confirmed it:" if missing else
+          f"Added {what}. All known proxies have confirmed it.", *missing, sep="\n",
+          file=sys.stderr)
+
+
+def _quoted(text: str) -> str:
+    """Escapes every byte, so that no argument can end its string in the access file's syntax."""
+    return '"' + "".join(f"\\x{byte:02x}" for byte in os.fsencode(text)) + '"'
+
+
+def _format_rights(args: argparse.Namespace) -> str:
+    given = vars(args)
+    settings = [f"{right} = [{', '.join(map(_quoted, given[right]))}];"
+                for right in ("read", "write") if given[right]]
+    settings += [f"{right} = true;" for right in SWITCHES if given[right]]
+    if not settings:
+        raise Misuse("the token would have no rights: give --read, --write, --watch, --operate "
+                     "or --grant")
+    return " ".join(settings + [f"{rate} = {given[rate]}L;" for rate in RATES
+                                if given[rate] is not None])
+
+
+def _create_token_file(path: str, token: str) -> bool:
+    """Returns False if the file exists."""
+    with contextlib.suppress(FileExistsError):
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+            print(f"Authorization: Bearer {token}", file=file, flush=True)
+            os.fsync(file.fileno())
+        return True
+    return False
+
+
+def _read_token_file(path: str) -> str:
+    found = re.fullmatch(r"Bearer +([\w.~+/=-]{32,256})",
+                         read_headers([f"@{path}"]).get("Authorization", ""), re.ASCII)
+    if not found:
+        raise Misuse(f"{printable(path)} exists, but has no line 'Authorization: Bearer TOKEN' "
+                     "with a token of 32 to 256 characters")
+    return found[1]
+
+
+def run_add(client: Client, args: argparse.Namespace) -> int:
+    rights, token, path = _format_rights(args), secrets.token_hex(32), args.token_file
+    # The file comes first, so that an interrupted command leaves no token that nobody has.
+    is_file_new = path is not None and _create_token_file(path, token)
+    if path is not None and not is_file_new:
+        token = _read_token_file(path)
+    sha256 = hashlib.sha256(token.encode()).hexdigest()
+    try:
+        _ask(client, f'identities = ({{ name = {_quoted(args.name)}; tokens = "{sha256}"; '
+                     f"{rights} }});".encode())
+    except Refused as refused:
+        if is_file_new and not refused.is_in_doubt:
+            os.remove(path)
+        raise Failure(str(refused).replace("In line 1: ", "")) from None  # the user wrote no file
+    if path is None:
+        print(token, flush=True)
+    _report_added(client, args, f"the token {sha256[:ID_DIGITS]} of {args.name}")
+    return 0
+
+
+def run_import(client: Client, args: argparse.Namespace) -> int:
+    with open(args.file, "rb") as file:
+        text = file.read(FILE_MAX + 1)
+    if len(text) > FILE_MAX:
+        raise Failure(f"{printable(args.file)} is no access file: it is larger than 1 MiB")
+    _report_added(client, args, _count(_ask(client, text)["tokens"]))
+    print("Once all proxies have confirmed it, you can take them out of the access files. Keep "
+          "certificates, anyone, and one administrator there.", file=sys.stderr)
+    return 0
+
+
+def _count(tokens: int) -> str:
+    return f"{tokens} token{'' if tokens == 1 else 's'}"
+
+
+def _describe(token: Dict[str, Any]) -> List[str]:
+    rates = [f"{token[rate]} {unit}/s" for rate, unit in RATES.items() if rate in token]
+    rights = "; ".join([token.get("rights", "unknown to this proxy's release"), *rates])
+    return [printable(text) for text in (token["name"], token["sha256"][:ID_DIGITS], rights)]
+
+
+def run_list(client: Client, args: argparse.Namespace) -> int:
+    listed = _ask(client)
+    if args.json:
+        print(json.dumps(listed, indent=2))
+        return 0
+    rows = sorted(_describe(token) for token in listed["tokens"] if not token["revoked"])
+    print("\n".join(table([["name", "id", "rights"], *rows])))
+    for line in listed["unconfirmed"]:
+        print(printable(line), file=sys.stderr)
+    return 0
+
+
+def run_revoke(client: Client, args: argparse.Namespace) -> int:
+    hashes = [token["sha256"] for token in _ask(client)["tokens"] if token["name"] == args.name
+              and args.id in (None, token["sha256"], token["sha256"][:ID_DIGITS])]
+    # The name may be a token that was given by mistake, so the message does not repeat it.
+    if not hashes:
+        raise Failure(f"the cluster has no token with this name{' and id' if args.id else ''}\n"
+                      "  What to do: see quorate token list. If the token stands in the access "
+                      "file, remove it there on every proxy, and reload them.")
+    for sha256 in hashes:
+        _send(client, "DELETE", f"{TOKENS}/{sha256}")
+    what = f"{_count(len(hashes))} of {args.name}"
+    if missing := _await_proxies(client, args.wait):
+        raise Failure("\n".join([
+            f"the revocation of {what} is stored, but not all proxies have confirmed it", *missing,
+            "  What to do: correct that, and repeat this command until it succeeds."]))
+    print(f"Revoked {what}. All known proxies have confirmed it.")
+    return 0

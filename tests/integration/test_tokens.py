@@ -1,0 +1,208 @@
+#!/usr/bin/env python3
+# labels: integration
+"""quorate token: what is added works at every proxy, and what is revoked stays so."""
+import json
+import shutil
+import unittest
+
+import first_release
+from cluster import in_threads, nightly, wait_until
+from etcds import Etcd
+from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
+from test_access import TOKENS, identity, reload, sha256
+
+PATH = "/v1/cluster/tokens"
+PATIENT = ("--wait", "300")
+
+
+class TokensTest(GuardedTest):
+    def add(self, *words, **options):
+        return self.quorate("token", "add", *words, *PATIENT, **options).stdout.strip()
+
+    def revoke(self, *words):
+        self.assertIn("All known proxies", self.quorate("token", "revoke", *words, *PATIENT).stdout)
+
+    def assert_unconfirmed(self, name, words):
+        wait_until(lambda: words in self.quorate("token", "revoke", name, "--wait", "1",
+                                                 status=1).stderr, 30, words)
+
+    def post(self, token, *identities, proxy=0):
+        return self.ask(proxy, "POST", PATH, token, f"identities = ({', '.join(identities)});")
+
+    def statuses(self, token):
+        """What both proxies answer to a request that needs a valid token and no node."""
+        return [self.ask(proxy, "GET", "/v1/namespaces", token).status for proxy in (0, 1)]
+
+
+class Tokens(TokensTest):
+    def setUp(self):
+        self.begin(GuardedCluster(nodes=1))
+
+    def test_add_replace_and_revoke(self):
+        file = self.cluster.folder / "shop.header"
+        old = self.add("shop", "--write", 'default/"é\\', "--read", "bank", "--rate", "900")
+        self.assertEqual([self.ask(1, "PUT", f"/v1/kv/{key}", old, b"x").status
+                          for key in ("default/%22%C3%A9%5Ck", "default/k", "bank/k")],
+                         [204, 403, 403])
+        for _ in range(2):
+            self.assertEqual(self.add("shop", "--watch", "--token-file", file), "")
+        new = file.read_text().split()[-1]
+        self.assertEqual((self.statuses(new), file.stat().st_mode & 0o777), ([200, 200], 0o600))
+        self.assertIn(b'{identity="shop"} 4\n', self.ask(1, "GET", "/metrics").body)
+        self.assertRegex(self.quorate("token", "list").stdout,
+                         rf"shop +{sha256(old)[:12]} +write .*; read bank; 900 requests/s\n")
+        self.revoke("shop", "--id", sha256(old)[:12])
+        self.assertEqual(self.statuses(old) + self.statuses(new), [401, 401, 200, 200])
+        self.assertIn("-H @FILE", self.quorate("status", token=old, status=1).stderr)
+        for token, why in ((old, "has been revoked"), (new, "other rights")):
+            self.assertIn(why, self.post(ADMIN, identity("shop", "", token)).problem["detail"])
+        self.assertIn("no token", self.quorate("token", "revoke", "admin", status=1).stderr)
+        file.unlink()
+        self.add("no name", "--watch", "--token-file", file, status=1)
+        self.assertFalse(file.exists())
+        self.add("idle", status=2)
+
+    def test_nobody_raises_their_own_rights(self):
+        other, new = TOKENS["writer"], TOKENS["gone"]
+        self.assertEqual(self.post(ADMIN, identity("writer", 'write = "bank";')).status, 200)
+        lead = self.add("lead", "--grant", "--write", "default/shop/", "--read", "bank")
+        for wanted in [identity("gone", rights) for rights in (
+                'write = "bank";', 'write = "default/shop";', 'read = "*";', "watch = true;",
+                "operate = true;")] + [identity("admin", "", new), identity("writer", "", new),
+                                       identity("gone", "", ADMIN)]:
+            self.assertEqual(self.post(lead, identity("reader", ""), wanted).status, 403, wanted)
+        self.assertEqual(self.ask(0, "DELETE", f"{PATH}/{sha256(other)}", lead).status, 403)
+        for wanted in (identity("gone", "grant = true; rate = 5;"), identity("anyone", "", new),
+                       '{ name = "anyone"; grant = true; }'):
+            self.assertEqual(self.post(ADMIN, wanted).status, 400, wanted)
+        self.assertEqual(len(self.ask(0, "GET", PATH).json["tokens"]), 2)
+        self.assertEqual(self.post(lead, identity("gone", 'read = "default/shop/a";')).status, 200)
+        # The second proxy has most likely not followed the revocation yet.
+        self.assertEqual(self.ask(0, "DELETE", f"{PATH}/{sha256(lead)}").status, 200)
+        self.assertEqual(self.post(lead, identity("reader", ""), proxy=1).status, 401)
+
+    def test_a_proxy_that_missed_a_revocation_does_not_revive_the_token(self):
+        token, (node,) = self.add("shop", "--watch"), self.cluster.nodes
+        self.second.kill()
+        self.assert_unconfirmed("shop", "Proxy proxy-2 ")
+        wait_until(lambda: "revoked=1" in self.first.log(), 30, "the first proxy has followed")
+        node.terminate()
+        self.second.start(wait=False)
+        wait_until(lambda: self.second.get("/livez")[0], 30, "the proxy runs")
+        self.assertEqual(self.statuses(token) + self.statuses(ADMIN), [401, 503, 200, 200])
+        self.assertEqual(self.ask(1, "GET", PATH).status, 503)
+        node.start()
+        self.cluster.wait_for_links()
+        self.revoke("shop")
+        self.assertEqual(self.statuses(token), [401, 401])
+
+    def test_an_older_copy_of_the_nodes_revives_no_token(self):
+        token, (node,) = self.add("shop", "--watch"), self.cluster.nodes
+        image = self.cluster.folder / "image"
+        node.terminate()
+        shutil.copytree(node.data, image)
+        node.start()
+        self.cluster.wait_for_links()
+        wait_until(lambda: self.post(ADMIN, identity("reader", "")).status == 200, 30, "a write")
+        self.revoke("shop")
+        for process in reversed(self.cluster.processes()):
+            process.terminate()
+        shutil.rmtree(node.data)
+        image.rename(node.data)
+        next(self.second.kept.glob("TOKENS-*")).write_text("damaged")
+        for process in (node, self.first):
+            process.start()
+        wait_until(lambda: "tokens.restored" in self.first.last_log(), 30, "it writes back")
+        self.assertIn("tokens.not_kept", self.second.start().last_log())
+        self.assertEqual(self.statuses(token) + self.statuses(TOKENS["reader"]),
+                         [401, 401, 200, 200])
+
+    def test_a_revocation_is_confirmed_only_when_it_will_last(self):
+        write_access(self.second, identity("reader", 'read = "*";'), '{ name = "anyone"; }')
+        reload(self.second)
+        self.assertIn("Added 2 tokens. All", self.quorate("token", "import", self.second.access,
+                                                          *PATIENT).stderr)
+        self.assertEqual(self.statuses(TOKENS["reader"]), [200, 200])
+        away = self.second.kept.rename(self.cluster.folder / "away")
+        self.assert_unconfirmed("reader", "proxy-2 cannot save")
+        away.rename(self.second.kept)
+        self.assert_unconfirmed("reader", "proxy-2 has a revoked token in its access file")
+        self.await_status("proxy-2 has a revoked token in its access file")
+        self.assertEqual(self.statuses(TOKENS["reader"])[1], 401)
+        write_access(self.second)
+        reload(self.second)
+        self.revoke("reader")
+
+    @nightly
+    def test_concurrent_additions_up_to_the_limit(self):
+        def add_many(number):
+            many = [identity(f"app-{i}", "", f"{number}-{i:032}") for i in range(125)]
+            wait_until(lambda: self.post(ADMIN, *many, proxy=number % 2).status == 200, 30, "added")
+        in_threads(add_many, 8)
+        self.assertEqual(len(self.ask(0, "GET", PATH).json["tokens"]), 1000)
+        self.assertIn("is full", self.post(ADMIN, identity("gone", "")).problem["detail"])
+        self.revoke("app-7")
+        self.assertEqual(self.post(ADMIN, identity("gone", "")).status, 200)
+
+
+@nightly
+class OtherClusters(TokensTest):
+    @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed")
+    def test_tokens_work_beside_etcd_and_outlast_it(self):
+        cluster = GuardedCluster(nodes=1)
+        etcd = Etcd(cluster.folder, cluster.ports)
+        self.addCleanup(etcd.kill_all)
+        etcd.start()
+        for proxy in cluster.proxies:
+            add_settings(proxy, f'etcd : {{ endpoints = "{etcd.endpoints()}"; }};')
+        self.begin(cluster)
+        token = self.add("shop", "--watch")
+        wait_until(lambda: self.quorate("namespace", "add", "new", "--kind", "lww",
+                                        status=None).returncode == 0, 30, "etcd takes a change")
+        etcd.kill()
+        self.second.terminate()
+        self.second.start()
+        self.assertEqual(self.statuses(token), [200, 200])
+        self.revoke("shop")
+        self.assertEqual(self.statuses(token), [401, 401])
+
+    def test_an_older_proxy_confirms_nothing(self):
+        if why := first_release.why_impossible(first_release.EIGHTH):
+            self.skipTest(why)
+        cluster = GuardedCluster(nodes=1)
+        old = cluster.proxies[1]
+        old.programs = cluster.nodes[0].programs = first_release.build(first_release.EIGHTH)
+        old.access.write_text(old.access.read_text().replace("grant = true;", ""))
+        self.begin(cluster)
+        self.await_status("All is well")
+        self.assertIn("not all proxies", self.quorate("token", "add", "shop", "--watch", "--wait",
+                                                      "0").stderr)
+        self.await_status("proxy-2 is of a release that ignores")
+        self.assert_unconfirmed("shop", "Upgrade it")
+        old.terminate()
+        old.programs = self.first.programs
+        old.start()
+        self.revoke("shop")
+
+    def test_recovery_from_a_node_that_missed_the_revocation(self):
+        self.begin(GuardedCluster(nodes=3, node_settings="vote_wait_ms = 1000;"))
+        revoked, valid = self.add("shop", "--watch"), self.add("feed", "--watch")
+        survivor, *lost = self.cluster.nodes
+        survivor.terminate()
+        self.revoke("shop")
+        for node in lost:
+            node.kill()
+        survivor.start(wait=False)
+        self.await_status("proxy-1 cannot read the cluster's tokens")
+        self.assertEqual(self.statuses(revoked) + self.statuses(valid), [401, 401, 200, 200])
+        (self.cluster.folder / "map.json").write_text(
+            json.dumps(self.ask(0, "GET", "/v1/cluster/map").json))
+        new = [self.cluster.start_waiting_node(number, "vote_wait_ms = 1000;") for number in (4, 5)]
+        self.quorate("recover", "--yes", "--accept-loss", "--destroyed",
+                     *(f"{node.name}=127.0.0.1:{node.port}" for node in new))
+        wait_until(lambda: self.ask(0, "GET", PATH).json.get("unconfirmed") == [], 60, "agreement")
+        self.assertEqual(self.statuses(revoked) + self.statuses(valid), [401, 401, 200, 200])
+
+
+if __name__ == "__main__":
+    unittest.main()
