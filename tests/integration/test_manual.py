@@ -116,7 +116,7 @@ class Changing(Installed):
 
 
 class Guarding(Installed):
-    count = 3
+    exported = ""  # what the shell on node-1 remembers from earlier commands
 
     def test_links_access_and_https(self):
         self.machines.at_once([0, 1, 2], lambda number: self.type(
@@ -129,22 +129,39 @@ class Guarding(Installed):
         self.assertNotRegex(self.type(0, METRICS), r"\nquo_open\S* 1\n")
         self.assert_nothing_is_lost()
         self.type(0, inline("tls", "quorate-make-certificate --member metrics"))
-        self.add_access_control_and_https(1)
+        self.add_access_control()
+        self.add_https()
+        self.prepare(3)
+        self.assertIn("401", self.type(3, "quorate status", fails=True))
 
-    def add_access_control_and_https(self, number):
-        *make_token, request = block("access", "sha256sum").splitlines()
-        digest = self.type(number, "\n".join(make_token)).split()[0]
-        identities = block("access", "identities", "conf").replace("3c469e9d…64 digits", digest)
-        self.machines[number].write("root/access.conf", identities.replace("…64 digits", "0" * 56))
-        self.type(number, "cp access.conf /etc/quorate; cat >>/etc/quorate/proxy.conf <<'END'\n"
-                          + block("access", "access.conf", "conf") + "END")
-        self.type(number, block("tls", "https.pem"))
-        self.type(number, "echo 127.0.0.1 proxy.example.com >>/etc/hosts; "
-                          "echo cacert = /root/https/authority.pem >>.curlrc")
-        self.type(number, inline("access", "QUORATE_HEADER") + " quorate put default/shop/cart tea")
-        self.assertEqual(self.type(number, request), "tea")
-        self.assertIn("401", self.type(number, "quorate get default/shop/cart", fails=True))
-        self.type(number, inline("access", "systemctl reload"))
+    def add_access_control(self):
+        self.type(0, block("access", "sha256sum"))
+        for number in (2, 1, 0):
+            self.machines[number].write("etc/quorate/access.conf",
+                                        self.type(0, "cat /etc/quorate/access.conf"))
+            self.type(number, block("access", "chgrp"))
+        self.await_quorum()
+        backup = block("access", "backup.env")
+        self.type(0, backup + "systemctl start quorate-backup")
+        self.exported = backup.splitlines(keepends=True)[0]
+        self.assertIn("Revoked 1 token", self.type(0, block("access", "token revoke")))
+        self.type(0, inline("access", "runuser"))
+        self.type(0, inline("access", "systemctl reload"))
+
+    def add_https(self):
+        self.type(0, "rm shop.header; " + block("access", "token revoke").splitlines()[0])
+        self.type(0, block("tls", "https.pem"))
+        self.await_quorum()
+        self.type(0, "echo 127.0.0.1 proxy.example.com >>/etc/hosts; "
+                     "echo cacert = /root/https/authority.pem >>.curlrc")
+        self.type(0, inline("access", "QUORATE_HEADER") + " quorate put default/shop/cart tea")
+        self.assertEqual(self.type(0, block("access", "curl -H")), "tea")
+
+    def await_quorum(self):
+        self.type(0, block("install", "--retry-all-errors"))
+
+    def type(self, number, command, fails=False):
+        return super().type(number, (self.exported if number == 0 else "") + command, fails)
 
 
 class Repairing(Installed):
