@@ -23,7 +23,7 @@ struct append {
     bool is_reused;  /* it is that of another request */
     bool only_replays;
     struct quo_entry_id id, restored;
-    uint8_t looked;             /* round trips until it was known that there is no claim */
+    uint8_t looked;             /* The round trips that `receipt` leaves out. */
     struct quo_receipt receipt; /* of the writes so far */
     size_t name_len, type_len, value_len;
     uint8_t bytes[]; /* name, content type, value */
@@ -171,6 +171,7 @@ static void on_entry_stored(void *context, const struct quo_response *response)
     if (response->verdict != QUO_VERDICT_WRITTEN) {
         /* Below the floor of collected deletes nothing is missing: it was deleted, long ago. */
         if (a->is_claimed && response->refusal == QUO_NACK) {
+            quo_receipt_count(&a->looked, response->receipt.round_trips);
             succeed(a, true);
             return;
         }
@@ -259,6 +260,7 @@ static void store_unclaimed(struct append *a, uint8_t round_trips)
     a->is_claimed = false;
     a->id.version = QUO_VERSION_NONE;
     a->looked = round_trips;
+    a->receipt.round_trips = 0; /* Those of an earlier claim are among them. */
     const enum quo_status status = store_entry(a);
     if (status != QUO_OK)
         give_up(a, QUO_NOT_APPLIED, status);
@@ -289,6 +291,7 @@ static void on_entry_read(void *context, const struct quo_response *response)
         succeed(a, true);
         return;
     }
+    quo_receipt_count(&a->looked, response->receipt.round_trips);
     status = store_entry(a);
     if (status != QUO_OK)
         give_up(a, QUO_UNKNOWN, status);
@@ -363,7 +366,9 @@ static void on_claim_read(void *context, const struct quo_response *response)
     /* The new claim has to replace one that has expired or was deleted. */
     if (is_free)
         a->above = QUO_MAX(a->above, response->receipt.version.hlc);
-    store_unclaimed(a, response->receipt.round_trips);
+    const bool was_sent =
+        response->verdict != QUO_VERDICT_UNAVAILABLE || response->receipt.replies > 0;
+    store_unclaimed(a, was_sent ? response->receipt.round_trips : 0);
 }
 
 static enum quo_status look_for_claim(struct append *a)

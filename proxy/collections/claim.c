@@ -50,6 +50,7 @@ static void on_claim_written(void *context, const struct quo_response *response)
      * So the claim is closed again, with a version from the clock. */
     if (response->refusal == QUO_NACK && !c->is_by_clock) {
         c->is_by_clock = true;
+        quo_receipt_count(&c->earlier_trips, response->receipt.round_trips);
         quo_claim_close(c);
         return;
     }
@@ -66,6 +67,7 @@ static void on_tombstone_written(void *context, const struct quo_response *respo
         on_claim_written(c, response);
         return;
     }
+    quo_receipt_count(&c->earlier_trips, response->receipt.round_trips);
     quo_claim_encode(c->claim.digest, value);
     quo_version_format(c->claim.entry, entry);
     struct quo_request request = {

@@ -38,6 +38,8 @@ struct quo_claim_closing {
     bool is_by_clock;
     quo_answer_fn *answer;
     void *context;
+    uint8_t
+        earlier_trips; /* The round trips before the write that `answer` is told of; starts at 0. */
 };
 
 /* Returns whether the retention of a claim with this version is over by every proxy's clock. */

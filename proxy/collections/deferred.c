@@ -320,6 +320,13 @@ static void on_deferred_record_read(void *context, const struct quo_response *re
                                              : delete_deferred_record_if_folded);
 }
 
+static void read_deferred_record(struct quo_job *job)
+{
+    struct deferring *d = QUO_CONTAINER_OF(job, struct deferring, job);
+
+    submit_deferred_record_request(d, QUO_REQUEST_GET, d->type, on_deferred_record_read);
+}
+
 bool quo_service_fold_deferred_addition(struct quo_service *service, const struct quo_namespace *ns,
                                         struct quo_slice key, quo_answer_fn *answer, void *context)
 {
@@ -341,6 +348,6 @@ bool quo_service_fold_deferred_addition(struct quo_service *service, const struc
     if (d == NULL)
         return false;
     d->type = type;
-    submit_deferred_record_request(d, QUO_REQUEST_GET, type, on_deferred_record_read);
+    quo_job_defer(&d->job, read_deferred_record);
     return true;
 }

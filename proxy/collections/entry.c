@@ -42,7 +42,7 @@ static void on_claim_closed(void *context, const struct quo_response *response)
     if (response->verdict == QUO_VERDICT_WRITTEN) {
         ret.receipt = e->deleted;
         quo_job_then(&ret.receipt, &response->receipt);
-        quo_receipt_count(&ret.receipt.round_trips, 1); /* Closing takes two writes. */
+        quo_receipt_count(&ret.receipt.round_trips, e->closing.earlier_trips);
         ret.receipt.version = e->deleted.version;
     } else {
         quo_job_fail(&ret, response->verdict, QUO_UNKNOWN, response->refusal);

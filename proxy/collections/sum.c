@@ -26,6 +26,7 @@ struct deferral {
     bool is_in_doubt; /* Nobody could tell whether a note has it. */
     struct quo_deferred_value value, correction;
     struct quo_ring_entry entry; /* Its `at` is none unless a slot has the operation. */
+    uint8_t trips;               /* The round trips of the sum when its note was asked for. */
 };
 
 struct summing {
@@ -170,6 +171,8 @@ static void on_idempotency_note_read(void *context, const struct quo_response *r
     struct summing *s = d->summing;
     struct quo_ring_entry note;
 
+    quo_receipt_count(&d->trips, response->receipt.round_trips);
+    s->response.receipt.round_trips = QUO_MAX(s->response.receipt.round_trips, d->trips);
     if (response->verdict == QUO_VERDICT_FOUND &&
         quo_note_decode_record(&response->record, &d->entry.opid, &note) == QUO_OK) {
         const struct share *share = find_replica_share(s, note.at.node);
@@ -203,6 +206,7 @@ static void look_up_idempotency_note(struct summing *s, struct deferral *d)
 
     quo_note_encode_key(quo_collection_ns(s->ns->id, QUO_COLLECTION_COUNTER),
                         quo_slice(s->prefix + 2, s->prefix_len - 2), &d->entry.opid, key);
+    d->trips = s->response.receipt.round_trips;
     const enum quo_status status = quo_job_submit(&s->job, &request, on_idempotency_note_read, d);
     if (status == QUO_OK) {
         s->pending++;

@@ -25,6 +25,7 @@ struct doomed_record {
     struct deletion *deletion;
     struct quo_slice key;
     struct quo_version version; /* The version of its tombstone or mark; none to use the clock. */
+    uint8_t trips; /* The round trips until its last answer, without those of searches. */
     bool counts;
     bool has_mark;
     struct quo_slot mark; /* A slot's deleted totals: as read, then as written. */
@@ -47,6 +48,8 @@ struct deletion {
     bool has_raised_down, has_raised_all; /* The slots of replicas that are down, and of all. */
     struct quo_response response;         /* Its verdict is WRITTEN until a step fails. */
     struct quo_receipt writes;
+    uint8_t trips;       /* The most of any finished record, or of the raised slots. */
+    uint8_t raise_trips; /* The most of the slots that are being raised together. */
     size_t after_len;
     uint8_t after[QUO_KEY_MAX], name[QUO_KEY_MAX];
 };
@@ -77,9 +80,11 @@ static void finish_deletion(struct deletion *d)
 
     if (has_failed(d) && d->may_have_effect)
         quo_job_fail(response, response->verdict, QUO_UNKNOWN, response->refusal);
-    if (!has_failed(d) && d->writes.n != 0) {
-        quo_receipt_count(&d->writes.round_trips, response->receipt.round_trips);
-        response->receipt = d->writes;
+    if (!has_failed(d)) {
+        quo_receipt_count(&d->trips, response->receipt.round_trips);
+        if (d->writes.n != 0)
+            response->receipt = d->writes;
+        response->receipt.round_trips = d->trips;
     }
     response->receipt.level = d->request.consistency.level;
     response->elapsed_us = quo_job_elapsed_us(&d->job);
@@ -98,8 +103,11 @@ static bool is_half_timeout_gone(const struct deletion *d)
 
 static void delete_next_targets(struct quo_job *job);
 
-static void finish_target_and_delete_next(struct deletion *d)
+static void finish_target_and_delete_next(const struct doomed_record *target)
 {
+    struct deletion *d = target->deletion;
+
+    d->trips = QUO_MAX(d->trips, target->trips);
     d->pending--;
     quo_job_defer(&d->job, delete_next_targets);
 }
@@ -118,7 +126,7 @@ static void submit_step(struct doomed_record *target, struct quo_request *reques
     if (status == QUO_OK)
         return;
     fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
-    finish_target_and_delete_next(d);
+    finish_target_and_delete_next(target);
 }
 
 static void write_tombstone_or_counter_mark(struct doomed_record *target);
@@ -128,6 +136,7 @@ static void on_target_deleted(void *context, const struct quo_response *response
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
 
+    quo_receipt_count(&target->trips, response->receipt.round_trips);
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict == QUO_VERDICT_WRITTEN) {
         quo_job_beside(&d->writes, &response->receipt);
@@ -140,7 +149,7 @@ static void on_target_deleted(void *context, const struct quo_response *response
     } else {
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
     }
-    finish_target_and_delete_next(d);
+    finish_target_and_delete_next(target);
 }
 
 static void write_tombstone_or_counter_mark(struct doomed_record *target)
@@ -175,6 +184,7 @@ static void on_counter_slot_read(void *context, const struct quo_response *respo
     struct deletion *d = target->deletion;
     struct quo_slot slot;
 
+    quo_receipt_count(&target->trips, response->receipt.round_trips);
     if (response->verdict != QUO_VERDICT_FOUND) {
         /* ABSENT means that the slot is only on a replica that this read did not ask. */
         if (response->verdict != QUO_VERDICT_ABSENT)
@@ -199,7 +209,7 @@ static void on_counter_slot_read(void *context, const struct quo_response *respo
         write_tombstone_or_counter_mark(target);
         return;
     }
-    finish_target_and_delete_next(d);
+    finish_target_and_delete_next(target);
 }
 
 /* The step that has to precede the tombstone has ended. */
@@ -208,13 +218,15 @@ static void on_target_ready_for_tombstone(void *context, const struct quo_respon
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
 
+    quo_receipt_count(&target->trips, response->receipt.round_trips);
+    quo_receipt_count(&target->trips, target->closing.earlier_trips);
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict == QUO_VERDICT_WRITTEN) {
         write_tombstone_or_counter_mark(target);
         return;
     }
     fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-    finish_target_and_delete_next(d);
+    finish_target_and_delete_next(target);
 }
 
 /* The claim is closed before its entry is deleted. If the deletion is interrupted and repeated, it
@@ -226,9 +238,10 @@ static void on_claim_read(void *context, const struct quo_response *response)
     struct quo_claim claim;
     struct quo_entry_id id;
 
+    quo_receipt_count(&target->trips, response->receipt.round_trips);
     if (response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) {
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
-        finish_target_and_delete_next(d);
+        finish_target_and_delete_next(target);
         return;
     }
     (void)quo_claim_from_response(response, &claim);
@@ -293,6 +306,7 @@ static void delete_next_targets(struct quo_job *job)
     while (d->next < d->count && d->pending < WINDOW && !has_failed(d) &&
            (d->next < WINDOW || !is_half_timeout_gone(d))) {
         d->pending++;
+        d->targets[d->next].trips = d->trips;
         begin_deleting_target(&d->targets[d->next++]);
     }
     if (d->pending == 0)
@@ -590,6 +604,8 @@ static void continue_once_slots_are_raised(struct deletion *d)
 {
     if (d->pending > 0)
         return;
+    quo_receipt_count(&d->trips, d->raise_trips);
+    d->raise_trips = 0;
     if (has_failed(d))
         finish_deletion(d);
     else if (!d->has_raised_all)
@@ -605,6 +621,7 @@ static void on_counter_slot_version_raised(void *context, const struct quo_respo
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict != QUO_VERDICT_WRITTEN)
         fail_deletion(d, response->verdict, response->refusal, &response->receipt);
+    d->raise_trips = QUO_MAX(d->raise_trips, response->receipt.round_trips);
     d->pending--;
     continue_once_slots_are_raised(d);
 }

@@ -1,6 +1,7 @@
-/* Runs an atomic batch as releases up to 0.2.0 do, for as long as one of them is connected
- * (api/protocol/older-batches.md). proxy/coordinator/atomic.h decides the next step, and each step
- * runs as an operation of the service. */
+/* Runs an atomic batch as releases up to 0.2.0 do (api/protocol/older-batches.md). That is needed
+ * while one of them is connected, and always for values so large that a convoy's intent does not
+ * fit beside them. proxy/coordinator/atomic.h decides the next step, and each step runs as an
+ * operation of the service. */
 #include "proxy/service/atomic/internal.h"
 #include "proxy/service/atomic/older_turns.h"
 #include "proxy/service/intents/decided.h"

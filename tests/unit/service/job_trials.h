@@ -49,8 +49,9 @@ static inline int reset_jobs(void **state)
 static inline void job_check(bool holds, const char *what)
 {
     if (!holds)
-        fail_msg("line %d, fault %d from %d: %s; got \"%s\" in %d trips, refusal %d", trial.line,
-                 trial.fault, trial.from, what, got.text, trial.trips, got.response.refusal);
+        fail_msg("line %d, fault %d from %d: %s; got \"%s\" in %d trips (rtt %d), refusal %d",
+                 trial.line, trial.fault, trial.from, what, got.text, trial.trips,
+                 got.response.receipt.round_trips, got.response.refusal);
 }
 
 static inline uint32_t oldest_protocol(struct quo_transport *transport)
@@ -197,8 +198,8 @@ static inline void job_expect(const struct job_call *c, const char *text, int tr
     JOB_CHECK(got.response.receipt.n == 3);
     JOB_CHECK(got.response.receipt.level == job_want(c).level || c->fallback != 0 ||
               c->type == CLEAR);
-    /* The jobs that are excepted here leave some of their reads out of the receipt. */
-    if (c->type != CLEAR && c->type != APPEND && c->of != COUNTER && !nodes.hides_values)
+    /* A listing leaves its reads of hidden values out of the receipt. */
+    if (!nodes.hides_values)
         JOB_CHECK(got.response.receipt.round_trips == trips);
 }
 

@@ -99,8 +99,11 @@ TEST(notes_are_read_only_if_the_placeholder_or_the_epoch_has_changed)
     PLANT_SLOT(101, 3, .added = 100, .op = NOTED, .at = 3);
     EXPECT("105", 1, SUM);
     EXPECT("105", 1, SUM, .level = QUO_LEVEL_EVENTUAL);
-    world_set_epoch(&w, 2); /* The proxy needs a round trip to learn it. */
-    EXPECT("105", 3, SUM);
+    world_set_epoch(&w,
+                    2); /* The proxy needs a round trip to learn it, which scans do not count. */
+    job_run(CALL(SUM));
+    assert_string_equal(got.text, "105");
+    assert_int_equal(trial.trips, 3);
     world_set_epoch(&w, 1);
     PLANT_SLOT(101, 4, .added = 100, .op = NOTED, .at = 4);
     ENDURE("105", 2, SUM);
@@ -207,6 +210,15 @@ TEST(the_owner_is_asked_again_if_the_addition_cannot_wait)
     assert_int_equal(got.response.refusal, QUO_HISTORY_LOST);
 }
 
+/* After the lookup, the addition's own replica is out of order again. */
+static void break_owner_after_lookup(int trip)
+{
+    EACH_REPLICA(r)
+    {
+        r->refusal = trip >= 2 && r->id == owner_of(202) ? QUO_BUSY : QUO_OK;
+    }
+}
+
 TEST(only_so_many_neighbours_wait)
 {
     nodes.protocol = 0; /* The release of a node that never connected is no obstacle. */
@@ -215,8 +227,10 @@ TEST(only_so_many_neighbours_wait)
     plant_deferred(DISTANT, QUO_DEFERRED_ADDITION, 1, 1);
     plant_deferred(200, QUO_DEFERRED_CORRECTION, 1, 1);
     EXPECT("", 3, DEFER, .op = 201, .first = &silent);
-    EXPECT("", 4, DEFER, .op = 202, .first = &silent);
-    assert_int_equal(w.sent[QUO_MESSAGE_SLOT], 1);
+    nodes.before_trip = break_owner_after_lookup;
+    job_run(CALL(DEFER, .op = 202, .first = &silent));
+    assert_int_equal(w.sent[QUO_MESSAGE_STORE], 0);
+    assert_string_equal(got.text, "failed");
 }
 
 TEST(folding_moves_an_addition_into_its_slot)
