@@ -245,9 +245,14 @@ static struct quo_slice prefix_upper_bound(struct quo_slice prefix, uint8_t *out
     return quo_slice(out, len);
 }
 
-static bool is_record_live(const struct quo_range_names *names, struct quo_slice value)
+/* A damaged record counts, so that the listing reports it instead of leaving its name out. */
+static bool may_record_be_live(const struct quo_range_names *names, struct quo_slice value)
 {
-    return quo_live_scan_is_record_live(value, names->now_ms);
+    struct quo_version version;
+    uint8_t flags;
+
+    return quo_record_peek(value, &version, &flags) != QUO_OK ||
+           quo_live_scan_is_record_live(value, names->now_ms);
 }
 
 static void start_range_read(struct quo_key_list *list, const struct quo_msg_list *message,
@@ -375,7 +380,7 @@ static bool decode_collection_names_request(struct quo_slice body, struct quo_ms
         .after = message.after,
     };
     *ret_names = (struct quo_range_names){
-        .mark = message.mark, .looks_max = QUO_NAME_LOOKS_MAX, .is_there = is_record_live};
+        .mark = message.mark, .looks_max = QUO_NAME_LOOKS_MAX, .is_there = may_record_be_live};
     return true;
 }
 

@@ -141,7 +141,7 @@ TEST(bytes_that_are_no_record_are_reported)
     await_reply(TELL(scan, ROUTED, OF_LWW, .count_max = 9), QUO_CORRUPT);
 }
 
-TEST(a_name_with_many_damaged_records_is_reported)
+TEST(a_name_with_one_or_many_damaged_records_is_reported)
 {
     const uint32_t sets = quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET);
     uint8_t key[QUO_STORAGE_KEY_PREFIX + 4];
@@ -151,10 +151,11 @@ TEST(a_name_with_many_damaged_records_is_reported)
     for (uint32_t i = 0; i < QUO_NAME_LOOKS_MAX; i++) {
         key[sizeof key - 1] = (uint8_t)i;
         write_raw(QUO_FAMILY_DATA, quo_slice(key, sizeof key), BYTES("?"));
+        if (i == 0 || i == QUO_NAME_LOOKS_MAX - 1)
+            expect_listed(TELL(names, .ns = sets, .kind = QUO_KIND_CRDT,
+                               .entries = digest_entries(), .count_max = 9),
+                          QUO_CORRUPT, "");
     }
-    expect_listed(
-        TELL(names, .ns = sets, .kind = QUO_KIND_CRDT, .entries = digest_entries(), .count_max = 9),
-        QUO_CORRUPT, "");
 }
 
 static uint64_t query_snapshot(uint64_t name, const char *key)
