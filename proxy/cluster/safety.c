@@ -131,5 +131,6 @@ void quo_safety_describe_data_loss(const struct quo_safety *safety, uint64_t now
                                    safety->map->nodes[i].name, text);
     }
     if (safety->lost > 0 && at < size)
-        snprintf(out + at, size - at, " Nothing is left of %u partitions.", (unsigned)safety->lost);
+        snprintf(out + at, size - at, " Nothing is left of %u partition%s.", (unsigned)safety->lost,
+                 safety->lost == 1 ? "" : "s");
 }

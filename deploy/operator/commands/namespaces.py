@@ -92,8 +92,9 @@ def _add_members(parser: argparse.ArgumentParser, hidden: Tuple[str, ...]) -> No
     parser.add_argument("--ttl", type=_with_unit(SECONDS, "90s or 12h"), metavar="DURATION",
                         help="the default lifetime of values, such as 12h, or none")
     for member, what in (("read", "reads"), ("write", "writes")):
+        levels = [level for level in LEVELS if member == "read" or level != "bounded"]
         parser.add_argument(option_of(member), metavar="LEVEL", choices=LEVELS,
-                            help=f"the default level of {what}: {', '.join(LEVELS)}")
+                            help=f"the default level of {what}: {', '.join(levels)}")
     for member, what in (("read_else", "reads"), ("write_else", "writes")):
         parser.add_argument(option_of(member), metavar="LEVEL", choices=LEVELS,
                             help=f"the level that {what} fall back to when the default level takes "

@@ -125,7 +125,7 @@ TEST(survivors_without_a_quorum_say_how_much_they_are_sure_to_have)
     report_age(0, 4, 1, 2000);
     report_age(1, 15, 1, 0);
     expect_loss(&safety, "node-1 has all that was completed before 1970-01-01T00:00:51Z. node-2 "
-                         "cannot tell how much it has. Nothing is left of 1 partitions.");
+                         "cannot tell how much it has. Nothing is left of 1 partition.");
 }
 
 TEST(namespaces_with_other_quorums_are_asked_about_separately)
