@@ -71,6 +71,16 @@ static struct quo_slice encode_hint_totals(const struct quo_server *server, uint
     return quo_slice(out, len);
 }
 
+/* Equal trees do not show that a write has yet to be adopted. Other displaced writes do not count,
+ * because a busy key always has one. An older proxy adopts nothing. */
+static bool awaits_adoption(const struct quo_server *server)
+{
+    const struct quo_displaced *at = server->displaced.first;
+    while (at != NULL && !at->is_hidden)
+        at = at->next;
+    return at != NULL && quo_server_oldest_peer(server) >= QUO_PROTOCOL_DISPLACED;
+}
+
 /* `hints` must have room for QUO_NODES_MAX * TARGET_SIZE bytes. */
 static void fill_repair_debt_reply(const struct quo_server *server, uint8_t hints[],
                                    struct quo_msg_debts *ret)
@@ -79,9 +89,7 @@ static void fill_repair_debt_reply(const struct quo_server *server, uint8_t hint
     ret->hints = encode_hint_totals(server, hints);
     ret->drained = quo_server_hints_drained(server);
     ret->unequal_ms = sum.unequal_us / 1000;
-    /* Equal trees do not show that a write has yet to be adopted. */
-    ret->differing = QUO_MAX(
-        sum.differing, (uint32_t)(quo_displaced_oldest(server, UINT32_MAX).hlc != UINT64_MAX));
+    ret->differing = sum.differing > 0 ? sum.differing : awaits_adoption(server);
     ret->pairs = QUO_MAX(sum.pairs, ret->differing);
     if (server->background->exchanges == NULL)
         return;

@@ -72,6 +72,19 @@ static void forget_released(struct quo_group *group)
     }
 }
 
+static void on_group_stored(struct quo_group *group)
+{
+    if (group->server->displaced.first == NULL)
+        return;
+    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
+        struct quo_displaced *write = quo_displaced_find(group->server, at->entry.key);
+        if (write != NULL && !quo_version_is_none(write->hidden_until) &&
+            quo_version_compare(at->view.version, write->hidden_until) >= 0)
+            write->is_hidden = false;
+    }
+    forget_released(group);
+}
+
 static void undo_releases(struct quo_group *group)
 {
     for (struct quo_displaced *at = group->server->displaced.first; at != NULL; at = at->next)
@@ -173,7 +186,7 @@ const struct quo_node_task quo_displaced_task = {
     .open = load_writes,
     .free = free_writes,
     .follow_entry = note_move,
-    .on_disk = forget_released,
+    .on_disk = on_group_stored,
     .lost = undo_releases,
     .turn = settle_due_writes,
     .deadline = next_request_us,

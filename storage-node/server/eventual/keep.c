@@ -41,6 +41,27 @@ static struct quo_version firm_upto(const struct quo_server *server,
                                               : floors->sealed);
 }
 
+/* Compares the key's displaced write with its newest record. An empty one counts as older. */
+static void note_whether_hidden(struct quo_server *server, struct quo_slice key,
+                                struct quo_slice newest)
+{
+    struct quo_displaced *write = quo_displaced_find(server, key);
+    struct quo_record record;
+    if (write == NULL)
+        return;
+    if (quo_record_decode(newest, &record) == QUO_OK &&
+        quo_version_compare(record.changed, write->version) >= 0) {
+        /* On a busy key, the newest record may never be the one on disk. */
+        if (quo_version_is_none(write->hidden_until))
+            write->hidden_until = record.version;
+        return;
+    }
+    if (!write->is_hidden)
+        quo_displaced_schedule(server, write, true);
+    write->is_hidden = true;
+    write->hidden_until = QUO_VERSION_NONE;
+}
+
 static bool keep_eventual_write(struct quo_server *server, const struct quo_data_request *request,
                                 const struct quo_replica_verdict *verdict,
                                 const struct quo_held *held)
@@ -55,6 +76,8 @@ static bool keep_eventual_write(struct quo_server *server, const struct quo_data
         struct quo_group *group = quo_displaced_keep(server, request, request->record);
         struct quo_waiter waiter = {.status = group != NULL ? verdict->status : QUO_BUSY,
                                     .view = verdict->reply};
+        note_whether_hidden(server, request->key,
+                            held->older == NULL ? held->found->record.bytes : quo_slice(NULL, 0));
         quo_reply_after(server, request, &waiter, group, true);
         return false;
     }
@@ -73,12 +96,8 @@ bool quo_displaced_prepare_write(struct quo_server *server, const struct quo_dat
 {
     if (!keep_eventual_write(server, request, verdict, held))
         return false;
-    struct quo_displaced *write = verdict->write ? quo_displaced_find(server, request->key) : NULL;
-    if (write != NULL && !write->is_hidden &&
-        quo_version_compare(last_change_of(request->record), write->version) < 0) {
-        write->is_hidden = true;
-        quo_displaced_schedule(server, write, true);
-    }
+    if (verdict->write)
+        note_whether_hidden(server, request->key, request->record);
     return true;
 }
 

@@ -35,6 +35,7 @@ struct sent_other {
         struct quo_msg_listed listed;
         struct quo_msg_woken woken;
         struct quo_msg_snapshots snapshots;
+        struct quo_msg_debts debts;
     };
     uint8_t *body;
 };
@@ -123,6 +124,8 @@ static inline void harness_keep_other(struct harness *h, uint64_t peer, uint64_t
         assert_int_equal(quo_msg_woken_decode(body, &sent->woken), QUO_OK);
     else if (h->other_type == QUO_MESSAGE_SNAPSHOTS)
         assert_int_equal(quo_msg_snapshots_decode(body, &sent->snapshots), QUO_OK);
+    else if (h->other_type == QUO_MESSAGE_DEBTS)
+        assert_int_equal(quo_msg_debts_decode(body, &sent->debts), QUO_OK);
 }
 static inline void harness_seal(struct quo_transport *transport, uint64_t peer, uint8_t type,
                                 uint64_t id)

@@ -113,6 +113,7 @@ SERVING_TEST(a_refused_hint_is_kept_but_a_refused_write_is_not)
     quo_mutant_planted = QUO_MUTANT_NONE;
     write_blind("k", 5, QUO_NACK);
     assert_true(is_kept("k"));
+    assert_true(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
 }
 
 SERVING_TEST(no_seal_passes_a_displaced_write)
@@ -166,6 +167,32 @@ SERVING_TEST(a_sessions_scan_is_refused_while_a_write_in_its_range_is_hidden)
                      .count_max = 1, .prefix = BYTES("ke")),
                 QUO_BUSY);
     assert_false(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("keys")));
+}
+
+/* The pairs are left out, because no other node is here to compare with. */
+static bool reports_difference(void)
+{
+    struct quo_exchanges *exchanges = h.server->background->exchanges;
+    const uint8_t usual_type = h.other_type;
+    h.other_type = QUO_MESSAGE_DEBTS;
+    h.server->background->exchanges = NULL;
+    TELL(debt, .now_ms = h.wall_ms);
+    h.server->background->exchanges = exchanges;
+    h.other_type = usual_type;
+    return h.others[h.other_count - 1].debts.differing > 0;
+}
+
+SERVING_TEST(a_write_holds_up_listings_and_counts_as_a_difference_only_while_it_is_hidden)
+{
+    displace_write("k", 5);
+    assert_true(reports_difference());
+    const uint64_t later = put_value(&h, NS_MIXED, "k", 7, QUO_STORE_SYNC, BYTES("later"));
+    assert_true(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
+    await_reply(later, QUO_OK);
+    assert_true(is_kept("k"));
+    assert_false(reports_difference() || quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
+    await_reply(rewrite_key("k", 8, 0), QUO_OK);
+    assert_true(reports_difference() && quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
 }
 
 SERVING_TEST(without_room_the_write_stays_and_repair_is_refused_first)
