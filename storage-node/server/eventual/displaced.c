@@ -107,7 +107,8 @@ struct quo_group *quo_displaced_keep(struct quo_server *server,
     quo_group_put(group, QUO_FAMILY_META, row_key(write, key), write->record);
     quo_group_account(group, write->record.len);
     write->released_by = 0;
-    if (is_repair)
+    /* Large values would use up the room during the usual pause. */
+    if (is_repair || server->displaced.memory >= QUO_DISPLACED_MEMORY_MAX / 8)
         quo_displaced_schedule(server, write, true);
     quo_count(&server->stats.displaced, 1);
     return group;

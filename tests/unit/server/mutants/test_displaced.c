@@ -208,6 +208,23 @@ SERVING_TEST(without_room_the_write_stays_and_repair_is_refused_first)
     assert_true(quo_version_equal(query_displaced("b", QUO_OK)->version, version_of(5)));
 }
 
+SERVING_TEST(a_write_that_is_not_hidden_is_settled_at_once_only_if_room_is_short)
+{
+    const struct quo_record record = {.version = version_of(6), .changed = version_of(6)};
+    uint8_t bytes[256];
+    quo_record_encode(&record, bytes);
+    for (uint32_t is_short = 0; is_short < 2; is_short++) {
+        const char *key = is_short ? "b" : "a";
+        write_blind(key, 5, QUO_OK);
+        h.server->displaced.memory += is_short * QUO_DISPLACED_MEMORY_MAX / 8;
+        await_reply(TELL(acc, ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED,
+                         .key = quo_slice_of(key),
+                         .record = quo_slice(bytes, quo_record_size(&record))),
+                    QUO_OK);
+        assert_int_equal(h.server->stats.mends_asked, is_short);
+    }
+}
+
 static uint64_t promised_before(const char *key, uint64_t ballot)
 {
     const struct quo_msg_reply *reply = await_reply(prep_of(&h, NS_MIXED, key, ballot, 0), QUO_OK);
