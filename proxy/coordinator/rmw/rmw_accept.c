@@ -14,7 +14,8 @@ void quo_rmw_open_accept(struct quo_rmw *rmw)
 void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     const quo_members early = rmw->early.state == QUO_EARLY_SENT ? rmw->asked : 0;
-    const struct quo_version firm = early == 0 ? quo_rmw_firm_base(rmw) : QUO_VERSION_NONE;
+    const bool knows_base = early == 0 || quo_version_equal(rmw->promises.newest, rmw->early.base);
+    const struct quo_version firm = knows_base ? quo_rmw_firm_base(rmw) : QUO_VERSION_NONE;
 
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;

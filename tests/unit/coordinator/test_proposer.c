@@ -99,6 +99,16 @@ TEST(promises_of_another_base_wait_briefly_for_the_early_accept)
     THEN(timer_at(due_us()), "tag");
 }
 
+TEST(the_accepts_after_an_early_one_name_a_blind_base_that_a_quorum_has)
+{
+    for (uint64_t hlc = 4; hlc <= 5; hlc++) {
+        accept_early();
+        c.rmw.fetch.kept_flags = QUO_RECORD_BLIND;
+        THEN(show_record(2, hlc), "acc01");
+        assert_int_equal(last_effect().of_blind.hlc, hlc == 5 ? 5 : 0);
+    }
+}
+
 TEST(an_early_accept_may_have_arrived_unless_it_never_left)
 {
     accept_early();
