@@ -224,7 +224,8 @@ enum quo_level quo_get_proven_consistency_level(const struct quo_get *get)
 {
     const struct quo_consistency *want = &get->options.want;
 
-    if (get->query.replies.yes == 0)
+    /* A replica that is still being filled would show any key as absent. */
+    if ((get->query.replies.yes & get->plan.sets.of[0]) == 0)
         return 0;
     for (int level = (int)want->level; level >= (int)want->fallback; level--) {
         if (replies_prove_consistency_level(get, (enum quo_level)level))

@@ -9,6 +9,7 @@ void sim_acknowledged_note(struct sim *sim, struct sim_op *op, const struct quo_
     if (response->verdict != QUO_VERDICT_WRITTEN || response->is_consensus)
         return;
     op->acked.version = receipt->version;
+    op->acked.n = receipt->n;
     op->acked.stamp = sim_stamp(sim);
     op->acked.disks = QUO_MIN(receipt->disk, op->consistency.dw);
     for (uint8_t i = 0; i < receipt->replies; i++)
@@ -56,7 +57,7 @@ void sim_acknowledged_judge_read(struct sim *sim, const struct sim_op *read,
         return;
     for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
         if (op->seen.key == read->seen.key && op->acked.stamp < read->call &&
-            op->acked.disks + read->consistency.r > response->receipt.n &&
+            op->acked.disks + read->consistency.r > QUO_MAX(op->acked.n, response->receipt.n) &&
             is_missed(sim, op, response->record.changed))
             sim_violate(sim, SIM_CONSISTENCY, op->seen.key,
                         "operation %llu with r=%u misses operation %llu with w=%u",

@@ -401,12 +401,12 @@ struct sim_op {
     struct sim_told told;
     struct quo_version tag;     /* of the STOREs its proxy sent last */
     struct quo_version settled; /* on a write quorum when the request was called */
-    /* A blind write was answered at this stamp, by these nodes, with so many disks. */
+    /* A blind write was answered at this stamp, by these nodes, with so many disks of n. */
     struct {
         struct quo_version version;
         uint64_t stamp;
         uint32_t nodes;
-        uint8_t disks;
+        uint8_t disks, n;
     } acked;
     bool keeps_session; /* it may fall back no further than to what its session has seen */
     uint32_t wait_ms;   /* of a read: so long it waits for another value than `expected` */
