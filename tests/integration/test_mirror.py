@@ -27,9 +27,9 @@ class MirrorTest(ChainTest):
         return self.run_it(self.source, "mirror", "state", "--to", url_of(self.target), *words,
                            status=status)
 
-    def start(self, url: str) -> Any:
+    def start(self, url: str, *words: str) -> Any:
         process = self.enterContext(self.begin(self.source, COMMAND, "mirror", "state", "--to", url,
-                                               "--every", "0.05", "--timeout=6"))
+                                               "--every", "0.05", "--timeout=6", *words))
         self.addCleanup(process.kill)
         return process
 
@@ -324,6 +324,32 @@ class Guards(MirrorTest):
                     relay.option.removeprefix("--url="))
         self.assertNotIn(b"idempotency-key", lost[0])
         self.assertEqual(self.copy.counter("social", "likes"), 5)
+
+    def test_an_addition_that_a_dead_node_may_have_is_not_sent_again(self) -> None:
+        def hold(request: Any) -> bool:
+            if b'"op":"add"' not in (request[2] or b""):
+                return False
+            additions.append(request)
+            self.target.nodes[2].kill()
+            if len(additions) > 1:
+                process.kill()
+            return True
+        self.target = self.cluster(namespaces=[NAMESPACES[2]])
+        relay, additions = self.relay(self.target), list[Any]()
+        relay.hold = hold
+        self.mirror("--once", "--namespace=social")
+        self.q.add("social", "likes", 5)
+        for _ in range(2):  # the second run knows only what the first has left on disk
+            process = self.start(relay.option.removeprefix("--url="), "--namespace=social")
+            self.assertTrue(any("the copy waits" in line for line in process.stderr))
+            process.kill()
+            process.wait()
+            self.assertEqual(len(additions), 1)
+        self.target.nodes[2].start()
+        self.target.wait_for_links()
+        self.mirror("--finish")
+        with quorate.Quorate(url_of(self.target), timeout=60) as copy:
+            self.assertEqual(copy.counter("social", "likes", level="all"), 5)
 
     def test_advice_is_about_the_second_cluster(self) -> None:
         (self.folder / "state" / "lost+found").mkdir(parents=True)

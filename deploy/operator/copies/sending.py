@@ -10,6 +10,7 @@ import hashlib
 import http.client
 import itertools
 import json
+import pathlib
 import re
 import secrets
 import threading
@@ -18,12 +19,13 @@ from collections import deque
 from concurrent.futures import Future
 from typing import Any, Deque, Dict, Generator, Iterable, List, Optional, Set, Tuple
 
-from cluster.client import Client, Failure, Refused, printable, until_refused
+from cluster.client import Client, Failure, NotSent, Refused, printable, until_refused
 from cluster.connections import Connections
 from cluster.library import is_passing
 from cluster.wire import Document, dump, moment, now, text_or_base64
 from copies.batches import NDJSON, find, parse_all, post_lines, take_answer
 from copies.fence import SKEW_SECONDS, Attempt, Fence
+from copies.files import replace_file
 from copies.records import ANY_TYPE
 from tables.lines import DELETIONS, Item, body_of, is_over, key_of
 from tables.rules import AMOUNT_MAX, KEY_MAX
@@ -107,8 +109,8 @@ class Sender:
     replace older ones; otherwise `expired` counts them. `counts_twice` is set once a line was sent
     that a second run would apply again. `given_ttl` counts the values that got the default ttl.
 
-    With `saves_keys`, counters are set without Idempotency-Keys, each of which would take room for
-    a day. `is_resumed` says that an earlier run may have sent some of these additions."""
+    With an `unkeyed_mark`, counters are set without Idempotency-Keys, each of which would take room
+    for a day, and that file is written first. `has_doubts` says that an earlier run has left it."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
                  where: str, fence: Fence, restores: bool = False,
@@ -121,7 +123,8 @@ class Sender:
         self._overrides_ttl = restores and "ttl" in namespace
         self._gives_ttl = not restores and "ttl" in namespace
         self.needs_key = bool(namespace["require_idempotency_key"])
-        self.counts_twice = self.sends_expired = self.saves_keys = self.is_resumed = False
+        self.counts_twice = self.sends_expired = self.has_doubts = False
+        self.unkeyed_mark: Optional[pathlib.Path] = None
         self.only_missing, self.existing = only_missing, 0
         self._is_conditional = only_missing and namespace["kind"] in CONDITIONAL
         self._lock = threading.Lock()
@@ -300,10 +303,15 @@ class Sender:
                                 for item in parcel.items]
                 for item in parcel.items:
                     item.is_in_doubt = is_unkeyed(item)
-            answers, is_done = self._post_batch(client, parcel.items)
+            try:
+                answers, is_done = self._post_batch(client, parcel.items)
+            except (NotSent, Refused) as failure:
+                for item in parcel.items:
+                    item.is_in_doubt &= isinstance(failure, Refused) and failure.is_in_doubt
+                raise
             if is_done and not (has_steps or any(item["op"] in DELETIONS for item in parcel.items)):
                 return
-            refusals, taken, again = [], [], []
+            refusals, taken = [], []
             for item, answer in zip(parcel.items, parse_all(answers)):
                 try:
                     if not self._finds_existing(answer["status"]):
@@ -312,18 +320,14 @@ class Sender:
                     item.refusal = refused
                     item.is_in_doubt &= refused.is_in_doubt
                     if item.steps and item["level"] == "all" and refused.kind in UNREACHED:
-                        item["level"] = "quorum"
-                        again.append(item)
-                    else:
-                        refusals.append((refused, item))
-            if again:
-                warn(f"additions to counters of {self.name} were interrupted, and a node is down. "
-                     "If only that node has one, it counts twice once the node is back; a running "
-                     "mirror reports that, and --repair mends it.")
+                        warn(f"an addition to a counter of {self.name} got no answer, and a node "
+                             "that is down may have it. So that it counts once, the copy waits "
+                             "until you start or replace that node.")
+                    refusals.append((refused, item))
             # A permanent failure is sorted first, because it ends the whole run.
             refusals.sort(key=lambda pair: is_passing(pair[0].status, pair[0].kind)
                           or pair[0].kind == "too-late")
-            parcel.items = [item for _, item in refusals] + again + [
+            parcel.items = [item for _, item in refusals] + [
                 line for pair in taken if (line := self._follow(*pair))]
             if refusals:
                 refusals[0][0].has_progressed = len(refusals) < len(answers)
@@ -446,6 +450,15 @@ class Sender:
             return not (page["counters"] or page["cursor"])
         return False
 
+    def _may_omit_key(self) -> bool:
+        """If so, the mark is on disk when this returns."""
+        if self.needs_key or not (self.unkeyed_mark and self._fence.is_supported):
+            return False
+        with self._lock:
+            if not self.unkeyed_mark.exists():
+                replace_file(self.unkeyed_mark, "")
+        return True
+
     def _set_counter(self, item: Item) -> Generator[Optional[Document], Any, None]:
         """Adds the difference between the wanted and the current sum. The Idempotency-Key is
         derived from both, so an addition whose response was lost is not repeated, even by the next
@@ -453,15 +466,19 @@ class Sender:
         key is used.
 
         An addition without a key gets the answer None if its outcome is unknown, once the fence
-        has made it too late. It may be on a single replica, so then all of them are read."""
+        has made it too late. It may be on a single replica, so all are read before the next one."""
         name, may_add_zero = item["idempotency-key"], True
-        read = {"op": "counter", "numbers": "text", "level": "all" if self.is_resumed else "quorum"}
-        is_new = not (self.only_missing or self.is_resumed) and self._had_no_counters
+        level, is_in_doubt = "quorum", self.has_doubts
+        is_new = not (self.only_missing or is_in_doubt) and self._had_no_counters
         while True:
+            read = {"op": "counter", "numbers": "text", "level": level}
             answer, is_new = None if is_new else (yield read), False
             there = answer and int(answer["document"]["value"])  # missing is not the same as 0
             if there == item["by"] or (self.only_missing and there is not None):
                 break
+            if is_in_doubt and level != "all":
+                level = "all"
+                continue
             step = item["by"] - (there or 0)
             if there and abs(step) > AMOUNT_MAX:
                 yield {"op": "delete-counter"}
@@ -469,11 +486,10 @@ class Sender:
             # Adding 0 does not bring back a counter that was deleted.
             step, may_add_zero = step or int(not may_add_zero), False
             name = short_hash(name, there, item["by"])
-            has_key = self.needs_key or not (self.saves_keys and self._fence.is_supported)
             answer = yield {"op": "add", "by": step,
-                            **({"idempotency-key": name} if has_key else {})}
+                            **({} if self._may_omit_key() else {"idempotency-key": name})}
             if answer is None:
-                read["level"] = "all"
+                is_in_doubt = True
             elif step and (there or 0) + step == item["by"] and "idempotent-replayed" not in answer:
                 break
         yield None

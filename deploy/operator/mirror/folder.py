@@ -4,6 +4,7 @@
     lock.part              an empty file, which the running mirror locks
     ledger.db              what the copy has, and what it is about to get (ledger.py)
     round-ID/              a backup of the first cluster that is not yet applied completely
+    adding-NAMESPACE       an empty file, while an addition without a key may be unanswered
     fence-NAMESPACE        until when a write that was given up may take effect (fence.py)
     applied/manifest.json  for monitors: the moment before which the copy has all writes
     replaced-TIME/         a backup of what the mirror was told to replace; it is never deleted

@@ -159,7 +159,9 @@ class SecondCluster:
             progress.begin(name, count := ledger.count_due(name))
             sender = Sender(connections, namespace, progress, entry["file"], fence, restores=True)
             sender.sends_expired = True  # they replace older values
-            sender.saves_keys, sender.is_resumed = True, is_resumed
+            mark = self.folder / f"adding-{name}"
+            # An earlier release may have begun the round, and only its keys find its additions.
+            sender.unkeyed_mark, sender.has_doubts = None if is_resumed else mark, mark.exists()
             deletions = (deletion(name, subject) for subject in ledger.due_deletions(name))
             writes = select(archive.lines(entry), partial(ledger.is_write_due, name))
             with until_refused("quota-exceeded",
@@ -168,6 +170,7 @@ class SecondCluster:
                     connections.yield_to_clients(name)
                     for lines in deletions, (line for _, line in writes):
                         sender.send(read_missing(lines, entry, Present(), progress))
+            mark.unlink(missing_ok=True)
 
     def outlast_writes(self, name: str) -> None:
         """Waits until no write that the mirror has given up could replace one of a client."""

@@ -184,17 +184,19 @@ class Sending(unittest.TestCase):
     def test_an_addition_without_a_key_is_not_repeated_before_all_replicas_were_read(self, warn):
         def retry(step, after):
             def run(client):
-                with contextlib.suppress(Refused):
-                    return step(client)
+                for _ in range(2):
+                    with contextlib.suppress(Refused):
+                        return step(client)
                 return step(client)
             return self.submit(run, after)
-        self.send([], refusal(504, "outcome-unknown"), refusal(503, "quorum-unavailable"),
+        self.send([], refusal(504, "outcome-unknown"), refusal(404, "key-not-found"),
+                  refusal(503, "quorum-unavailable"),
                   {**OK, "document": {"value": "5"}}, restores=True,
                   pages=[{"counters": [], "cursor": None}])
-        self.sender.saves_keys, self.sender.connections.submit = True, retry
+        self.sender.unkeyed_mark, self.sender.connections.submit = mock.Mock(), retry
         self.sender.send([write("add", by=5, **{RETRY_KEY: "x"})])
         self.assertEqual([(line["op"], line["level"]) for line in self.lines],
-                         [("add", "quorum"), ("counter", "all"), ("counter", "quorum")])
+                         [("add", "quorum"), ("counter", "quorum"), *[("counter", "all")] * 2])
         warn.assert_called_once()
 
     @mock.patch("copies.sending.warn")
