@@ -109,7 +109,7 @@ class Losses(GuardTest):
         self.said(*(slower := ("backup", "all", "--keep=1h", "--namespace=bank")))
         self.empty_the_store()
         self.said("put", "default/new", "1")
-        self.assertIn("bank may have lost its data", self.said(*self.timer))
+        self.assertRegex(self.said(*self.timer), "bank may have lost its data.*it lacks 1 record")
         self.assertIn("last copy of bank: 1 record", self.said(*slower))
 
     def test_one_record_is_a_loss_although_there_are_more_than_before(self) -> None:
@@ -118,7 +118,7 @@ class Losses(GuardTest):
         self.empty_the_store()
         for key in "ada", "grace":
             self.said("put", f"bank/{key}", "1")
-        self.assertIn("it lacks 1 record", self.said(*self.timer))
+        self.assertIn("it has other values in 1 record", self.said(*self.timer))
 
     def test_a_damaged_chain_hides_no_loss(self) -> None:
         self.said("put", "bank/ada", "1")

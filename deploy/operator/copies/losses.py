@@ -4,6 +4,7 @@ It does if the cluster shows that only clients have changed the namespace since.
 backups are compared, and one record that may have been lost is enough to end the history.
 """
 import sqlite3
+from collections import Counter
 
 from cluster.client import Refused
 from cluster.connections import Connections
@@ -45,8 +46,10 @@ def find_loss(connections: Connections, namespace: Document, old: Archive, new: 
     try:
         left, right = (Contents(one.find_chains([one.entries[name]])[0], b"", database).blocks()
                        for one in (old, new))
-        count = sum(side in sides and subject not in written
-                    for subject, side in find_differences(left, right, lambda: limit))
+        counts = Counter(side for subject, side in find_differences(left, right, lambda: limit)
+                         if side in sides and subject not in written)
     except (Damaged, ValueError, KeyError):  # a damaged line may come before the checksum
         return f"{old.folder.name} is too damaged to compare"
-    return f"it lacks {quantity(count, 'records')} of {old.folder.name}" if count else ""
+    found = [f"{verb} {quantity(counts[side], 'records')}"
+             for side, verb in ((0, "lacks"), (None, "has other values in")) if counts[side]]
+    return f"it {' and '.join(found)} of {old.folder.name}" if found else ""
