@@ -27,7 +27,7 @@ class Units(unittest.TestCase):
         self.addCleanup(call, "umount", "--lazy", folder)
         self.addCleanup(machines.switch_off)
         self.machine, units = machines[0], ROOT / "deploy" / "systemd"
-        for unit in units.glob("quorate-backup*"):
+        for unit in *units.glob("quorate-backup*"), units / "quorate-mirror.service":
             text = unit.read_text()
             for old, new in (("@QUO_BIN@", "/bin/sh /etc"), ("@QUO_ETC@", "/nowhere"),
                              ("/quorate ", "/command "), ("OnActiveSec=5min", "OnActiveSec=2"),
@@ -36,6 +36,7 @@ class Units(unittest.TestCase):
                 text = text.replace(old, new)
             self.machine.write(f"etc/systemd/system/{unit.name}", text)
         self.machine.write("etc/command", f"echo $1 >>{STATE}/runs; test -e {STATE}/chains\n")
+        self.machine.write("etc/postinst", (ROOT / "deploy/debian/command.postinst").read_text())
         machines.boot()
 
     def await_success(self, script):
@@ -44,12 +45,17 @@ class Units(unittest.TestCase):
     def test_a_failure_shows_and_is_retried_and_the_backups_are_verified(self):
         self.await_success("id quorate || useradd -r quorate; systemctl start quorate-backup.timer")
         self.await_success("! systemctl start quorate-backup")
-        self.await_success(f"test $(wc -l <{STATE}/runs) -gt 3; systemctl is-failed quorate-backup")
+        self.await_success(f"test $(wc -l <{STATE}/runs) -gt 3")
+        self.await_success("systemctl is-failed quorate-backup")
         self.await_success(f"mkdir -p {STATE}/chains/1; touch {STATE}/chains/1/manifest.json")
         self.await_success("systemctl is-active quorate-backup | grep -x inactive")
         self.await_success("! systemctl is-active quorate-backup-retry.timer")
         self.await_success("systemctl is-active quorate-backup-verify.timer")
         self.await_success(f"systemctl start quorate-backup-verify; grep verify {STATE}/runs")
+        with self.subTest("an upgrade begins the daily check"):
+            self.await_success("systemctl stop quorate-backup-verify.timer")
+            self.await_success("sh /etc/postinst configure 0.4.0")
+            self.await_success("systemctl is-active quorate-backup-verify.timer")
         self.await_success("systemctl stop quorate-backup.timer")
         self.await_success("! systemctl is-active quorate-backup-verify.timer")
 
