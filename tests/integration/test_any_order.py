@@ -144,6 +144,7 @@ class Operator(BackupTest):
         self.backups: dict[pathlib.Path, Data] = {}
         self.jobs: dict[pathlib.Path, tuple[int, Any]] = {}  # each one's history and namespace
         self.brief: set[pathlib.Path] = set()  # these were made with --keep=1ms
+        self.cut_off: set[str] = set()  # backups that the later ones cannot stand in for
         self.installs = 0
         self.is_meddled = False  # the copy was changed by others since the mirror last succeeded
         self.mirrors, self.log = 0, [f"to keep it: test_any_order {self.seed}"]
@@ -186,9 +187,22 @@ class Operator(BackupTest):
         """The first cluster loses data, which the copy may have."""
         before, there = copy.deepcopy(self.data), self.second.read()
         self.change(step)
+        self.cut_off |= self.list_backups()
         self.precious |= {(name, *record) for name, records in before.items()
                           for record in records.items() & there.get(name, {}).items()
                           if record not in self.data.get(name, {}).items()}
+
+    def list_backups(self) -> set[str]:
+        return {one.name for one in self.folder.glob("backups/2*")}
+
+    def may_have_ended(self, backup: str, name: str) -> bool:
+        return backup in self.cut_off or name == "scratch"
+
+    def has_earlier_bank(self) -> bool:
+        """Returns whether an earlier installation's last backup has accounts."""
+        last = {self.jobs[one][0]: data["bank"] for one, data in sorted(self.backups.items())
+                if one.exists() and one.parent.name == "backups" and "bank" in data}
+        return any(bank for installs, bank in last.items() if installs != self.installs)
 
     def spoil_copy(self) -> None:
         self.is_meddled, there = True, self.second.read()
@@ -250,7 +264,7 @@ class Operator(BackupTest):
         for one in filter(pathlib.Path.exists, before):
             manifest = json.loads((one / "manifest.json").read_text())
             self.backups[one] = {name: records for name, records in had[one].items()
-                                 if name not in manifest.get("trimmed", [])}
+                                 if any(entry["name"] == name for entry in manifest["namespaces"])}
         for gone, data in had.items():
             for name in data.keys() - (self.backups[gone] if gone.exists() else ()):
                 self.assertTrue(may_delete and (self.jobs[gone][1] == only or gone in self.brief),
@@ -258,7 +272,8 @@ class Operator(BackupTest):
                 # If a later one has gone too, it has to pass this same check.
                 later = [one for one in left.union(before) if one > gone and name in had.get(
                     one, self.backups[one]) and self.jobs[one][0] == self.jobs[gone][0]]
-                self.assertTrue(later or not data[name], f"{gone} had the last copy of {name}")
+                self.assertTrue(later or not data[name] and self.may_have_ended(gone.name, name),
+                                f"{gone} had the last copy of {name}")
 
     def newest(self) -> pathlib.Path:
         return max(one for one in self.backups if one.parent.name == "backups")
@@ -479,6 +494,7 @@ class Operator(BackupTest):
         """The timer cannot read that run's backup, until it is given back."""
         self.run_timer("1h")
         (closed := self.newest()).chmod(0)
+        self.cut_off.add(closed.name)  # no backup can continue one that it cannot read
         try:
             self.run_timer("1h", oddity=("be_no_root",))
         finally:
@@ -501,7 +517,11 @@ class Operator(BackupTest):
     def verify_newest(self) -> None:
         for path in "backups", "backups/latest":
             status = self.judge(self.start("verify", path))[0]
-            self.assertEqual(status, 3 if "Passed over" in self.log[-1] else 0)
+            passed = re.findall(r"Passed over: .*/(\S+) --namespace (\S+)", self.log[-1])
+            self.assertEqual([one for one in passed if not self.may_have_ended(*one)], [])
+            if path == "backups" and self.has_earlier_bank():
+                self.assertIn("bank", [name for _, name in passed])
+            self.assertEqual(status, 3 if passed else 0)
             self.assertIn(f"{self.newest().name}: ", self.log[-1])
 
     def copy_backups(self) -> None:
@@ -536,9 +556,7 @@ class Operator(BackupTest):
         self.run_timer("1h")
         wanted, others = self.backups[self.newest()]["bank"], list[Any]()
         self.first.change(add_namespace={"name": "scratch", "kind": "cas"})
-        last = {self.jobs[one][0]: data["bank"] for one, data in sorted(self.backups.items())
-                if one.exists() and one.parent.name == "backups" and "bank" in data}
-        is_ambiguous = any(bank for installs, bank in last.items() if installs != self.installs)
+        is_ambiguous = self.has_earlier_bank()
         before = [one for one in self.backups if one.exists()]
         for path in self.whim.choice(["backups", "backups/latest"]), self.newest():
             self.interpose("/v1/namespaces", run_timer)
@@ -598,6 +616,7 @@ class Operator(BackupTest):
         run = self.begin_preloaded(self.second.cluster, "backup", "backups", "--keep=1h")
         self.log.append("".join(run.communicate()))
         self.assertEqual(run.returncode, 0)
+        self.cut_off |= self.list_backups() - {one.name for one in before}
         self.check_deleted(before, None, may_delete=False)
         self.run_timer("1ms", "1ms")
 
