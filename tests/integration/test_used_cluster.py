@@ -178,8 +178,14 @@ class Commands(UsedTest):
             self.quorate("compare", says="16 equal, 0 different, 0 not known")
         wait_until(lambda: json.loads(self.proxy.get("/v1/cluster")[2])["well"], 30, "all is well")
         self.quorate("status", says="All is well")
-        self.assert_whole(self.cluster.client())
-        self.quorate("top", says="default")
+        self.assert_whole(client := self.cluster.client())
+
+        def read(_: int) -> None:
+            """The command shows only the last seconds, and may take longer than that to start."""
+            while not reader.stop.wait(0.05):
+                client.get("key-0")
+        with (reader := Threads(read, 1)):
+            wait_until(lambda: "default" in self.quorate("top"), 30, "top shows the reads")
 
     # The programs
 
