@@ -187,8 +187,10 @@ static void fill_program_gauges(uint64_t *gauges)
 {
     gauges[QUO_GAUGE_IGNORES_FILE] = quo_program_ignores_map_file();
     gauges[QUO_GAUGE_NOT_RELOADED] = quo_reload_failures();
-    if (node.links != NULL)
+    if (node.links != NULL) {
         gauges[QUO_GAUGE_LINKS_END_S] = (uint64_t)quo_member_tls_earliest_expiry(node.links);
+        gauges[QUO_GAUGE_LINKS_LIFE_S] = (uint64_t)quo_member_tls_lifetime(node.links);
+    }
 }
 
 static void read_links(const struct quo_program *program)

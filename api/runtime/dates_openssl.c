@@ -23,6 +23,15 @@ int64_t quo_tls_certificate_expiry(const X509 *certificate)
     return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &utc) == 1 ? (int64_t)timegm(&utc) : 0;
 }
 
+int64_t quo_tls_certificate_lifetime(const X509 *certificate)
+{
+    int days = 0, seconds = 0;
+
+    ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate),
+                   X509_get0_notAfter(certificate));
+    return (int64_t)days * DAY_S + seconds;
+}
+
 int64_t quo_tls_earliest_expiry(const STACK_OF(X509) * chain)
 {
     int64_t first = INT64_MAX;

@@ -31,7 +31,7 @@ struct quo_member_tls {
     struct quo_member_tls_options options;
     pthread_mutex_t mutex;
     struct contexts current; /* under the mutex */
-    _Atomic int64_t expires;
+    _Atomic int64_t expires, lifetime;
     _Atomic bool ends_with_authority;
     _Atomic int64_t remind_at; /* seconds since 1970 */
 };
@@ -203,6 +203,7 @@ static void install_contexts(struct quo_member_tls *tls, const struct contexts *
     struct contexts before;
 
     atomic_store(&tls->expires, quo_tls_certificate_expiry(contexts->first.certificate));
+    atomic_store(&tls->lifetime, quo_tls_certificate_lifetime(contexts->first.certificate));
     atomic_store(&tls->ends_with_authority, contexts->first.is_authority);
     atomic_store(&tls->remind_at, 0);
     pthread_mutex_lock(&tls->mutex);
@@ -269,6 +270,11 @@ bool quo_member_tls_allows_plaintext(const struct quo_member_tls *tls)
 int64_t quo_member_tls_earliest_expiry(const struct quo_member_tls *tls)
 {
     return atomic_load(&tls->expires);
+}
+
+int64_t quo_member_tls_lifetime(const struct quo_member_tls *tls)
+{
+    return atomic_load(&tls->lifetime);
 }
 
 void quo_member_tls_warn_of_expiry(struct quo_member_tls *tls, uint64_t wall_ms)

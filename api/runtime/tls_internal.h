@@ -28,6 +28,8 @@ bool quo_tls_use_files(SSL_CTX *context, const char *certificate, const char *ke
 const char *quo_tls_cert_validity_text(const X509 *certificate);
 /* Returns the certificate's expiry, in seconds since 1970. */
 int64_t quo_tls_certificate_expiry(const X509 *certificate);
+/* Returns the seconds from its start to its expiry. */
+int64_t quo_tls_certificate_lifetime(const X509 *certificate);
 /* Returns the earliest expiry in the chain, or INT64_MAX if the chain is empty or NULL. */
 int64_t quo_tls_earliest_expiry(const STACK_OF(X509) * chain);
 /* Returns the certificate that expires first, among the context's own and its chain of issuers in

@@ -26,7 +26,7 @@ struct quo_tls {
     struct quo_tls_options options;
     pthread_mutex_t mutex;
     SSL_CTX *current; /* under the mutex */
-    _Atomic int64_t expires, remind_at;
+    _Atomic int64_t expires, lifetime, remind_at;
 };
 
 /* Errors */
@@ -350,6 +350,7 @@ static void install(struct quo_tls *tls, SSL_CTX *context)
     SSL_CTX *before;
 
     atomic_store(&tls->expires, quo_tls_certificate_expiry(first));
+    atomic_store(&tls->lifetime, quo_tls_certificate_lifetime(first));
     atomic_store(&tls->remind_at, 0);
     pthread_mutex_lock(&tls->mutex);
     before = tls->current;
@@ -413,6 +414,11 @@ void quo_tls_release(struct ssl_ctx_st *context)
 int64_t quo_tls_expires(const struct quo_tls *tls)
 {
     return atomic_load(&tls->expires);
+}
+
+int64_t quo_tls_lifetime(const struct quo_tls *tls)
+{
+    return atomic_load(&tls->lifetime);
 }
 
 void quo_tls_remind(struct quo_tls *tls, uint64_t wall_ms)

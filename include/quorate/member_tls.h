@@ -40,6 +40,8 @@ bool quo_member_tls_allows_plaintext(const struct quo_member_tls *tls);
 /* Returns the earliest expiry of the certificate in use, its chain and the CA's certificate, in
  * seconds since 1970 (UTC). Threads: any. */
 int64_t quo_member_tls_earliest_expiry(const struct quo_member_tls *tls);
+/* Returns the whole lifetime of the certificate that expires then, in seconds. Threads: any. */
+int64_t quo_member_tls_lifetime(const struct quo_member_tls *tls);
 /* Logs a warning once a day, starting 30 days before the certificate expires. Call it periodically.
  * Threads: any. */
 void quo_member_tls_warn_of_expiry(struct quo_member_tls *tls, uint64_t wall_ms);

@@ -62,7 +62,9 @@ void quo_tls_release(struct ssl_ctx_st *context);
 /* When the certificate in use ends, or before it one by which it is trusted, seconds since 1970
  * (UTC). Threads: any. */
 int64_t quo_tls_expires(const struct quo_tls *tls);
-/* To be called now and then: logs a warning once a day from 30 days before that. Threads: any. */
+/* Returns the whole lifetime of the certificate that expires then, in seconds. Threads: any. */
+int64_t quo_tls_lifetime(const struct quo_tls *tls);
+/* To be called now and then: logs a warning once a day from 30 days before expiry. Threads: any. */
 void quo_tls_remind(struct quo_tls *tls, uint64_t wall_ms);
 
 /* Why the last call of OpenSSL in this thread failed, and forgets it. Static storage; never NULL.

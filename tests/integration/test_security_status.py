@@ -4,6 +4,7 @@
 import os
 import re
 import signal
+import time
 import unittest
 
 from cluster import ROOT
@@ -14,13 +15,20 @@ from test_access import identity, reload
 MAKE = ROOT / "deploy" / "make-certificate"
 
 
-def shorten(folder, name, days):
-    """Signs the certificate again, so that it ends in so many days."""
-    path, request = folder / f"{name}.pem", folder / "request"
+def redate(folder, name, days_ago, days_left):
+    """Signs the certificate again. Only `openssl ca` takes a start in the past in all releases."""
+    path, request, config = folder / f"{name}.pem", folder / "request", folder / "ca.conf"
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + days * 86400))
+                  for days in (-days_ago, days_left))
+    (folder / "index").write_text("")
+    config.write_text(f"[ca]\ndefault_ca = own\n[own]\ndatabase = {folder}/index\n"
+                      f"new_certs_dir = {folder}\ndefault_md = sha256\nrand_serial = yes\n"
+                      "copy_extensions = copy\npolicy = any\n[any]\ncommonName = supplied\n")
     call("openssl", "x509", "-x509toreq", "-in", path, "-key", path.with_suffix(".key"),
          "-copy_extensions", "copy", "-out", request)
-    call("openssl", "x509", "-req", "-in", request, "-copy_extensions", "copy", "-days", str(days),
-         "-CA", folder / "authority.pem", "-CAkey", folder / "authority.key", "-out", path)
+    call("openssl", "ca", "-batch", "-notext", "-config", config, "-in", request, "-out", path,
+         "-cert", folder / "authority.pem", "-keyfile", folder / "authority.key",
+         "-startdate", start, "-enddate", end)
 
 
 class SecurityStatus(GuardedTest):
@@ -78,8 +86,9 @@ class SecurityStatus(GuardedTest):
                                   f'authority = "{links}/authority.pem"; }};')
         add_settings(cluster.proxies[1], f'tls : {{ port = 0; key = "{https}/https.key"; '
                                          f'certificate = "{https}/https.pem"; }};')
-        shorten(https, "https", 3)
-        shorten(links, node.replica, 13)
+        redate(https, "https", days_ago=27, days_left=3)
+        redate(links, node.replica, days_ago=352, days_left=13)
+        redate(links, "proxy", days_ago=1, days_left=1)
         self.begin(cluster)
         self.await_status("Proxy proxy-2 has a certificate for HTTPS that expires in")
         self.await_status("node-1 has a certificate for links that expires in")
@@ -93,6 +102,9 @@ class SecurityStatus(GuardedTest):
         reload(node, "tls.not_reloaded")
         self.await_status("node-1 could not reload its certificate for links")
         call(MAKE, "--member", node.replica, links)
+        # Short-lived certificates are no trouble while they are renewed in time.
+        redate(https, "https", days_ago=4, days_left=2)
+        redate(links, node.replica, days_ago=1, days_left=1)
         for process in (node, self.second):
             os.kill(process.pid, signal.SIGHUP)
         self.await_status("All is well")

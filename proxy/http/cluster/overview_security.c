@@ -5,7 +5,9 @@
 #include "proxy/http/cluster/troubles.h"
 #include "proxy/text/amount.h"
 
-/* Tools that renew certificates usually do so 30 days ahead, and get time to try again. */
+/* Tools usually renew a certificate when a third of its lifetime is left, or 30 days. They get
+ * about half of that to try again. */
+#define EXPIRY_TOLD_SHARE 6u
 #define EXPIRY_TOLD_S (UINT64_C(14) * 86400)
 #define WHO_MAX (QUO_TRAFFIC_TEXT_MAX + sizeof "Proxy ")
 
@@ -83,12 +85,12 @@ static void add_reload_troubles(struct quo_troubles *troubles, const char *who, 
 
 /* Open links outlive their certificates, but a process that restarts could open no new ones. */
 static void add_expiry_trouble(struct quo_troubles *troubles, const char *who, bool is_for_links,
-                               uint64_t end_s, uint64_t now_s)
+                               uint64_t end_s, uint64_t lifetime_s, uint64_t now_s)
 {
     const bool has_expired = end_s <= now_s;
     char span[QUO_AMOUNT_TEXT_MAX], text[QUO_TROUBLE_MAX];
 
-    if (end_s == 0 || end_s > now_s + EXPIRY_TOLD_S)
+    if (end_s == 0 || end_s > now_s + QUO_MIN(EXPIRY_TOLD_S, lifetime_s / EXPIRY_TOLD_SHARE))
         return;
     snprintf(text, sizeof text,
              "%s has a certificate for %s that %s %s%s. Renew it and reload, as "
@@ -137,8 +139,10 @@ void quo_troubles_add_for_security(struct quo_troubles *troubles,
             proxies->values[QUO_FACT_TOKEN_COUNT] + values[QUO_FACT_TOKEN_COUNT] > 0)
             quo_troubles_add_safe_to_stop(troubles, "%s %s", who, token_trouble);
         add_reload_troubles(troubles, who, values[QUO_FACT_NOT_RELOADED]);
-        add_expiry_trouble(troubles, who, false, values[QUO_FACT_HTTPS_END_S], overview->wall_s);
-        add_expiry_trouble(troubles, who, true, values[QUO_FACT_LINKS_END_S], overview->wall_s);
+        add_expiry_trouble(troubles, who, false, values[QUO_FACT_HTTPS_END_S],
+                           values[QUO_FACT_HTTPS_LIFE_S], overview->wall_s);
+        add_expiry_trouble(troubles, who, true, values[QUO_FACT_LINKS_END_S],
+                           values[QUO_FACT_LINKS_LIFE_S], overview->wall_s);
     }
     add_difference_troubles(troubles, proxies, count);
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
@@ -148,6 +152,7 @@ void quo_troubles_add_for_security(struct quo_troubles *troubles,
         if (!quo_overview_has_node(overview, i) || overview->nodes[i].state == QUO_NODE_SILENT)
             continue;
         add_reload_troubles(troubles, name, gauges[QUO_GAUGE_NOT_RELOADED]);
-        add_expiry_trouble(troubles, name, true, gauges[QUO_GAUGE_LINKS_END_S], overview->wall_s);
+        add_expiry_trouble(troubles, name, true, gauges[QUO_GAUGE_LINKS_END_S],
+                           gauges[QUO_GAUGE_LINKS_LIFE_S], overview->wall_s);
     }
 }

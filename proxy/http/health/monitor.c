@@ -106,10 +106,14 @@ static void get_security_facts(const struct quo_http_sources *sources, uint64_t 
     ret[QUO_FACT_TOKENS] = sources->tokens_digest;
     ret[QUO_FACT_TOKEN_COUNT] = sources->token_count;
     ret[QUO_FACT_TOKEN_TROUBLE] = sources->token_trouble;
-    if (sources->tls != NULL)
+    if (sources->tls != NULL) {
         ret[QUO_FACT_HTTPS_END_S] = (uint64_t)quo_tls_expires(sources->tls);
-    if (sources->links != NULL)
+        ret[QUO_FACT_HTTPS_LIFE_S] = (uint64_t)quo_tls_lifetime(sources->tls);
+    }
+    if (sources->links != NULL) {
         ret[QUO_FACT_LINKS_END_S] = (uint64_t)quo_member_tls_earliest_expiry(sources->links);
+        ret[QUO_FACT_LINKS_LIFE_S] = (uint64_t)quo_member_tls_lifetime(sources->links);
+    }
 }
 
 void quo_monitor_get_own_health_facts(struct quo_monitor *monitor,

@@ -67,6 +67,8 @@ enum quo_fact {
     QUO_FACT_TOKENS, /* The digest of the cluster's tokens that all its loops use, or 0. */
     QUO_FACT_TOKEN_COUNT,
     QUO_FACT_TOKEN_TROUBLE, /* An enum quo_token_trouble. */
+    QUO_FACT_HTTPS_LIFE_S,  /* The whole lifetimes of its certificates. */
+    QUO_FACT_LINKS_LIFE_S,
     QUO_FACTS,
 };
 

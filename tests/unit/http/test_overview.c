@@ -248,6 +248,7 @@ TEST(a_silent_proxy_that_reports_need_not_be_started)
 TEST(a_certificate_is_told_for_two_weeks_and_forbids_a_stop_once_it_has_expired)
 {
     overview.nodes[1].gauges[QUO_GAUGE_LINKS_END_S] = 15 * 86400;
+    overview.nodes[1].gauges[QUO_GAUGE_LINKS_LIFE_S] = 365 * 86400;
     overview.nodes[2].gauges[QUO_GAUGE_LINKS_END_S] = QUO_GAUGE_UNKNOWN;
     overview.nodes[2].gauges[QUO_GAUGE_NOT_RELOADED] = QUO_GAUGE_UNKNOWN;
     EXPECT("\"well\":true");
@@ -257,6 +258,16 @@ TEST(a_certificate_is_told_for_two_weeks_and_forbids_a_stop_once_it_has_expired)
     overview.wall_s = 15 * 86400 + 5;
     EXPECT("node-2 has a certificate for links that expired 5 s ago.");
     EXPECT("\"may_stop\":false");
+}
+
+TEST(a_certificate_for_one_day_is_told_only_in_its_last_four_hours)
+{
+    overview.nodes[1].gauges[QUO_GAUGE_LINKS_END_S] = 86400;
+    overview.nodes[1].gauges[QUO_GAUGE_LINKS_LIFE_S] = 86400;
+    overview.wall_s = 20 * 3600 - 1;
+    EXPECT("\"well\":true");
+    overview.wall_s++;
+    EXPECT("node-2 has a certificate for links that expires in");
 }
 
 TEST(proxies_that_differ_may_be_restarted_and_older_ones_are_not_compared)
