@@ -164,7 +164,9 @@ groups:
           summary: "{{ $labels.job }}: {{ or $labels.exported_namespace $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
           description: "Beyond it, its writes get 507. Delete keys, or raise it with `quorate namespace set --bytes-max`."
       - alert: QuorateProxiesDiffer
-        expr: count by (job) (count by (job, access, session_key) (quo_security_info)) > 1
+        expr: >-
+          count by (job) (count by (job, session_key) (quo_security_info)) > 1
+          or max by (job) (count by (job, access_group) (count by (job, access_group, access) (quo_security_info))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -17,6 +17,7 @@
 #include "proxy/program/workers.h"
 #include "quorate/kept_map.h"
 #include "quorate/log.h"
+#include "quorate/sha256.h"
 
 #define WHY_MAX (QUO_CONFIG_TEXT_MAX + 256u)
 #define UNREAD_US UINT64_C(10000000) /* After this long without a read, the status says so. */
@@ -138,6 +139,8 @@ static void save_tokens(void)
 void quo_access_rules_open(struct quo_proxy_common *of_all)
 {
     of_all->sources.access_digest = QUO_NO_ACCESS_FILE;
+    if (!quo_sha256_short(quo_slice_of(settings->access_group), &of_all->sources.group_digest))
+        quo_fail("out of memory");
     if (of_all->access == NULL)
         return;
     common = of_all;

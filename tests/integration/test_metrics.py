@@ -83,6 +83,7 @@ class Alerts(unittest.TestCase):
                   **{f'quo_security_info{{job="{job}",instance="{proxy}",access="{file}"}}': "1x30"
                      for job, files in (("busy", "aa"), ("uneven", "ab"))
                      for proxy, file in enumerate(files)},
+                  'quo_security_info{job="busy",access="b",access_group="edge"}': "1x30",
                   'quo_reload_failed{job="busy"}': "0x30", 'quo_reload_failed{job="old"}': "1x30",
                   'quo_tokens_trouble{job="old"}': "1x30",
                   'up{job="dark"}': "1x4 0x25", 'quo_open{job="dark"}': "0x4 stale"}

@@ -86,6 +86,9 @@ class SecurityStatus(GuardedTest):
                                   f'authority = "{links}/authority.pem"; }};')
         add_settings(cluster.proxies[1], f'tls : {{ port = 0; key = "{https}/https.key"; '
                                          f'certificate = "{https}/https.pem"; }};')
+        # An access file that differs on purpose must not keep the status from being well.
+        write_access(cluster.proxies[1], identity("reader", 'read = "*";'))
+        add_settings(cluster.proxies[1], 'access_group = "public";')
         redate(https, "https", days_ago=27, days_left=3)
         redate(links, node.replica, days_ago=352, days_left=13)
         redate(links, "proxy", days_ago=1, days_left=1)

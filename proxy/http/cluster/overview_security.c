@@ -11,12 +11,18 @@
 #define EXPIRY_TOLD_S (UINT64_C(14) * 86400)
 #define WHO_MAX (QUO_TRAFFIC_TEXT_MAX + sizeof "Proxy ")
 
-/* Returns a proxy that disagrees with the first, or NULL. Earlier releases report 0. */
+/* Returns a proxy that should agree with `one` and does not, or NULL. Earlier releases report 0. */
 static const struct quo_proxy_report *find_differing_proxy(const struct quo_proxy_report *proxies,
-                                                           uint32_t count, enum quo_fact fact)
+                                                           uint32_t count,
+                                                           const struct quo_proxy_report *one,
+                                                           enum quo_fact fact)
 {
-    for (uint32_t i = 1; i < count; i++) {
-        if (proxies[i].values[fact] != 0 && proxies[i].values[fact] != proxies->values[fact])
+    for (uint32_t i = 0; i < count && one->values[fact] != 0; i++) {
+        const uint64_t *values = proxies[i].values;
+
+        if (values[fact] != 0 && values[fact] != one->values[fact] &&
+            (fact != QUO_FACT_ACCESS ||
+             values[QUO_FACT_ACCESS_GROUP] == one->values[QUO_FACT_ACCESS_GROUP]))
             return &proxies[i];
     }
     return NULL;
@@ -26,26 +32,29 @@ static const struct quo_proxy_report *find_differing_proxy(const struct quo_prox
 static void add_difference_troubles(struct quo_troubles *troubles,
                                     const struct quo_proxy_report *proxies, uint32_t count)
 {
-    const struct quo_proxy_report *other = find_differing_proxy(proxies, count, QUO_FACT_ACCESS);
-    bool is_any_open = false;
+    const struct quo_proxy_report *other;
+    bool are_files_told = false;
 
-    for (uint32_t i = 0; other != NULL && i < count; i++) {
-        if (proxies[i].values[QUO_FACT_ACCESS] != QUO_NO_ACCESS_FILE)
+    for (const struct quo_proxy_report *one = proxies; one < proxies + count; one++) {
+        other = find_differing_proxy(proxies, count, one, QUO_FACT_ACCESS);
+        if (other == NULL)
             continue;
-        is_any_open = true;
-        quo_troubles_add_safe_to_stop(
-            troubles,
-            "Proxy %s lets anybody do everything, while others have an access file. Give it the "
-            "setting access, and restart it.",
-            proxies[i].label);
+        if (one->values[QUO_FACT_ACCESS] == QUO_NO_ACCESS_FILE) {
+            quo_troubles_add_safe_to_stop(
+                troubles,
+                "Proxy %s lets anybody do everything, while others have an access file. Give it "
+                "the setting access, and restart it.",
+                one->label);
+        } else if (!are_files_told && other->values[QUO_FACT_ACCESS] != QUO_NO_ACCESS_FILE) {
+            are_files_told = true;
+            quo_troubles_add_safe_to_stop(
+                troubles,
+                "Proxies %s and %s use different access files, so a removed token may still work. "
+                "Give them the same file and reload them, or set access_group if it is intended.",
+                one->label, other->label);
+        }
     }
-    if (other != NULL && !is_any_open)
-        quo_troubles_add_safe_to_stop(
-            troubles,
-            "Proxies %s and %s use different access files, so a removed token may still work. Give "
-            "all proxies the same file, and reload them.",
-            proxies->label, other->label);
-    other = find_differing_proxy(proxies, count, QUO_FACT_SESSION_KEY);
+    other = find_differing_proxy(proxies, count, proxies, QUO_FACT_SESSION_KEY);
     if (other != NULL)
         quo_troubles_add_safe_to_stop(
             troubles,

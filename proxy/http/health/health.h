@@ -54,7 +54,7 @@ struct quo_http_sources {
     const struct quo_member_tls *links; /* NULL without TLS to nodes and proxies. */
     struct quo_http_open open;
     /* These are values of enum quo_fact. The atomic ones change while the loops run. */
-    uint64_t session_digest;
+    uint64_t session_digest, group_digest;
     _Atomic uint64_t access_digest, tokens_digest, token_count, token_trouble;
     struct {
         const struct quo_service_stats *service;

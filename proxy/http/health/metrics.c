@@ -349,14 +349,14 @@ static void add_namespace_quorum_gauges(const struct quo_http_sources *sources,
 
 static void add_security_digests(const struct quo_http_sources *sources, struct quo_text *text)
 {
-    char labels[64];
+    char labels[96];
 
-    quo_metric_head(
-        text, "quo_security_info", "gauge",
-        "Always 1; the labels are digests of the access file (00000001 without one) and "
-        "of the session key, which should be the same at all proxies.");
-    snprintf(labels, sizeof labels, "access=\"%08x\",session_key=\"%08x\"",
-             (unsigned)quo_counted(&sources->access_digest), (unsigned)sources->session_digest);
+    quo_metric_head(text, "quo_security_info", "gauge",
+                    "Always 1; the labels are digests of the access file (00000001 without one), "
+                    "the session key and the setting access_group.");
+    snprintf(labels, sizeof labels, "access=\"%08x\",session_key=\"%08x\",access_group=\"%08x\"",
+             (unsigned)quo_counted(&sources->access_digest), (unsigned)sources->session_digest,
+             (unsigned)sources->group_digest);
     quo_metric_value(text, "quo_security_info", labels, 1);
 }
 

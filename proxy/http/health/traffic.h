@@ -69,6 +69,7 @@ enum quo_fact {
     QUO_FACT_TOKEN_TROUBLE, /* An enum quo_token_trouble. */
     QUO_FACT_HTTPS_LIFE_S,  /* The whole lifetimes of its certificates. */
     QUO_FACT_LINKS_LIFE_S,
+    QUO_FACT_ACCESS_GROUP, /* A digest of that setting. */
     QUO_FACTS,
 };
 

@@ -282,6 +282,19 @@ TEST(proxies_that_differ_may_be_restarted_and_older_ones_are_not_compared)
     EXPECT("\"may_stop\":true");
 }
 
+TEST(access_files_are_compared_within_every_group)
+{
+    traffic.proxy_count = 3;
+    traffic.facts[0] = (struct quo_proxy_facts){.name = "east", .values = {[QUO_FACT_ACCESS] = 7}};
+    traffic.facts[1] = (struct quo_proxy_facts){
+        .name = "west", .values = {[QUO_FACT_ACCESS] = 8, [QUO_FACT_ACCESS_GROUP] = 1}};
+    traffic.facts[2] = (struct quo_proxy_facts){
+        .name = "north", .values = {[QUO_FACT_ACCESS] = 8, [QUO_FACT_ACCESS_GROUP] = 1}};
+    EXPECT("\"well\":true");
+    traffic.facts[2].values[QUO_FACT_ACCESS] = 7;
+    EXPECT("Proxies west and north use different access files");
+}
+
 TEST(a_node_is_not_silent_for_longer_than_it_is_known)
 {
     static struct quo_sights sights = {.replicas = {101}, .known_us = {50000000}};
