@@ -21,7 +21,7 @@
 
 #define WHY_MAX (QUO_CONFIG_TEXT_MAX + 256u)
 #define UNREAD_US UINT64_C(10000000) /* After this long without a read, the status says so. */
-#define FIRST_READ_NS 50000000       /* The pause between attempts until one read has succeeded. */
+#define FIRST_READ_NS 50000000       /* The pause between attempts just after the start. */
 
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
 static struct quo_proxy_common *common; /* NULL without an access file. */
@@ -37,13 +37,24 @@ static struct {
     struct quo_access views[2]; /* The loops use one, while the other is filled. */
 } rules = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
+/* Only an identity with the right grant can add the first token. A cluster that uses access files
+ * alone should not need its nodes to refuse a wrong one. */
+static bool expects_tokens(void)
+{
+    for (uint32_t i = 0; !rules.was_read && i < rules.file->identity_count; i++) {
+        if (quo_identity_has_right(&rules.file->identities[i], QUO_RIGHT_GRANT))
+            return true;
+    }
+    return rules.issued->count > 0;
+}
+
 static struct quo_access *fill_unused_view(void)
 {
     struct quo_access *view = &rules.views[common->access == rules.views];
 
     *view = *rules.file;
     view->issued = rules.issued;
-    view->awaits_issued = !rules.was_read;
+    view->awaits_issued = !rules.was_read && expects_tokens();
     return view;
 }
 
@@ -54,7 +65,7 @@ static void publish_facts(void)
 
     sources->access_digest = rules.file->digest;
     sources->token_count = rules.issued->count;
-    if (rules.is_stale && (rules.issued->count > 0 || !rules.was_read))
+    if (rules.is_stale && expects_tokens())
         sources->token_trouble = QUO_TOKENS_UNREAD;
     else if (rules.is_unsaved)
         sources->token_trouble = QUO_TOKENS_UNSAVED;
@@ -252,7 +263,8 @@ static void *follow_tokens(void *context)
             quo_log(QUO_LOG_WARN, "tokens.restored",
                     "why=\"the nodes had lost tokens or revocations that this proxy knew\" "
                     "do=\"check the result with quorate token list\"");
-        const struct timespec pause = {rules.was_read ? 1 : 0, rules.was_read ? 0 : FIRST_READ_NS};
+        const bool is_starting = !rules.was_read && !rules.is_stale;
+        const struct timespec pause = {is_starting ? 0 : 1, is_starting ? FIRST_READ_NS : 0};
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
     }
     return context;

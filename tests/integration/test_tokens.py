@@ -96,6 +96,16 @@ class Tokens(TokensTest):
         self.revoke("shop")
         self.assertEqual(self.statuses(token), [401, 401])
 
+    def test_a_wrong_token_is_refused_without_nodes_unless_the_cluster_may_have_tokens(self):
+        self.second.access.write_text(self.second.access.read_text().replace("grant = true;", ""))
+        for process in self.cluster.processes():
+            process.kill()
+        for proxy in self.cluster.proxies:
+            proxy.start(wait=False)
+        wait_until(lambda: all(proxy.get("/livez")[0] for proxy in self.cluster.proxies), 30,
+                   "the proxies run")
+        self.assertEqual(self.statuses(TOKENS["gone"]) + self.statuses(ADMIN), [503, 401, 200, 200])
+
     def test_an_older_copy_of_the_nodes_revives_no_token(self):
         token, (node,) = self.add("shop", "--watch"), self.cluster.nodes
         image = self.cluster.folder / "image"
