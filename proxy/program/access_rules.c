@@ -241,6 +241,22 @@ static bool adopt_tokens(struct quo_slice stored)
     return true;
 }
 
+/* The nodes know less than this proxy only if they have lost data. A write's outcome can be
+ * unknown, so it is the next read that shows whether they have the list again. */
+static void restore_lost_tokens(struct quo_slice stored)
+{
+    static bool were_lost;
+    const bool are_lost = !quo_slice_equal(stored, rules.issued->text);
+
+    if (are_lost)
+        ask_nodes(write_to_nodes);
+    else if (were_lost)
+        quo_log(QUO_LOG_WARN, "tokens.restored",
+                "why=\"the nodes had lost tokens or revocations that this proxy knew\" "
+                "do=\"check the result with quorate token list\"");
+    were_lost = are_lost;
+}
+
 static void *follow_tokens(void *context)
 {
     uint64_t read_us = quo_stopping_now_us();
@@ -258,11 +274,8 @@ static void *follow_tokens(void *context)
         rules.is_stale = quo_stopping_now_us() - read_us > UNREAD_US;
         publish_facts();
         pthread_mutex_unlock(&rules.mutex);
-        /* The nodes know less than this proxy only if they have lost data. */
-        if (is_read && !quo_slice_equal(stored, rules.issued->text) && ask_nodes(write_to_nodes))
-            quo_log(QUO_LOG_WARN, "tokens.restored",
-                    "why=\"the nodes had lost tokens or revocations that this proxy knew\" "
-                    "do=\"check the result with quorate token list\"");
+        if (is_read)
+            restore_lost_tokens(stored);
         const bool is_starting = !rules.was_read && !rules.is_stale;
         const struct timespec pause = {is_starting ? 0 : 1, is_starting ? FIRST_READ_NS : 0};
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
