@@ -26,8 +26,15 @@ class TokensTest(GuardedTest):
         wait_until(lambda: words in self.quorate("token", "revoke", name, "--wait", "1",
                                                  status=1).stderr, 30, words)
 
+    def insist(self, *request):
+        """The nodes get three seconds for the list, which a busy disk can exceed."""
+        def attempt():
+            answer = self.ask(*request)
+            return answer.status not in (503, 504) and [answer]
+        return wait_until(attempt, 30, "the nodes answer in time")[0]
+
     def post(self, token, *identities, proxy=0):
-        return self.ask(proxy, "POST", PATH, token, f"identities = ({', '.join(identities)});")
+        return self.insist(proxy, "POST", PATH, token, f"identities = ({', '.join(identities)});")
 
     def statuses(self, token):
         """What both proxies answer to a request that needs a valid token and no node."""
@@ -71,14 +78,14 @@ class Tokens(TokensTest):
                 "operate = true;")] + [identity("admin", "", new), identity("writer", "", new),
                                        identity("gone", "", ADMIN)]:
             self.assertEqual(self.post(lead, identity("reader", ""), wanted).status, 403, wanted)
-        self.assertEqual(self.ask(0, "DELETE", f"{PATH}/{sha256(other)}", lead).status, 403)
+        self.assertEqual(self.insist(0, "DELETE", f"{PATH}/{sha256(other)}", lead).status, 403)
         for wanted in (identity("gone", "grant = true; rate = 5;"), identity("anyone", "", new),
                        '{ name = "anyone"; grant = true; }'):
             self.assertEqual(self.post(ADMIN, wanted).status, 400, wanted)
-        self.assertEqual(len(self.ask(0, "GET", PATH).json["tokens"]), 2)
+        self.assertEqual(len(self.insist(0, "GET", PATH).json["tokens"]), 2)
         self.assertEqual(self.post(lead, identity("gone", 'read = "default/shop/a";')).status, 200)
         # The second proxy has most likely not followed the revocation yet.
-        self.assertEqual(self.ask(0, "DELETE", f"{PATH}/{sha256(lead)}").status, 200)
+        self.assertEqual(self.insist(0, "DELETE", f"{PATH}/{sha256(lead)}").status, 200)
         self.assertEqual(self.post(lead, identity("reader", ""), proxy=1).status, 401)
 
     def test_a_proxy_that_missed_a_revocation_does_not_revive_the_token(self):
@@ -113,7 +120,7 @@ class Tokens(TokensTest):
         shutil.copytree(node.data, image)
         node.start()
         self.cluster.wait_for_links()
-        wait_until(lambda: self.post(ADMIN, identity("reader", "")).status == 200, 30, "a write")
+        self.assertEqual(self.post(ADMIN, identity("reader", "")).status, 200)
         self.revoke("shop")
         for process in reversed(self.cluster.processes()):
             process.terminate()
@@ -124,6 +131,7 @@ class Tokens(TokensTest):
             process.start()
         wait_until(lambda: "tokens.restored" in self.first.last_log(), 30, "it writes back")
         self.assertIn("tokens.not_kept", self.second.start().last_log())
+        self.cluster.wait_for_links()
         self.assertEqual(self.statuses(token) + self.statuses(TOKENS["reader"]),
                          [401, 401, 200, 200])
 
@@ -147,9 +155,9 @@ class Tokens(TokensTest):
     def test_concurrent_additions_up_to_the_limit(self):
         def add_many(number):
             many = [identity(f"app-{i}", "", f"{number}-{i:032}") for i in range(125)]
-            wait_until(lambda: self.post(ADMIN, *many, proxy=number % 2).status == 200, 30, "added")
+            self.assertEqual(self.post(ADMIN, *many, proxy=number % 2).status, 200)
         in_threads(add_many, 8)
-        self.assertEqual(len(self.ask(0, "GET", PATH).json["tokens"]), 1000)
+        self.assertEqual(len(self.insist(0, "GET", PATH).json["tokens"]), 1000)
         self.assertIn("is full", self.post(ADMIN, identity("gone", "")).problem["detail"])
         self.revoke("app-7")
         self.assertEqual(self.post(ADMIN, identity("gone", "")).status, 200)
