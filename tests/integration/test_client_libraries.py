@@ -224,6 +224,17 @@ class Python(Suite, ClusterTest):
                 quorate.Quorate("http://proxy.invalid", timeout=0.5).put("bank", "k", "x")
         self.assertEqual(lookups, ["proxy.invalid"])
 
+    def test_a_pause_that_overruns_the_timeout_does_not_hide_the_cause(self):
+        def oversleep(call, _):
+            call.end = 0
+
+        with socket.socket() as gone, unittest.mock.patch("quorate._Call.sleep", oversleep):
+            gone.bind(("127.0.0.1", 0))
+            client = quorate.Quorate(f"http://127.0.0.1:{gone.getsockname()[1]}", timeout=LONG)
+            with self.assertRaises(quorate.NotApplied) as raised:
+                client.get("bank", "k", level="strong")
+        self.assertEqual(raised.exception.slug, "unreachable")
+
     def test_a_cancelled_task_ends_its_follower(self):
         client = Play(self).client
         client.put("bank", self.prefix, "one")

@@ -1178,6 +1178,8 @@ export class Quorate {
                 throw error;
             if (delay > 0) {
                 await call.sleep(delay);
+                if (!call.hasTimeAfter(0)) // a busy machine can sleep much longer
+                    throw error;
                 pause = Math.min(2 * pause, PAUSE_MAX);
             }
         }

@@ -1664,6 +1664,8 @@ class Quorate:
                 raise error
             if delay:
                 call.sleep(delay)
+                if not call.has_time_after(0):  # a busy machine can sleep much longer
+                    raise error
 
     def _look_up(self, request: _Request, error: QuorateError, call: _Call) \
             -> Tuple[str, Optional[_Answer]]:
