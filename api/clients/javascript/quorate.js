@@ -29,6 +29,7 @@ const ATTEMPT_MIN = 100;
 const QUIET = 350;
 const LOOK = 50; // how often a request that waits looks at the result of that
 const PROBE_TIMEOUT = 2000;
+const BROWSER_CONNECTIONS = 6; // with HTTP/1.1, further requests to a host wait for one of these
 const TIMER_MAX = 2 ** 31 - 1; // setTimeout() treats anything longer as 1 ms
 const WAIT_SECONDS = 50; // this is below the usual idle timeout of load balancers
 const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, in addition to any Retry-After
@@ -362,6 +363,7 @@ export class Quorate {
     #namespaces = new Map();
     #namespacesEnd = 0;
     #probes = new Map(); // the last one of each proxy, by its URL
+    #attempts = 0; // how many requests wait for their answer, not counting probes
     #calls = 0;
     #waiting = new Set(); // functions that begin the calls which wait for their turn
 
@@ -1263,12 +1265,13 @@ export class Quorate {
             [target, { method: request.method, headers, body: request.body }];
         // The silent proxy may still carry out the request, so a repetition has to be harmless.
         const mayLeave = (!request.isWrite || call.key || request.hasKeys) && !request.wait &&
-            call.departures < this.#urls.length - 1;
+            request.path !== '/v1/snapshots' && call.departures < this.#urls.length - 1;
         let error;
         try {
+            this.#attempts++;
             let answer = await this.#exchange(url + path,
                 { ...message, cache: 'no-store', redirect: 'manual' }, patience, call,
-                mayLeave ? url : null);
+                mayLeave ? url : null).finally(() => this.#attempts--);
             // A load balancer may replace the id, so only one from this library shows a mix-up.
             const itsId = answer.headers.get('Request-Id');
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
@@ -1308,6 +1311,9 @@ export class Quorate {
 
     /* Another proxy has to answer first, or else a slow network would look like silence. */
     #isSilent(url) {
+        // The probe might never leave the browser, and a slow proxy would look silent.
+        if (IS_BROWSER && this.#attempts >= BROWSER_CONNECTIONS)
+            return false;
         const own = this.#probe(url), overdue = own.began + QUIET;
         return own.ended === Infinity && performance.now() > overdue &&
             this.#urls.filter((other) => other !== url).map((other) => this.#probe(other))

@@ -1710,7 +1710,8 @@ class Quorate:
         proxy = self._proxies[place]
         # The silent proxy may still carry out the request, so a repetition has to be harmless.
         may_leave = (not request.is_write or call.key or request.has_keys) and \
-            not request.wait and call.departures < len(self._proxies) - 1
+            request.path != "/v1/snapshots" and not request.wait and \
+            call.departures < len(self._proxies) - 1
         call.is_silent = functools.partial(proxy.is_silent, self._proxies) if may_leave else None
         try:
             answer = proxy.exchange(request, left, headers, call)
