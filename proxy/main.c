@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -162,7 +163,9 @@ static void look_for_readers(const struct quo_program *program)
     quo_warn_if_world_readable(settings->cluster_key, "the key of the links' certificate");
     if (common.access != NULL)
         quo_warn_if_world_readable(settings->access, "who has which rights");
-    if (settings->session_key[0] != '\0' && program->config != NULL)
+    const char *variable = getenv("QUORATE_PROXY_SESSION_KEY");
+    const bool is_from_variable = variable != NULL && strcmp(variable, settings->session_key) == 0;
+    if (settings->session_key[0] != '\0' && program->config != NULL && !is_from_variable)
         quo_warn_if_world_readable(program->config, "session_key");
 }
 
