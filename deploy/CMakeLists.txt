@@ -15,7 +15,7 @@ endfunction()
 quo_install_made(quorate-node quo_install_node_services systemd/quorate-node.service lib/systemd/system)
 quo_install_made(quorate-proxy quo_install_configured systemd/quorate-proxy.service lib/systemd/system)
 foreach(unit backup.service backup.timer backup-retry.timer backup-verify.service backup-verify.timer
-        mirror.service)
+        mirror.service join.service renew.service renew.timer)
     quo_install_made(quorate quo_install_configured systemd/quorate-${unit} lib/systemd/system)
 endforeach()
 foreach(role node proxy)

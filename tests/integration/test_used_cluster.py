@@ -96,6 +96,7 @@ class Commands(UsedTest):
         self.manage_tokens()
 
         wanted = {name for name in documented_commands() if not name.startswith("try ")}
+        wanted -= {"new", "join", "run", "renew", "rotate"}  # See test_five_commands.py.
         for program in ("quorate-node", "quorate-proxy"):
             page = self.run_program(program, "--help").stdout
             wanted |= {f"{program} {option}"
@@ -403,7 +404,7 @@ class Try(UsedTest):
         self.act("remove", "node-3")
         self.act("status", says="node-5")
         self.assert_whole(client)
-        self.assertEqual(self.tried,
+        self.assertEqual(self.tried | {"try run"},  # See test_joining.py.
                          {name for name in documented_commands() if name.startswith("try ")})
 
 

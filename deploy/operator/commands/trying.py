@@ -1,4 +1,4 @@
-"""quorate try: runs a whole cluster on this machine, on loopback only. The work is in local/."""
+"""quorate try: runs a whole cluster on this machine. The work is in local/."""
 import argparse
 import shlex
 import sys
@@ -17,6 +17,8 @@ later start without them changes nothing.
   QUORATE_ZONES      number of zones that they are in: a, b, c and so on. No two replicas of a key
                      are in one zone, if there are three or more; 0 for none (0); also fixed
   QUORATE_NODE_PORT  where to begin looking for free ports for the nodes (7101)
+  QUORATE_LISTEN     0.0.0.0 lets clients on other machines, or outside a container, reach the
+                     proxies; without QUORATE_GUARD they may do everything (127.0.0.1)
   QUORATE_DATA       directory for data, settings, logs and pid files (~/.local/state/quorate/try;
                      in the sources build/quickstart)
   QUORATE_BIN        directory of quorate-node and quorate-proxy (that of quorate; in the sources
@@ -26,6 +28,7 @@ later start without them changes nothing.
 ACTIONS = {
     "start": ("start a cluster, or its stopped processes, and leave it running", ""),
     "show": ("the same, with a demonstration of the levels and of a failure", ""),
+    "run": ("start a cluster, stay in the foreground, and stop it at Ctrl-C or SIGTERM", ""),
     "status": ("list the processes", ""),
     "url": ("print the proxies' addresses, in the form of QUORATE_URL", ""),
     "restart": ("restart one process, running or not", "such as node-2 or proxy-1"),
@@ -39,8 +42,8 @@ ACTIONS = {
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "try", help="run a whole cluster on this machine", epilog=VARIABLES,
-        description="Runs three nodes and two proxies on this machine, on loopback only. Without "
-                    "an action,\nquorate try does start, and deploy/quickstart does show.",
+        description="Runs three nodes and two proxies on this machine, by default on loopback.\n"
+                    "Without an action, quorate try does start, and deploy/quickstart does show.",
         formatter_class=argparse.RawDescriptionHelpFormatter)
     # deploy/quickstart passes its own name, so that the printed commands use it.
     parser.add_argument("--called-as", help=argparse.SUPPRESS)

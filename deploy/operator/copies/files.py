@@ -135,7 +135,8 @@ def names_in(folder: pathlib.Path) -> List[str]:
 
 
 def create_file(path: pathlib.Path, mode: int = 0o600) -> BinaryIO:
-    return open(path, "wb", opener=lambda name, flags: os.open(name, flags, mode))
+    """Follows no link, because root may be writing into a directory of the service's user."""
+    return open(path, "wb", opener=lambda name, flags: os.open(name, flags | os.O_NOFOLLOW, mode))
 
 
 def replace_file(path: pathlib.Path, text: str, mode: int = 0o600,

@@ -1,11 +1,14 @@
 """The actions of quorate try."""
 import fcntl
 import os
+import signal
 import subprocess
 import sys
+import time
 from typing import IO
 
 from cluster.client import Failure
+from joining.places import JOINED
 from local import nodes, ports, prepare, spec
 from local.folder import HOME, Folder, quoted
 from local.processes import Processes
@@ -17,6 +20,11 @@ def perform(action: str, name: str, command: str) -> int:
     spec.check_variables()
     folder = Folder(command)
     processes = Processes(folder)
+    if folder.has(JOINED):
+        raise Failure(f"{folder.path} belongs to a machine that has joined a cluster: use quorate "
+                      "run, or set QUORATE_DATA to another directory")
+    if action == "run":
+        return _run_in_foreground(processes, command)
     if action in ("start", "show"):
         spec.read(folder)  # check first, so that wrong settings leave no folder behind
         try:
@@ -36,6 +44,20 @@ def perform(action: str, name: str, command: str) -> int:
         if _take_turn(lock, waits=action != "status") and action != "stop":
             processes.follow_map()
         return _perform(processes, action, name)
+
+
+def _run_in_foreground(processes: Processes, command: str) -> int:
+    """Holds no lock while it waits, so that other actions can stop and restart processes."""
+    spec.read(processes.folder)  # Wrong settings must not stop a cluster that is running.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    try:
+        perform("start", "", command)
+        while processes.running("node|proxy"):
+            time.sleep(1)
+    finally:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        perform("stop", "", command)
+    return 0
 
 
 def _take_turn(lock: IO[bytes], waits: bool) -> bool:

@@ -12,7 +12,7 @@ from cluster.client import Failure
 from local import ports
 from local.folder import MAKE_CERTIFICATE, Folder, number_of
 from local.processes import Processes
-from local.spec import Spec
+from local.spec import Spec, host
 
 NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt"}
 TIMEOUT_MS = 5000  # a busy machine or a slow disk should not make a trial fail
@@ -82,10 +82,10 @@ def _proxy_lines(folder: Folder, name: str, spec: Spec) -> List[str]:
     if any(proxy["name"] == name for proxy in folder.map().get("proxies", ())):
         lines.append(f'name = "{name}";')
     if spec.guard:
-        lines += ['listen : { host = "127.0.0.1"; plain = false; };',
+        lines += [f'listen : {{ host = "{host()}"; plain = false; }};',
                   f"access = {_path(folder, 'access.conf')};", _membership(folder, "proxy")]
     else:
-        lines.append(f'listen : {{ host = "127.0.0.1"; port = {spec.port + offset}; }};')
+        lines.append(f'listen : {{ host = "{host()}"; port = {spec.port + offset}; }};')
     port, keys = (spec.port, "certificates") if spec.guard else (spec.tls_port, "tls")
     if port:
         lines.append(f"tls : {{ port = {port + offset}; certificate = "

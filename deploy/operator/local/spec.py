@@ -31,7 +31,16 @@ def variable(name: str, otherwise: int) -> int:
     return int(text)
 
 
+def host() -> str:
+    """Returns where the proxies listen for clients. This program itself uses loopback."""
+    text = os.environ.get("QUORATE_LISTEN") or "127.0.0.1"
+    if text not in ("127.0.0.1", "0.0.0.0"):
+        raise Failure(f"QUORATE_LISTEN is {text!r}, it should be 127.0.0.1 or 0.0.0.0")
+    return text
+
+
 def check_variables() -> None:
+    host()
     for name in RANGES:
         variable(name, 0)
 

@@ -1,0 +1,180 @@
+"""What quorate new, join, run, renew and rotate do."""
+import argparse
+import os
+import pathlib
+import secrets
+import shlex
+import signal
+import sys
+import time
+
+from cluster.client import Failure, Misuse
+from copies.files import replace_file
+from joining import certificates, cluster_file, own_settings, peers, steps
+from joining.admission import admit, is_founder
+from joining.cluster_file import ROTATION_STEPS, ClusterFile, Keys
+from joining.machine import read_text
+from joining.places import ETC, JOINED
+from joining.runners import Children, Runner, Services, systemctl
+from local.processes import wait_until
+
+WAITER = "quorate-join.service"
+RENEW_SECONDS = 3600
+REPORT_SECONDS = 15  # By then every proxy has reported what it has loaded.
+AFTER_STEP = (
+    "Machines will accept the new keys too. Give your applications {authority}, which now has "
+    "both authorities, before the next step.",
+    "Machines will use the new keys, and still accept the old ones.",
+    "Machines will refuse the old keys, and restart. Then give your applications {authority} "
+    "again, and after a leak replace every token in quorate token list.")
+
+
+def _save(path: pathlib.Path, file: ClusterFile) -> pathlib.Path:
+    """Returns the path of the file that clients have to trust."""
+    authority = path.with_name(f"{path.stem}-authority.pem")
+    replace_file(authority, file.authorities("https"), 0o644)
+    replace_file(path.resolve(), file.text())
+    return authority
+
+
+def _adopted(file: ClusterFile, folder: pathlib.Path) -> ClusterFile:
+    if not (ETC / "map.json").exists():
+        raise Failure("run this on a machine of the cluster, where it finds the session key")
+    links = certificates.Authority(*((folder / f"authority.{end}").read_text()
+                                     for end in ("pem", "key")))
+    certificates.issue(links, "/CN=trial", ["trial"])  # This fails if the key does not fit.
+    session_key = own_settings.parse(read_text(ETC / "proxy.conf")).get("session_key")
+    return file._replace(may_found=False, keys=[file.keys[0]._replace(links=links)],
+                         session_key=session_key or file.session_key)
+
+
+def new(args: argparse.Namespace) -> int:
+    if args.file == "-" or certificates.is_ip_address(args.file):
+        raise Misuse("name the file first, as in: quorate new cluster.secret ADDRESS...")
+    if len(set(args.addresses)) < len(args.addresses):
+        raise Misuse("an address is named twice")
+    if os.path.lexists(args.file):
+        raise Failure(f"{args.file} exists, and may be the key to a cluster: choose another name")
+    file = ClusterFile(secrets.token_hex(8), 0, True, args.addresses, args.name,
+                       secrets.token_hex(32), [Keys.make()])
+    authority = _save(pathlib.Path(args.file), _adopted(file, args.adopt) if args.adopt else file)
+    print(f"Wrote {args.file}. Keep it secret: it allows everything in the cluster.\n"
+          f"Wrote {authority}, which clients have to trust.")
+    if len(args.addresses) < steps.REPLICAS and not args.adopt:
+        print("With fewer than three machines, the cluster stops when one of them fails.")
+    print("Next:", *(f"  ssh root@{host} quorate join <{shlex.quote(args.file)}"
+                     for host in args.addresses), sep="\n")
+    return 0
+
+
+def _prepare(runner: Runner, file: ClusterFile) -> steps.Joining:
+    runner.machine.accept(file)
+    steps.renew(runner, file)
+    return steps.Joining(runner, file)
+
+
+def _complete(runner: Runner, file: ClusterFile, args: argparse.Namespace,
+              cluster: peers.Map) -> None:
+    if not cluster:
+        _prepare(runner, file).await_map()
+        cluster = admit(runner.machine, file, args)
+    _prepare(runner, file).finish(cluster)
+
+
+def join(args: argparse.Namespace) -> int:
+    file, services = cluster_file.read(args.file), Services()
+    machine = services.machine
+    cluster = admit(machine, file, args)
+    services.check_installed()
+    is_waiter_enabled = systemctl("show", "--value", "-p", "UnitFileState", WAITER) == "enabled"
+    if is_waiter_enabled and not args.as_service:
+        systemctl("stop", WAITER)
+        cluster = admit(machine, file, args)  # The service may have got further meanwhile.
+    lock = machine.lock()
+    if not cluster and not args.wait:
+        joining = _prepare(services, file)
+        if why := steps.why_not_found(joining.founders()):
+            os.close(lock)
+            systemctl("enable", "--now", WAITER)
+            # The next machine must find this one waiting, or it would not wait for the founding.
+            wait_until(lambda: not is_founder(machine, file) or peers.look_at(
+                file, [(machine.notes.address, peers.NODE_PORT)])[0].replica, steps.CONNECT_SECONDS)
+            joining.say(f"{why}. It goes on by itself: see journalctl -u quorate-join")
+            return 0
+    _complete(services, file, args, cluster)
+    if is_waiter_enabled:
+        systemctl("disable", WAITER)
+    return 0
+
+
+def run(args: argparse.Namespace) -> int:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    file, children = cluster_file.read(args.file), Children()
+    cluster = admit(children.machine, file, args)
+    children.check_installed()
+    children.machine.lock()
+    try:
+        _complete(children, file, args, cluster)
+        while True:
+            for _ in range(RENEW_SECONDS):
+                children.check_alive()
+                time.sleep(1)
+            try:
+                steps.renew(children, file)
+            except (Failure, OSError) as failure:  # A full disk must not stop the programs.
+                print(f"quorate: cannot renew certificates: {failure}", file=sys.stderr, flush=True)
+    finally:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        children.stop()
+
+
+def renew(_: argparse.Namespace) -> int:
+    services = Services()
+    machine = services.machine
+    if machine.folder.exists():
+        machine.lock()
+    file = machine.load()
+    if not file:
+        raise Failure("this machine has not joined with a cluster file, so renew its certificates "
+                      "as deploy/docs/by-hand.md says")
+    steps.renew(services, file)
+    print(f"{machine.notes.name}: {'renewed' if machine.has_changed else 'unchanged'}")
+    return 0
+
+
+def _why_not_rotate(file: ClusterFile, found: peers.Search) -> str:
+    """Nodes show their file in a handshake. Proxies have its stamp in their access files, and the
+    cluster is well only if those are equal and no reload has failed."""
+    if not found.client:
+        raise found.failure()
+    behind = []
+    for node, peer in zip(found.cluster["nodes"], peers.look_at_nodes(file, found.cluster)):
+        if peer.revision() > file.revision:
+            raise cluster_file.outdated(node["name"])
+        if peer.stamp != file.stamp():
+            behind.append(f"{node['name']} has not joined with this file"
+                          if peer.replica or peer.distrust else
+                          f"{node['name']} does not answer on port {node['port']}")
+    status = found.client.get("/v1/cluster")
+    return "; ".join(behind) or ("" if status["well"] else status["summary"])
+
+
+def rotate(args: argparse.Namespace) -> int:
+    path = pathlib.Path(args.file)
+    if args.file == "-" or path.resolve().parent.name == JOINED:
+        raise Misuse("rotate rewrites the file, so name a copy of your own")
+    file, deadline = cluster_file.read(args.file), time.monotonic() + REPORT_SECONDS
+    found = peers.search(file, [args.via] if args.via else file.addresses, args.trusted or "")
+    while why := _why_not_rotate(file, found):
+        if time.monotonic() > deadline:
+            raise Failure(f"the cluster is not ready for the next step: {why}\n  What to do: run "
+                          "quorate join with this file on every machine, and replace or remove "
+                          "those that are gone, until quorate status says that all is well.")
+        time.sleep(steps.POLL_SECONDS)
+    hosts = list(dict.fromkeys(node["host"] for node in found.cluster["nodes"]))
+    authority = _save(path, file.rotated()._replace(addresses=hosts))
+    step = file.revision % ROTATION_STEPS + 1
+    print(f"Wrote step {step} of {ROTATION_STEPS} to {path}. Run quorate join with it on every "
+          f"machine, one at a time{', and then this command again' * (step < ROTATION_STEPS)}.\n"
+          + AFTER_STEP[step - 1].format(authority=authority))
+    return 0

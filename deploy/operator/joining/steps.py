@@ -1,0 +1,227 @@
+"""Takes an admitted machine into its cluster. Each step looks before it acts, so that a run can be
+interrupted anywhere and repeated."""
+import argparse
+import contextlib
+import hashlib
+import json
+import time
+from http.client import HTTPException
+from typing import Any, Callable, Dict, List
+
+from cluster.client import Failure, Refused
+from cluster.plans import PLANS, begin_plan, follow_plan
+from joining import peers
+from joining.admission import is_founder
+from joining.cluster_file import ClusterFile
+from joining.machine import new_id
+from joining.runners import Runner
+from local.processes import wait_until
+
+REPLICAS = 3
+BACKUP_MACHINES = 3
+POLL_SECONDS = 1
+QUIET_SECONDS = 5  # Shorter waits are normal, and are not mentioned.
+CONNECT_SECONDS = 30
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
+
+
+def _unique(name: str, replica: str, others: List[Dict[str, Any]]) -> str:
+    return f"{name}-{replica[:4]}" if any(one["name"] == name for one in others) else name
+
+
+def first_map(founders: List[peers.Peer]) -> peers.Map:
+    nodes: List[Dict[str, Any]] = []
+    for one in founders:
+        nodes.append({"name": _unique(one.name, one.replica, nodes), "replica": one.replica,
+                      "host": one.host, "port": peers.NODE_PORT,
+                      **({"zone": one.zone} if one.zone else {})})
+    return {"cluster": new_id(), "epoch": 1, "replicas": min(REPLICAS, len(nodes)), "nodes": nodes,
+            "proxies": [{"name": node["name"], "host": node["host"], "port": peers.PROXY_PORT}
+                        for node in nodes],
+            "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}
+
+
+def why_not_found(founders: List[peers.Peer]) -> str:
+    """A cluster is founded only while every founder says that it has neither a map nor data."""
+    if running := [one.host for one in founders if one.replica and not one.is_waiting]:
+        return f"waiting for the proxy of {' or '.join(running)}, on port {peers.HTTPS_PORT}"
+    if missing := [one.host + " (which has another file or a wrong clock)" * bool(one.distrust)
+                   for one in founders if not one.is_waiting]:
+        return f"waiting for {' and '.join(missing)}"
+    if len({one.replica for one in founders}) < len(founders):
+        return "two of the file's addresses lead to the same machine, or to copies of one"
+    unplaced = [one.host for one in founders if not one.zone]
+    if 0 < len(unplaced) < len(founders):
+        return f"waiting for {' and '.join(unplaced)} to join again with --zone, as others have one"
+    return ""
+
+
+def renew(runner: Runner, file: ClusterFile) -> None:
+    """Brings certificates and tokens up to date, and has them reloaded. It needs no network."""
+    machine = runner.machine
+    machine.write_credentials(file)
+    digest = _digest(machine.credentials())
+    if machine.notes.loaded != digest:
+        for role in filter(runner.is_running, machine.roles()):
+            runner.reload(role)
+        machine.notes.loaded = digest
+        machine.save_notes()
+
+
+class Joining:
+    def __init__(self, runner: Runner, file: ClusterFile) -> None:
+        self._runner, self._file = runner, file
+        self._machine, self._notes = runner.machine, runner.machine.notes
+        self._replica = self._machine.identity("replica")
+        self._client = peers.client_for(file, self._machine.url())
+
+    def say(self, text: str) -> None:
+        print(f"{self._notes.name}: {text}", flush=True)
+
+    def _await(self, obstacle: Callable[[], str]) -> None:
+        """Waits until there is no obstacle, and mentions each new one."""
+        said, began = "", time.monotonic()
+        while text := obstacle():
+            self._runner.check_alive()
+            if text != said and time.monotonic() - began > QUIET_SECONDS:
+                self.say(said := text)
+            time.sleep(POLL_SECONDS)
+
+    def founders(self) -> List[peers.Peer]:
+        notes = self._notes
+        own = [peers.Peer(notes.address, "", True, self._replica, notes.name, notes.zone)]
+        return own * is_founder(self._machine, self._file) + peers.look_at(self._file, [
+            (host, peers.NODE_PORT) for host in self._file.addresses if host != notes.address])
+
+    def await_map(self) -> None:
+        """Only the first address founds the cluster, so there cannot be two."""
+        machine, first = self._machine, self._file.addresses[0]
+        may_found = is_founder(machine, self._file)
+
+        def obstacle() -> str:
+            cluster = peers.search(self._file, machine.hosts_to_ask(self._file),
+                                   self._notes.trusted).cluster
+            if not cluster:
+                founders = self.founders()
+                if (why := why_not_found(founders)) or not may_found or \
+                        self._notes.address != first:
+                    return why or f"waiting for {first} to found the cluster"
+                cluster = first_map(founders)
+            machine.write_settings(self._file, cluster)
+            return ""
+
+        with contextlib.ExitStack() as stack:
+            if may_found:
+                stack.enter_context(peers.shown_as_waiting(
+                    peers.listening_address(self._notes.address), f"{machine.folder}/node.pem"))
+            self._await(obstacle)
+
+    def finish(self, cluster: peers.Map) -> None:
+        machine, notes = self._machine, self._notes
+        variables = machine.write_settings(self._file, cluster)
+        machine.write_identity(cluster)
+        self._start(variables, cluster)
+        if not notes.proxy_only and notes.member != self._replica:
+            self._become_member()
+        self._await(self._why_not_ready)
+        self.say("joined" if machine.has_changed else "unchanged")
+
+    def _start(self, variables: Dict[str, Dict[str, str]], cluster: peers.Map) -> None:
+        """A rotation ends with a new session key, and so with a restart of both programs. That
+        closes the links that were opened with the old keys."""
+        runner, notes, digest = self._runner, self._notes, _digest(json.dumps(
+            [variables, self._replica]))
+        stopped = [role for role in variables if not runner.is_running(role)]
+        if notes.started != digest:
+            runner.enable()
+            if not stopped and notes.member == self._replica and cluster["replicas"] >= REPLICAS:
+                self._await(self._why_not_stop)
+        for role in stopped if notes.started == digest else variables:
+            runner.start(role, variables[role])
+            self._machine.has_changed = True
+        notes.started = digest
+        self._machine.save_notes()
+
+    def _why_not_stop(self) -> str:
+        """Until its restart, the proxy may not serve HTTPS in the way that its settings say."""
+        for url in self._client.url, self._machine.url(is_plain=True):
+            with contextlib.suppress(Failure, OSError, HTTPException):
+                status = self._client.again(url).get("/v1/cluster")
+                return "" if status["may_stop"] else \
+                    f"waiting to restart: {status.get('why_not_stop') or status['summary']}"
+        return "waiting to restart: its proxy does not answer; stop that to restart at once"
+
+    def _why_not_ready(self, path: str = "/readyz?quorum=1") -> str:
+        try:
+            self._client.open("GET", path).read()
+        except (Failure, OSError, HTTPException) as failure:
+            return f"waiting for its proxy: {failure}"
+        return ""
+
+    def _become_member(self) -> None:
+        self._await(lambda: self._why_not_ready(peers.MAP))
+        self._insist(self._add_node)
+        self._insist(self._remove_replaced_proxy)
+        cluster, notes = self._client.get(peers.MAP), self._notes
+        if all(node["replica"] != self._replica for node in cluster["nodes"]):
+            raise Failure("the plan was cancelled before this machine's node got any data")
+        self._machine.save_map(cluster)
+        if notes.replace or any(node["replica"] == self._replica
+                                for node in cluster["nodes"][:BACKUP_MACHINES]):
+            self._runner.enable_backups()
+        notes.member, notes.replace, notes.replaced_host = self._replica, "", ""
+        self._machine.save_notes()
+        # The operator's next command may go to another machine, which needs a moment to connect.
+        wait_until(self._is_well, CONNECT_SECONDS)
+
+    def _is_well(self) -> bool:
+        time.sleep(POLL_SECONDS)
+        with contextlib.suppress(Failure):
+            return self._client.get("/v1/cluster")["well"]
+        return False
+
+    def _insist(self, change: Callable[[], None]) -> None:
+        """Waits for other plans. Other refusals may also pass, as the new processes connect."""
+        deadline = time.monotonic() + CONNECT_SECONDS
+
+        def obstacle() -> str:
+            nonlocal deadline
+            try:
+                change()
+            except Refused as refused:
+                if refused.kind == "plan-under-way":
+                    deadline = time.monotonic() + CONNECT_SECONDS
+                    return "waiting for another plan to end"
+                if time.monotonic() > deadline and not self._runner.outlasts_refusals:
+                    raise Failure(f"this machine's node runs at {self._notes.address}, but the "
+                                  f"cluster refuses the change: {refused}\n"
+                                  "  Then run this command again.") from None
+                return f"trying again: {refused}"
+            return ""
+
+        self._await(obstacle)
+
+    def _add_node(self) -> None:
+        cluster, notes = self._client.get(peers.MAP), self._notes
+        if any(node["replica"] == self._replica for node in cluster["nodes"]):
+            self._await(lambda: "waiting for the plan to end"
+                        if "plan" in self._client.get(peers.MAP) else "")
+            return
+        name = _unique(notes.name, self._replica, cluster["nodes"] + cluster.get("removed", []))
+        node = {"name": name, "host": notes.address, **({"zone": notes.zone} if notes.zone else {}),
+                "port": int(self._machine.setting("node", "listen.port") or peers.NODE_PORT)}
+        plan = self._client.send(
+            "POST", PLANS, {"replace": {notes.replace: node}} if notes.replace else {"add": [node]})
+        options = argparse.Namespace(yes=True, no_wait=False, plan_file=None,
+                                     url=[self._client.url])
+        follow_plan(self._client, options, plan, f"{name} takes the place of {notes.replace}"
+                    if notes.replace else f"{name} added")
+
+    def _remove_replaced_proxy(self) -> None:
+        cluster, host = self._client.get(peers.MAP), self._notes.replaced_host
+        names = [proxy["name"] for proxy in cluster.get("proxies", []) if proxy["host"] == host]
+        if names and all(node["host"] != host for node in cluster["nodes"]):
+            begin_plan(self._client, self._client.send("POST", PLANS, {"remove_proxies": names}))

@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+# labels: integration
+"""What a container runs: quorate run, with right and wrong cluster files, and quorate try run.
+Their ports are fixed, so they get their own network. test_five_commands.py has the services."""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from cluster import BIN, ROOT, die_with_parent, nightly, wait_until
+from own_network import INSIDE, run_inside
+
+
+@unittest.skipIf(INSIDE, "this is that network")
+class Outside(unittest.TestCase):
+    def test_in_a_network_of_its_own(self) -> None:
+        run_inside(self, __file__, "ip link set lo up\n")
+
+
+@unittest.skipUnless(INSIDE, "only in a network of its own")
+class Foreground(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def command(self, number: int, line: str) -> list[str]:
+        return ["env", "-C", str(self.folder), f"QUORATE_BIN={BIN}", f"QUORATE_DATA={number}",
+                sys.executable, str(ROOT / "deploy/quorate"), *line.split()]
+
+    def quorate(self, line: str, status: int = 0, number: int = 1) -> str:
+        run = subprocess.run(self.command(number, line), stdin=subprocess.DEVNULL, text=True,
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
+        self.assertEqual(run.returncode, status, run.stdout)
+        return run.stdout
+
+    def start(self, number: int, line: str, **variables: str) -> subprocess.Popen:
+        with open(self.folder / f"{number}.log", "wb") as log:
+            process = self.enterContext(subprocess.Popen(
+                self.command(number, line), stdout=log, stderr=log, preexec_fn=die_with_parent,
+                env={**os.environ, **variables}))
+        self.addCleanup(process.terminate)
+        return process
+
+    def start_machine(self, number: int) -> subprocess.Popen:
+        host = f"127.0.0.{number}"
+        return self.start(number, f"run a.secret --address {host}", QUORATE_PROXY_TLS_HOST=host,
+                          QUORATE_PROXY_LISTEN_HOST=host, QUORATE_PROXY_STOP_DELAY="0")
+
+    def await_words(self, number: int, words: str) -> None:
+        log = self.folder / f"{number}.log"
+        with contextlib.suppress(AssertionError):  # The log says more.
+            wait_until(lambda: re.search(f"(?m){words}|^quorate: ", log.read_text()), 30, words)
+        self.assertIn(words, log.read_text())
+
+    def stop(self, process: subprocess.Popen) -> None:
+        process.terminate()
+        self.assertEqual(process.wait(), 0)
+        self.assertEqual(subprocess.check_output(["ss", "-Hltn", "sport = 7101"]), b"")
+
+    def assert_refused(self, line: str, why: str) -> None:
+        def look() -> dict[pathlib.Path, int]:
+            return {path: path.stat().st_mtime_ns for path in self.folder.rglob("*")}
+        before = look()
+        self.assertIn(why, self.quorate(line, 1))
+        self.assertEqual(look(), before)
+
+    def test_a_machine_takes_only_its_own_file_and_never_founds_over_data(self) -> None:
+        for name in "ab":
+            self.quorate(f"new {name}.secret 127.0.0.1")
+        self.assertEqual((self.folder / "a.secret").stat().st_mode & 0o077, 0)
+        self.assert_refused("new a.secret 127.0.0.1", "exists")
+        text = (self.folder / "a.secret").read_text()
+        (self.folder / "old.secret").write_text(text.replace("\n", "\r\n"))
+        (self.folder / "cut.secret").write_text(text[:-100])
+        self.assert_refused("run cut.secret", "damaged or incomplete")
+        self.assert_refused("run a-authority.pem", "not a cluster file")
+
+        machine = self.start_machine(1)
+        self.await_words(1, ": joined")
+        self.assertNotIn("file.readable", (self.folder / "1.log").read_text())
+        self.assertIn("401", self.quorate("ls default --url http://127.0.0.1:7000", 1))
+        self.assertIn("does not fit this file", self.quorate("run b.secret", 1, number=2))
+        wait_until(lambda: subprocess.call(self.command(1, "rotate a.secret")) == 0, 60,
+                   "the cluster is well enough for a rotation")
+        self.stop(machine)
+        machine = self.start_machine(1)
+        self.await_words(1, ": joined")
+        self.assertIn("default", self.quorate("namespace list"))
+        self.assertIn("rotated out", self.quorate("run old.secret", 1, number=2))
+        self.assertFalse((self.folder / "2").exists())
+        self.stop(machine)
+
+        self.assert_refused("run old.secret", "rotated out")
+        self.assert_refused("run b.secret", "another cluster")
+        self.assert_refused("try run", "has joined a cluster")
+        shutil.rmtree(self.folder / "1/joined")
+        (self.folder / "1/map.json").unlink()
+        self.assert_refused("run old.secret", "no new cluster is founded")
+        (self.folder / "1/node/IDENTITY").unlink()
+        self.assert_refused("run old.secret", "is not empty")
+
+    def test_a_trial_serves_other_addresses_until_it_is_stopped(self) -> None:
+        trial = self.start(1, "try run", QUORATE_LISTEN="0.0.0.0", QUORATE_NODES="1",
+                           QUORATE_PROXIES="1", QUORATE_PORT="8080")
+        self.await_words(1, "The cluster is running")
+        self.assertIn("bank", self.quorate("namespace list --url http://127.0.0.2:8080"))
+        self.assertIsNone(trial.poll())
+        self.stop(trial)
+
+    @nightly
+    def test_five_start_at_once_and_the_first_loses_its_volume(self) -> None:
+        self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
+        machines = {number: self.start_machine(number) for number in (5, 4, 3, 2, 1)}
+        for number in machines:
+            self.await_words(number, ": joined")
+        self.quorate("put default/colour blue")
+        machines[1].terminate()
+        machines[1].wait()
+        shutil.rmtree(self.folder / "1")
+        self.start_machine(1)
+        self.await_words(1, ": joined")
+        self.assertEqual(self.quorate("get --level all default/colour"), "blue")
+        self.assertEqual(self.quorate("status").count(":7101"), 5)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,58 @@
+#!/usr/bin/env python3
+"""The rules of quorate join: when a cluster is founded, and what becomes of an operator's files."""
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
+from joining import own_settings, steps
+from joining.cluster_file import ClusterFile, Keys
+from joining.peers import Peer
+
+FILE = ClusterFile("family", 0, True, ["a"], [], "00" * 32, [Keys.make()])
+A, B = (Peer(host, "", True, host * 16, "debian") for host in "ab")
+
+
+class Founding(unittest.TestCase):
+    def test_all_founders_must_wait_and_agree_on_having_zones(self) -> None:
+        self.assertEqual(steps.why_not_found([A, B]), "")
+        for other, why in ((Peer("b"), "waiting for b"), (Peer("b", "expired"), "another file"),
+                           (B._replace(is_waiting=False), "the proxy of b"),
+                           (A._replace(host="b"), "the same machine"),
+                           (B._replace(zone="z"), "a to join again with --zone")):
+            self.assertIn(why, steps.why_not_found([A, other]))
+
+    def test_machines_may_have_the_same_name(self) -> None:
+        self.assertEqual([node["name"] for node in steps.first_map([A, B])["nodes"]],
+                         ["debian", "debian-bbbb"])
+
+
+class Rotating(unittest.TestCase):
+    def test_neighbouring_steps_accept_each_other_and_no_old_secret_stays(self) -> None:
+        file = FILE
+        for _ in range(3):
+            before, file = file, file.rotated()
+            self.assertIn(file.keys[0], before.keys)
+            self.assertIn(before.keys[0], file.keys)
+            self.assertFalse(file.may_found)
+        self.assertNotIn(FILE.keys[0], file.keys)
+        self.assertNotEqual(file.session_key, FILE.session_key)
+
+
+class OwnFiles(unittest.TestCase):
+    def test_settings_are_told_from_comments(self) -> None:
+        self.assertEqual(
+            own_settings.parse('#a = 1;\ntls : { key = "/x#}//y"; /* b = 2;\n*/ port: 1 }\nc=true'),
+            {"tls.key": "/x#}//y", "tls.port": "1", "c": "true"})
+
+    def test_an_access_file_keeps_its_identities_and_does_not_depend_on_its_past(self) -> None:
+        own, later = '{ name = "app"; read = "a/*"; } ); # mine\n', FILE.rotated()
+        text = f"# identities = ( );\nidentities = ({own}"
+        first = own_settings.with_identities(text, FILE)
+        self.assertTrue(first.startswith("# identities = ( );\n") and first.endswith(f"}},{own}"))
+        self.assertEqual(own_settings.with_identities(first, later),
+                         own_settings.with_identities(text, later))
+
+
+if __name__ == "__main__":
+    unittest.main()
