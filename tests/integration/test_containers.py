@@ -36,8 +36,8 @@ kubectl() {
 
 
 def commands_with(word: str) -> list[str]:
-    """The blocks of containers.md that have this word."""
-    page = (ROOT / "deploy" / "docs" / "containers.md").read_text(encoding="utf-8")
+    """The blocks of containers-by-hand.md that have this word."""
+    page = (ROOT / "deploy" / "docs" / "containers-by-hand.md").read_text(encoding="utf-8")
     return [block for block in re.findall(r"(?ms)^```sh\n(.*?)^```$", page) if word in block]
 
 
@@ -46,8 +46,8 @@ def variables_of(program: str) -> set[str]:
     return set(re.findall(r"QUORATE_\w+", page.stdout))
 
 
-def objects() -> dict[tuple[str, str], Any]:
-    documents = yaml.safe_load_all((FOLDER / "kubernetes.yaml").read_text(encoding="utf-8"))
+def objects(file: str = "kubernetes-by-hand.yaml") -> dict[tuple[str, str], Any]:
+    documents = yaml.safe_load_all((FOLDER / file).read_text(encoding="utf-8"))
     return {(one["kind"], one["metadata"]["name"]): one for one in documents}
 
 
@@ -76,7 +76,7 @@ def probes(name: str) -> list[tuple[str, str]]:
 class Containerfile(unittest.TestCase):
     def test_variables_are_settings(self) -> None:
         text = (FOLDER / "Containerfile").read_text(encoding="utf-8")
-        named = set(re.findall(r"(?m)^ENV (\w+)=", text))
+        named = set(re.findall(r"(?m)^ENV (\w+)=", text)) - {"QUORATE_DATA", "QUORATE_LISTEN"}
         self.assertEqual(len(named), 2)
         self.assertLessEqual(named, variables_of("quorate-node") | variables_of("quorate-proxy"))
 
@@ -131,6 +131,31 @@ class Docker(unittest.TestCase):
             finally:
                 process.terminate()
         self.assertEqual(process.returncode, 0, (folder / "log").read_text())
+
+
+class WithClusterFile(unittest.TestCase):
+    def setUp(self) -> None:
+        page = (ROOT / "deploy/docs/containers.md").read_text().replace("\\\n", "")
+        self.made = [line.split() for line in re.findall(r"quorate new (.*)", page)]
+
+    def test_compose_has_the_machines_that_the_page_names(self) -> None:
+        compose = yaml.safe_load((FOLDER / "compose.yaml").read_text())
+        self.assertEqual(self.made[0], [compose["secrets"]["cluster"]["file"].removeprefix("./"),
+                                        *compose["services"]])
+        for name, service in compose["services"].items():
+            self.assertEqual((service["hostname"], service["volumes"], service["command"]), (
+                name, [f"{name}:/var/lib/quorate"], ["run", "/run/secrets/cluster"]))
+
+    def test_kubernetes_has_the_machines_that_the_page_names(self) -> None:
+        found = objects("kubernetes.yaml")
+        spec = found["StatefulSet", "quorate"]["spec"]
+        address = spec["template"]["spec"]["containers"][0]["args"][-1]
+        self.assertEqual(self.made[1][1:4], [address.replace("$(POD)", f"quorate-{number}")
+                                             for number in range(spec["replicas"])])
+        # No founder is ready before it has reached the others.
+        self.assertEqual(spec["podManagementPolicy"], "Parallel")
+        self.assertTrue(found["Service", address.split(".")[1]]["spec"]["publishNotReadyAddresses"])
+        self.assertFalse(found.keys() & objects().keys(), "it would take over the other example")
 
 
 class Kubernetes(unittest.TestCase):

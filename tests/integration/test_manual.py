@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration night
-"""The operators' pages are typed as they stand, on machines that install.md has set up from the
+"""The operators' pages are typed as they stand, on machines that by-hand.md has set up from the
 packages. test_manual_archive.py does the same with the archive."""
 import pathlib
 import re
@@ -14,7 +14,8 @@ from test_three_machines import REPLICAS, SERVICES, Site, commands_of
 
 DOCS = ROOT / "deploy" / "docs"
 # These pages have tests of their own, or are about building.
-OTHER_PAGES = {"backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
+OTHER_PAGES = {"by-hand", "containers-by-hand", "joining",
+               "backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
                "verify"}
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
@@ -61,7 +62,7 @@ class Outside(unittest.TestCase):
 
 
 class Installed(Site):
-    """Begins after step 5 of install.md, whose first write is checked at the end."""
+    """Begins after step 5 of by-hand.md, whose first write is checked at the end."""
 
     def setUp(self):
         super().setUp()
@@ -158,7 +159,7 @@ class Guarding(Installed):
         self.assertEqual(self.type(0, block("access", "curl -H")), "tea")
 
     def await_quorum(self):
-        self.type(0, block("install", "--retry-all-errors"))
+        self.type(0, block("by-hand", "--retry-all-errors"))
 
     def type(self, number, command, fails=False):
         return super().type(number, (self.exported if number == 0 else "") + command, fails)

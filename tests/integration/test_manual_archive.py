@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration night
-"""install.md and the other operators' pages are typed on machines that have the archive, with the
+"""by-hand.md and the other operators' pages are typed on machines that have the archive, with the
 commands of packages.md in the place of each `apt install`."""
 import re
 import shutil

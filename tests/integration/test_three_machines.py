@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration long
-"""The packages, and deploy/docs/install.md: every command of that page is typed, in the order in
+"""The packages, and deploy/docs/by-hand.md: every command of that page is typed, in the order in
 which it stands there, on the machines that the text before it names in bold. They have systemd of
 their own, and the packages are installed as the page says.
 """
@@ -18,7 +18,7 @@ from first_release import call
 from machines import Machines, why_impossible
 from own_network import INSIDE, run_inside
 
-PAGE = ROOT / "deploy" / "docs" / "install.md"
+PAGE = ROOT / "deploy" / "docs" / "by-hand.md"
 # Ids that the page shows for those that its commands print.
 CLUSTER = "a123456789abcdef"
 REPLICAS = ("5f2a90c1d3e47b68", "81bd04e7f6a2c935", "c07e3db9514fa826", "d95a71c8e02b463f")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration night
 """Three machines are set up with the packages of the last release, and upgraded to these as
-deploy/docs/install.md says, while a client on each of them writes."""
+deploy/docs/by-hand.md says, while a client on each of them writes."""
 import itertools
 import pathlib
 import unittest
