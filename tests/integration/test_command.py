@@ -109,7 +109,7 @@ class Command(unittest.TestCase):
             "add node-9=127.0.0.1:{port}", "remove node-9", "replace node-9 new=127.0.0.1:{port}",
             "weights node-1=50", "zones a=node-1", "replicas 3", "recover", "cancel 7",
             "put default/a b", "get default/a", "ls", "watch default/a --limit 1", "del default/a",
-            "token list", "token add shop --watch",
+            "token list", "token add shop --watch", "address node-9=127.0.0.1:{port}",
             "verify {}/backup --cluster", "mirror {}/mirror --once --to http://127.0.0.1:{port}")]
         listed = re.findall(r"(?m)^    ([a-z]+)  ", self.run_it("--help").stdout)
         self.assertEqual(set(listed) - {"try", "new", "join", "run", "renew", "rotate"},
@@ -124,7 +124,7 @@ class Command(unittest.TestCase):
         shown = self.run_it("namespace", "list", QUORATE_URL=url).stdout.splitlines()
         self.assertEqual([line.split()[:7] for line in shown[1:]], rows)
         for words in commands:
-            if words[0] not in ("add", "replace", "mirror"):  # they need a node or a cluster more
+            if words[0] not in ("add", "replace", "address", "mirror"):  # they need more nodes
                 run = self.run_it(*words, stdin=subprocess.DEVNULL, QUORATE_URL=url)
                 self.assertNotIn("is that a Quorate proxy", run.stderr)
         others = [((200, "application/json", b"{}"), "is that a Quorate proxy"),
