@@ -413,6 +413,32 @@ static void read_records_unless_outdated(struct quo_changes_page *page)
     }
 }
 
+/* Returns whether a node that has lost data sends its cursor back to the beginning of its list. */
+static bool rewinds_after_loss(const struct quo_changes_page *page, uint32_t node)
+{
+    const struct quo_changes_source *source = &page->sources[node];
+    struct quo_line_cursor cursor;
+    struct quo_line line;
+
+    return source->status == QUO_OK && source->has_forgotten &&
+           quo_change_line_decode_next_sent(source->lines, &(size_t){0}, &line, &cursor) &&
+           cursor.number == 0 &&
+           quo_position_get_cursor(&page->position, page->job.map->nodes[node].replica).number != 0;
+}
+
+/* [Y8] Only the next round shows whether such a list ends the position. Until then, the other nodes
+ * count as late, so that the follower gets none of their items. */
+static void postpone_items_after_loss(struct quo_changes_page *page)
+{
+    bool any = false;
+
+    for (uint32_t i = 0; i < page->node_count; i++)
+        any |= rewinds_after_loss(page, i);
+    for (uint32_t i = 0; any && i < page->node_count; i++)
+        if (page->sources[i].status == QUO_OK && !rewinds_after_loss(page, i))
+            page->sources[i] = (struct quo_changes_source){.status = QUO_UNAVAILABLE};
+}
+
 static void on_change_lines_from_nodes(void *context, const struct quo_survey_answer *answers,
                                        uint32_t count)
 {
@@ -437,6 +463,8 @@ static void on_change_lines_from_nodes(void *context, const struct quo_survey_an
     } else if (are_nodes_enough(page, has_answered)) {
         page->failure =
             (struct quo_changes_answer){.verdict = QUO_VERDICT_TIMEOUT, .refusal = QUO_NACK};
+        if (page->request.mode == QUO_CHANGES_FOLLOW)
+            postpone_items_after_loss(page);
         read_records_unless_outdated(page);
     } else {
         if (!is_left_out)
