@@ -90,6 +90,8 @@ class OnCall(unittest.TestCase):
         if status == 0:
             del self.spares[:count]
             wait_until(lambda: self.get()["epoch"] > epoch, 30, "the proxy has the new map")
+            if "--proxy" in words:  # The epoch may have been raised by a step of a plan.
+                wait_until(lambda: command not in str(self.get()["troubles"]), 30, "it has left")
         else:
             # Only a cluster that has changed meanwhile may refuse its own advice.
             self.assertNotIn(f"quorate {command}.", json.dumps(self.get()["troubles"]), said)

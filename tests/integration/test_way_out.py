@@ -14,6 +14,7 @@ class WayOut(OnCall):
     def test_a_second_loss_supersedes_the_plan(self) -> None:
         self.begin(lost_proxy="gone")
         self.write(10)
+        wait_until(lambda: "--proxy gone" in str(self.get()["troubles"]), 30, "it is missed")
         self.lose("node-3")
         self.type("replace", "node-3", self.spare(self.node("node-3").port), "--yes", "--no-wait")
         wait_until(lambda: "node-4" in str(self.get()["nodes"]), 30, "the proxy knows the plan")
