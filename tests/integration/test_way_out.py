@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """No incident needs an edit of the map, and no map file undoes a command."""
+import json
 import signal
 import subprocess
 import unittest
@@ -47,6 +48,17 @@ class WayOut(OnCall):
         self.lose("node-3")
         self.empty("node-2")
         self.follow_advice()
+
+    def test_a_repeated_recovery_gives_up_no_other_node(self) -> None:
+        self.begin(nodes=4)
+        self.lose("node-4")
+        command = ("recover", self.spare(), "--accept-loss", "--yes", "--no-wait")
+        self.type(*command)
+        wait_until(lambda: "node-5" in str(self.get()["nodes"]), 30, "the proxy knows the plan")
+        self.lose("node-1")
+        self.type(*command, status=None)
+        self.assertFalse(json.loads((self.node("node-2").data / "MAP").read_text())
+                         ["nodes"][0].get("leaving"))
 
     @nightly
     def test_a_damaged_store_is_kept_while_another_node_is_missing(self) -> None:

@@ -270,6 +270,9 @@ def run_recover(client: Client, args: argparse.Namespace) -> int:
     # A repeated command names new nodes that have their places already.
     spares = [node for node in new
               if not _is_member(client, node) or members.get(node["name"], {}).get("leaving")]
+    if new and not spares and not named:
+        # Its consent was not meant for nodes that have fallen silent since.
+        lost = [name for name in lost if members.get(name, {}).get("leaving")]
     if not lost and args.nodes and not spares:
         print("The lost nodes have left the cluster: this was done before.")
         return 0
