@@ -37,6 +37,7 @@ enum quo_gauge {
     QUO_GAUGE_NOT_RELOADED, /* The result of quo_reload_failures. */
     QUO_GAUGE_LINKS_END_S,  /* When its certificate expires, in seconds since 1970, or 0. */
     QUO_GAUGE_LINKS_LIFE_S, /* That certificate's whole lifetime. */
+    QUO_GAUGE_RECOVERING,   /* 1 while a replica that it reaches may have what it forgot. */
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_BUILD_MAX 32u

@@ -48,6 +48,7 @@ struct quo_server_voting {
     enum quo_loss loss;  /* why they do not */
     uint64_t wait_ms;    /* the time until their comparisons count, if there are any */
     uint64_t missing;    /* an unreachable replica that they must be compared with, or 0 */
+    bool recovers;       /* Some of them have yet to be compared with a reachable replica. */
     bool moves;          /* some of them wait for a move to end */
     bool asks;           /* nothing votes yet: the node is asking peers about its boots */
     /* a peer that reports another process with our identity; nothing votes then */

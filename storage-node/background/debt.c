@@ -161,6 +161,7 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     ret[QUO_GAUGE_DISK_HELD] = space.held;
     ret[QUO_GAUGE_TAKES_WRITES] = quo_server_writable(server);
     ret[QUO_GAUGE_NOT_VOTING] = voting.partitions;
+    ret[QUO_GAUGE_RECOVERING] = voting.recovers;
     ret[QUO_GAUGE_OLDEST_PEER] = quo_server_oldest_peer(server);
     ret[QUO_GAUGE_BEHIND] = quo_server_count_partitions_behind(server);
     ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_commit_ms_if_slow(server);

@@ -2,6 +2,7 @@
 # labels: integration
 """No incident needs an edit of the map, and no map file undoes a command."""
 import json
+import re
 import signal
 import subprocess
 import unittest
@@ -48,6 +49,16 @@ class WayOut(OnCall):
         self.lose("node-3")
         self.empty("node-2")
         self.follow_advice()
+
+    def test_no_loss_is_advised_before_an_emptied_node_has_caught_up(self) -> None:
+        self.begin()
+        self.write(1)
+        self.lose("node-3")
+        node = self.node("node-2")
+        node.config.write_text(node.config.read_text().replace("_ms = 2000;", "_ms = 600000;"))
+        self.empty("node-2")
+        advice = wait_until(lambda: re.search(".*catch up.*", self.get()["next"]), 30, "advice")
+        self.assertIn("let node-2 catch up first", advice[0])
 
     def test_a_repeated_recovery_gives_up_no_other_node(self) -> None:
         self.begin(nodes=4)

@@ -73,7 +73,8 @@ static bool advise_on_voteless_node(struct incident *in)
             continue;
         const uint32_t blocked = count_blocked_partitions(in, node.replica);
         in->advice->replica = node.replica;
-        if (blocked == 0 || node.not_voting > blocked || (node.not_voting == 0 && !node.is_damaged))
+        if (blocked == 0 || node.is_recovering || node.not_voting > blocked ||
+            (node.not_voting == 0 && !node.is_damaged))
             SET_STEP(in, QUO_ADVICE_WAIT, "let %s catch up first, and ask again", name);
         else if (node.not_voting > 0)
             SET_STEP(

@@ -9,6 +9,7 @@ struct quo_node_facts {
     uint64_t replica;
     bool answers;
     bool is_busy; /* It answers, but takes part in no move, for example while it heals a hole. */
+    bool is_recovering; /* It may yet get forgotten writes back from running nodes. */
     bool is_damaged;
     bool refuses_writes;
     uint32_t not_voting;  /* The partitions in which it has yet to catch up. */

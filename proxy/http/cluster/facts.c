@@ -15,6 +15,7 @@ struct quo_node_facts quo_facts_from_gauges(uint64_t replica, const uint64_t *ga
         .replica = replica,
         .answers = true,
         .is_busy = gauges[QUO_GAUGE_HEALING] == 1,
+        .is_recovering = gauges[QUO_GAUGE_RECOVERING] == 1,
         .is_damaged = or_zero(gauges[QUO_GAUGE_DAMAGED]) > 0,
         .refuses_writes = gauges[QUO_GAUGE_TAKES_WRITES] == 0,
         .not_voting = (uint32_t)or_zero(gauges[QUO_GAUGE_NOT_VOTING]),

@@ -171,11 +171,18 @@ void quo_returning_get_status(const struct quo_server *server, struct quo_server
         ret->partitions++;
         ret->loss = v->loss;
         ret->moves |= !quo_pairs_may(server, i) && entry->state != QUO_ENTRY_NORMAL;
-        for (uint8_t at = 0; at < entry->n; at++)
-            if (quo_pairs_share(server, i, entry->replicas[at]) &&
-                !quo_exchanges_is_up(server, entry->replicas[at], &up_us))
-                ret->missing = entry->replicas[at];
+        for (uint8_t at = 0; at < entry->n; at++) {
+            const uint64_t other = entry->replicas[at];
+            if (!quo_pairs_share(server, i, other))
+                continue;
+            if (!quo_exchanges_is_up(server, other, &up_us))
+                ret->missing = other;
+            else if (entry->state == QUO_ENTRY_NORMAL) /* In a move, the other may not compare. */
+                ret->recovers |=
+                    quo_return_must_catch_up_with(&v->returning[i].caught, entry, other);
+        }
     }
     if (ret->partitions > 0 && now_us < v->since_us)
         ret->wait_ms = (v->since_us - now_us + 999) / 1000;
+    ret->recovers |= ret->wait_ms > 0;
 }
