@@ -19,6 +19,13 @@ bool quo_map_must_be_kept(const struct quo_map *map, const struct quo_map *newer
     return false;
 }
 
+/* A command derives the id from the epoch, and skips those in use. People may choose any id. */
+static bool has_id_from_command(const struct quo_map *map, const struct quo_namespace *ns)
+{
+    return ns->id >= QUO_COMMAND_NAMESPACE_ID_MIN &&
+           ns->id - QUO_COMMAND_NAMESPACE_ID_MIN <= (uint64_t)map->epoch + QUO_NAMESPACES_MAX;
+}
+
 const struct quo_namespace *quo_map_find_undone_namespace(const struct quo_map *kept,
                                                           const struct quo_map *file)
 {
@@ -27,7 +34,7 @@ const struct quo_namespace *quo_map_find_undone_namespace(const struct quo_map *
     for (uint32_t i = 0; own != NULL && i < kept->namespace_count; i++) {
         const struct quo_namespace *ns = &kept->namespaces[i];
         const struct quo_namespace *same = quo_map_namespace_by_id(file, ns->id);
-        if (same == NULL && !quo_namespace_is_hidden(ns) && ns->id >= QUO_COMMAND_NAMESPACE_ID_MIN)
+        if (same == NULL && !quo_namespace_is_hidden(ns) && has_id_from_command(kept, ns))
             return ns;
         if (same != NULL &&
             (same->n < ns->n || (quo_namespace_is_removed(ns) && !quo_namespace_is_removed(same))))

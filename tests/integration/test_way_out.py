@@ -106,6 +106,17 @@ class WayOut(OnCall):
         node.process.send_signal(signal.SIGHUP)
         self.follow_advice()
 
+    def test_a_file_may_drop_a_namespace_that_a_file_added(self) -> None:
+        self.begin(nodes=1, replicas=1)
+        self.type("namespace", "add", "shop", "--kind", "cas")
+        newest, node = self.get("/v1/cluster/map"), self.node("node-1")
+        for epoch, more in ((8, [{"id": 202601, "name": "january", "kind": "cas"}]), (9, [])):
+            self.cluster.write_map(**{**newest, "epoch": epoch,
+                                      "namespaces": newest["namespaces"] + more})
+            node.terminate()
+            node.start()
+            self.assertEqual(json.loads((node.data / "MAP").read_text())["epoch"], epoch)
+
     def test_init_can_be_repeated_after_a_crash(self) -> None:
         self.begin(nodes=1, replicas=1)
         data = self.cluster.folder / "crashed"
