@@ -4,6 +4,7 @@
 
 #include "api/list.h"
 #include "api/map/io/program_map.h"
+#include "api/map/keeping.h"
 #include "proxy/cluster/rules/plan.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/collection.h"
@@ -337,10 +338,20 @@ static struct quo_map_snapshot *parse_stored_map(struct quo_update *update, stru
     return status == QUO_OK ? kept : NULL;
 }
 
-/* [G7] A map that no process can read would block every change. But one that a node has adopted is
- * only too new for this proxy. */
-static void replace_invalid_map_if_unused(void *context, const struct quo_survey_answer *answers,
-                                          uint32_t count)
+/* A proxy that keeps no map may have been started with a stale file whose epoch was raised. */
+static bool would_undo_stored_map(const struct quo_map *own, const struct quo_map *kept)
+{
+    char why[256];
+
+    return own->epoch > kept->epoch && !own->plan.accept_loss &&
+           (quo_map_find_undone_namespace(kept, own) != NULL ||
+            quo_map_check_no_moves_lost(kept, own, why, sizeof why) != QUO_OK);
+}
+
+/* A stored map blocks every change if no process can read it [G7], or if the nodes refuse it [C11].
+ * But an unreadable one that a node has adopted is only too new for this proxy. */
+static void build_on_own_map_if_in_force(void *context, const struct quo_survey_answer *answers,
+                                         uint32_t count)
 {
     struct quo_update *update = context;
     const struct quo_map *own = &(*update->updates->newest)->map;
@@ -353,9 +364,18 @@ static void replace_invalid_map_if_unused(void *context, const struct quo_survey
         agreeing += mapped.epoch == own->epoch;
         newest = QUO_MAX(newest, mapped.epoch);
     }
-    if (newest == own->epoch && 2 * agreeing > own->node_count - quo_map_count_leaving(own))
+    update->updates->untaken_epoch = newest != 0 && newest < own->epoch ? own->epoch : 0;
+    const bool have_most = 2 * agreeing > own->node_count - quo_map_count_leaving(own);
+    if (update->is_stored_invalid ? newest == own->epoch && have_most : newest >= own->epoch)
         make_and_store_next_map(update, NULL, quo_slice(NULL, 0));
     else
+        fail_update(update);
+}
+
+static void ask_nodes_for_epochs(struct quo_update *update)
+{
+    update->epoch = UINT32_MAX; /* Nodes then answer with their epoch alone. */
+    if (send_map_to_nodes(update, quo_slice(NULL, 0), build_on_own_map_if_in_force) != QUO_OK)
         fail_update(update);
 }
 
@@ -378,14 +398,15 @@ static void on_stored_map_read(void *context, const struct quo_state_answer *ans
     }
     update->version = answer->version;
     update->is_stored_invalid = false;
-    if (answer->bytes.len > 0 && (kept = parse_stored_map(update, answer->bytes)) == NULL) {
-        update->epoch = UINT32_MAX; /* Nodes then answer with their epoch alone. */
-        if (!update->is_stored_invalid ||
-            send_map_to_nodes(update, quo_slice(NULL, 0), replace_invalid_map_if_unused) != QUO_OK)
-            fail_update(update);
-        return;
-    }
-    make_and_store_next_map(update, kept != NULL ? &kept->map : NULL, answer->bytes);
+    if (answer->bytes.len > 0)
+        kept = parse_stored_map(update, answer->bytes);
+    if (update->is_stored_invalid ||
+        (kept != NULL && would_undo_stored_map(&(*update->updates->newest)->map, &kept->map)))
+        ask_nodes_for_epochs(update);
+    else if (answer->bytes.len > 0 && kept == NULL)
+        fail_update(update);
+    else
+        make_and_store_next_map(update, kept != NULL ? &kept->map : NULL, answer->bytes);
     quo_map_snapshot_release(kept);
 }
 

@@ -27,7 +27,8 @@ struct quo_updates {
     struct quo_update *running;             /* All updates that have not ended. */
     /* By index in `map`: the newest epoch that the node has confirmed when it was sent a map. */
     uint32_t node_epochs[QUO_NODES_MAX];
-    uint32_t logged_epoch; /* The epoch in force when an invalid map was last logged. */
+    uint32_t logged_epoch;  /* The epoch in force when an invalid map was last logged. */
+    uint32_t untaken_epoch; /* The epoch in force when the nodes last proved not to have it. */
 };
 
 enum quo_update_result {

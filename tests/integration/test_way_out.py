@@ -3,6 +3,7 @@
 """No incident needs an edit of the map, and no map file undoes a command."""
 import json
 import re
+import shutil
 import signal
 import subprocess
 import unittest
@@ -105,6 +106,21 @@ class WayOut(OnCall):
         self.cluster.write_map(**newest)
         node.process.send_signal(signal.SIGHUP)
         self.follow_advice()
+
+    def test_a_proxy_with_a_stale_file_changes_nothing(self) -> None:
+        self.begin(nodes=1, replicas=1)
+        self.type("namespace", "add", "shop", "--kind", "cas")
+        newest = self.get("/v1/cluster/map")
+        others = [ns for ns in newest["namespaces"] if ns["name"] != "shop"]
+        self.cluster.write_map(**{**newest, "epoch": 9, "namespaces": others})
+        self.proxy.terminate()
+        self.proxy.start()
+        change = ("namespace", "add", "later", "--kind", "cas")
+        self.assertIn("a copy of the file MAP", self.type(*change, status=1)[1])
+        shutil.copy(self.node("node-1").data / "MAP", self.cluster.folder / "map.json")
+        self.proxy.terminate()
+        self.proxy.start()
+        self.type(*change)
 
     def test_a_file_may_drop_a_namespace_that_a_file_added(self) -> None:
         self.begin(nodes=1, replicas=1)

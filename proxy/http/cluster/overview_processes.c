@@ -188,6 +188,20 @@ static void add_old_map_trouble(struct quo_troubles *troubles, const struct quo_
                          role, name, epoch, overview->due_epoch);
 }
 
+static void add_untaken_map_trouble(struct quo_troubles *troubles,
+                                    const struct quo_overview *overview)
+{
+    uint64_t newest = 0;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++)
+        newest = QUO_MAX(newest, overview->nodes[i].epoch);
+    if (newest != 0 && newest < QUO_MIN(overview->due_epoch, overview->map->epoch))
+        quo_troubles_add(troubles,
+                         "No node has taken this proxy's map %u. If its map file is stale, restart "
+                         "it with a copy of the file MAP in a node's data directory.",
+                         overview->map->epoch);
+}
+
 static void add_ignored_file_trouble(struct quo_troubles *troubles, const char *role,
                                      const char *name)
 {
@@ -253,6 +267,7 @@ void quo_troubles_add_for_nodes_and_proxies(struct quo_troubles *troubles,
             overview->nodes[i].gauges[QUO_GAUGE_IGNORES_FILE] == 1)
             add_ignored_file_trouble(troubles, "", overview->map->nodes[i].name);
     }
+    add_untaken_map_trouble(troubles, overview);
     add_old_release_trouble(troubles, overview);
     FOR_EACH_PROXY(proxy, overview)
     {

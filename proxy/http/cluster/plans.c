@@ -192,6 +192,14 @@ static void set_state_store_problem(struct quo_cluster_state *state, struct quo_
     problem->advice = "Correct what the detail names, then try again. Reads and writes go on.";
 }
 
+static void set_stale_file_problem(struct quo_problem *problem)
+{
+    quo_problem_set(problem, QUO_PROBLEM_MAP_OUTDATED,
+                    "No node has taken this proxy's map, so nothing was changed.");
+    problem->advice = "If its map file is stale, restart it with a copy of the file MAP in a "
+                      "node's data directory.";
+}
+
 /* Refuses the request because the store of the cluster's state did not confirm the change. */
 static void refuse_unstored_change(struct quo_plan_work *work, enum quo_update_result result)
 {
@@ -209,6 +217,8 @@ static void refuse_unstored_change(struct quo_plan_work *work, enum quo_update_r
                         "Other proxies keep the state of this cluster in %s.",
                         service != NULL ? "another etcd than this one"
                                         : "etcd, and this one does not");
+    else if (work->http->options.updates->untaken_epoch == newest_map(work)->epoch)
+        set_stale_file_problem(&problem);
     else if (service != NULL)
         set_state_store_problem(state, &problem);
     else

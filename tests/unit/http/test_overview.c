@@ -321,6 +321,7 @@ TEST(a_process_lacks_the_map)
     EXPECT("{\"well\":true");
     overview.due_epoch = 7;
     EXPECT("\"troubles\":[\"node-2 still has map 6, and has not taken map 7.");
+    EXPECT("No node has taken this proxy's map 7.");
     overview.nodes[1].epoch = 7;
     overview.nodes[2].gauges[QUO_GAUGE_OLDEST_PEER] = QUO_PROTOCOL_QUOTAS - 1;
     EXPECT("{\"well\":true");
