@@ -164,6 +164,10 @@ def below_sanitizer():
 class Process:
     """One program. `exited_with` is the status of its last end, None while it runs."""
 
+    # Only nodes have these.
+    data: pathlib.Path
+    port: int
+
     def __init__(self, cluster, name, program, http_port):
         self.cluster, self.name, self.program, self.http_port = cluster, name, program, http_port
         self.config = cluster.folder / f"{name}.conf"

@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import unittest
+from typing import Any
 
 from cluster import BIN, nightly, wait_until
 from on_call import OnCall
@@ -92,6 +93,7 @@ class WayOut(OnCall):
         self.type("namespace", "add", "shop", "--kind", "cas")
         newest, node = self.get("/v1/cluster/map"), self.node("node-1")
         others = [ns for ns in newest["namespaces"] if ns["name"] != "shop"]
+        stale: Any
         for stale in ({"namespaces": [{**ns, "timeout_ms": 77} for ns in newest["namespaces"]]},
                       {"epoch": 9, "namespaces": others},
                       {"epoch": 9, "namespaces": self.cluster.namespaces}):
