@@ -84,6 +84,8 @@ class Foreground(unittest.TestCase):
         self.assertNotIn("file.readable", (self.folder / "1.log").read_text())
         self.assertIn("401", self.quorate("ls default --url http://127.0.0.1:7000", 1))
         self.assertIn("does not fit this file", self.quorate("run b.secret", 1, number=2))
+        self.assertIn("so it is not replaced", self.quorate("run a.secret", 1, number=2))
+        self.assertIn("To move that node", self.quorate("run a.secret --address 127.0.0.2", 1))
         wait_until(lambda: subprocess.call(self.command(1, "rotate a.secret")) == 0, 60,
                    "the cluster is well enough for a rotation")
         self.stop(machine)
@@ -125,6 +127,22 @@ class Foreground(unittest.TestCase):
         self.await_words(1, ": joined")
         self.assertEqual(self.quorate("get --level all default/colour"), "blue")
         self.assertEqual(self.quorate("status").count(":7101"), 5)
+
+    @nightly
+    def test_a_machine_with_a_new_address_has_joined_only_when_the_map_has_that(self) -> None:
+        self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
+        machines = {number: self.start_machine(number) for number in (1, 2, 3)}
+        for number in machines:
+            self.await_words(number, ": joined")
+        machines[3].terminate()
+        machines[3].wait()
+        (self.folder / "3").rename(self.folder / "4")
+        self.start_machine(4)
+        self.await_words(4, "or run: quorate address")
+        said = (self.folder / "4.log").read_text()
+        self.assertNotIn(": joined", said)
+        self.quorate(re.findall("or run: quorate (.*)", said)[0])
+        self.await_words(4, ": joined")
 
 
 if __name__ == "__main__":

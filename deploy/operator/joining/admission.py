@@ -38,6 +38,8 @@ def admit(machine: Machine, file: ClusterFile, args: argparse.Namespace) -> peer
                 raise outdated(peer.host)
     if not machine.notes.proxy_only:
         _check_node(machine, cluster, args.replace)
+        if not args.replace:
+            _check_address_is_free(machine, file, cluster)
     return cluster
 
 
@@ -98,6 +100,13 @@ def _note_options(machine: Machine, file: ClusterFile, args: argparse.Namespace,
     own = next((node for node in nodes if node["replica"] == machine.identity("replica")), None)
     if own and args.zone and args.zone != own.get("zone") and args.zone != notes.zone:
         raise Failure(f"{own['name']} has joined already: quorate zones changes its zone")
+    if args.address and args.address != notes.address:
+        if own and args.address != own["host"] and peers.answers(file, own):
+            raise Failure(f"this machine has the data of {own['name']}, which is running at "
+                          f"{own['host']}\n  What to do: leave out --address. To move that node, "
+                          "stop it first.")
+        if notes.replaced_host == notes.address:  # The former address had chosen that node.
+            notes.replace = notes.replaced_host = ""
     via = urllib.parse.urlsplit(notes.via).hostname or notes.via
     notes.name = notes.name or _host_name()
     notes.address = args.address or notes.address or (own["host"] if own else peers.own_address(
@@ -134,6 +143,16 @@ def _check_waiting(machine: Machine, file: ClusterFile, found: peers.Search, has
     is_founding = file.may_found and (is_patient or any(peer.is_waiting for peer in others))
     if not is_founder(machine, file) and not is_founding:
         raise found.failure()
+
+
+def _check_address_is_free(machine: Machine, file: ClusterFile, cluster: peers.Map) -> None:
+    notes = machine.notes
+    for node in cluster["nodes"]:
+        if (node["name"], node["host"]) == (notes.replace, notes.address) and \
+                peers.answers(file, node):
+            raise Failure(f"{node['name']} is running at {notes.address}, so it is not replaced\n"
+                          "  What to do: give this machine's own --address. If that node has lost "
+                          "its data, stop it first.")
 
 
 def _check_node(machine: Machine, cluster: peers.Map, replace: str) -> None:

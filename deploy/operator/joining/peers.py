@@ -111,6 +111,11 @@ def look_at_nodes(file: ClusterFile, cluster: Map) -> List[Peer]:
     return look_at(file, [(node["host"], node["port"]) for node in cluster["nodes"]])
 
 
+def answers(file: ClusterFile, node: Dict[str, Any]) -> bool:
+    """Returns whether this very node runs at the address that the map has for it."""
+    return look_at(file, [(node["host"], node["port"])])[0].replica == node["replica"]
+
+
 @contextlib.contextmanager
 def shown_as_waiting(host: str, certificate: str) -> Iterator[None]:
     """Answers handshakes on the node's port. The certificate has all that a founder has to say."""

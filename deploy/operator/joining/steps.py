@@ -126,7 +126,7 @@ class Joining:
         self._start(variables, cluster)
         if not notes.proxy_only and notes.member != self._replica:
             self._become_member()
-        self._await(self._why_not_ready)
+        self._await(lambda: self._why_not_reached() or self._why_not_ready())
         self.say("joined" if machine.has_changed else "unchanged")
 
     def _start(self, variables: Dict[str, Dict[str, str]], cluster: peers.Map) -> None:
@@ -153,6 +153,21 @@ class Joining:
                 return "" if status["may_stop"] else \
                     f"waiting to restart: {status.get('why_not_stop') or status['summary']}"
         return "waiting to restart: its proxy does not answer; stop that to restart at once"
+
+    def _why_not_reached(self) -> str:
+        """The other nodes may give the proxy a quorum while nobody finds this one."""
+        address = self._notes.address
+        try:
+            nodes = self._client.get(peers.MAP)["nodes"]
+        except (Failure, OSError, HTTPException) as failure:
+            return f"waiting for its proxy: {failure}"
+        for node in nodes:
+            if node["replica"] == self._replica and node["host"] != address and \
+                    not peers.answers(self._file, node):
+                place = peers.url_of(address, node["port"]).partition("//")[2]
+                return (f"waiting, because the map has this node at {node['host']}. Join with that "
+                        f"--address, or run: quorate address {node['name']}={place}")
+        return ""
 
     def _why_not_ready(self, path: str = "/readyz?quorum=1") -> str:
         try:

@@ -1,12 +1,17 @@
 #!/usr/bin/env python3
 """The rules of quorate join: when a cluster is founded, and what becomes of an operator's files."""
+import argparse
+import os
 import pathlib
 import sys
+import tempfile
 import unittest
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
-from joining import own_settings, steps
+from joining import admission, own_settings, peers, steps
 from joining.cluster_file import ClusterFile, Keys
+from joining.machine import Machine
 from joining.peers import Peer
 
 FILE = ClusterFile("family", 0, True, ["a"], [], "00" * 32, [Keys.make()])
@@ -25,6 +30,27 @@ class Founding(unittest.TestCase):
     def test_machines_may_have_the_same_name(self) -> None:
         self.assertEqual([node["name"] for node in steps.first_map([A, B])["nodes"]],
                          ["debian", "debian-bbbb"])
+
+
+class OnAMachine(unittest.TestCase):
+    def setUp(self) -> None:
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.home / "joined").mkdir()
+        self.enterContext(mock.patch.multiple(
+            peers, search=lambda *_: peers.Search(steps.first_map([A, B]), None, []),
+            look_at=lambda _, asked: [Peer(host) for host, _ in asked]))
+
+    def admit(self, address: str = "", replace: str = "") -> str:
+        """Begins to join while no node answers, and returns the node that would be replaced."""
+        machine = Machine(self.home, os.geteuid(), {"QUORATE_NODE_DATA": f"{self.home}/node"})
+        admission.admit(machine, FILE, argparse.Namespace(
+            address=address, replace=replace, proxy_only=False, via="", trusted="", zone=""))
+        machine.accept(FILE)
+        return machine.notes.replace
+
+    def test_correcting_an_address_spares_the_node_at_the_wrong_one(self) -> None:
+        self.assertEqual([self.admit("a"), self.admit(), self.admit("c")], ["debian", "debian", ""])
+        self.assertEqual([self.admit(replace="debian"), self.admit("d")], ["debian", "debian"])
 
 
 class Rotating(unittest.TestCase):
