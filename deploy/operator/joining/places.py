@@ -19,12 +19,15 @@ def volume() -> pathlib.Path:
 
 
 def use_own_proxy(args: argparse.Namespace) -> None:
-    """Lets a command use this machine's proxy and token, if its user may read them. Any option for
-    the connection turns this off, so that the token is never sent elsewhere."""
+    """Lets a command use this machine's proxy and token, if they are its user's own: the service's
+    user must not set root's environment. Any option for the connection turns this off, so that the
+    token is never sent elsewhere."""
     if any(getattr(args, name) or os.environ.get(f"QUORATE_{name.upper()}")
            for name in ("url", "header", "cacert", "cert")):
         return
     for folder in ETC, volume():
-        with contextlib.suppress(OSError):
-            os.environ.update(json.loads((folder / JOINED / "command.json").read_bytes()))
-            return
+        with contextlib.suppress(OSError, ValueError), \
+                open(folder / JOINED / "command.json") as file:
+            if os.fstat(file.fileno()).st_uid == os.geteuid():
+                os.environ.update(json.load(file))
+                return

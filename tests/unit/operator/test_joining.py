@@ -9,7 +9,7 @@ import unittest
 from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
-from joining import admission, own_settings, peers, steps
+from joining import admission, own_settings, peers, places, steps
 from joining.cluster_file import ClusterFile, Keys
 from joining.machine import Machine
 from joining.peers import Peer
@@ -51,6 +51,16 @@ class OnAMachine(unittest.TestCase):
     def test_correcting_an_address_spares_the_node_at_the_wrong_one(self) -> None:
         self.assertEqual([self.admit("a"), self.admit(), self.admit("c")], ["debian", "debian", ""])
         self.assertEqual([self.admit(replace="debian"), self.admit("d")], ["debian", "debian"])
+
+    def test_commands_ignore_a_connection_that_is_damaged_or_another_users(self) -> None:
+        whole, user = '{"QUORATE_URL": "own"}', os.geteuid()
+        for text, reader, url in (whole, user, "own"), (whole, user + 1, None), ("{", user, None):
+            (self.home / "joined/command.json").write_text(text)
+            with mock.patch.dict(os.environ, QUORATE_DATA=str(self.home), clear=True), \
+                    mock.patch.object(places, "ETC", self.home / "etc"), \
+                    mock.patch("os.geteuid", return_value=reader):
+                places.use_own_proxy(argparse.Namespace(url="", header="", cacert="", cert=""))
+                self.assertEqual(os.environ.get("QUORATE_URL"), url)
 
 
 class Rotating(unittest.TestCase):
