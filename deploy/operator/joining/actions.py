@@ -25,8 +25,9 @@ AFTER_STEP = (
     "Machines will accept the new keys too. Give your applications {authority}, which now has "
     "both authorities, before the next step.",
     "Machines will use the new keys, and still accept the old ones.",
-    "Machines will refuse the old keys, and restart. Then give your applications {authority} "
-    "again, and after a leak replace every token in quorate token list.")
+    "Machines will refuse the old keys, and restart. The old file works on any that you leave "
+    "out, so check that quorate status says that all is well. Then give your applications "
+    "{authority} again, and after a leak replace every token in quorate token list.")
 
 
 def _save(path: pathlib.Path, file: ClusterFile) -> pathlib.Path:
