@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 from cluster import BIN, ROOT, die_with_parent, nightly, wait_until
 from own_network import INSIDE, run_inside
@@ -99,11 +100,29 @@ class Foreground(unittest.TestCase):
         self.assert_refused("run old.secret", "rotated out")
         self.assert_refused("run b.secret", "another cluster")
         self.assert_refused("try run", "has joined a cluster")
+        self.assert_refused("run a.secret --proxy-only", "has a node's data")
+        self.assertIn("a copy of your own", self.quorate("rotate 1/joined/cluster.secret", 2))
+        (self.folder / "1/map.json").write_text('{"cluster": "0123456789abcdef"}')
+        self.assert_refused("run a.secret", "belong to different clusters")
         shutil.rmtree(self.folder / "1/joined")
         (self.folder / "1/map.json").unlink()
         self.assert_refused("run old.secret", "no new cluster is founded")
         (self.folder / "1/node/IDENTITY").unlink()
         self.assert_refused("run old.secret", "is not empty")
+
+    def test_what_cannot_work_is_refused_before_anything_is_written(self) -> None:
+        self.quorate("new a.secret 127.0.0.1")
+        text = (self.folder / "a.secret").read_text()
+        run = subprocess.run([*self.command(1, "run"), text], capture_output=True, text=True)
+        self.assertEqual(run.stderr,
+                         "quorate: give the name of the cluster file, and not its contents\n")
+        self.assert_refused("run a.secret --proxy-only", "without this machine's node")
+        self.assert_refused("run a.secret --replace node-1", "no machine of the cluster")
+        with mock.patch.dict(os.environ, QUORATE_PROXY_TLS_CERTIFICATE="own.pem",
+                             QUORATE_PROXY_LISTEN_PLAIN="false"):
+            self.assert_refused("run a.secret", "remove listen.plain")
+        (self.folder / "1/store").mkdir(parents=True)
+        self.assert_refused("run a.secret", "a node that was set up by hand")
 
     def test_a_trial_serves_other_addresses_until_it_is_stopped(self) -> None:
         trial = self.start(1, "try run", QUORATE_LISTEN="0.0.0.0", QUORATE_NODES="1",
