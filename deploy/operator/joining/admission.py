@@ -163,9 +163,10 @@ def _check_node(machine: Machine, cluster: peers.Map, replace: str) -> None:
                                            for node in nodes):
             raise Failure(f"this machine's node is in the cluster, so it cannot replace {replace}")
         return
-    if replica and notes.member == replica:
-        raise Failure("this machine's node was removed from the cluster\n  What to do: to join as "
-                      f"a new node, stop it and empty {machine.data}.")
+    if machine.has_data() and (replica == notes.member or replica != notes.newcomer):
+        raise Failure(f"the node in {machine.data} was removed from the cluster, or never added\n"
+                      "  What to do: check that the right disk is mounted. To join as a new node, "
+                      "stop it and empty that directory.")
     hosts = {node["name"]: node["host"] for node in nodes}
     if replace and replace not in hosts:
         raise Failure(f"the cluster has no node {replace}; it has {', '.join(hosts)}")

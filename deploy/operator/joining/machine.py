@@ -34,6 +34,7 @@ class Notes:
     replace: str = ""
     replaced_host: str = ""
     is_adopted: bool = False
+    newcomer: str = ""  # This replica id was the last to get an empty store here.
     member: str = ""  # This replica id has been in the map, so it is never added again.
     started: str = ""  # This is a digest of the settings that the programs run with.
     loaded: str = ""  # This is a digest of the certificates and the access file that they have.
@@ -157,6 +158,8 @@ class Machine:
 
     def write_identity(self, cluster: peers.Map) -> None:
         if not self.notes.proxy_only and not self.identity("cluster"):
+            self.notes.newcomer = self.identity("replica")
+            self.save_notes()
             self._write(self.data / "IDENTITY", subprocess.check_output(
                 [str(REMAKE_IDENTITY), cluster["cluster"], self.identity("replica")], text=True),
                 owner=self._user)

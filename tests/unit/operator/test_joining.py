@@ -9,6 +9,7 @@ import unittest
 from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
+from cluster.client import Failure
 from joining import admission, own_settings, peers, places, steps
 from joining.cluster_file import ClusterFile, Keys
 from joining.machine import Machine
@@ -43,14 +44,23 @@ class OnAMachine(unittest.TestCase):
     def admit(self, address: str = "", replace: str = "") -> str:
         """Begins to join while no node answers, and returns the node that would be replaced."""
         machine = Machine(self.home, os.geteuid(), {"QUORATE_NODE_DATA": f"{self.home}/node"})
-        admission.admit(machine, FILE, argparse.Namespace(
+        cluster = admission.admit(machine, FILE, argparse.Namespace(
             address=address, replace=replace, proxy_only=False, via="", trusted="", zone=""))
         machine.accept(FILE)
+        machine.write_identity(cluster)
         return machine.notes.replace
 
     def test_correcting_an_address_spares_the_node_at_the_wrong_one(self) -> None:
         self.assertEqual([self.admit("a"), self.admit(), self.admit("c")], ["debian", "debian", ""])
         self.assertEqual([self.admit(replace="debian"), self.admit("d")], ["debian", "debian"])
+
+    def test_an_earlier_disk_does_not_replace_its_successor(self) -> None:
+        self.admit("a")
+        (self.home / "node").rename(self.home / "earlier")
+        self.admit()
+        (self.home / "node").rename(self.home / "later")
+        (self.home / "earlier").rename(self.home / "node")
+        self.assertRaisesRegex(Failure, "the right disk", self.admit)
 
     def test_commands_ignore_a_connection_that_is_damaged_or_another_users(self) -> None:
         whole, user = '{"QUORATE_URL": "own"}', os.geteuid()
