@@ -42,7 +42,8 @@ class AbsentNode(unittest.TestCase):
 
         client = cluster.client()
         self.assertEqual([key for key in KEYS if client.get(key, "level=all").status != 200], [])
-        self.assertIn("waits for node-1, which does not answer; start it", answer)
+        self.assertIn("waits for node-1, which does not answer", answer)
+        self.assertIn('"next":"Start node-1;', answer)
         self.assertNotIn("being removed", answer)
 
 
