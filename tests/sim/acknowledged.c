@@ -50,11 +50,24 @@ static bool is_missed(struct sim *sim, const struct sim_op *write, struct quo_ve
            sim_acknowledged_has_disks(sim, write);
 }
 
+/* However late a write takes effect, it has the ETag that its client was given. */
+static void judge_etag(struct sim *sim, const struct quo_record *shown)
+{
+    const uint32_t value = sim_value_of(sim, shown->value);
+    const struct sim_op *write = value != 0 ? &sim->ops[value - 1] : NULL;
+    if (write != NULL && write->acked.stamp != 0 &&
+        !quo_version_equal(write->acked.version, shown->changed))
+        sim_violate(sim, SIM_CONSISTENCY, write->seen.key, "operation %u is read with another ETag",
+                    value);
+}
+
 void sim_acknowledged_judge_read(struct sim *sim, const struct sim_op *read,
                                  const struct quo_response *response)
 {
     if (read->type != QUO_REQUEST_GET || response->verdict > QUO_VERDICT_ABSENT)
         return;
+    if (response->verdict == QUO_VERDICT_FOUND && read->seen.model == QUO_HISTORY_REGISTER)
+        judge_etag(sim, &response->record);
     for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
         if (op->seen.key == read->seen.key && op->acked.stamp < read->call &&
             op->acked.disks + read->consistency.r > QUO_MAX(op->acked.n, response->receipt.n) &&
