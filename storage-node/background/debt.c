@@ -177,7 +177,6 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
     ret[QUO_GAUGE_EQUAL_MS] = QUO_MIN(quo_pairs_all_equal_ms(server),
                                       quo_version_ms(quo_displaced_oldest(server, UINT32_MAX)));
     count_unreachable_peers(server, ret);
-    ret[QUO_GAUGE_IGNORES_FILE] = ret[QUO_GAUGE_NOT_RELOADED] = ret[QUO_GAUGE_LINKS_END_S] = 0;
     if (server->fill_program_gauges != NULL)
         server->fill_program_gauges(ret);
     if (server->build != NULL)
@@ -189,7 +188,7 @@ static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAU
 static void handle_gauge_request(struct quo_server *server, uint64_t peer, uint64_t id,
                                  struct quo_slice body)
 {
-    uint64_t gauges[QUO_GAUGE_COUNT];
+    uint64_t gauges[QUO_GAUGE_COUNT] = {0};
     uint8_t values[QUO_GAUGE_COUNT * 8];
     struct quo_msg_gauges answer = {.status = QUO_OK};
     struct quo_msg_gauge asked;
