@@ -57,8 +57,10 @@ class Words(unittest.TestCase):
             for word in ("--help", "--url", "-y", "--", ""):
                 with self.subTest(words=words, word=word):
                     if not places or any(place.type for place in places):
-                        self.assertRegex(self.refusal(*words, "--", word),
-                                         f"(unrecognized arguments: |invalid .*'){word}'?\n")
+                        rest = max(1, len(places)) * [word]
+                        self.assertRegex(self.refusal(*words, "--", *rest),
+                                         f"(unrecognized arguments: |invalid .*'){word}'?\n|"
+                                         f": '{word}' is not ")
                         continue
                     args = PARSER.parse_args([*words, "--", *len(places) * [word]])
                     for place in places:
