@@ -153,9 +153,10 @@ void quo_program_read_settings_again(const struct quo_program *program, const ch
     char why[WHY_MAX], quoted[WHY_MAX], names[NAMES_MAX];
     size_t applied = 0;
     struct copy now;
+    const bool is_read = read_settings_copy(program, &now, why, sizeof why) == QUO_OK;
 
-    if (!quo_reload_note(QUO_RELOAD_SETTINGS,
-                         read_settings_copy(program, &now, why, sizeof why) == QUO_OK)) {
+    quo_reload_note(QUO_RELOAD_SETTINGS, is_read);
+    if (!is_read) {
         quo_log(QUO_LOG_ERROR, "settings.not_reloaded",
                 "why=%s stays=\"what was read before\""
                 " do=\"correct the file, and send SIGHUP again\"",
