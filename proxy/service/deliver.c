@@ -134,8 +134,13 @@ static void fill_record(struct quo_service *service, const struct quo_op *op,
     bool is_tombstone = (record.flags & QUO_RECORD_TOMBSTONE) != 0;
     bool is_read =
         response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
-    if (is_tombstone && quo_version_is_none(record.changed) && !is_read && record.intent.len == 0)
+    if (is_tombstone && quo_version_is_none(record.changed) && !is_read && record.intent.len == 0) {
+        /* An eventual write below the refusal's ballot may yet be adopted, and would seem older. */
+        if (response->verdict == QUO_VERDICT_DECLINED &&
+            quo_map_namespace_by_id(service->map, op->ns)->kind == QUO_KIND_MIXED)
+            response->receipt.version = QUO_VERSION_NONE;
         return;
+    }
     /* What a read kept before it found nothing. */
     if (response->verdict == QUO_VERDICT_ABSENT && quo_version_is_none(response->receipt.version))
         return;
