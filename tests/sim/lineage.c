@@ -71,12 +71,13 @@ static void judge_prep(struct sim *sim, const struct sim_process *proxy, uint64_
 }
 
 /* A read that has fallen back repairs what it has found, even if the record is of its own ballot.
- * If its client has gone, nobody hears whether it has. */
+ * If its client has gone, nobody hears whether it has. A session's read may always fall back. */
 static bool has_fallen_back(const struct sim_op *op)
 {
     return op != NULL && op->type == QUO_REQUEST_GET &&
            ((op->answered && !op->consistency.strong) ||
-            (op->lost && op->consistency.fallback != 0));
+            (op->lost &&
+             (op->consistency.fallback != 0 || op->consistency.level == QUO_LEVEL_SESSION)));
 }
 
 static void judge_acc(struct sim *sim, const struct sim_process *proxy, uint64_t id,
