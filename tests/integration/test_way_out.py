@@ -29,6 +29,13 @@ class WayOut(OnCall):
         self.follow_advice()
         self.assertFalse(self.get("/v1/cluster/map").get("proxies"))
 
+    def test_a_preview_warns_of_a_silent_node_that_stays(self) -> None:
+        self.begin(nodes=4)
+        self.lose("node-2")
+        self.assertRegex(self.type("remove", "node-1", status=2)[1],
+                         "may wait for a node.\n  What to do: .*node-2")
+        self.assertNotIn("may wait", self.type("remove", "node-2", status=2)[1])
+
     def test_a_node_whose_vote_is_needed_gets_a_new_address(self) -> None:
         self.begin()
         self.write(10)
