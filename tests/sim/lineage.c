@@ -178,7 +178,7 @@ static bool is_chosen(const struct sim *sim, uint32_t key, const struct sim_know
     uint32_t count = 0;
     if (sim->swarm.move)
         return false;
-    for (uint8_t i = 0; i < QUO_MIN(entry->n, sim->swarm.n); i++) {
+    for (int i = 0; i < QUO_MIN(entry->n, sim->swarm.n); i++) {
         int node = sim_node_of(sim, entry->replicas[i]);
         count += (known->holders >> node) & 1;
     }
