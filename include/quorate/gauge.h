@@ -36,7 +36,7 @@ enum quo_gauge {
     QUO_GAUGE_IGNORES_FILE, /* 1 if it has refused its map file at its start */
     QUO_GAUGE_NOT_RELOADED, /* The result of quo_reload_failures. */
     QUO_GAUGE_LINKS_END_S,  /* When its certificate expires, in seconds since 1970, or 0. */
-    QUO_GAUGE_LINKS_LIFE_S, /* That certificate's whole lifetime. */
+    QUO_GAUGE_LINKS_LIFE_S, /* This is that certificate's whole lifetime. */
     QUO_GAUGE_RECOVERING,   /* 1 while a replica that it reaches may have what it forgot. */
     QUO_GAUGE_COUNT,
 };

@@ -28,7 +28,7 @@ struct quo_advice {
 /* The memory in which candidates are judged. */
 struct quo_advice_draft {
     struct quo_cluster_facts facts;
-    struct quo_plan_spec request; /* That of REQUEST, with stand-ins for the new nodes. */
+    struct quo_plan_spec request; /* REQUEST advises this; its new nodes are stand-ins. */
     struct quo_plan_size size;
     struct quo_map *next; /* The caller provides it, as for quo_plan_start. */
 };

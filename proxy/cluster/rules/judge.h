@@ -17,9 +17,9 @@ struct quo_node_facts {
     struct quo_plan_disk disk;
 };
 
-/* What a proxy knows beside the map. Nodes are found by replica id, so the facts fit any map. */
+/* A proxy knows this beside the map. Nodes are found by replica id, so the facts fit any map. */
 struct quo_cluster_facts {
-    uint32_t epoch;         /* That of the map by which the proxy serves and advises. */
+    uint32_t epoch;         /* The proxy serves and advises by the map of this epoch. */
     bool is_state_external; /* A service such as etcd keeps the cluster's state. */
     const char *obstacle;   /* What to do before this proxy can change any map, or NULL. */
     uint32_t count;

@@ -1,4 +1,4 @@
-/* What a proposer does about eventual writes in kind mixed (api/protocol/eventual.md). */
+/* A proposer handles eventual writes in kind mixed here (api/protocol/eventual.md). */
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
 static bool is_base_blind(const struct quo_rmw *rmw)
