@@ -53,13 +53,16 @@ struct quo_replica_verdict quo_replica_judge_heal_write(const struct quo_replica
     /* If a newer record has made the key whole meanwhile, its promises bind as usual. */
     bool is_promised = incoming->promises && quo_version_compare(view->version, below) > 0 &&
                        quo_version_compare(incoming->version, view->promised) < 0;
+    /* The other replica has yet to drop this delete. Here it may have been dropped already. */
+    bool is_collected = incoming->gone && quo_version_is_none(view->version);
 
     if (incoming->promises && quo_version_compare(view->promised, below) < 0) {
         verdict.promise = QUO_PROMISE_PUT;
         verdict.reply.promised = below;
         verdict.reply.promise_kept = true;
     }
-    if (against_held < 0 || is_promised || (incoming->record_size == 0 && against_held != 0)) {
+    if (against_held < 0 || is_promised || is_collected ||
+        (incoming->record_size == 0 && against_held != 0)) {
         verdict.status = QUO_SUPERSEDED;
         return verdict;
     }

@@ -36,7 +36,8 @@ enum quo_heal quo_heal_choose_action(const struct quo_namespace *ns,
 
 /* Carries out that decision. It replaces the remaining record by the others', unless a newer one
  * has arrived meanwhile; with a `record_size` of 0, it drops exactly that version. In kinds with
- * promises, it also promises `below`. The status is QUO_OK or QUO_SUPERSEDED. */
+ * promises, it also promises `below`. Here `gone` refers to the cleared floor, and such a
+ * record is taken only to replace an older one. The status is QUO_OK or QUO_SUPERSEDED. */
 struct quo_replica_verdict quo_replica_judge_heal_write(const struct quo_replica_view *view,
                                                         const struct quo_replica_incoming *incoming,
                                                         bool blind, struct quo_version below);

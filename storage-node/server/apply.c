@@ -43,6 +43,7 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
     };
     if (request->op == QUO_OP_HEAL) {
         quo_record_peek(request->record, &version, &flags);
+        incoming.gone = quo_floors_cover(held->view->cleared, request->record);
         return quo_replica_judge_heal_write(held->view, &incoming, (flags & QUO_RECORD_BLIND) != 0,
                                             request->next);
     }

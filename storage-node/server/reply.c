@@ -92,6 +92,7 @@ void quo_reply_waiter(struct quo_server *server, const struct quo_waiter *answer
 {
     struct quo_msg_reply reply = reply_of(answer->status, answer->flags, &answer->view);
     uint8_t versions[QUO_COUNT(answer->versions) * QUO_VERSION_SIZE];
+    QUO_INVARIANT(answer->version_count <= QUO_COUNT(answer->versions));
     for (size_t i = 0; i < answer->version_count; i++) {
         quo_version_encode(answer->versions[i], versions + i * QUO_VERSION_SIZE);
         reply.entry = quo_slice(versions, (i + 1) * QUO_VERSION_SIZE);

@@ -120,6 +120,19 @@ TEST(healing_writes_what_is_not_older)
     assert_int_equal(verdict.status, QUO_SUPERSEDED);
 }
 
+TEST(a_collected_delete_is_taken_only_over_an_older_record)
+{
+    const struct quo_replica_view absent = {0}, older = {.version = at(50), .record_size = 9};
+    const struct quo_replica_incoming tombstone = {
+        .version = at(60), .record_size = 10, .promises = true, .gone = true};
+    const struct quo_replica_verdict verdict =
+        quo_replica_judge_heal_write(&absent, &tombstone, false, at(BELOW));
+
+    assert_false(verdict.write || verdict.drop);
+    assert_int_equal(verdict.promise, QUO_PROMISE_PUT);
+    assert_true(quo_replica_judge_heal_write(&older, &tombstone, false, at(BELOW)).write);
+}
+
 TEST(each_condition_of_healing_counts_by_itself)
 {
     enum { NONE, WRITE, DROP, REFUSE };
