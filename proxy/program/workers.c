@@ -56,6 +56,7 @@ struct worker {
     struct quo_updates updates;               /* Changes of the cluster map. */
     struct quo_updates nodes_updates; /* The same, but always with the state in the nodes. */
     struct quo_timed updates_timer;
+    struct quo_token_secret secret; /* This loop's own copy. */
     struct quo_http *http;
     struct quo_turn_hook turn, service_turn;
     struct quo_timed service_timer;
@@ -199,7 +200,7 @@ static bool build_http(struct worker *worker)
         .nodes_updates = &worker->nodes_updates,
         .links = common->links,
         .sources = &common->sources,
-        .secret = &common->secret,
+        .secret = &worker->secret,
         .origins = common->origins.count > 0 ? &common->origins : NULL,
         .listeners = common->listeners[worker - workers],
         .tls_listeners = common->tls_listeners[worker - workers],
@@ -217,6 +218,9 @@ static bool build_http(struct worker *worker)
         .slow_us = settings->slow_request * 1000,
     };
 
+    worker->secret = common->secret;
+    if (!quo_token_secret_prepare(&worker->secret))
+        return false;
     worker->http = quo_http_new_server(&options);
     return worker->http != NULL;
 }

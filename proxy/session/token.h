@@ -81,6 +81,7 @@ struct quo_token_secret {
     bool is_derived; /* from the cluster's id, so that tokens can be forged */
     uint8_t size;
     uint8_t bytes[QUO_TOKEN_SECRET_DIGITS_MAX / 2];
+    struct evp_mac_ctx_st *prepared; /* NULL, or libcrypto's context with these bytes as its key. */
 };
 
 /* Makes a secret of hexadecimal digits. Of none, it is derived from the cluster's id: tokens are
@@ -89,6 +90,11 @@ struct quo_token_secret {
  * more than the limits). */
 enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
                                  struct quo_token_secret *ret);
+
+/* Sets up the HMAC once, which otherwise takes longer than the rest of a read. Afterwards only one
+ * thread may use this copy of the secret, and must release it. Returns false when out of memory. */
+bool quo_token_secret_prepare(struct quo_token_secret *secret);
+void quo_token_secret_release(struct quo_token_secret *secret);
 
 /* Two keys that share the result only ask for more than they need. */
 struct quo_token_key quo_token_key(uint32_t namespace_id, struct quo_slice key);

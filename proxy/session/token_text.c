@@ -56,15 +56,45 @@ enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
     return QUO_OK;
 }
 
+bool quo_token_secret_prepare(struct quo_token_secret *secret)
+{
+    /* Before 3.0.3, OpenSSL did not reset a context that was used again with the same key. */
+    if (OpenSSL_version_num() < 0x30000030)
+        return true;
+    char digest[] = "SHA2-256";
+    const OSSL_PARAM parameters[] = {OSSL_PARAM_utf8_string("digest", digest, sizeof digest - 1),
+                                     OSSL_PARAM_END};
+    EVP_MAC *hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+
+    secret->prepared = hmac != NULL ? EVP_MAC_CTX_new(hmac) : NULL;
+    EVP_MAC_free(hmac);
+    if (secret->prepared != NULL &&
+        EVP_MAC_init(secret->prepared, secret->bytes, secret->size, parameters) != 1)
+        quo_token_secret_release(secret);
+    return secret->prepared != NULL;
+}
+
+void quo_token_secret_release(struct quo_token_secret *secret)
+{
+    EVP_MAC_CTX_free(secret->prepared);
+    secret->prepared = NULL;
+}
+
 static enum quo_status sign(const uint8_t *raw, size_t size, const struct quo_token_secret *secret,
                             uint8_t out[QUO_TOKEN_MAC])
 {
-    uint8_t whole[EVP_MAX_MD_SIZE];
-    unsigned len = 0;
+    EVP_MAC_CTX *context = secret->prepared;
+    uint8_t whole[MAC_WHOLE];
+    size_t len;
+    const bool is_signed =
+        context == NULL
+            ? HMAC(EVP_sha256(), secret->bytes, secret->size, raw, size, whole, NULL) != NULL
+            : EVP_MAC_init(context, NULL, 0, NULL) == 1 &&
+                  EVP_MAC_update(context, raw, size) == 1 &&
+                  EVP_MAC_final(context, whole, &len, sizeof whole) == 1;
 
-    if (HMAC(EVP_sha256(), secret->bytes, secret->size, raw, size, whole, &len) == NULL)
+    if (!is_signed)
         return QUO_NO_MEMORY;
-    QUO_INVARIANT(len == MAC_WHOLE);
     memcpy(out, whole, QUO_TOKEN_MAC);
     return QUO_OK;
 }

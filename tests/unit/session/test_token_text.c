@@ -66,6 +66,25 @@ static void check_homes_equal(const struct quo_token *a, const struct quo_token 
         assert_int_equal(a->entries[i].is_home, b->entries[i].is_home);
 }
 
+TEST(a_prepared_secret_signs_like_any_other)
+{
+    struct quo_token_secret plain = secret_of(DIGITS, CLUSTER), prepared = plain;
+    char expected[QUO_TOKEN_TEXT_MAX + 1], text[sizeof expected];
+
+    assert_true(quo_token_secret_prepare(&prepared));
+    for (unsigned touches = 0; touches < 20; touches++) {
+        const struct quo_token token = some_token(touches);
+
+        assert_int_equal(quo_token_encode(&token, &plain, expected), QUO_OK);
+        assert_int_equal(quo_token_encode(&token, &prepared, text), QUO_OK);
+        assert_string_equal(text, expected);
+        assert_int_equal(decode(text, &prepared), QUO_OK);
+        text[10] = text[10] == 'A' ? 'B' : 'A';
+        assert_int_equal(decode(text, &prepared), QUO_INVALID);
+    }
+    quo_token_secret_release(&prepared);
+}
+
 TEST(a_token_comes_back_as_it_went)
 {
     struct quo_token_secret secret = secret_of(DIGITS, CLUSTER);
