@@ -40,6 +40,7 @@ QUORATE = "quorate"
 SYSTEMS = {
     QUORATE: lambda name: Quorate(name, memory="auto"),
     "91574d1": EarlierRelease,
+    "2e62ff6": lambda name: EarlierRelease(name, memory="auto"),
     "null engine": lambda name: Quorate(name, engine="null"),
     "etcd": Etcd,
     "redis": Redis,
@@ -59,7 +60,7 @@ SYSTEMS = {
        for count in NODE_COUNTS},
     **{f"{count:,} keys": lambda name: Quorate(name) for count in KEY_COUNTS},
 }
-PEERS = ("etcd", "mongodb", "redis", "91574d1")
+PEERS = ("etcd", "mongodb", "redis", "91574d1", "2e62ff6")
 
 
 def closed(name, requests, connections=CONNECTIONS, expect=2, tls=False):
@@ -102,17 +103,18 @@ def simple(group, data, level, method, system=QUORATE, name=None, **options):
                closed(made, ours(method, query, data), expect=expect, **options), (data,), goal)
 
 
-def with_session(data, method):
-    """Each request shows the token of a session that has written once."""
+def with_session(data, method, level="session"):
+    """Each request has the token of a session that has written 1,000 of the keys."""
     def run(context):
-        token = context.system.session_token()
-        path = write_requests(context.folder / "session", (
-            http_request(method, f"/v1/kv/default/{data[0]}-{i}?level=session",
-                         value() if method == "PUT" else b"", [f"Session-Token: {token}"])
-            for i in range(data[1])))
-        return generators.wrk(context.system.port, ["requests.lua", path], context.seconds,
+        paths = [f"/v1/kv/default/{data[0]}-{i}" for i in range(data[1])]
+        headers = [f"Session-Token: {context.system.session_token(paths[:1000])}"]
+        body = value() if method == "PUT" else b""
+        file = write_requests(context.folder / "session", (
+            http_request(method, f"{path}?level={level}", body, headers) for path in paths))
+        return generators.wrk(context.system.port, ["requests.lua", file], context.seconds,
                               CONNECTIONS)
-    return Row(QUORATE, f"session {method}", "levels", run, (data,))
+    name = f"{level} {method}" + ("" if level == "session" else ", in a session")
+    return Row(QUORATE, name, "levels", run, (data,))
 
 
 def with_groups(row):
@@ -153,6 +155,7 @@ def level_rows(data):
                 yield with_groups(simple("levels", data, level, method, goal=True))
             else:
                 yield simple("levels", data, level, method, goal=f"{level} {method}" in goals)
+    yield with_session(data, "GET", "strong")
     yield with_snapshots(simple("levels", data, "strong", "PUT"))
     blind = (f"lww-{data[0]}", *data[1:])
     for level, method in (("eventual", "PUT"), ("strong", "PUT"), ("strong", "GET")):

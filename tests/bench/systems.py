@@ -268,13 +268,17 @@ class Quorate(System):
         node.terminate()
         self.cluster.nodes.remove(node)
 
-    def session_token(self):
+    def session_token(self, paths):
+        """Returns the token of a session that has written these paths."""
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
-        connection.request("PUT", "/v1/kv/default/session?level=session", b"s")
-        response = connection.getresponse()
-        response.read()
+        headers = {}
+        for path in paths:
+            connection.request("PUT", f"{path}?level=session", value(), headers)
+            response = connection.getresponse()
+            response.read()
+            headers["Session-Token"] = response.headers["Session-Token"]
         connection.close()
-        return response.headers["Session-Token"]
+        return headers["Session-Token"]
 
     def stop(self):
         if self.cluster:
@@ -293,8 +297,8 @@ class EarlierRelease(Quorate):
     """The release of the commit that is its name, optimised, but without a profile and with the
     system's RocksDB."""
 
-    def __init__(self, name):
-        super().__init__(name)
+    def __init__(self, name, memory=None):
+        super().__init__(name, memory=memory)
         self.programs = first_release.build(name, optimised=True)
 
 

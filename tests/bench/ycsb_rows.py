@@ -83,6 +83,9 @@ def ycsb_rows(keys: int) -> Iterator[Row]:
                 yield Row(system, f"YCSB {workload}, {level}", "ycsb", load(workload, level, keys),
                           data, goal=level == "strong" and system in ("quorate", "etcd"))
     for workload in WORKLOADS:
+        for level in LEVELS["quorate"]:
+            yield Row("2e62ff6", f"YCSB {workload}, {level}", "ycsb", load(workload, level, keys),
+                      data)
         yield Row("quorate", f"YCSB {workload}, strong, HTTP/2", "ycsb",
                   load(workload, "strong", keys, "--system", "quorate-http2"), data)
     # The slowest writes of F compete for one key, so their time depends on how many clients do.
