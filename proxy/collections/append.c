@@ -260,7 +260,7 @@ static void store_unclaimed(struct append *a, uint8_t round_trips)
     a->is_claimed = false;
     a->id.version = QUO_VERSION_NONE;
     a->looked = round_trips;
-    a->receipt.round_trips = 0; /* Those of an earlier claim are among them. */
+    a->receipt.round_trips = 0; /* `looked` already counts those of an earlier claim. */
     const enum quo_status status = store_entry(a);
     if (status != QUO_OK)
         give_up(a, QUO_NOT_APPLIED, status);

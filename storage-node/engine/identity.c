@@ -132,7 +132,7 @@ enum quo_status quo_identity_create(const char *directory, uint64_t cluster,
     if (mkdir(directory, 0700) != 0 && errno != EEXIST)
         goto failed;
     fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    /* Of two calls at once, the second waits, and then finds the first one's identity. */
+    /* If two calls run at once, the second waits, and then finds the first one's identity. */
     entries = fd < 0 || flock(fd, LOCK_EX) != 0 ? -1 : count_entries(directory);
     if (entries < 0)
         goto failed;
