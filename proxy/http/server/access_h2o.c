@@ -255,6 +255,15 @@ RARE static bool may_read_names(const struct quo_access_identity *who, const str
                                  &problem);
 }
 
+/* This is a function of its own, so that other requests do not pay for its large stack frame. */
+RARE static bool may_read_merged_page(const struct quo_access_identity *who,
+                                      const struct want *want)
+{
+    struct name_check check;
+
+    return may_read_names(who, want, &check);
+}
+
 /* A batch is not data itself, so only its lines count. */
 static bool writes_data(const struct want *want)
 {
@@ -271,7 +280,7 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
         return who->grant_count > 0 || quo_identity_has_right(who, QUO_RIGHT_OPERATE);
     case QUO_ROUTE_IS_DATA:
         return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key) ||
-               (want->merge != NULL && may_read_names(who, want, &(struct name_check){0}));
+               (want->merge != NULL && may_read_merged_page(who, want));
     case QUO_ROUTE_IS_CLUSTER:
     case QUO_ROUTE_IS_TOKENS:
         return quo_identity_has_right(who, want->right);
