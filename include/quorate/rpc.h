@@ -67,8 +67,8 @@
  */
 #define QUO_KIND_OTHER_FLOORS 0x10u
 /* With this bit in its kind, a QUERY gets the bytes of the key's newest eventual write, even if
- * that is displaced. A SCAN or LIST gets BUSY while a write in its range is hidden, and a QUERY of
- * the empty key while displaced writes hold up a move. */
+ * that is displaced. A SCAN or LIST marks the keys that have hidden writes. A QUERY of the empty
+ * key gets BUSY while displaced writes hold up a move. */
 #define QUO_KIND_DISPLACED 0x08u
 #define QUO_USED_ITEM_SIZE 16u
 

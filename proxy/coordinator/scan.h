@@ -24,6 +24,9 @@ enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct qu
 
 /* [S10] Returns whether a listing reads a key separately if its newest record may hide a write. */
 bool quo_scan_seeks_hidden(const struct quo_namespace *ns, const struct quo_consistency *want);
+/* Returns whether another replica's item of the same key is a sign of that. Kind mixed has no
+ * intents, so nodes use their flag to mark a hidden write. */
+bool quo_scan_may_hide(const struct quo_scan_item *newest, const struct quo_scan_item *other);
 
 /* Whom to ask */
 
@@ -71,7 +74,7 @@ struct quo_scan_merge {
     struct quo_slice upto; /* ...with this one; borrowed from a page */
     quo_members behind;    /* pages that show less than the item returned last */
     quo_members lacking;   /* of them, those that do not show its key at all */
-    bool hides;            /* Some page shows a later change than that item has. */
+    bool hides;            /* That item may hide an eventual write. */
 };
 
 /* Borrows the items. Requires 1 <= count <= QUO_MEMBERS_MAX. */

@@ -76,7 +76,7 @@ bool quo_scan_merge_next(struct quo_scan_merge *merge, struct quo_scan_item *ret
             merge->behind |= QUO_MEMBER(i);
         else if (chosen.record.len == 0)
             chosen.record = page->item.record;
-        merge->hides |= has_key && quo_version_compare(page->item.changed, chosen.changed) > 0;
+        merge->hides |= has_key && quo_scan_may_hide(&chosen, &page->item);
         if (has_key)
             advance(page);
         else
@@ -84,6 +84,12 @@ bool quo_scan_merge_next(struct quo_scan_merge *merge, struct quo_scan_item *ret
     }
     *ret = chosen;
     return true;
+}
+
+bool quo_scan_may_hide(const struct quo_scan_item *newest, const struct quo_scan_item *other)
+{
+    return (other->flags & QUO_RECORD_INTENT) != 0 ||
+           quo_version_compare(other->changed, newest->changed) > 0;
 }
 
 bool quo_scan_seeks_hidden(const struct quo_namespace *ns, const struct quo_consistency *want)

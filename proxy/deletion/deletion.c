@@ -585,7 +585,6 @@ static void find_targets(struct deletion *d)
         .level = writes->level == QUO_LEVEL_ALL ? QUO_LEVEL_ALL : QUO_LEVEL_QUORUM,
         .n = writes->n,
         .r = QUO_MUTANT(DELETION_SEES_ONE) ? 1 : QUO_MAX(r, writes->session.r),
-        .session.r = d->request.ns->kind == QUO_KIND_MIXED ? writes->session.r : 0,
         .timeout_ms = quo_job_left_ms(&d->job),
     };
     const enum quo_status status = submit_search_for_targets(d, &want);

@@ -1,7 +1,5 @@
 #include "proxy/listing/held.h"
 
-#define PAUSE_MIN_US UINT64_C(1000)
-
 struct held;
 
 struct held_key {
@@ -85,13 +83,15 @@ static void on_key_with_intent_read(void *context, const struct quo_response *re
     read_keys_with_intents(h);
 }
 
-/* A key that is still marked as held was read as absent, so it is left out. */
+/* A key that is still marked as held was read as absent, so it is left out, unless a deletion wants
+ * it. */
 static void drop_absent_and_answer(struct held *h)
 {
     struct quo_list_ending *ending = &h->ending;
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < ending->list.count; i++) {
+        ending->keys[i].is_held &= !ending->keys[i].is_deleted;
         if (!ending->keys[i].is_held)
             ending->keys[kept++] = ending->keys[i];
     }
@@ -158,21 +158,4 @@ void quo_list_read_intent_keys_and_answer(const struct quo_list_ending *ending)
             h->keys[h->count++] = (struct held_key){.held = h, .key = &ending->keys[i]};
     }
     read_keys_with_intents(h);
-}
-
-bool quo_list_pause(struct quo_job *job, const struct quo_consistency *want,
-                    void (*wake)(struct quo_sleeper *sleeper))
-{
-    const uint64_t elapsed_us = quo_job_elapsed_us(job);
-
-    if (!job->is_wanted || elapsed_us >= want->timeout_ms * UINT64_C(400))
-        return false;
-    quo_job_sleep(job, quo_mono_us(job->env) + QUO_MAX(elapsed_us, PAUSE_MIN_US), wake);
-    return true;
-}
-
-bool quo_list_awaits_adoption(const struct quo_namespace *ns, const struct quo_consistency *want,
-                              enum quo_status refusal)
-{
-    return refusal == QUO_BUSY && want->session.r != 0 && quo_scan_seeks_hidden(ns, want);
 }

@@ -1,6 +1,5 @@
-/* Pauses or finishes a listing. Keys that have an intent are first read one by one if their values
- * are wanted, and always in a snapshot, where that shows whether their batch had taken effect [I5].
- */
+/* Finishes a listing. Keys that have an intent are first read one by one if their values are
+ * wanted, and always in a snapshot, where that shows whether their batch had taken effect [I5]. */
 #ifndef QUORATE_LISTING_HELD_H
 #define QUORATE_LISTING_HELD_H
 
@@ -23,13 +22,5 @@ void quo_list_lower_receipt(struct quo_receipt *page, const struct quo_consisten
 
 /* Answers, now or later, and ends the listing's job. */
 void quo_list_read_intent_keys_and_answer(const struct quo_list_ending *ending);
-
-/* Calls `wake` after a pause as long as the listing has taken so far. Returns false instead if too
- * little time is left for that, or nobody waits for the answer. */
-bool quo_list_pause(struct quo_job *job, const struct quo_consistency *want,
-                    void (*wake)(struct quo_sleeper *sleeper));
-/* Returns whether a refusal may only mean that a hidden write is about to be adopted [S10]. */
-bool quo_list_awaits_adoption(const struct quo_namespace *ns, const struct quo_consistency *want,
-                              enum quo_status refusal);
 
 #endif

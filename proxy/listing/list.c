@@ -272,26 +272,12 @@ static bool has_done_enough(const struct list *l)
            quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(500);
 }
 
-static void scan_again(struct quo_sleeper *sleeper)
-{
-    struct list *l = QUO_CONTAINER_OF(sleeper, struct list, job.sleeper);
-
-    l->verdict = QUO_VERDICT_FOUND;
-    l->refusal = QUO_OK;
-    l->receipt = (struct quo_receipt){0};
-    ask(l);
-    go_on(l);
-}
-
 static void go_on(struct list *l)
 {
     while (l->pending == 0) {
         const bool is_whole = take_parts(l);
         for (uint32_t i = 0; i < l->window; i++)
             QUO_CHAIN_FREE(l->parts[i].block);
-        if (!l->has_begun && quo_list_awaits_adoption(l->ns, &l->want, l->refusal) &&
-            quo_list_pause(&l->job, &l->want, scan_again))
-            return;
         if (l->verdict != QUO_VERDICT_FOUND && l->has_begun)
             l->verdict = QUO_VERDICT_FOUND; /* what came before is an answer all the same */
         else if (l->verdict == QUO_VERDICT_FOUND && !has_done_enough(l)) {

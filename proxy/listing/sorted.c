@@ -22,6 +22,7 @@
 
 /* The time limit for a page while nodes keep finding more deleted keys than one answer may skip. */
 #define SKIPPING_MAX_US 50000u
+#define PAUSE_MIN_US UINT64_C(1000)
 
 static void free_listing_buffers(struct quo_job *job)
 {
@@ -397,17 +398,21 @@ static void begin_round_after_sleep(struct quo_sleeper *sleeper)
     begin_next_round(QUO_CONTAINER_OF(sleeper, struct quo_job, sleeper));
 }
 
-/* Goes on after a round in which only `nodes` have answered, which are too few. */
+/* Goes on after a round in which only `nodes` have answered, which are too few. Each pause lasts as
+ * long as the listing has taken so far. */
 static void retry_round(struct quo_sorted_list *l, const bool *nodes)
 {
-    const bool is_temporary =
-        l->has_new_entries || quo_list_awaits_adoption(l->ns, &l->want, l->refusal);
+    const uint64_t elapsed_us = quo_job_elapsed_us(&l->job);
 
     l->more = true;
     if (!l->is_wide) {
         l->is_wide = true;
         begin_next_round(&l->job);
-    } else if (!is_temporary || !quo_list_pause(&l->job, &l->want, begin_round_after_sleep)) {
+    } else if (l->has_new_entries && l->job.is_wanted &&
+               elapsed_us < l->want.timeout_ms * UINT64_C(400)) {
+        quo_job_sleep(&l->job, quo_mono_us(l->job.env) + QUO_MAX(elapsed_us, PAUSE_MIN_US),
+                      begin_round_after_sleep);
+    } else {
         fail_listing(l, nodes, true);
     }
 }

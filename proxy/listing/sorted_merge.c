@@ -81,7 +81,7 @@ struct shown {
     struct quo_plan plan;
     uint16_t partition;
     quo_members there, showing, holders;
-    bool hides; /* Some replica shows a later change than the newest version has. */
+    bool hides; /* The newest version may hide an eventual write. */
 };
 
 static uint16_t partition_of(const struct quo_sorted_list *l, struct quo_slice key)
@@ -117,7 +117,7 @@ static void tally_and_consume_key(struct quo_sorted_list *l, const struct quo_sc
         if (!page->has_item || !quo_slice_equal(page->item.key, item->key))
             continue;
         ret->showing |= QUO_MEMBER(i);
-        ret->hides |= quo_version_compare(page->item.changed, item->changed) > 0;
+        ret->hides |= quo_scan_may_hide(item, &page->item);
         if (quo_version_equal(page->item.version, item->version))
             ret->holders |= QUO_MEMBER(i);
     }
@@ -199,7 +199,8 @@ static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
         quo_job_observe(&l->job, item.version);
         l->now.newest = quo_version_max(l->now.newest, item.version);
         move_cursor_past_key(l, item.key);
-        if (shown.hides && quo_scan_seeks_hidden(l->ns, &l->want))
+        const bool hides = shown.hides && quo_scan_seeks_hidden(l->ns, &l->want);
+        if (hides)
             item.flags |= QUO_RECORD_INTENT;
         const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
         const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
@@ -220,7 +221,8 @@ static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
             .expires_ms = item.expires_ms,
             .is_open = is_open,
             .is_held = is_held,
-            .is_deleted = !is_live && !is_open,
+            /* If the hidden write turns out to be a delete, too few replicas may have it. */
+            .is_deleted = hides ? l->acks > 0 : !is_live && !is_open,
         };
         key->key = quo_slice_put(&out, item.key);
         key->record = quo_slice_put(&out, item.record);

@@ -10,6 +10,7 @@
 #include "api/list.h"
 #include "quorate/collection.h"
 #include "quorate/scan.h"
+#include "storage-node/server/eventual/hidden_keys.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"
 
@@ -28,8 +29,8 @@ struct quo_key_list {
     uint64_t now_ms;            /* LIST omits keys that are gone by this time; 0 omits none */
     struct quo_passing passing; /* used only if `now_ms` is set */
     struct quo_range_names names;
-    uint8_t *heads;    /* a storage key prefix for each partition */
-    size_t prefix_len; /* `lo` begins with the prefix. */
+    uint8_t *heads;                 /* a storage key prefix for each partition */
+    struct quo_hidden_keys *hidden; /* It is NULL unless the proxy has asked for them. */
     uint8_t lo[QUO_KEY_MAX + 1], hi[QUO_KEY_MAX + 1];
 };
 
@@ -117,9 +118,6 @@ static bool admit_or_refuse_list(struct quo_server *server, struct quo_key_list 
 
     if (status == QUO_OK)
         status = quo_request_check_removed(server, list->peer, ns, list->kind);
-    if (status == QUO_OK && (list->kind & QUO_KIND_DISPLACED) != 0 &&
-        quo_displaced_has_hidden(server, list->ns, quo_slice(list->lo, list->prefix_len)))
-        status = QUO_BUSY;
     if (status == QUO_OK && list->snapshot == NULL)
         status = check_partitions_listable(server, list, ns);
     else if (status == QUO_OK && !quo_snapshot_has_namespace(server, list->snapshot, ns))
@@ -167,6 +165,8 @@ static void send_listed_keys(struct quo_key_list *list)
         message.items = quo_slice(items, page.size);
         message.more = range->more || page.count < range->count;
         quo_count(&server->stats.scanned, page.count);
+        if (!quo_hidden_keys_mark(list->hidden, &message.items, &message.more))
+            message = (struct quo_msg_listed){.status = QUO_BUSY};
     }
     send_list_reply(server, list->peer, list->id, &message);
     free(items);
@@ -182,6 +182,7 @@ static void free_list_request(struct quo_key_list *list)
         quo_live_scan_end(server, &list->passing);
     server->store->ops->range_release(server->store, &list->range);
     quo_snapshot_release(server, list->snapshot);
+    quo_hidden_keys_free(server, list->hidden);
     free(list->heads);
     free(list);
 }
@@ -343,14 +344,16 @@ static bool admit_and_start_list(struct quo_server *server, uint64_t peer, uint6
     list->value_max = QUO_MIN(message->value_max, QUO_SCAN_BYTES_MAX);
     list->names = *names;
     list->heads = NULL;
-    list->prefix_len = quo_slice_copy(list->lo, message->prefix).len;
     list->now_ms = names->is_there == NULL ? find_replica_digest_or_clock(message->entries, 0) : 0;
     if (!admit_or_refuse_list(server, list)) {
         free(list);
         return false;
     }
     const uint32_t heads = make_partition_prefixes(list, &list->heads);
-    if (list->heads == NULL) {
+    const struct quo_page_bounds bounds = {
+        {list->ns, QUO_PASSING_EVERYWHERE}, message->prefix, message->after, message->count_max};
+    if (list->heads == NULL || !quo_hidden_keys_begin(server, list->kind, &bounds, &list->hidden)) {
+        free(list->heads);
         free(list);
         quo_list_refuse_request(server, peer, id, QUO_BUSY);
         return false;

@@ -99,9 +99,6 @@ bool quo_request_admit(struct quo_server *server, struct quo_data_request *reque
         status = quo_request_check_removed(server, request->peer, request->ns, request->kind);
     if (status == QUO_OK && !quo_partition_may_answer_request(server, request))
         status = QUO_BUSY;
-    if (status == QUO_OK && (request->kind & QUO_KIND_DISPLACED) != 0 && request->count_max > 0 &&
-        quo_displaced_has_hidden(server, request->ns_id, quo_user_key(request->key)))
-        status = QUO_BUSY;
     if (status != QUO_OK) {
         quo_reply_refusal(server, request, status);
         return false;

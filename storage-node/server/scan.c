@@ -5,6 +5,7 @@
 #include "api/list.h"
 #include "quorate/collection.h"
 #include "quorate/scan.h"
+#include "storage-node/server/eventual/hidden_keys.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"
 
@@ -14,6 +15,7 @@ struct quo_page_scan {
     struct quo_data_request request; /* its slices are of what follows */
     struct quo_version sealed;       /* when it began: what was read later has all that */
     struct quo_snapshot *snapshot;   /* NULL: it shows the present */
+    struct quo_hidden_keys *hidden;  /* It is NULL unless the proxy has asked for them. */
     bool is_query;
     struct quo_range range;
     struct quo_slice from, to;  /* storage keys: where it begins, and what is past its end */
@@ -47,6 +49,11 @@ static void send(struct quo_page_scan *scanning, const struct quo_items_page *pa
         .now_ms = quo_wall_ms(server->env),
         .items = quo_slice(items, page->size),
     };
+    if (!quo_hidden_keys_mark(scanning->hidden, &message.items, &message.more)) {
+        quo_reply_status(server, request->peer, request->id, QUO_BUSY);
+        free(items);
+        return;
+    }
     const enum quo_status status =
         quo_send_scanned(server->transport, request->peer, request->id, &message);
     if (status == QUO_OK)
@@ -147,6 +154,7 @@ static void end(struct quo_page_scan *scanning)
         quo_live_scan_end(server, &scanning->passing);
     server->store->ops->range_release(server->store, &scanning->range);
     quo_snapshot_release(server, scanning->snapshot);
+    quo_hidden_keys_free(server, scanning->hidden);
     free(scanning);
 }
 
@@ -197,9 +205,16 @@ static size_t first(const struct quo_data_request *request, uint8_t *out)
 static struct quo_page_scan *make(struct quo_server *server, const struct quo_data_request *request)
 {
     struct quo_page_scan *scanning = malloc(sizeof *scanning);
+    const struct quo_page_bounds bounds = {{request->ns_id, request->partition},
+                                           quo_user_key(request->key),
+                                           request->record,
+                                           request->count_max};
 
-    if (scanning == NULL)
+    if (scanning == NULL ||
+        !quo_hidden_keys_begin(server, request->kind, &bounds, &scanning->hidden)) {
+        free(scanning);
         return NULL;
+    }
     scanning->next = NULL;
     scanning->server = server;
     scanning->request = *request;

@@ -150,7 +150,7 @@ static struct quo_msg_scan make_question(const struct quo_scanning *scanning,
 uint8_t quo_scan_kind(const struct quo_service *service, const struct quo_namespace *ns,
                       const struct quo_consistency *want)
 {
-    bool is_marked = want->session.r != 0 && quo_scan_seeks_hidden(ns, want);
+    bool is_marked = quo_scan_seeks_hidden(ns, want);
 
     for (uint32_t i = 0; is_marked && i < service->map->node_count; i++)
         is_marked = !service->liveness.peers[i].up ||

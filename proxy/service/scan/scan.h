@@ -60,8 +60,7 @@ enum quo_status quo_service_scan(struct quo_service *service,
                                  const struct quo_scan_request *request, quo_scan_answer_fn *answer,
                                  void *context);
 
-/* Returns the kind for a SCAN or LIST. That of a session must fail rather than miss a hidden write.
- */
+/* Returns the kind for a SCAN or LIST, which may ask the nodes to mark hidden writes [S10]. */
 uint8_t quo_scan_kind(const struct quo_service *service, const struct quo_namespace *ns,
                       const struct quo_consistency *want);
 

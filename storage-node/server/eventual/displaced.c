@@ -156,14 +156,3 @@ bool quo_displaced_holds_up_move(struct quo_server *server, uint16_t partition)
     }
     return quo_version_compare(quo_displaced_oldest(server, partition), ours->owed.upto) <= 0;
 }
-
-bool quo_displaced_has_hidden(const struct quo_server *server, uint32_t ns, struct quo_slice prefix)
-{
-    for (const struct quo_displaced *at = server->displaced.first; at != NULL; at = at->next) {
-        const struct quo_slice key = quo_user_key(at->entry.key);
-        if (at->is_hidden && quo_get_u32(at->bytes + 2) == ns && key.len >= prefix.len &&
-            quo_slice_equal(quo_slice(key.data, prefix.len), prefix))
-            return true;
-    }
-    return false;
-}

@@ -33,6 +33,7 @@ struct quo_displaced_writes {
     struct quo_overlay table;
     struct quo_displaced *first, *last; /* They are in the order of `ask_us`. */
     size_t memory;
+    struct quo_hidden_keys *pages; /* These are being read, and mark hidden writes. */
 };
 
 /* Returns NULL if the key has no displaced write. */
@@ -61,8 +62,5 @@ void quo_displaced_release(struct quo_server *server, struct quo_displaced *writ
 struct quo_version quo_displaced_oldest(const struct quo_server *server, uint32_t partition);
 /* [S12] Returns whether this replica is leaving the partition, and must not do so yet. */
 bool quo_displaced_holds_up_move(struct quo_server *server, uint16_t partition);
-/* Returns whether a key of the namespace with this prefix has a hidden write. */
-bool quo_displaced_has_hidden(const struct quo_server *server, uint32_t ns,
-                              struct quo_slice prefix);
 
 #endif

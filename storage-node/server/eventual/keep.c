@@ -1,4 +1,5 @@
 /* Keeps and releases displaced writes on the path of a write of kind mixed. */
+#include "storage-node/server/eventual/hidden_keys.h"
 #include "storage-node/server/internal.h"
 
 static struct quo_version last_change_of(struct quo_slice bytes)
@@ -56,8 +57,10 @@ static void note_whether_hidden(struct quo_server *server, struct quo_slice key,
             write->hidden_until = record.version;
         return;
     }
-    if (!write->is_hidden)
+    if (!write->is_hidden) {
         quo_displaced_schedule(server, write, true);
+        quo_hidden_keys_note(server, write);
+    }
     write->is_hidden = true;
     write->hidden_until = QUO_VERSION_NONE;
 }

@@ -20,7 +20,7 @@ struct job_call {
     uint32_t limit, keep, value_max;
     int at, before, after, above, not_before; /* These are arguments of moment_version(), */
     int op;                                   /* and this is one of operation_id(). */
-    bool is_one_key, only_replays, has_other_digest, is_void, is_of_session;
+    bool is_one_key, only_replays, has_other_digest, is_void;
     const struct quo_response *first; /* For DEFER, this is how the first attempt ended. */
 };
 
@@ -175,7 +175,6 @@ static inline struct quo_consistency job_want(const struct job_call *c)
         cw_want(&w, c->level != 0 ? c->level : QUO_LEVEL_QUORUM, !job_is_read(c));
 
     want.strong &= c->type != DEFER;
-    want.session.r = c->is_of_session ? want.r : 0;
     want.fallback = c->fallback;
     want.within_ms = c->fallback != 0 ? 200 : 0;
     want.period.not_before_ms = quo_version_ms(moment_version(c->not_before));

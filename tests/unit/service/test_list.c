@@ -262,29 +262,6 @@ TEST(what_was_found_before_a_failure_is_a_page)
     expect_all(100);
 }
 
-TEST(a_sessions_listing_waits_for_a_hidden_write_but_not_for_ever)
-{
-    struct quo_list_request request = request_of("", 200);
-
-    put_many(3);
-    w.f.map.namespaces[0].kind = QUO_KIND_MIXED;
-    w.f.map.namespaces[0].rs = 2;
-    request.consistency.r = request.consistency.session.r = 3;
-    for (int is_adopted = 0; is_adopted < 2; is_adopted++) {
-        w.nodes[0].refusal = QUO_BUSY;
-        start(&request);
-        for (uint32_t ms = 0; ms < request.consistency.timeout_ms; ms++) {
-            if (is_adopted && ms == 20)
-                w.nodes[0].refusal = QUO_OK;
-            scan_serve(&w);
-            scan_pass(&w, 1);
-        }
-        assert_int_equal(got.calls, 1 + is_adopted);
-        assert_int_equal(got.verdict, is_adopted ? QUO_VERDICT_FOUND : QUO_VERDICT_REFUSED);
-    }
-    expect_all(3);
-}
-
 TEST(gaps_end_the_page)
 {
     put_many(100);

@@ -28,22 +28,6 @@ TEST(a_listing_goes_on_in_rounds_and_falls_back_if_it_may)
     EXPECT("failed", 0, READ, .fallback = QUO_LEVEL_EVENTUAL);
 }
 
-static void stop_refusing_later(int trip)
-{
-    w.replicas[0].refusal = trip < 3 ? QUO_BUSY : QUO_OK;
-}
-
-TEST(a_sessions_listing_waits_for_a_hidden_write)
-{
-    plant_key(1, 1, "x");
-    w.map.namespaces[0].kind = QUO_KIND_MIXED;
-    nodes.before_trip = stop_refusing_later;
-    job_run(CALL(READ, .level = QUO_LEVEL_ALL));
-    assert_string_equal(got.text, "failed");
-    job_run(CALL(READ, .level = QUO_LEVEL_ALL, .is_of_session = true));
-    assert_string_equal(got.text, "c1");
-}
-
 TEST(a_page_ends_after_half_of_the_timeout_or_too_many_rounds)
 {
     for (int i = 100; i < 170; i++)

@@ -1,5 +1,7 @@
 /* Checks when a replica keeps an eventual write beside its record, what waits for that write, and
  * when it goes (api/protocol/eventual.md). */
+#include "quorate/scan.h"
+#include "storage-node/server/eventual/hidden_keys.h"
 #include "tests/unit/server/scripted.h"
 
 #define SERVING_TEST(name) TEST_WITH(name, serving_setup, unplant_and_stop)
@@ -49,6 +51,38 @@ static const struct quo_msg_reply *query_displaced(const char *key, enum quo_sta
 static bool is_kept(const char *key)
 {
     return (query_displaced(key, QUO_OK)->flags & QUO_REPLY_DISPLACED) != 0;
+}
+
+/* A marked key gets an exclamation mark. */
+static const char *describe_page(const struct quo_msg_scanned *page)
+{
+    static char text[64];
+    struct quo_scan_item item;
+    size_t len = 0;
+    assert_true(quo_scan_items_check(page->items, BYTES(""), BYTES("")));
+    for (size_t at = 0; quo_scan_item_next(page->items, &at, &item);)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%.*s%s ", (int)item.key.len,
+                                (const char *)item.key.data,
+                                item.flags == QUO_RECORD_INTENT ? "!" : "");
+    snprintf(text + len, sizeof text - len, "%s", page->more ? "more" : "");
+    return text;
+}
+
+static const char *scan_page(const char *prefix, const char *after, uint16_t count_max)
+{
+    const size_t before = h.other_count;
+    h.other_type = QUO_MESSAGE_SCANNED;
+    TELL(scan, ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED | QUO_KIND_DISPLACED,
+         .count_max = count_max, .prefix = quo_slice_of(prefix), .after = quo_slice_of(after));
+    run_for_ms(0);
+    h.other_type = QUO_MESSAGE_MEND;
+    assert_int_equal(h.other_count, before + 1);
+    return describe_page(&h.others[before].scanned);
+}
+
+static bool is_marked(const char *key)
+{
+    return strchr(scan_page(key, "", 1), '!') != NULL;
 }
 
 static bool always_a_node(struct quo_transport *transport, uint64_t peer)
@@ -113,7 +147,7 @@ SERVING_TEST(a_refused_hint_is_kept_but_a_refused_write_is_not)
     quo_mutant_planted = QUO_MUTANT_NONE;
     write_blind("k", 5, QUO_NACK);
     assert_true(is_kept("k"));
-    assert_true(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
+    assert_true(is_marked("k"));
 }
 
 SERVING_TEST(no_seal_passes_a_displaced_write)
@@ -160,13 +194,44 @@ SERVING_TEST(a_replica_that_has_left_drops_its_writes)
     assert_int_equal(h.server->displaced.memory, 0);
 }
 
-SERVING_TEST(a_sessions_scan_is_refused_while_a_write_in_its_range_is_hidden)
+SERVING_TEST(a_page_marks_the_hidden_writes_within_its_bounds)
 {
-    displace_write("key", 5);
-    await_reply(TELL(scan, ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED | QUO_KIND_DISPLACED,
-                     .count_max = 1, .prefix = BYTES("ke")),
-                QUO_BUSY);
-    assert_false(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("keys")));
+    displace_write("kd", 5);
+    displace_write("ka", 5);
+    displace_write("kc", 5);
+    displace_write("l", 5);
+    write_blind("kb", 5, QUO_OK);
+    assert_string_equal(scan_page("k", "", 9), "ka! kb kc! kd! ");
+    assert_string_equal(scan_page("k", "ka", 2), "kb kc! more");
+    assert_string_equal(scan_page("", "", 1), "ka! more");
+    assert_string_equal(scan_page("kaa", "", 9), "");
+}
+
+SERVING_TEST(a_page_marks_keys_that_have_no_record)
+{
+    for (char key[] = "c"; key[0] >= 'a'; key[0]--) {
+        h.server->is_node = NULL;
+        await_reply(prep_of(&h, NS_MIXED, key, 6, 0), QUO_OK);
+        h.server->is_node = always_a_node;
+        write_blind(key, 5, QUO_NACK);
+    }
+    assert_string_equal(scan_page("", "", 1), "a! more");
+    assert_string_equal(scan_page("", "", 3), "a! b! c! ");
+}
+
+SERVING_TEST(a_page_marks_a_write_that_came_and_went_while_it_was_read)
+{
+    const struct quo_page_bounds all = {.place = {NS_MIXED, QUO_PASSING_EVERYWHERE},
+                                        .count_max = 9};
+    struct quo_msg_scanned page = {.more = 0};
+    struct quo_hidden_keys *keys;
+    assert_true(quo_hidden_keys_begin(h.server, QUO_KIND_DISPLACED, &all, &keys));
+    displace_write("k", 5);
+    send_release("k", 6, 5);
+    assert_false(is_kept("k"));
+    assert_true(quo_hidden_keys_mark(keys, &page.items, &page.more));
+    assert_string_equal(describe_page(&page), "k! ");
+    quo_hidden_keys_free(h.server, keys);
 }
 
 /* The pairs are left out, because no other node is here to compare with. */
@@ -182,17 +247,17 @@ static bool reports_difference(void)
     return h.others[h.other_count - 1].debts.differing > 0;
 }
 
-SERVING_TEST(a_write_holds_up_listings_and_counts_as_a_difference_only_while_it_is_hidden)
+SERVING_TEST(a_write_is_marked_and_counts_as_a_difference_only_while_it_is_hidden)
 {
     displace_write("k", 5);
     assert_true(reports_difference());
     const uint64_t later = put_value(&h, NS_MIXED, "k", 7, QUO_STORE_SYNC, BYTES("later"));
-    assert_true(quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
+    assert_true(is_marked("k"));
     await_reply(later, QUO_OK);
     assert_true(is_kept("k"));
-    assert_false(reports_difference() || quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
+    assert_false(reports_difference() || is_marked("k"));
     await_reply(rewrite_key("k", 8, 0), QUO_OK);
-    assert_true(reports_difference() && quo_displaced_has_hidden(h.server, NS_MIXED, BYTES("k")));
+    assert_true(reports_difference() && is_marked("k"));
 }
 
 SERVING_TEST(without_room_the_write_stays_and_repair_is_refused_first)
