@@ -5,8 +5,8 @@
 #include "quorate/own_namespace.h"
 #include "storage-node/background/internal.h"
 
-/* At most so many requests are unanswered, which leaves a proxy room for other repairs. They count
- * as answered after WINDOW_US. */
+/* At most this many requests are unanswered, which leaves a proxy room for other repairs. They
+ * count as answered after WINDOW_US. */
 #define ASKS_MAX 64u
 #define WINDOW_US 250000u
 
@@ -23,6 +23,7 @@ static bool load_write(void *context, struct quo_slice row, struct quo_slice byt
     struct quo_displaced *write = quo_displaced_add(server, key, bytes);
     /* If the node went on without it, it would lose an acknowledged write. */
     QUO_INVARIANT(write != NULL);
+    quo_displaced_unload(server, write);
     write->from = QUO_VERSION_NONE;
     write->is_hidden = true;
     return true;
@@ -58,13 +59,15 @@ static void note_move(struct quo_group *group, uint32_t partition, const struct 
         quo_server_note_missing_promises(group->server);
 }
 
-static void forget_released(struct quo_group *group)
+static void free_stored_and_released(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     uint32_t *asked = &server->background->displaced.asked;
-    struct quo_displaced *at = group->releases_displaced ? server->displaced.first : NULL;
+    struct quo_displaced *at = group->frees_displaced ? server->displaced.first : NULL;
     for (struct quo_displaced *next; at != NULL; at = next) {
         next = at->next;
+        if (at->stored_by == group->sequence)
+            quo_displaced_unload(server, at);
         if (at->released_by != group->sequence)
             continue;
         quo_displaced_remove(server, at);
@@ -82,13 +85,13 @@ static void on_group_stored(struct quo_group *group)
             quo_version_compare(at->view.version, write->hidden_until) >= 0)
             write->is_hidden = false;
     }
-    forget_released(group);
+    free_stored_and_released(group);
 }
 
-static void undo_releases(struct quo_group *group)
+static void on_group_lost(struct quo_group *group)
 {
     for (struct quo_displaced *at = group->server->displaced.first; at != NULL; at = at->next)
-        at->released_by = 0;
+        at->stored_by = at->released_by = 0;
 }
 
 /* Returns whether the write must not be adopted any more: this node does not hold its key, or the
@@ -187,7 +190,7 @@ const struct quo_node_task quo_displaced_task = {
     .free = free_writes,
     .follow_entry = note_move,
     .on_disk = on_group_stored,
-    .lost = undo_releases,
+    .lost = on_group_lost,
     .turn = settle_due_writes,
     .deadline = next_request_us,
 };

@@ -130,7 +130,7 @@ struct quo_group {
     size_t bytes;                   /* of keys and values in the batch */
     size_t memory;                  /* accounted to server->memory */
     bool starts;                    /* adopts the map: the server serves when it completes */
-    bool releases_displaced;        /* It deletes some displaced write. */
+    bool frees_displaced;           /* It deletes a displaced write, or stores a long one. */
     bool has_horizon;               /* brings one */
     uint64_t horizon;               /* that */
     uint64_t opened_us, started_us; /* it began to gather; its commit began */
@@ -174,8 +174,9 @@ struct quo_reading {
     struct quo_data_request request; /* of a QUERY */
     struct quo_overlay_entry entry;  /* for writes */
     struct quo_parked *waiting, **waiting_end;
+    struct quo_waiter reply; /* It lacks only the displaced write that is being read. */
     size_t key_len;
-    uint8_t key[QUO_STORAGE_KEY_MAX];
+    uint8_t key[QUO_DISPLACED_ROW_KEY_MAX];
 };
 
 struct quo_partition {

@@ -1,6 +1,38 @@
 /* QUERY: shows the durable record of a key. */
 #include "storage-node/server/internal.h"
 
+/* The row may have been replaced or deleted meanwhile, which the proxy notices [S9]. */
+static void on_displaced_loaded(struct quo_load *load)
+{
+    struct quo_reading *reading = load->context;
+    struct quo_waiter *reply = &reading->reply;
+    reply->record.bytes = load->value.bytes;
+    if (load->status == QUO_OK || load->status == QUO_NOT_FOUND)
+        quo_reply_waiter(reading->server, reply);
+    else
+        quo_reply_status(reading->server, reply->peer, reply->id, load->status);
+    quo_pinned_release(reading->server, &load->value);
+    quo_reading_recycle(reading);
+}
+
+static void load_displaced(struct quo_server *server, const struct quo_displaced *write,
+                           const struct quo_waiter *reply)
+{
+    uint8_t key[QUO_DISPLACED_ROW_KEY_MAX];
+    struct quo_reading *reading = quo_reading_new(server, quo_displaced_row_key(write, key), false);
+    if (reading == NULL) {
+        quo_reply_status(server, reply->peer, reply->id, QUO_BUSY);
+        return;
+    }
+    reading->reply = *reply;
+    reading->promise.value = (struct quo_pinned){.handle = NULL};
+    reading->record = (struct quo_load){.family = QUO_FAMILY_META,
+                                        .key = quo_slice(reading->key, reading->key_len),
+                                        .done = on_displaced_loaded,
+                                        .context = reading};
+    server->store->ops->load(server->store, &reading->record);
+}
+
 /* `displaced` is a write that may have been released since the record was read, or none. */
 static void answer(struct quo_server *server, const struct quo_data_request *request,
                    const struct quo_replica_view *view, struct quo_slice record,
@@ -24,6 +56,10 @@ static void answer(struct quo_server *server, const struct quo_data_request *req
         quo_reply_name_eventual(
             &reply, quo_version_max(displaced, quo_displaced_version(server, request->key)));
     if (write != NULL && quo_version_equal(write->version, reply.versions[0])) {
+        if (write->record.len == 0) {
+            load_displaced(server, write, &reply);
+            return;
+        }
         reply.record.bytes = write->record;
     } else if (verdict.value) {
         reply.flags |= QUO_REPLY_VALUE;

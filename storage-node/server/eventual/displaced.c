@@ -5,11 +5,11 @@
 #include "api/list.h"
 #include "storage-node/server/internal.h"
 
-#define ROW_KEY_MAX (QUO_DISPLACED_PREFIX_LEN + QUO_STORAGE_KEY_MAX)
 /* A proxy refuses a key that it has settled within QUO_MEND_EVERY_MS. */
 #define PAUSE_US (QUO_MEND_EVERY_MS * UINT64_C(1100))
-/* Each write counts this much more than its bytes, which also limits the length of the list. */
+/* Each write counts this much more than its key, which also limits the length of the list. */
 #define OVERHEAD 1024u
+#define SHORT_RECORD_MAX 768u
 
 struct quo_displaced *quo_displaced_find(const struct quo_server *server, struct quo_slice key)
 {
@@ -30,13 +30,28 @@ struct quo_version quo_displaced_version(const struct quo_server *server, struct
                : QUO_VERSION_NONE;
 }
 
+static void replace_record(struct quo_server *server, struct quo_displaced *write,
+                           struct quo_slice record)
+{
+    server->displaced.record_bytes -= write->record.len;
+    server->displaced.record_bytes += record.len;
+    free((void *)(uintptr_t)write->record.data);
+    write->record = record;
+}
+
+void quo_displaced_unload(struct quo_server *server, struct quo_displaced *write)
+{
+    if (write->record.len > SHORT_RECORD_MAX)
+        replace_record(server, write, quo_slice(NULL, 0));
+}
+
 void quo_displaced_remove(struct quo_server *server, struct quo_displaced *write)
 {
     struct quo_displaced_writes *all = &server->displaced;
     quo_overlay_remove(&all->table, &write->entry);
     QUO_QUEUE_REMOVE(all->first, all->last, write);
-    all->memory -= OVERHEAD + write->entry.key.len + write->record.len;
-    free((void *)(uintptr_t)write->record.data);
+    all->memory -= OVERHEAD + write->entry.key.len;
+    replace_record(server, write, quo_slice(NULL, 0));
     free(write);
 }
 
@@ -76,54 +91,59 @@ struct quo_displaced *quo_displaced_add(struct quo_server *server, struct quo_sl
         free(copy);
         return NULL;
     }
-    all->memory = all->memory - write->record.len + record.len;
-    free((void *)(uintptr_t)write->record.data);
-    write->record = quo_slice_copy(copy, record);
+    replace_record(server, write, quo_slice_copy(copy, record));
     write->version = version;
     return write;
 }
 
-static struct quo_slice row_key(const struct quo_displaced *write, uint8_t out[ROW_KEY_MAX])
+struct quo_slice quo_displaced_row_key(const struct quo_displaced *write, uint8_t *out)
 {
     memcpy(out, QUO_DISPLACED_PREFIX, QUO_DISPLACED_PREFIX_LEN);
     quo_slice_copy(out + QUO_DISPLACED_PREFIX_LEN, write->entry.key);
     return quo_slice(out, QUO_DISPLACED_PREFIX_LEN + write->entry.key.len);
 }
 
-struct quo_group *quo_displaced_keep(struct quo_server *server,
-                                     const struct quo_data_request *request,
-                                     struct quo_slice record)
+bool quo_displaced_keep(struct quo_server *server, const struct quo_data_request *request,
+                        struct quo_slice record, struct quo_group **ret)
 {
     const bool is_repair = quo_request_is_from_node(server, request->peer);
-    uint8_t key[ROW_KEY_MAX];
-    if (server->displaced.memory >= QUO_DISPLACED_MEMORY_MAX / (is_repair ? 2 : 1))
-        return NULL;
-    struct quo_group *group = quo_group_gather(server, sizeof key + record.len);
-    struct quo_displaced *write =
-        group != NULL ? quo_displaced_add(server, request->key, record) : NULL;
-    if (write == NULL)
-        return NULL;
+    uint8_t key[QUO_DISPLACED_ROW_KEY_MAX];
+    if (server->displaced.memory >= QUO_DISPLACED_MEMORY_MAX / (is_repair ? 2 : 1) ||
+        server->displaced.record_bytes >= QUO_NODE_MEMORY_MAX)
+        return false;
+    struct quo_displaced *write = quo_displaced_add(server, request->key, record);
+    if (write != NULL && write->record.len == 0) {
+        *ret = NULL;
+        return true;
+    }
+    struct quo_group *group =
+        write != NULL ? quo_group_gather(server, sizeof key + write->record.len) : NULL;
+    if (group == NULL)
+        return false;
     /* The row is written even if the table had it, since its group may have failed. */
-    quo_group_put(group, QUO_FAMILY_META, row_key(write, key), write->record);
+    quo_group_put(group, QUO_FAMILY_META, quo_displaced_row_key(write, key), write->record);
     quo_group_account(group, write->record.len);
+    group->frees_displaced |= write->record.len > SHORT_RECORD_MAX;
+    write->stored_by = group->sequence;
     write->released_by = 0;
-    /* Large values would use up the room during the usual pause. */
+    /* A burst would use up the room during the usual pause. */
     if (is_repair || server->displaced.memory >= QUO_DISPLACED_MEMORY_MAX / 8)
         quo_displaced_schedule(server, write, true);
     quo_count(&server->stats.displaced, 1);
-    return group;
+    *ret = group;
+    return true;
 }
 
 void quo_displaced_release(struct quo_server *server, struct quo_displaced *write)
 {
-    uint8_t key[ROW_KEY_MAX];
+    uint8_t key[QUO_DISPLACED_ROW_KEY_MAX];
     if (write->released_by != 0 || quo_request_may_write(server, 0) != QUO_OK)
         return;
     struct quo_group *group = quo_group_gather(server, sizeof key);
     if (group == NULL)
         return;
-    quo_group_delete(group, QUO_FAMILY_META, row_key(write, key));
-    group->releases_displaced = true;
+    quo_group_delete(group, QUO_FAMILY_META, quo_displaced_row_key(write, key));
+    group->frees_displaced = true;
     write->released_by = group->sequence;
 }
 

@@ -9,6 +9,7 @@
 /* Under META, this prefix and a storage key lead to the blind record. */
 #define QUO_DISPLACED_PREFIX "displaced"
 #define QUO_DISPLACED_PREFIX_LEN (sizeof QUO_DISPLACED_PREFIX - 1)
+#define QUO_DISPLACED_ROW_KEY_MAX (QUO_DISPLACED_PREFIX_LEN + QUO_STORAGE_KEY_MAX)
 
 struct quo_data_request;
 struct quo_group;
@@ -17,7 +18,8 @@ struct quo_server;
 struct quo_displaced {
     struct quo_overlay_entry entry; /* Its key is the storage key, in `bytes`. */
     struct quo_displaced *previous, *next;
-    struct quo_slice record; /* The entry owns these bytes. */
+    /* The entry owns these bytes. For a long record they are empty once its row is on disk. */
+    struct quo_slice record;
     struct quo_version version;
     /* The write also stands for those that were displaced before it, down to this version. */
     struct quo_version from;
@@ -25,6 +27,7 @@ struct quo_displaced {
     struct quo_version hidden_until;
     bool is_hidden;       /* The key's record here may have an older value. */
     uint64_t ask_us;      /* At this time a proxy is asked to settle the key. */
+    uint64_t stored_by;   /* The group with this sequence number writes its row; 0: none does. */
     uint64_t released_by; /* The group with this sequence number deletes it; 0: none does. */
     uint8_t bytes[];
 };
@@ -32,7 +35,8 @@ struct quo_displaced {
 struct quo_displaced_writes {
     struct quo_overlay table;
     struct quo_displaced *first, *last; /* They are in the order of `ask_us`. */
-    size_t memory;
+    size_t memory;                 /* The entries count this much, which covers short records. */
+    size_t record_bytes;           /* The records that are in memory take this much. */
     struct quo_hidden_keys *pages; /* These are being read, and mark hidden writes. */
 };
 
@@ -46,14 +50,17 @@ struct quo_version quo_displaced_version(const struct quo_server *server, struct
 struct quo_displaced *quo_displaced_add(struct quo_server *server, struct quo_slice key,
                                         struct quo_slice record);
 void quo_displaced_remove(struct quo_server *server, struct quo_displaced *write);
+/* Frees the record if it is long. Requires that its row is on disk. */
+void quo_displaced_unload(struct quo_server *server, struct quo_displaced *write);
+/* Writes the key of its row under META, which has at most QUO_DISPLACED_ROW_KEY_MAX bytes. */
+struct quo_slice quo_displaced_row_key(const struct quo_displaced *write, uint8_t *out);
 /* Makes the write due at once, or after the usual pause. */
 void quo_displaced_schedule(struct quo_server *server, struct quo_displaced *write, bool at_once);
 
-/* [S7] Keeps a blind record of the request's key. Returns the group that stores it, or NULL if
- * there is no room. */
-struct quo_group *quo_displaced_keep(struct quo_server *server,
-                                     const struct quo_data_request *request,
-                                     struct quo_slice record);
+/* [S7] Keeps a blind record of the request's key. Returns false if there is no room. *ret is the
+ * group that stores it, or NULL if the disk already has this write or a newer one. */
+bool quo_displaced_keep(struct quo_server *server, const struct quo_data_request *request,
+                        struct quo_slice record, struct quo_group **ret);
 /* Deletes the write with the next group, if that is possible now. Reads see it until then. */
 void quo_displaced_release(struct quo_server *server, struct quo_displaced *write);
 

@@ -21,8 +21,9 @@ static enum quo_status keep_replaced(struct quo_server *server,
     if (status != QUO_OK)
         return status;
     const struct quo_slice record = held->older != NULL ? pinned.bytes : held->found->record.bytes;
+    struct quo_group *group;
     /* A replica without a vote can have nothing released, so waiting for room would never end. */
-    if (quo_displaced_keep(server, request, record) == NULL &&
+    if (!quo_displaced_keep(server, request, record, &group) &&
         !server->partitions[request->partition].has_forgotten)
         status = QUO_BUSY;
     quo_pinned_release(server, &pinned);
@@ -76,8 +77,9 @@ static bool keep_eventual_write(struct quo_server *server, const struct quo_data
         quo_server_oldest_peer(server) < QUO_PROTOCOL_DISPLACED)
         return true;
     if (is_hint) {
-        struct quo_group *group = quo_displaced_keep(server, request, request->record);
-        struct quo_waiter waiter = {.status = group != NULL ? verdict->status : QUO_BUSY,
+        struct quo_group *group = NULL;
+        const bool is_kept = quo_displaced_keep(server, request, request->record, &group);
+        struct quo_waiter waiter = {.status = is_kept ? verdict->status : QUO_BUSY,
                                     .view = verdict->reply};
         note_whether_hidden(server, request->key,
                             held->older == NULL ? held->found->record.bytes : quo_slice(NULL, 0));
@@ -104,8 +106,8 @@ bool quo_displaced_prepare_write(struct quo_server *server, const struct quo_dat
     return true;
 }
 
-/* A replica that is still behind the chosen record would show an older
- * value than it has shown before, if it gave up its displaced write. */
+/* A replica that is still behind the chosen record keeps its displaced write. Otherwise it would
+ * show an older value than it has shown before. */
 void quo_displaced_apply_release(struct quo_server *server, const struct quo_data_request *request,
                                  const struct quo_replica_view *view)
 {

@@ -109,6 +109,24 @@ SERVING_TEST(a_write_outlives_a_crash_and_is_reported_until_it_is_released)
     assert_false(is_kept("k"));
 }
 
+SERVING_TEST(a_long_write_takes_no_more_room_than_a_short_one)
+{
+    static const uint8_t bytes[5000] = "long";
+    const struct quo_slice value = quo_slice(bytes, sizeof bytes);
+    struct quo_record write;
+    await_reply(put_value(&h, NS_MIXED, "k", 5, QUO_STORE_SYNC, value), QUO_OK);
+    await_reply(rewrite_key("k", 6, 0), QUO_OK);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        /* An older hint must leave the row as it is. */
+        h.server->is_node = always_a_node;
+        write_blind("k", 4, QUO_NACK);
+        assert_in_range(h.server->displaced.memory + h.server->displaced.record_bytes, 1, 2000);
+        assert_int_equal(quo_record_decode(query_displaced("k", QUO_OK)->record, &write), QUO_OK);
+        assert_true(quo_slice_equal(write.value, value));
+        crash_and_reopen();
+    }
+}
+
 SERVING_TEST(nothing_is_kept_of_a_firm_base_or_beside_an_older_release)
 {
     write_blind("firm", 5, QUO_OK);
