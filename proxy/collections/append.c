@@ -16,6 +16,10 @@ struct append {
     struct quo_job job;
     quo_append_fn *answer;
     void *context;
+    /* A batch's appends to one timeline look for their claims at the same time, but queue up here
+     * to store their entries, so that their ids are in order. */
+    struct append *earlier, *later;
+    bool awaits_turn, has_had_turn;
     const struct quo_namespace *ns;
     struct quo_consistency want;
     uint64_t ttl_ms, ends_ms, above, digest;
@@ -34,6 +38,21 @@ static struct quo_slice name_of(const struct append *a)
     return quo_slice(a->bytes, a->name_len);
 }
 
+static void take_turn(struct quo_job *job);
+
+static void leave_queue(struct append *a)
+{
+    if (a->earlier != NULL)
+        a->earlier->later = a->later;
+    if (a->later != NULL) {
+        a->later->earlier = a->earlier;
+        if (a->earlier == NULL && a->later->awaits_turn)
+            quo_job_defer(&a->later->job, take_turn);
+    }
+    a->earlier = a->later = NULL;
+    a->has_had_turn = true;
+}
+
 static void finish(struct append *a, struct quo_response *response, bool is_replayed)
 {
     const struct quo_append_answer answer = {
@@ -43,6 +62,7 @@ static void finish(struct append *a, struct quo_response *response, bool is_repl
         .is_replayed = is_replayed,
     };
 
+    leave_queue(a);
     response->receipt.level = quo_job_level(&a->want, &response->receipt);
     response->elapsed_us = quo_job_elapsed_us(&a->job);
     quo_count(&a->job.stats->appends, 1);
@@ -251,6 +271,24 @@ static bool is_restore(const struct append *a)
     return !quo_version_is_none(a->restored.version) && !QUO_MUTANT(RESTORE_TRUSTS_CLAIM);
 }
 
+static enum quo_status store_entry_in_turn(struct append *a)
+{
+    a->awaits_turn = a->earlier != NULL;
+    if (a->awaits_turn)
+        return QUO_OK;
+    leave_queue(a);
+    return store_entry(a);
+}
+
+static void take_turn(struct quo_job *job)
+{
+    struct append *a = QUO_CONTAINER_OF(job, struct append, job);
+    const enum quo_status status = store_entry_in_turn(a);
+
+    if (status != QUO_OK)
+        give_up(a, QUO_NOT_APPLIED, status);
+}
+
 static void store_unclaimed(struct append *a, uint8_t round_trips)
 {
     if (a->only_replays) {
@@ -261,9 +299,7 @@ static void store_unclaimed(struct append *a, uint8_t round_trips)
     a->id.version = QUO_VERSION_NONE;
     a->looked = round_trips;
     a->receipt.round_trips = 0; /* `looked` already counts those of an earlier claim. */
-    const enum quo_status status = store_entry(a);
-    if (status != QUO_OK)
-        give_up(a, QUO_NOT_APPLIED, status);
+    take_turn(&a->job);
 }
 
 /* The entry that the claim names, as strong as it was asked for. */
@@ -389,6 +425,15 @@ static void refuse_for_older_release(struct quo_job *job)
     give_up(QUO_CONTAINER_OF(job, struct append, job), QUO_NOT_APPLIED, QUO_BAD_KIND);
 }
 
+static void join_queue(struct append *a, struct append *earlier)
+{
+    if (earlier->has_had_turn)
+        return;
+    QUO_REQUIRE(earlier->later == NULL);
+    a->earlier = earlier;
+    earlier->later = a;
+}
+
 enum quo_status quo_service_append(struct quo_service *service,
                                    const struct quo_append_request *request, quo_append_fn *answer,
                                    void *context, struct quo_job **ret_job)
@@ -416,7 +461,11 @@ enum quo_status quo_service_append(struct quo_service *service,
     a->name_len = quo_slice_copy(a->bytes, request->name).len;
     a->type_len = quo_slice_copy(a->bytes + a->name_len, request->content_type).len;
     a->value_len = quo_slice_copy(a->bytes + a->name_len + a->type_len, request->value).len;
-    status = a->id.is_keyed ? look_for_claim(a) : store_entry(a);
+    if (request->follows != NULL)
+        join_queue(a, QUO_CONTAINER_OF(request->follows, struct append, job));
+    status = a->id.is_keyed ? look_for_claim(a) : store_entry_in_turn(a);
+    if (status != QUO_OK)
+        leave_queue(a);
     return status == QUO_BAD_KIND ? quo_job_start(job, refuse_for_older_release, ret_job)
                                   : quo_job_started(job, status, ret_job);
 }

@@ -23,6 +23,8 @@ struct quo_append_request {
     /* The id of an entry that is restored; its version none: a new one is made.
      * REFUSED with QUO_BAD_KIND while an older release is connected, which would not show it. */
     struct quo_entry_id id;
+    /* This unanswered append gets its id first, unless it is NULL. Only one may follow it. */
+    struct quo_job *follows;
 };
 
 struct quo_append_answer {

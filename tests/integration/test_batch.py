@@ -67,6 +67,17 @@ class Batch(BatchTest):
                                 self.line("elements", ns="social"))
         self.assertEqual(answers[-1]["document"]["elements"], [])
 
+    def test_appends_get_their_ids_in_the_order_of_their_lines(self):
+        """A line without an Idempotency-Key has less to do, and a repeated one ends early."""
+        lines = [self.line("append", ns="social", value=str(number),
+                           **({"idempotency_key": f"line-{number}"} if number % 3 else {}))
+                 for number in range(60)]
+        self.lines(*lines[2::3])
+        answers, _ = self.lines(*lines)
+        del answers[2::3]
+        ids = [one["document"]["id"] for one in answers]
+        self.assertEqual(ids, sorted(ids))
+
     def test_a_line_is_answered_as_the_request_it_stands_for(self):
         put = self.one("put", value="hello", content_type="text/plain", level="strong")
         self.assertEqual((put["status"], put["outcome"]), (204, "applied"), put)

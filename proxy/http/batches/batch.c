@@ -17,6 +17,7 @@ struct quo_batch_slot {
     struct quo_http_batch *batch;
     enum line_state state;
     struct quo_batch_order order;
+    bool is_followed;                   /* It may be the `earlier_line` of another one. */
     struct quo_http_exchange *exchange; /* Set while it is RUNNING. */
     struct quo_text text;               /* Its answer, once it is DONE. */
 };
@@ -42,6 +43,16 @@ struct quo_http_batch {
     char body[];       /* A copy, because the connection's buffer moves as it reads on. */
 };
 
+static void unlink_line(struct quo_http_batch *batch, const struct quo_http_exchange *ended)
+{
+    for (size_t i = 0; i < QUO_HTTP_BATCH_WINDOW; i++) {
+        struct quo_http_exchange *other = batch->lines[i].exchange;
+
+        if (other != NULL && other->earlier_line == ended)
+            other->earlier_line = ended->earlier_line;
+    }
+}
+
 /* A line has its answer, in http->answer. */
 static void on_line_answered(struct quo_http_exchange *exchange)
 {
@@ -56,6 +67,8 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     batch->held += line->text.size;
     batch->expected = QUO_MAX(batch->expected - batch->expected / 4, line->text.size);
     batch->running--;
+    if (line->is_followed)
+        unlink_line(batch, exchange);
     if (batch->awaited == line)
         batch->awaited = NULL;
     /* Continuing in the next turn sends answers together, and keeps new lines out of this callback.
@@ -63,15 +76,13 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     quo_pieces_wake_producer(batch->exchange);
 }
 
-/* Returns the last running line that must end before this one begins, or NULL. */
-static const struct quo_batch_slot *find_line_to_await(const struct quo_http_batch *batch,
-                                                       struct quo_batch_order order)
+/* Returns the last running line with this key, or NULL. Any others are its peers. */
+static struct quo_batch_slot *find_running_line(struct quo_http_batch *batch, uint64_t key_hash)
 {
     for (uint32_t i = batch->begun; i > batch->told; i--) {
-        const struct quo_batch_slot *line = &batch->lines[(i - 1) % QUO_HTTP_BATCH_WINDOW];
+        struct quo_batch_slot *line = &batch->lines[(i - 1) % QUO_HTTP_BATCH_WINDOW];
 
-        if (line->state == LINE_RUNNING && line->order.key_hash == order.key_hash &&
-            (order.peers == NULL || line->order.peers != order.peers))
+        if (line->state == LINE_RUNNING && line->order.key_hash == key_hash)
             return line;
     }
     return NULL;
@@ -86,8 +97,11 @@ static bool begin_batch_line_request(struct quo_http_batch *batch, struct quo_sl
 
     QUO_INVARIANT(line->state == LINE_FREE);
     const bool is_parsed = quo_batch_line_parse(text, &parsed, &problem);
-    batch->awaited = is_parsed ? find_line_to_await(batch, parsed.order) : NULL;
-    if (batch->awaited != NULL) {
+    struct quo_batch_slot *earlier =
+        is_parsed ? find_running_line(batch, parsed.order.key_hash) : NULL;
+    if (earlier != NULL &&
+        (parsed.order.peers == NULL || parsed.order.peers != earlier->order.peers)) {
+        batch->awaited = earlier;
         quo_batch_line_free(&parsed);
         return false;
     }
@@ -95,6 +109,10 @@ static bool begin_batch_line_request(struct quo_http_batch *batch, struct quo_sl
     quo_count(&batch->exchange->http->stats.lines, 1);
     *line = (struct quo_batch_slot){.batch = batch, .order = parsed.order};
     line->exchange = quo_pieces_new_batch_line_exchange(batch->exchange, line);
+    if (earlier != NULL) {
+        earlier->is_followed = true;
+        line->exchange->earlier_line = earlier->exchange;
+    }
     line->state = LINE_RUNNING;
     batch->running++;
     if (is_parsed &&
@@ -198,6 +216,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
         if (line->state == LINE_RUNNING) {
             line->exchange->request = NULL;
             line->exchange->line = NULL;
+            line->exchange->earlier_line = NULL;
         }
         quo_text_free(&line->text);
     }

@@ -220,9 +220,9 @@ static void make_query(struct maker *m)
     }
 }
 
-/* Reads may overlap, and so may additions or removals of one sort that have no condition. The
- * order of appends and bounded additions does matter, but they come in hundreds for one key, and a
- * sync for each would outlast a client's timeout. */
+/* Reads may overlap, and so may additions or removals of one sort that have no condition. Appends
+ * and additions come in hundreds for one key, and a sync for each would outlast a client's timeout.
+ * They queue up in the service instead, in the order in which they begin. */
 static const char *find_peers(const struct maker *m)
 {
     static const char *const guards[] = {"if-match", "if-none-match"};

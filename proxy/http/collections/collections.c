@@ -90,6 +90,7 @@ static enum quo_status append_entry(struct quo_http_exchange *exchange,
         .opid = parsed->write.opid,
         .digest = parsed->write.digest,
         .id = parsed->entry,
+        .follows = exchange->earlier_line != NULL ? exchange->earlier_line->begun.job : NULL,
     };
 
     return quo_service_append(exchange->http->options.service, &request, on_entry_appended,

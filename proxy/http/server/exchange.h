@@ -115,6 +115,8 @@ struct quo_http_exchange {
     void *work; /* The handler's data, freed with the exchange. */
     /* A pointer in longer-lived work that is set to NULL when the exchange ends. */
     struct quo_http_exchange **holder;
+    /* This is the last earlier line with the same key that is still running, or NULL. */
+    const struct quo_http_exchange *earlier_line;
     void *line;          /* The line of the batch in `request`; NULL if this is no line. */
     bool reads_lines;    /* An atomic batch is parsing one of its lines. */
     bool takes_its_time; /* The request asked to wait for a change. */
