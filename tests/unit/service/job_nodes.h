@@ -26,7 +26,8 @@ static struct job_nodes {
     unsigned on;      /* and on the replicas with these bits. */
     uint64_t ttl_ms;
     uint32_t protocol, trip_ms;
-    bool hides_values; /* Listings leave out values, as they do for keys with an intent. */
+    bool hides_values;  /* Listings leave out values, as they do for keys with an intent. */
+    const char *marked; /* If asked for hidden writes, the first replica lists only this key. */
     void (*before_trip)(int trip);
 } nodes;
 
@@ -217,6 +218,16 @@ static inline struct quo_frame answer_slot(struct replica *r, const struct quo_f
     return replica_reply(r, frame->id, &reply);
 }
 
+static inline struct quo_slice make_mark(const char *key)
+{
+    static uint8_t bytes[128];
+    const struct quo_scan_item mark = {
+        .key = quo_slice_of(key), .version = moment_version(1), .flags = QUO_RECORD_INTENT};
+
+    quo_scan_item_encode(&mark, bytes);
+    return quo_slice(bytes, quo_scan_item_size(&mark));
+}
+
 static inline struct quo_frame answer_list(struct replica *r, const struct quo_frame *frame)
 {
     static uint8_t body[QUO_SCAN_BYTES_MAX];
@@ -233,6 +244,8 @@ static inline struct quo_frame answer_list(struct replica *r, const struct quo_f
         assert_in_range(quo_get_u32(m.entries.data + m.entries.len - 4), 1, QUO_TIMEOUT_MAX_MS);
         assert_int_equal(quo_msg_scanned_decode(replica_page(r, 0, &scan, now_ms).body, &page),
                          QUO_OK);
+        if (nodes.marked != NULL && r == w.replicas && (m.kind & QUO_KIND_DISPLACED) != 0)
+            page.items = make_mark(nodes.marked);
     }
     const struct quo_msg_listed listed = {
         .status = (uint8_t)r->refusal, .now_ms = r->now_ms, .more = page.more, .items = page.items};

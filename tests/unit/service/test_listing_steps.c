@@ -28,6 +28,32 @@ TEST(a_listing_goes_on_in_rounds_and_falls_back_if_it_may)
     EXPECT("failed", 0, READ, .fallback = QUO_LEVEL_EVENTUAL);
 }
 
+static void adopt_write_after_first_trip(int trip)
+{
+    if (trip == 1)
+        plant_key(1, 6, "adopted");
+}
+
+TEST(a_key_that_one_node_marks_is_read_separately)
+{
+    plant_key(1, 5, "old");
+    w.map.namespaces[0].kind = QUO_KIND_MIXED;
+    nodes.marked = "c1";
+    nodes.before_trip = adopt_write_after_first_trip;
+    job_run(CALL(READ, .level = QUO_LEVEL_ALL, .value_max = 20000));
+    assert_string_equal(got.text, "c1 adopted");
+}
+
+TEST(a_deletion_repeats_the_delete_of_a_marked_key)
+{
+    plant_key(1, 5, "");
+    w.map.namespaces[0].kind = QUO_KIND_MIXED;
+    nodes.marked = "c1";
+    job_run(CALL(CLEAR, .level = QUO_LEVEL_ALL));
+    assert_string_equal(got.text, "0");
+    assert_true(got.response.receipt.version.hlc >= moment_version(NOW).hlc);
+}
+
 TEST(a_page_ends_after_half_of_the_timeout_or_too_many_rounds)
 {
     for (int i = 100; i < 170; i++)
