@@ -166,7 +166,8 @@ bool quo_displaced_holds_up_move(struct quo_server *server, uint16_t partition)
     if (!quo_replica_is_leaving(&ours->entry, server->replica) ||
         QUO_MUTANT(MOVED_BESIDE_DISPLACED))
         return false;
-    /* What is displaced later was on the new replica too, and a busy key must not stop the move. */
+    /* A write that is displaced later was on the new replica too. Waiting for it as well would let
+     * a busy key stop the move. */
     if (ours->owed.epoch != ours->entry.epoch) {
         ours->owed.epoch = ours->entry.epoch;
         ours->owed.upto = QUO_VERSION_NONE;
