@@ -4497,6 +4497,18 @@ components:
               port: {type: integer, minimum: 1, maximum: 65535}
             required: [host, port]
             additionalProperties: false
+        add_proxies:
+          description: |
+            Proxies to list in the cluster map, by their names, with the addresses at which other proxies reach them.
+            Like `addresses`, this takes effect at once. Then restart each of them with the setting `name`.
+          type: object
+          additionalProperties:
+            type: object
+            properties:
+              host: {type: string}
+              port: {type: integer, minimum: 1, maximum: 65535}
+            required: [host, port]
+            additionalProperties: false
         remove_proxies:
           description: The names of proxies to take out of the cluster map.
           type: array

@@ -3,6 +3,7 @@
 """What a container runs: quorate run, with right and wrong cluster files, and quorate try run.
 Their ports are fixed, so they get their own network. test_five_commands.py has the services."""
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -46,10 +47,11 @@ class Foreground(unittest.TestCase):
         self.addCleanup(process.terminate)
         return process
 
-    def start_machine(self, number: int) -> subprocess.Popen:
+    def start_machine(self, number: int, options: str = "") -> subprocess.Popen:
         host = f"127.0.0.{number}"
-        return self.start(number, f"run a.secret --address {host}", QUORATE_PROXY_TLS_HOST=host,
-                          QUORATE_PROXY_LISTEN_HOST=host, QUORATE_PROXY_STOP_DELAY="0")
+        return self.start(number, f"run a.secret --address {host} {options}",
+                          QUORATE_PROXY_TLS_HOST=host, QUORATE_PROXY_LISTEN_HOST=host,
+                          QUORATE_PROXY_STOP_DELAY="0")
 
     def await_words(self, number: int, words: str) -> None:
         log = self.folder / f"{number}.log"
@@ -132,6 +134,25 @@ class Foreground(unittest.TestCase):
         self.assertIsNone(trial.poll())
         self.stop(trial)
 
+    def listed_proxies(self, number: int) -> list[str]:
+        cluster = json.loads((self.folder / f"{number}/map.json").read_text())
+        return [proxy["host"] for proxy in cluster["proxies"]]
+
+    @nightly
+    def test_a_revocation_waits_for_a_proxy_that_joined_later(self) -> None:
+        self.quorate("new a.secret 127.0.0.1")
+        for number, options in (1, ""), (2, "--proxy-only"):
+            machine = self.start_machine(number, options)
+            self.await_words(number, ": joined")
+        self.assertIn("All known proxies", self.quorate("token add shop --watch --wait 60"))
+        machine.terminate()
+        machine.wait()
+        remedy = wait_until(lambda: re.search(r"quorate (remove --proxy [\w-]+)", subprocess.run(
+            self.command(1, "status"), capture_output=True, text=True).stdout), 60, "it is missed")
+        self.assertIn(remedy[0], self.quorate("token revoke shop --wait 2", 1))
+        self.quorate(remedy[1])
+        self.quorate("token revoke shop --wait 60")
+
     @nightly
     def test_five_start_at_once_and_the_first_loses_its_volume(self) -> None:
         self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
@@ -146,6 +167,7 @@ class Foreground(unittest.TestCase):
         self.await_words(1, ": joined")
         self.assertEqual(self.quorate("get --level all default/colour"), "blue")
         self.assertEqual(self.quorate("status").count(":7101"), 5)
+        self.assertCountEqual(self.listed_proxies(1), [f"127.0.0.{one}" for one in machines])
 
     @nightly
     def test_a_machine_with_a_new_address_has_joined_only_when_the_map_has_that(self) -> None:
@@ -162,6 +184,7 @@ class Foreground(unittest.TestCase):
         self.assertNotIn(": joined", said)
         self.quorate(re.findall("or run: quorate (.*)", said)[0])
         self.await_words(4, ": joined")
+        self.assertEqual(self.listed_proxies(4), ["127.0.0.1", "127.0.0.2", "127.0.0.4"])
 
 
 if __name__ == "__main__":

@@ -37,6 +37,7 @@ class Notes:
     newcomer: str = ""  # This replica id was the last to get an empty store here.
     member: str = ""  # This replica id has been in the map, so it is never added again.
     started: str = ""  # This is a digest of the settings that the programs run with.
+    proxy_name: str = ""  # The proxy was started with this name from the map.
     loaded: str = ""  # This is a digest of the certificates and the access file that they have.
 
 
@@ -214,7 +215,7 @@ class Machine:
                 fixed["session_key"] = file.session_key
             name = next((proxy["name"] for proxy in cluster.get("proxies", [])
                          if proxy["host"] == self.notes.address), "")
-            defaults = {"zone": self.notes.zone, "name": name, "peers.host": name and host}
+            defaults = {"zone": self.notes.zone, "name": name, "peers.host": host}
             if not self.setting(role, "tls.certificate"):
                 https = self.folder / "https.pem"
                 fixed.update({"tls.host": self._https_host(), "tls.certificate": https,

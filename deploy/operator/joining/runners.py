@@ -92,6 +92,8 @@ class Children:
         return role in self._children
 
     def start(self, role: str, variables: Dict[str, str]) -> None:
+        if role in self._children:
+            self._stop(role)
         settings = ETC / f"{role}.conf"
         self._children[role] = subprocess.Popen(
             [f"{self._programs}/quorate-{role}", "--config",
@@ -114,9 +116,12 @@ class Children:
 
     def stop(self) -> None:
         """The proxy stops first, so that it can finish its requests."""
-        for child in reversed(self._children.values()):
-            child.terminate()
-            child.wait()
+        for role in reversed(self._children):
+            self._stop(role)
+
+    def _stop(self, role: str) -> None:
+        self._children[role].terminate()
+        self._children[role].wait()
 
 
 Runner = Union[Services, Children]

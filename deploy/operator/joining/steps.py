@@ -13,7 +13,7 @@ from cluster.plans import PLANS, begin_plan, follow_plan
 from joining import peers
 from joining.admission import is_founder
 from joining.cluster_file import ClusterFile
-from joining.machine import new_id
+from joining.machine import new_id, variable_of
 from joining.runners import Runner
 from local.processes import wait_until
 
@@ -22,6 +22,8 @@ BACKUP_MACHINES = 3
 POLL_SECONDS = 1
 QUIET_SECONDS = 5  # Shorter waits are normal, and are not mentioned.
 CONNECT_SECONDS = 30
+PROXIES_MAX = 64  # A map cannot list more.
+PROXY_NAME = variable_of("proxy", "name")
 
 
 def _digest(text: str) -> str:
@@ -30,6 +32,10 @@ def _digest(text: str) -> str:
 
 def _unique(name: str, replica: str, others: List[Dict[str, Any]]) -> str:
     return f"{name}-{replica[:4]}" if any(one["name"] == name for one in others) else name
+
+
+def _all_named(cluster: peers.Map) -> List[Dict[str, Any]]:
+    return cluster["nodes"] + cluster.get("removed", []) + cluster.get("proxies", [])
 
 
 def first_map(founders: List[peers.Peer]) -> peers.Map:
@@ -124,25 +130,36 @@ class Joining:
         variables = machine.write_settings(self._file, cluster)
         machine.write_identity(cluster)
         self._start(variables, cluster)
-        if not notes.proxy_only and notes.member != self._replica:
+        if is_new := not notes.proxy_only and notes.member != self._replica:
             self._become_member()
         self._await(lambda: self._why_not_reached() or self._why_not_ready())
+        if is_unlisted := not (notes.proxy_name or notes.is_adopted or
+                               machine.setting("proxy", "name")):
+            self._insist(self._list_proxy)
+            self._await(self._why_not_ready)
+        if is_new or is_unlisted:
+            # The next command may go to another machine, which needs a moment to connect.
+            wait_until(self._is_well, CONNECT_SECONDS)
         self.say("joined" if machine.has_changed else "unchanged")
 
     def _start(self, variables: Dict[str, Dict[str, str]], cluster: peers.Map) -> None:
         """A rotation ends with a new session key, and so with a restart of both programs. That
-        closes the links that were opened with the old keys."""
-        runner, notes, digest = self._runner, self._notes, _digest(json.dumps(
-            [variables, self._replica]))
+        closes the links that were opened with the old keys. A new name restarts only the proxy, and
+        at once, because the cluster misses it until then."""
+        runner, notes, name = self._runner, self._notes, variables["proxy"].get(PROXY_NAME, "")
+        digest = _digest(json.dumps([variables.get("node"), {**variables["proxy"], PROXY_NAME: ""},
+                                     self._replica], sort_keys=True))
         stopped = [role for role in variables if not runner.is_running(role)]
         if notes.started != digest:
             runner.enable()
             if not stopped and notes.member == self._replica and cluster["replicas"] >= REPLICAS:
                 self._await(self._why_not_stop)
-        for role in stopped if notes.started == digest else variables:
-            runner.start(role, variables[role])
-            self._machine.has_changed = True
-        notes.started = digest
+        for role in variables:
+            if role in stopped or notes.started != digest or \
+                    role == "proxy" and name != notes.proxy_name:
+                runner.start(role, variables[role])
+                self._machine.has_changed = True
+        notes.started, notes.proxy_name = digest, name
         self._machine.save_notes()
 
     def _why_not_stop(self) -> str:
@@ -189,8 +206,6 @@ class Joining:
             self._runner.enable_backups()
         notes.member, notes.replace, notes.replaced_host = self._replica, "", ""
         self._machine.save_notes()
-        # The operator's next command may go to another machine, which needs a moment to connect.
-        wait_until(self._is_well, CONNECT_SECONDS)
 
     def _is_well(self) -> bool:
         time.sleep(POLL_SECONDS)
@@ -211,7 +226,7 @@ class Joining:
                     deadline = time.monotonic() + CONNECT_SECONDS
                     return "waiting for another plan to end"
                 if time.monotonic() > deadline and not self._runner.outlasts_refusals:
-                    raise Failure(f"this machine's node runs at {self._notes.address}, but the "
+                    raise Failure(f"this machine runs at {self._notes.address}, but the "
                                   f"cluster refuses the change: {refused}\n"
                                   "  Then run this command again.") from None
                 return f"trying again: {refused}"
@@ -225,7 +240,7 @@ class Joining:
             self._await(lambda: "waiting for the plan to end"
                         if "plan" in self._client.get(peers.MAP) else "")
             return
-        name = _unique(notes.name, self._replica, cluster["nodes"] + cluster.get("removed", []))
+        name = _unique(notes.name, self._replica, _all_named(cluster))
         node = {"name": name, "host": notes.address, **({"zone": notes.zone} if notes.zone else {}),
                 "port": int(self._machine.setting("node", "listen.port") or peers.NODE_PORT)}
         plan = self._client.send(
@@ -234,6 +249,32 @@ class Joining:
                                      url=[self._client.url])
         follow_plan(self._client, options, plan, f"{name} takes the place of {notes.replace}"
                     if notes.replace else f"{name} added")
+
+    def _list_proxy(self) -> None:
+        """Status and token revoke notice that a proxy is cut off only if the map lists it."""
+        cluster = self._client.get(peers.MAP)
+        if change := self._proxy_change(cluster):
+            epoch = begin_plan(self._client, self._client.send("POST", PLANS, change))
+            while (cluster := self._client.get(peers.MAP))["epoch"] < epoch:
+                time.sleep(POLL_SECONDS)
+        self._start(self._machine.write_settings(self._file, cluster), cluster)
+
+    def _proxy_change(self, cluster: peers.Map) -> Dict[str, Any]:
+        """Returns the request that puts this machine's proxy into the map, or {}."""
+        notes = self._notes
+        hosts = {proxy["name"]: proxy["host"] for proxy in cluster.get("proxies", [])}
+        if notes.address in hosts.values():
+            return {}
+        name = next((node["name"] for node in cluster["nodes"] if node["replica"] == self._replica),
+                    _unique(notes.name, new_id(), _all_named(cluster)))
+        outdated = [name] if name in hosts else []  # Its machine has a new address.
+        if len(hosts) - len(outdated) == PROXIES_MAX:
+            self.say(f"the map lists {PROXIES_MAX} proxies already, so quorate status and token "
+                     "revoke will not notice if this one is cut off")
+            return {}
+        port = int(self._machine.setting("proxy", "peers.port") or 0) or peers.PROXY_PORT
+        return {"remove_proxies": outdated,
+                "add_proxies": {name: {"host": notes.address, "port": port}}}
 
     def _remove_replaced_proxy(self) -> None:
         cluster, host = self._client.get(peers.MAP), self._notes.replaced_host

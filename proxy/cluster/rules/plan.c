@@ -156,6 +156,7 @@ static bool is_change_in_plan(struct quo_map *map, const struct quo_plan_change 
     case QUO_PLAN_NAME_ZONE:
         return old != NULL && strcmp(old->zone, change->node.zone) == 0;
     case QUO_PLAN_ADDRESS:
+    case QUO_PLAN_ADD_PROXY:
     case QUO_PLAN_REMOVE_PROXY:
         break;
     }
@@ -201,6 +202,19 @@ static enum quo_plan_fault join_running_plan(struct draft *draft, const struct q
     return QUO_PLAN_FINE;
 }
 
+/* check_draft refuses a name or an address that is taken. */
+static enum quo_plan_fault add_proxy(struct draft *draft, const struct quo_plan_change *change)
+{
+    if (draft->map->proxy_count == QUO_PROXIES_MAX)
+        return REFUSE(draft, QUO_PLAN_INVALID, "The cluster map cannot list more than %u proxies.",
+                      QUO_PROXIES_MAX);
+    struct quo_proxy_info *proxy = &draft->map->proxies[draft->map->proxy_count++];
+    memcpy(proxy->name, change->name, sizeof proxy->name);
+    memcpy(proxy->host, change->node.host, sizeof proxy->host);
+    proxy->port = change->node.port;
+    return QUO_PLAN_FINE;
+}
+
 static enum quo_plan_fault remove_proxy(struct draft *draft, const char *name)
 {
     struct quo_map *map = draft->map;
@@ -221,7 +235,8 @@ static enum quo_plan_fault apply_node_change(struct draft *draft,
 {
     struct quo_node_info *node = NULL;
 
-    if (change->type != QUO_PLAN_ADD && change->type != QUO_PLAN_REMOVE_PROXY) {
+    if (change->type != QUO_PLAN_ADD && change->type != QUO_PLAN_ADD_PROXY &&
+        change->type != QUO_PLAN_REMOVE_PROXY) {
         node = find_node(draft->map, change->name);
         if (node == NULL)
             return refuse_unknown_node(draft, change->name);
@@ -245,6 +260,8 @@ static enum quo_plan_fault apply_node_change(struct draft *draft,
         memcpy(node->host, change->node.host, sizeof node->host);
         node->port = change->node.port;
         return QUO_PLAN_FINE;
+    case QUO_PLAN_ADD_PROXY:
+        return add_proxy(draft, change);
     case QUO_PLAN_REMOVE_PROXY:
         return remove_proxy(draft, change->name);
     }

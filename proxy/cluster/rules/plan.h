@@ -13,8 +13,9 @@ enum quo_plan_change_type {
     QUO_PLAN_REMOVE,      /* The node `name` gives away its partitions and leaves. */
     QUO_PLAN_WEIGH,       /* The node `name` gets another weight. */
     QUO_PLAN_NAME_ZONE,   /* The node `name` gets the zone node.zone. */
-    /* These two move no data. They need no plan, and cannot be combined with the others. */
+    /* These three move no data. They need no plan, and cannot be combined with the others. */
     QUO_PLAN_ADDRESS,      /* The node `name` gets node.host and node.port. */
+    QUO_PLAN_ADD_PROXY,    /* The map lists the proxy `name`, at node.host and node.port. */
     QUO_PLAN_REMOVE_PROXY, /* The proxy `name` leaves the map. */
 };
 

@@ -62,6 +62,16 @@ static void count_node_partitions(const struct quo_http *http, struct quo_overvi
     }
 }
 
+static bool map_lists_proxy(const struct quo_map *map, const struct quo_proxy_info *proxy)
+{
+    for (const struct quo_proxy_info *at = map->proxies; at < map->proxies + map->proxy_count;
+         at++) {
+        if (strcmp(at->name, proxy->name) == 0)
+            return strcmp(at->host, proxy->host) == 0 && at->port == proxy->port;
+    }
+    return false;
+}
+
 /* A proxy connects to those that its map listed at its start, whatever later maps say. */
 static void fill_proxy_view(const struct quo_http *http, uint32_t index,
                             struct quo_listed_proxy *ret)
@@ -71,9 +81,7 @@ static void fill_proxy_view(const struct quo_http *http, uint32_t index,
     const char *name = http->options.map->proxies[index].name;
     const uint64_t now_us = quo_mono_us(http->env), seen_us = monitor->proxy_seen_us[index];
 
-    ret->has_left = true;
-    for (uint32_t i = 0; i < newest->proxy_count; i++)
-        ret->has_left &= strcmp(newest->proxies[i].name, name) != 0;
+    ret->has_left = !map_lists_proxy(newest, &http->options.map->proxies[index]);
     if (ret->has_left || strcmp(name, http->options.sources->name) == 0)
         return;
     ret->has_reported = monitor->has_reported[index];
@@ -87,7 +95,7 @@ static void fill_proxy_view(const struct quo_http *http, uint32_t index,
 static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
 {
     const struct quo_http_shared *shared = http->options.shared;
-    const struct quo_map *map = http->options.map;
+    const struct quo_map *map = http->options.map, *newest = &(*http->options.snapshot)->map;
     const uint64_t progress_us = shared->monitor.progress_us, now_us = quo_mono_us(http->env);
 
     *ret = (struct quo_overview){
@@ -105,6 +113,10 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
     count_node_partitions(http, ret);
     for (uint32_t i = 0; i < map->proxy_count; i++)
         fill_proxy_view(http, i, &ret->listed[i]);
+    for (uint32_t i = 0; i < newest->proxy_count; i++) {
+        if (!map_lists_proxy(map, &newest->proxies[i]))
+            ret->later_proxies[ret->later_proxy_count++] = newest->proxies[i].name;
+    }
     for (uint32_t i = 0; i < map->namespace_count; i++)
         ret->bytes[i] = quo_usages_get_namespace_size(&shared->usages, map, &map->namespaces[i]);
     ret->wall_s = quo_wall_ms(http->env) / 1000;

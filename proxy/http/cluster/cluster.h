@@ -162,9 +162,13 @@ struct quo_overview {
     const struct quo_traffic_sum *traffic; /* The reports of all proxies, this one's first. */
     bool has_all_reports;                  /* All nodes that were asked for them have answered. */
     struct quo_listed_proxy listed[QUO_PROXIES_MAX]; /* By index in the map. */
-    struct quo_trial_result trial;                   /* This proxy has just tried it. */
-    uint32_t due_epoch;                              /* Every process should have this map. */
-    uint64_t wall_s;                                 /* The time, in seconds since 1970. */
+    /* The names of the proxies that were listed after this one had started. It has no links to
+     * them, so only their reports show that they run. */
+    const char *later_proxies[QUO_PROXIES_MAX];
+    uint32_t later_proxy_count;
+    struct quo_trial_result trial; /* This proxy has just tried it. */
+    uint32_t due_epoch;            /* Every process should have this map. */
+    uint64_t wall_s;               /* The time, in seconds since 1970. */
     uint64_t stalled_s; /* For how long the plan, if there is one, has made no progress. */
     uint64_t bytes[QUO_NAMESPACES_MAX]; /* The space of each namespace, by index in the map. */
 };

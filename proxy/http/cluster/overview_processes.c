@@ -11,6 +11,8 @@
 #define VIOLATION_TOLD_S 3600u
 /* By then all links to a process that has started are up, and other proxies' reports say so. */
 #define STARTED_S (UINT64_C(2) * QUO_MONITOR_SETTLE_S)
+#define SILENT_PROXY_REMEDY                                                                        \
+    "Start it, with the setting name = \"%s\"; if it is gone for good: quorate remove --proxy %s."
 
 static const char *proxy_label(const struct quo_proxy_facts *proxy)
 {
@@ -61,11 +63,11 @@ uint32_t quo_overview_list_proxy_reports(const struct quo_overview *overview,
 }
 
 static const struct quo_proxy_facts *find_proxy_report(const struct quo_overview *overview,
-                                                       uint32_t listed)
+                                                       const char *name)
 {
     FOR_EACH_PROXY(proxy, overview)
     {
-        if (strcmp(proxy->name, overview->map->proxies[listed].name) == 0)
+        if (strcmp(proxy->name, name) == 0)
             return proxy;
     }
     return NULL;
@@ -156,23 +158,28 @@ static void add_silent_proxy_troubles(struct quo_troubles *troubles,
 
         /* The last report of a dead proxy has expired by then. */
         if (listed->is_silent && listed->silent_s >= STARTED_S &&
-            find_proxy_report(overview, i) != NULL)
+            find_proxy_report(overview, name) != NULL)
             quo_troubles_add(troubles,
                              "Proxy %s runs, but has been silent for %s at %s, port %u. Check that "
                              "address, the firewall and the certificates.",
                              name, quo_format_duration(listed->silent_s, text),
                              overview->map->proxies[i].host, overview->map->proxies[i].port);
         else if (listed->is_silent)
-            quo_troubles_add(troubles,
-                             "Proxy %s has been silent for %s. Start it, with the setting name = "
-                             "\"%s\"; if it is gone for good: quorate remove --proxy %s.",
+            quo_troubles_add(troubles, "Proxy %s has been silent for %s. " SILENT_PROXY_REMEDY,
                              name, quo_format_duration(listed->silent_s, text), name, name);
         else if (listed->has_reported && keeps_reports && overview->has_all_reports &&
-                 find_proxy_report(overview, i) == NULL)
+                 find_proxy_report(overview, name) == NULL)
             QUO_TROUBLE_FAILS(troubles,
                               "Proxy %s runs, but the nodes no longer hear from it. Its /readyz "
                               "says why.",
                               name);
+    }
+    for (uint32_t i = 0; i < overview->later_proxy_count; i++) {
+        const char *name = overview->later_proxies[i];
+
+        if (keeps_reports && overview->has_all_reports && find_proxy_report(overview, name) == NULL)
+            quo_troubles_add(troubles, "Proxy %s is silent. " SILENT_PROXY_REMEDY, name, name,
+                             name);
     }
 }
 
@@ -377,7 +384,7 @@ void quo_overview_write_proxies_json(struct quo_json_writer *w, const struct quo
 
     quo_json_open_list(w, "all_proxies");
     for (uint32_t i = 0; i < map->proxy_count; i++) {
-        const struct quo_proxy_facts *report = find_proxy_report(overview, i);
+        const struct quo_proxy_facts *report = find_proxy_report(overview, map->proxies[i].name);
 
         if (overview->listed[i].has_left)
             continue;

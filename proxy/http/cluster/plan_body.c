@@ -133,7 +133,7 @@ static bool parse_node_change(struct plan_reader *r, enum quo_plan_change_type t
     memcpy(change->name, name, strlen(name) + 1);
     if (type == QUO_PLAN_REPLACE)
         return parse_new_node(r, value, &change->node);
-    if (type == QUO_PLAN_ADDRESS)
+    if (type == QUO_PLAN_ADDRESS || type == QUO_PLAN_ADD_PROXY)
         return parse_address(r, value, change);
     return type != QUO_PLAN_WEIGH || parse_number(r, "weight", "node", value, QUO_WEIGHT_MAX,
                                                   &change->weight, sizeof change->weight);
@@ -185,9 +185,11 @@ static bool parse_zones(struct plan_reader *r, yajl_val value)
 static bool parse_node_changes(struct plan_reader *r, const char *member,
                                enum quo_plan_change_type type, yajl_val value)
 {
-    if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH || type == QUO_PLAN_ADDRESS) {
+    if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH || type == QUO_PLAN_ADDRESS ||
+        type == QUO_PLAN_ADD_PROXY) {
         if (!YAJL_IS_OBJECT(value))
-            return REFUSE(r, "%s must be an object whose members are named as nodes.", member);
+            return REFUSE(r, "%s must be an object whose members are named as %s.", member,
+                          type == QUO_PLAN_ADD_PROXY ? "proxies" : "nodes");
         for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
             if (!parse_node_change(r, type, YAJL_GET_OBJECT(value)->keys[i],
                                    YAJL_GET_OBJECT(value)->values[i]))
@@ -326,9 +328,13 @@ static bool parse_plan_field(struct plan_reader *r, const char *name, yajl_val v
     static const struct {
         const char *name;
         enum quo_plan_change_type type;
-    } members[] = {{"replace", QUO_PLAN_REPLACE},   {"add", QUO_PLAN_ADD},
-                   {"remove", QUO_PLAN_REMOVE},     {"weights", QUO_PLAN_WEIGH},
-                   {"addresses", QUO_PLAN_ADDRESS}, {"remove_proxies", QUO_PLAN_REMOVE_PROXY}};
+    } members[] = {{"replace", QUO_PLAN_REPLACE},
+                   {"add", QUO_PLAN_ADD},
+                   {"remove", QUO_PLAN_REMOVE},
+                   {"weights", QUO_PLAN_WEIGH},
+                   {"addresses", QUO_PLAN_ADDRESS},
+                   {"add_proxies", QUO_PLAN_ADD_PROXY},
+                   {"remove_proxies", QUO_PLAN_REMOVE_PROXY}};
 
     for (size_t i = 0; i < QUO_COUNT(members); i++) {
         if (strcmp(name, members[i].name) == 0)
@@ -352,8 +358,8 @@ static bool parse_plan_field(struct plan_reader *r, const char *name, yajl_val v
     return REFUSE(
         r,
         "There is no member %s; there are replace, add, remove, weights, zones, replicas, "
-        "destroyed, accept_loss, addresses, remove_proxies, add_namespace, set_namespace and "
-        "remove_namespace.",
+        "destroyed, accept_loss, addresses, add_proxies, remove_proxies, add_namespace, "
+        "set_namespace and remove_namespace.",
         QUO_QUOTE(quo_slice_of(name)));
 }
 
@@ -373,7 +379,7 @@ static bool parse_plan_object(struct plan_reader *r, yajl_val document)
     for (uint32_t i = 0; i < r->spec->count; i++)
         addresses += r->spec->changes[i].type >= QUO_PLAN_ADDRESS;
     if (addresses > 0 && (addresses < r->spec->count || r->spec->replicas != 0))
-        return REFUSE(r, "A plan with addresses or remove_proxies changes nothing else; make two.");
+        return REFUSE(r, "A plan for addresses or proxies changes nothing else; make two.");
     return r->spec->count > 0 || r->spec->replicas != 0 ||
            REFUSE(r, "The plan changes no node, and not the number of replicas.");
 }

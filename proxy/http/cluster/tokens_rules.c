@@ -155,9 +155,10 @@ void quo_tokens_render(const struct quo_issued *issued, const struct quo_map *ma
     }
     for (uint32_t i = 0; i < map->proxy_count; i++) {
         if (!has_proxy_reported(reports, map->proxies[i].name))
-            quo_json_printf(&w, NULL,
-                            "Proxy %s is silent. Start it, or remove it from the cluster.",
-                            map->proxies[i].name);
+            quo_json_printf(
+                &w, NULL,
+                "Proxy %s is silent. Start it; if it is gone for good: quorate remove --proxy %s.",
+                map->proxies[i].name, map->proxies[i].name);
     }
     quo_json_close(&w);
     quo_json_finish_document(&w, "\n");

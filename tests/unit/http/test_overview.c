@@ -234,6 +234,17 @@ TEST(proxies_with_one_host_name_and_port_are_told_apart_by_name)
     EXPECT("{\"well\":true");
 }
 
+TEST(a_proxy_that_was_listed_later_is_missed_without_its_report)
+{
+    overview.later_proxies[overview.later_proxy_count++] = "east";
+    EXPECT("{\"well\":true"); /* A node that has not answered may have the report. */
+    overview.has_all_reports = true;
+    EXPECT("\"may_stop\":false,\"why_not_stop\":\"Proxy east is silent.");
+    traffic.proxy_count = 1;
+    traffic.facts[0] = (struct quo_proxy_facts){.name = "east"};
+    EXPECT("{\"well\":true");
+}
+
 TEST(a_silent_proxy_that_reports_need_not_be_started)
 {
     map.proxy_count = traffic.proxy_count = 1;

@@ -43,6 +43,22 @@ static enum quo_plan_fault start(void)
     return quo_plan_start(&map, &spec, &next, why, sizeof why);
 }
 
+TEST(a_proxy_is_listed_at_once_unless_its_name_is_taken_or_the_map_is_full)
+{
+    want(QUO_PLAN_ADD_PROXY, "east");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_true(next.epoch == 4 && next.plan.id == 0 && next.proxy_count == 1);
+    assert_string_equal(next.proxies[0].name, "east");
+    assert_string_equal(next.proxies[0].host, "10.0.0.1");
+    assert_int_equal(next.proxies[0].port, 7004);
+    quo_map_copy(&map, &next);
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_non_null(strstr(why, "name is that of an earlier proxy"));
+    map.proxy_count = QUO_PROXIES_MAX;
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_non_null(strstr(why, "cannot list more than 64 proxies"));
+}
+
 TEST(a_replacement_moves_what_the_old_node_had)
 {
     want(QUO_PLAN_REPLACE, "node-2");
