@@ -173,30 +173,29 @@ class Command(unittest.TestCase):
     def test_a_plan_is_awaited_at_another_proxy_when_one_is_gone(self):
         plan = {"id": 7, "partitions": 8, "replicas": 3, "fewest_replicas": 3, "moving": 0,
                 "nodes": [TAKER]}
-        answers = [{**plan, "id": "x", "state": "proposed"}, {**plan, "state": "running"}, None,
-                   {**plan, "state": "ended"}]
+        answers = [{**plan, "id": "x", "state": "proposed"}, {"nodes": []},
+                   {**plan, "state": "running"}, None, {**plan, "state": "ended"}]
         self.server.answers = [answer and (200, "application/json", json.dumps(answer).encode())
                                for answer in answers]
         run = self.run_it("remove", "node-1", "--yes", "--url", self.url, "--url",
                           self.url + "/other")
         self.assertEqual(run.returncode, 0, run.stderr)
-        self.assertEqual([path for path, _ in self.server.seen[2:]],
+        self.assertEqual([path for path, _ in self.server.seen[3:]],
                          ["/v1/cluster/plans/7", "/other/v1/cluster/plans/7"])
 
-    def propose(self, **members):
+    def propose(self, silent=()):
         """The answers to whoever wants to know what a plan would do."""
         plan = {"id": "x", "state": "proposed", "partitions": 8, "replicas": 3,
                 "fewest_replicas": 3, "moving": 0, "nodes": [
                     {"name": "node-1", "gets": 0, "gives": 8, "leaves": True}, TAKER]}
-        return [(200, "application/json", json.dumps({**plan, **members}).encode())]
+        nodes = [{"name": name, "state": "silent", "silent_seconds": 300} for name in silent]
+        return [(200, "application/json", json.dumps(answer).encode())
+                for answer in (plan, {"nodes": nodes})]
 
-    def test_a_plan_that_will_wait_is_told_before_it_begins(self):
-        self.server.answers = self.propose(next="start node-2")
+    def test_a_preview_names_silent_nodes_although_an_older_proxy_does_not(self):
+        self.server.answers = self.propose(silent=["node-1", "node-2"])
         run = self.run_it("remove", "node-1", stdin=subprocess.DEVNULL)
-        self.assertIn("The plan may wait for a node.\n  What to do: start node-2\n", run.stdout)
-        self.server.answers = self.propose()
-        run = self.run_it("remove", "node-1", stdin=subprocess.DEVNULL)
-        self.assertNotIn("may wait", run.stdout)
+        self.assertIn("may wait for a node.\n  What to do: Start node-2, or", run.stdout)
 
     def test_previews_and_progress_say_what_really_happens(self):
         self.server.answers = [(200, "application/json", b'{"replicas": 2}'), *self.propose(), *(

@@ -33,7 +33,7 @@ class WayOut(OnCall):
         self.begin(nodes=4)
         self.lose("node-2")
         self.assertRegex(self.type("remove", "node-1", status=2)[1],
-                         "may wait for a node.\n  What to do: .*node-2")
+                         "may wait for a node.\n  What to do: Start node-2; if it is gone")
         self.assertNotIn("may wait", self.type("remove", "node-2", status=2)[1])
 
     def test_a_node_whose_vote_is_needed_gets_a_new_address(self) -> None:

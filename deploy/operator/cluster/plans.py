@@ -91,6 +91,20 @@ def _describe_zones(plan: Dict[str, Any]) -> List[str]:
     return lines
 
 
+def _advise_on_silent_nodes(client: Client, plan: Dict[str, Any]) -> str:
+    """Returns "" unless the plan may wait for one. Proxies up to 0.4.1 do not say so themselves."""
+    if "next" in plan or not any(node["gets"] for node in plan["nodes"]):
+        return plan.get("next", "")
+    try:
+        nodes = client.get("/v1/cluster")["nodes"]
+    except Failure:  # The token may have the right `operate` without the right `watch`.
+        return ""
+    leaving = [node["name"] for node in plan["nodes"] if node["leaves"]]
+    silent = [node["name"] for node in nodes
+              if node["state"] == "silent" and node["name"] not in leaving]
+    return f"Start {' and '.join(silent)}, or ask quorate status." if silent else ""
+
+
 def _agrees(args: argparse.Namespace) -> bool:
     if args.yes:
         return True
@@ -112,8 +126,8 @@ def follow_plan(client: Client, args: argparse.Namespace, plan: Dict[str, Any], 
     if "supersedes" in plan:
         print(f"This ends plan {plan['supersedes']}. If that was to do more than replace lost "
               "nodes, ask for it again afterwards.")
-    if "next" in plan:
-        print(f"The plan may wait for a node.\n  What to do: {printable(plan['next'])}")
+    if advice := _advise_on_silent_nodes(client, plan):
+        print(f"The plan may wait for a node.\n  What to do: {printable(advice)}")
     sys.stdout.flush()
     if not _agrees(args):
         return 1
