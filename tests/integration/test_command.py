@@ -218,6 +218,15 @@ class Command(unittest.TestCase):
             self.server.answers = [(200, "application/json", answer)]
             self.assertEqual(self.run_it("status", "--may-stop").returncode, 0 if well else 1)
 
+    def test_may_stop_names_the_namespaces_that_need_all_replicas(self):
+        namespaces = [dict(zip(("name", "n", "rs", "ws"), row)) for row in (
+            ("bank", 3, 2, 2), ("cache", 1, 1, 1), ("prices", 3, 1, 3))]
+        self.server.answers = [(200, "application/json", json.dumps(answer).encode())
+                               for answer in ({"may_stop": True}, {"namespaces": namespaces})]
+        run = self.run_it("status", "--may-stop")
+        self.assertEqual(run.returncode, 0)
+        self.assertRegex(run.stderr, r"\A.*cache needs all.*\n.*prices needs all.*\n\Z")
+
     def test_a_plan_says_what_it_waits_for(self):
         """Also while partitions move, if a node does not answer."""
         plan = {"id": 7, "state": "running", "partitions": 8, "left": 4, "moving": 2, "records": 0}

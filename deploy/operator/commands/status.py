@@ -7,6 +7,7 @@ from typing import Any, Dict, List
 from cluster.client import Client, Failure, printable
 from cluster.plans import describe_plan
 from terminal.formats import duration, size, table
+from terminal.progress import warn
 
 
 def register(subparsers) -> None:
@@ -28,9 +29,12 @@ def run(client: Client, args: argparse.Namespace) -> int:
     is_fine = cluster["may_stop" if args.may_stop and "may_stop" in cluster else "well"]
     if args.json:
         print(json.dumps(cluster, indent=2))
+    elif args.may_stop and is_fine:
+        print("One node or proxy may be stopped.")
+        if "may_stop" in cluster:
+            warn_of_unprotected_namespaces(client)
     elif args.may_stop:
-        print("One node or proxy may be stopped." if is_fine else
-              f"Stop nothing yet: {printable(cluster.get('why_not_stop') or cluster['summary'])}")
+        print(f"Stop nothing yet: {printable(cluster.get('why_not_stop') or cluster['summary'])}")
     else:
         print("\n".join(describe(cluster)))
         if cluster["plan"]:
@@ -42,6 +46,15 @@ def run(client: Client, args: argparse.Namespace) -> int:
                 print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
                                 f"{one['expires']} unless it is used"))
     return 0 if is_fine else 1
+
+
+def warn_of_unprotected_namespaces(client: Client) -> None:
+    """No moment is safe for them, so a refusal would only keep every upgrade waiting for good."""
+    with contextlib.suppress(Failure):
+        for one in client.get("/v1/namespaces")["namespaces"]:
+            if max(one["rs"], one["ws"]) == one["n"]:
+                warn(f"namespace {printable(one['name'])} needs all its replicas, so some of its "
+                     "requests will fail while a node is stopped")
 
 
 def describe(cluster: Dict[str, Any]) -> List[str]:
