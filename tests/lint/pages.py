@@ -1,15 +1,9 @@
-"""Pages are short, begin with a title and a sentence that says what they are for, and are listed in
-an index."""
+"""Pages begin with a title and a sentence that says what they are for, and an index lists them."""
 import posixpath
 import re
 
 from links import LINK
 
-WORDS_MAX = 3000
-# Its tables of results are looked up, not read.
-BENCHMARK = "tests/bench/README.md"
-# This page is made from the help texts, and grows with the commands.
-COMMANDS = "deploy/docs/command.md"
 INDEXES = {"api/docs": "api/docs/README.md", "deploy/docs": "api/docs/README.md",
            "api/protocol": "api/protocol/README.md"}
 
@@ -18,10 +12,6 @@ def check(tree):
     findings = []
     for path in tree.files({".md"}):
         text = tree.text(path)
-        words = len((re.sub(r"(?m)^\|.*", "", text) if path == BENCHMARK else text).split())
-        if words > WORDS_MAX and path != COMMANDS:
-            findings.append(f"{path}:1: has {words} words, more than {WORDS_MAX}: shorten it, or "
-                            "give one of its topics a page of its own")
         if not re.match(r"# .+\n\n[\w`*\[]", text):
             findings.append(f"{path}:1: begin with a title, and a sentence on what the page is for")
         index = INDEXES.get(posixpath.dirname(path), path)

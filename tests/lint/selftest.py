@@ -437,14 +437,11 @@ class PagesTest(Planted):
         self.plant("api/docs/keys.md", "# Keys\n\n" + "word " * 2998)
 
     def test_clean(self):
-        self.plant("tests/bench/README.md", "# B\n\nResults:\n" + "| 1 |\n" * 3000)
         self.assert_clean(pages)
 
     def test_found(self):
         self.assert_found(pages, "api/docs/sets.md", "# Sets\n\nText.\n", "README.md has no link")
         self.assert_found(pages, "tests/README.md", "# T\n\n## Sections\n", "begin with a title")
-        self.assert_found(pages, "tests/README.md", "# T\n\nText.\n" + "| 1 |\n" * 1000,
-                          "has 3003 words")
 
 
 class ReferenceTest(Planted):
