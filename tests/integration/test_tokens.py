@@ -216,8 +216,9 @@ class OtherClusters(TokensTest):
         (self.cluster.folder / "map.json").write_text(
             json.dumps(self.ask(0, "GET", "/v1/cluster/map").json))
         new = [self.cluster.start_waiting_node(number, "vote_wait_ms = 1000;") for number in (4, 5)]
-        self.quorate("recover", "--yes", "--accept-loss", "--destroyed",
-                     *(f"{node.name}=127.0.0.1:{node.port}" for node in new))
+        run = self.quorate("recover", "--yes", "--accept-loss", "--destroyed",
+                           *(f"{node.name}=127.0.0.1:{node.port}" for node in new))
+        self.assertIn("check quorate token list", run.stdout)
         wait_until(lambda: self.ask(0, "GET", PATH).json.get("unconfirmed") == [], 60, "agreement")
         self.assertEqual(self.statuses(revoked) + self.statuses(valid), [401, 401, 200, 200])
 

@@ -303,7 +303,8 @@ def _may_lose_writes(client: Client, spec: Dict[str, Any]) -> bool:
     except Refused as refusal:
         if refusal.kind != "too-few-replicas":
             raise
-        print(f"{printable(refusal.problem['detail'])}\nWhat was written later may be gone.")
+        print(f"{printable(refusal.problem['detail'])}\nWhat was written later may be gone. "
+              "If you have revoked tokens since, check quorate token list afterwards.")
         return True
 
 
