@@ -75,7 +75,9 @@ def refuse_rivals(shelf: Shelf, wanted: Dict[str, History], others: List[History
         raise Failure(
             f"the newest backup of {', '.join(names)} may lack data that an earlier one has, as "
             "when a namespace is added again, a cluster is installed again or loses data, or two "
-            "clusters share the directory\n  What to do: name the backup that you want, with "
+            "clusters share the directory. If none of that has happened, clients made the changes "
+            "while the change feed had a gap, and the newest backup is the right one.\n"
+            "  What to do: name the backup that you want, with "
             "--namespace if you want only a part of it:" + "".join(
                 f"\n    {one.describe()}" for name in names for one in [*rivals, wanted[name]]
                 if one.namespace == name) + f"\n  {shelf.advise_forgetting(rivals)}")
