@@ -27,7 +27,8 @@ def read_cursors(position: str) -> Dict[bytes, bytes]:
 
 
 def find_replicas(position: str, with_seats: bool = False) -> Set[bytes]:
-    """A seat proves no descent, because a cluster that is installed from the old map has it too."""
+    """A seat is the id that a replaced node passes on to its successor. It does not show that the
+    data is the same, because a cluster that is installed from the old map has it too."""
     return {replica for replica, cursor in read_cursors(position).items()
             if with_seats or cursor != SEAT}
 

@@ -105,7 +105,7 @@ def _note_options(machine: Machine, file: ClusterFile, args: argparse.Namespace,
             raise Failure(f"this machine has the data of {own['name']}, which is running at "
                           f"{own['host']}\n  What to do: leave out --address. To move that node, "
                           "stop it first.")
-        if notes.replaced_host == notes.address:  # The former address had chosen that node.
+        if notes.replaced_host == notes.address:  # Only the old address led to that node.
             notes.replace = notes.replaced_host = ""
     via = urllib.parse.urlsplit(notes.via).hostname or notes.via
     notes.name = notes.name or _host_name()
@@ -131,7 +131,8 @@ def _check_waiting(machine: Machine, file: ClusterFile, found: peers.Search, has
     if any(isinstance(one, Refused) and one.status == 401 for one in found.failures):
         raise found.failure()
     others = peers.look_at(file, [(host, peers.NODE_PORT) for host in file.addresses])
-    # Founders that all wait with the wrong file have to get the right one in some order.
+    # If all founders wait with a wrong file, the first to get the right one sees only certificates
+    # that do not fit. So a machine that has already waited skips this check.
     for peer in [] if has_waited else others:
         if peer.distrust:
             raise Failure(f"{peer.host} has a certificate that does not fit this file "

@@ -62,7 +62,8 @@ static uint32_t count_blocked_partitions(const struct incident *in, uint64_t rep
     return count;
 }
 
-/* Every plan would wait for such a node. It votes early only when it has all that it can get. */
+/* Every plan would wait for such a node. The operator is told to accept a loss there only once the
+ * node has copied all that it can get. */
 static bool advise_on_voteless_node(struct incident *in)
 {
     for (uint32_t i = 0; i < in->map->node_count && in->advice->step != QUO_ADVICE_WAIT; i++) {
