@@ -1,77 +1,134 @@
 #!/usr/bin/env python3
 # labels: integration night clock
-"""Builds the images with buildah, on a Debian that is made here, and runs their entry points. That
-needs no registry or daemon, and tries no published ports, volumes or health checks."""
-import json
+"""Builds the images, and runs the three examples of containers.md in them. Each container has a
+network of its own, on a bridge. The test does what Docker, Compose or Kubernetes would."""
+import contextlib
 import pathlib
-import resource
-import shlex
-import subprocess
+import shutil
 import tempfile
 import unittest
+from typing import Sequence
 
-import other_systems
-from cluster import ROOT
+import yaml
 
-# Debian's slim image leaves out the same files.
-SLIM = "path-exclude /usr/share/doc/*\npath-include /usr/share/doc/*/copyright\n"
-USE = """{start} >/tmp/log 2>&1 &
-trap 'cat /tmp/log; kill $! 2>/dev/null || :' EXIT
-until grep -q '{ready}' /tmp/log; do kill -0 $!; sleep 1; done
-quorate put {options} default/colour blue
-test "$(quorate get default/colour)" = blue
-kill $!
-wait $!
-"""
+from buildah import Buildah, Container, new_network
+from cluster import ROOT, wait_until
+from first_release import call
+from test_containers import FOLDER, objects
+from test_manual import block
+
+ADD_TOKEN = "quorate token add shop --write default".split()
+KILL_AND_RESTART = "kill -9 $(cat /var/lib/quorate/proxy-2.pid); quorate try restart proxy-2"
+KEY = "v1/kv/default/colour?timeout=30s"
 
 
 class Images(unittest.TestCase):
+    buildah: Buildah
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.buildah = Buildah(pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory())))
+        cls.buildah.make_base()
+        for target in "quorate", "node", "proxy":
+            cls.buildah.build(target)
+
     def setUp(self) -> None:
-        other_systems.require("buildah")
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        base = self.folder / "base"
-        other_systems.make_system(base, "bookworm", "--variant=minbase")
-        (base / "etc/dpkg/dpkg.cfg.d/docker").write_text(SLIM)
-        # By default, buildah asks for higher limits than this process may have.
-        limits = ["{}={}:{}".format(name, *resource.getrlimit(kind)) for name, kind in (
-            ("nofile", resource.RLIMIT_NOFILE), ("nproc", resource.RLIMIT_NPROC))]
-        (self.folder / "containers.conf").write_text(
-            f'[containers]\ncgroups = "disabled"\ndefault_ulimits = {json.dumps(limits)}\n')
-        container = self.buildah("from", "scratch")
-        self.buildah("add", container, str(base), "/")
-        self.buildah("config", "--env", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", container)
-        self.buildah("commit", "--rm", container, "docker.io/library/debian:12-slim")
+        self.addCleanup(self.buildah.call, "rm", "--all")
+        self.host = self.enterContext(new_network())
+        self.host.shell("ip link add switch up type bridge; ip address add 10.0.0.99/24 dev switch")
 
-    def buildah(self, *words: str) -> str:
-        alone = ["unshare", "--net", "sh", "-ec", 'ip link set lo up; exec "$@"', "sh"]
-        run = subprocess.run(
-            [*alone * (words[0] == "run"), "env", f"CONTAINERS_CONF={self.folder}/containers.conf",
-             "BUILDAH_ISOLATION=chroot", "buildah", "--storage-driver=vfs",
-             f"--root={self.folder}/store", f"--runroot={self.folder}/run", *words],
-            stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, cwd=ROOT)
-        self.assertEqual(run.returncode, 0, run.stdout[-5000:] + run.stderr[-5000:])
-        return run.stdout.strip()
+    def container(self, number: int, *options: str) -> Container:
+        network = self.enterContext(new_network())
+        self.host.shell(f"ip link add to-{number} up master switch type veth "
+                        f"peer name eth0 netns {network.pid}")
+        network.shell(f"ip address add 10.0.0.{number}/24 dev eth0; ip link set eth0 up")
+        return Container(self.buildah, "quorate", network, options)
 
-    def build(self, target: str) -> str:
-        """Returns the command that the image runs by default."""
-        self.buildah("bud", "--layers", "--format=docker", "--pull-never", "--target", target,
-                     "-f", "deploy/container/Containerfile", "-t", target, ".")
-        config = json.loads(self.buildah("inspect", "--type=image", target))["OCIv1"]["config"]
-        return shlex.join(config["Entrypoint"] + config.get("Cmd", []))
+    def curl(self, number: int, words: str) -> str:
+        """As through a published port, the request does not name the container's address."""
+        return self.host.shell(f"curl -sS --fail-with-body --connect-to ::10.0.0.{number}: {words}")
 
-    def run_in(self, image: str, script: str) -> str:
-        return self.buildah("run", self.buildah("from", "--pull-never", image), "--",
-                            "timeout", "300", "bash", "-ec", script)
+    def make_cluster_file(self, tool: str) -> None:
+        """Types the page's commands up to the first that needs this tool."""
+        self.host.shell(f"cd {self.folder}; PATH={ROOT}/deploy:$PATH\n" +
+                        block("containers", tool).partition(tool)[0])
 
-    def test_they_build_and_serve(self) -> None:
-        self.run_in("quorate", USE.format(start=self.build("quorate"), ready="cluster is running",
-                                          options="--url http://127.0.0.2:8080"))
-        self.run_in("quorate", "quorate new /tmp/file 127.0.0.1\n" +
-                    USE.format(start="quorate run /tmp/file", ready=": joined", options=""))
+    def machines(self, hosts: list[str], *options: str) -> list[Container]:
+        (self.folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(
+            f"10.0.0.{number} {host}\n" for number, host in enumerate(hosts, 1)))
+        return [self.container(number, f"--hostname={host.partition('.')[0]}", "--no-hosts",
+                               f"--volume={self.folder}/hosts:/etc/hosts:ro", *options)
+                for number, host in enumerate(hosts, 1)]
+
+    def assert_serves(self, arguments: dict[Container, list[str]], check: Sequence[str],
+                      name: str) -> None:
+        """A token and a value outlast a restart of all containers."""
+        authority, = self.folder.rglob("cluster-authority.pem")
+        for is_new in True, False:
+            with contextlib.ExitStack() as stack:
+                for one, words in arguments.items():
+                    stack.enter_context(one.running(words))
+                for one in arguments:
+                    wait_until(lambda: one.passes(check), 60, "it is healthy")
+                if is_new:
+                    token = next(iter(arguments)).execute(*ADD_TOKEN)
+                    self.assertEqual(token.returncode, 0, token.stderr)
+                    request = f"--cacert {authority} https://{name}:7443/{KEY}"
+                    self.assertRaisesRegex(AssertionError, "error: 401", self.curl, 2, request)
+                    request += f" --oauth2-bearer {token.stdout.strip()}"
+                    self.curl(2, f"-X PUT -d blue {request}")
+                self.assertEqual(self.curl(3, request), "blue")
+
+    def test_on_a_laptop(self) -> None:
+        one = self.container(1)
+        for is_new in True, False:
+            with one.running():
+                wait_until(lambda: one.passes(one.config["Healthcheck"]["Test"][1:]) and
+                           "cluster is running" in one.log.read_text(), 60, "it has started")
+                if is_new:
+                    self.curl(1, f"-X PUT -d blue http://127.0.0.1:8080/{KEY}")
+                    self.assertTrue(one.passes(["bash", "-ec", KILL_AND_RESTART]))
+                self.assertEqual(self.curl(1, f"http://127.0.0.1:8081/{KEY}"), "blue")
+                wait_until(lambda: one.passes(["quorate", "status"]), 60, "all is well")
+
+    def test_the_services_of_compose(self) -> None:
+        compose = yaml.safe_load((FOLDER / "compose.yaml").read_text())
+        service = compose["x-machine"]
+        self.make_cluster_file("docker compose")
+        secret = self.folder / compose["secrets"]["cluster"]["file"]
+        machines = self.machines(
+            list(compose["services"]), f"--volume={secret}:/run/secrets/cluster:ro",
+            *(f"--env={name}={value}" for name, value in service["environment"].items()))
+        self.assert_serves(dict.fromkeys(machines, service["command"]),
+                           service["healthcheck"]["test"][1:], "localhost")
+
+    def test_the_pods_of_kubernetes(self) -> None:
+        spec = objects("kubernetes.yaml")["StatefulSet", "quorate"]["spec"]
+        pod, = spec["template"]["spec"]["containers"]
+        self.make_cluster_file("kubectl create")
+        (self.folder / "cluster.secret").chmod(0o644)
+        machines = self.machines(
+            [f"quorate-{number}.{spec['serviceName']}" for number in range(spec["replicas"])],
+            f"--volume={self.folder}/cluster.secret:/secret/cluster.secret:ro", "--cap-drop=all",
+            *(f"--env={one['name']}={one['value']}" for one in pod["env"] if "value" in one))
+        self.assert_serves(
+            {one: [word.replace("$(POD)", f"quorate-{number}") for word in pod["args"]]
+             for number, one in enumerate(machines)},
+            pod["readinessProbe"]["exec"]["command"], "quorate-https")
+
+    def test_the_image_of_each_program_has_its_user_and_licences(self) -> None:
         for role, library in ("node", "rocksdb"), ("proxy", "h2o"):
-            said = self.run_in(role, f"id -u; {self.build(role)} --version; "
-                                     f"find /usr/share/doc/quorate-{role}/licences -type f")
-            self.assertRegex(said, rf"(?s)^700\nquorate-{role} .*{library}")
+            one = Container(self.buildah, role, self.host)
+            self.assertEqual(one.run("id", "-u"), "700\n")
+            self.assertIn(f"quorate-{role} ", one.run(*one.config["Entrypoint"], "--version"))
+            self.assertIn(library, one.run("ls", f"/usr/share/doc/quorate-{role}/licences"))
+
+
+class ComposeFile(unittest.TestCase):
+    @unittest.skipUnless(shutil.which("docker-compose"), "docker-compose is not installed")
+    def test_compose_finds_no_fault(self) -> None:
+        self.assertEqual(call("docker-compose", "-f", FOLDER / "compose.yaml", "config", "-q"), "")
 
 
 if __name__ == "__main__":
