@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration night
-"""Three machines are set up with the packages of the last release, and upgraded to these as
+"""Three machines are set up with the packages of an earlier release, and upgraded to these as
 deploy/docs/by-hand.md says, while a client on each of them writes."""
 import itertools
 import pathlib
@@ -9,7 +9,7 @@ import unittest
 import first_release
 import test_three_machines
 from cluster import BIN, ROOT, wait_until
-from first_release import THIRD, call
+from first_release import EIGHTH, THIRD, call
 from machines import why_impossible
 from own_network import INSIDE, run_inside
 from test_three_machines import PAGE, commands_of, make_packages
@@ -29,13 +29,14 @@ class Outside(unittest.TestCase):
         why = why_impossible() or first_release.why_impossible(THIRD)
         if why:
             self.skipTest(why)
-        first_release.build(THIRD)
         run_inside(self, __file__, "ip link set lo up\n")
 
 
 class Upgrade(test_three_machines.Page):
+    former = EIGHTH
+
     def make_releases(self, release: pathlib.Path) -> None:
-        old = first_release.build(THIRD)
+        old = first_release.build(self.former)
         make_packages(old / "sources", old, self.first_release)
         make_packages(ROOT, BIN, self.next_release)
 
@@ -51,7 +52,8 @@ class Upgrade(test_three_machines.Page):
     def test_every_command(self):
         self.lay_packages(self.first_release)
         next(step for step in self.follow_page() if step[0].startswith("5."))
-        self.assertIn("librocksdb", self.type(0, "dpkg-query -W -f '${Depends}' quorate-node"))
+        needs = self.type(0, "dpkg-query -W -f '${Depends}' quorate-node")
+        self.assertEqual("librocksdb" in needs, self.former == THIRD)
         self.machines.at_once([0, 1, 2], lambda number: self.type(
             number, f"rm quorate-*.deb; touch written; {WRITER}"))
         self.lay_packages(self.next_release)
@@ -77,6 +79,10 @@ class Upgrade(test_three_machines.Page):
         found = self.type(0, f"curl -w '\\n' '{URL}/{{{','.join(keys)}}}?level=all'")
         self.assertEqual(found.split(), keys)
         print(f"node-{number + 1}: {len(keys)} of {len(written)} writes succeeded")
+
+
+class FromPackagesWithoutLibraries(Upgrade):
+    former = THIRD
 
 
 if __name__ == "__main__":
