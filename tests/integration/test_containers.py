@@ -132,6 +132,13 @@ class Docker(unittest.TestCase):
                 process.terminate()
         self.assertEqual(process.returncode, 0, (folder / "log").read_text())
 
+    def test_a_laptop_reaches_the_ports_of_the_tutorial(self) -> None:
+        page = (ROOT / "deploy/docs/containers.md").read_text()
+        tutorial = (ROOT / "api/docs/tutorial.md").read_text()
+        ports = re.findall(r"//127\.0\.0\.1:(\d+)/", tutorial)
+        span = f"{min(ports)}-{max(ports)}"
+        self.assertEqual(re.findall(r"docker run .* -p (\S+)", page), [f"127.0.0.1:{span}:{span}"])
+
 
 class WithClusterFile(unittest.TestCase):
     def setUp(self) -> None:
