@@ -306,6 +306,10 @@ static bool pass_moment(struct sim *sim)
         for (uint32_t i = 0; i < map_of(site)->node_count; i++)
             w.used |= 1u << sim_node_of(sim, map_of(site)->nodes[i].replica);
     }
+    /* An operator knows of a machine that has joined, even if the proxies do not yet [C5]. */
+    for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
+        if (quo_map_node(&w.seen[n]->map, sim->all->nodes[n].replica) >= 0)
+            w.used |= 1u << n;
     FOR_EACH_SITE(site)
     {
         is_well &= looks && sim_chance(&sim->rng, 800) && follow_advice(sim, site);
