@@ -42,12 +42,12 @@ static struct quo_atomic_effect *answer_client(struct quo_atomic *several,
     return effect;
 }
 
-/* The batch has been refused for good, so all its intents are removed. */
-static void drop_all_intents(struct quo_atomic *several, struct quo_atomic_effects *effects)
+/* The batch has been refused for good, so even a shared intent is removed. */
+static void drop_refused_intent(struct quo_atomic *several, uint8_t key,
+                                struct quo_atomic_effects *effects)
 {
-    for (uint8_t key = 0; key < last_key_index(several); key++)
-        if (may_have_intent(several, key))
-            add_effect(several, QUO_ATOMIC_DROP, key, effects)->set = several->set[key];
+    if (may_have_intent(several, key))
+        add_effect(several, QUO_ATOMIC_DROP, key, effects)->set = several->set[key];
 }
 
 /* Removes the intents from key `first` on, unless another attempt shares them [X25]. Those that the
@@ -222,21 +222,35 @@ static void answer_client_with_refusal(struct quo_atomic *several,
     effect->line = several->line;
 }
 
+/* [X23] The client will ask about the batch at the refused line's key, so that has to record the
+ * refusal too. An earlier attempt may have failed to do so. */
 static void on_batch_refused(struct quo_atomic *several, const struct quo_atomic_event *event,
                              struct quo_atomic_effects *effects)
 {
-    const bool is_as_asked =
-        several->line != 0 && event->line == several->line && event->code == several->code;
-
     several->code = event->code;
     several->line = event->line;
-    if (is_as_asked) {
+    several->line_key =
+        event->line != 0 && !several->is_lost ? event->line_key : last_key_index(several);
+    if (several->line_key != last_key_index(several)) {
         several->phase = QUO_ATOMIC_REMEMBERING;
-        record_refusal_at_key(several, several->held, effects);
+        record_refusal_at_key(several, several->line_key, effects);
     } else {
         answer_client_with_refusal(several, effects);
     }
-    drop_all_intents(several, effects);
+    /* A key runs one step at a time. */
+    for (uint8_t key = 0; key < last_key_index(several); key++)
+        if (key != several->line_key)
+            drop_refused_intent(several, key, effects);
+}
+
+static void on_refusal_recorded(struct quo_atomic *several, const struct quo_atomic_event *event,
+                                struct quo_atomic_effects *effects)
+{
+    if (event->result == QUO_ATOMIC_OPEN || event->result == QUO_ATOMIC_MAYBE)
+        answer_client(several, QUO_ATOMIC_UNDONE, event->key, effects);
+    else
+        answer_client_with_refusal(several, effects);
+    drop_refused_intent(several, event->key, effects);
 }
 
 static void on_attempt_cut_off(struct quo_atomic *several, struct quo_version at,
@@ -317,8 +331,8 @@ void quo_atomic_handle_event(struct quo_atomic *several, const struct quo_atomic
         on_decision_result(several, event, effects);
         break;
     case QUO_ATOMIC_REMEMBERING:
-        if (event->key == several->held)
-            answer_client_with_refusal(several, effects);
+        if (event->key == several->line_key)
+            on_refusal_recorded(several, event, effects);
         break;
     case QUO_ATOMIC_CARRYING:
         on_intent_applied(several, event, effects);

@@ -76,6 +76,7 @@ struct quo_atomic_event {
     enum quo_atomic_result result;
     struct quo_version at;
     uint8_t code, line;
+    uint8_t line_key; /* DECIDE, REFUSE: the key of `line`, unless that is 0. */
 };
 
 enum quo_atomic_phase {
@@ -100,6 +101,7 @@ struct quo_atomic {
     struct quo_atomic_event obstacle;
     bool is_lost;
     uint8_t code, line; /* The refusal by the key after the held ones; line 0 if there is none. */
+    uint8_t line_key;   /* This key records the refusal after the last key has done so. */
     uint16_t late;      /* A bit for each key whose intent was not carried out in time. */
     uint64_t from, above;
     struct quo_version decided;

@@ -251,7 +251,9 @@ static void answer_decided_batch(struct quo_convoy_member *m)
 
     for (uint8_t i = 0; i < m->lines.count; i++)
         quo_receipt_count(&m->lines.list[i].response.receipt.round_trips, decision->round_trips);
-    if (!m->needs_all || m->is_read || m->ending != QUO_ATOMIC_WRITTEN)
+    if (m->is_half_refused)
+        quo_batch_run_older_protocol(m);
+    else if (!m->needs_all || m->is_read || m->ending != QUO_ATOMIC_WRITTEN)
         quo_batch_answer(m, m->ending, m->fault);
 }
 

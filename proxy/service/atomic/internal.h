@@ -48,8 +48,10 @@ struct quo_convoy_member {
     uint8_t number;                 /* Its position there. */
     enum quo_atomic_ending ending;  /* As it was judged, or 0. */
     uint8_t fault;                  /* The line that is to blame for that. */
-    uint16_t shared;                /* A bit for each line whose key other batches needed too. */
-    uint8_t tries;                  /* How often a convoy has left it out. */
+    /* The older steps have recorded its refusal, but not yet at the refused line's key [X23]. */
+    bool is_half_refused;
+    uint16_t shared; /* A bit for each line whose key other batches needed too. */
+    uint8_t tries;   /* How often a convoy has left it out. */
     bool is_read, is_free;
     bool is_alone;       /* It shares no convoy, because its keys may fail for its own reasons. */
     bool needs_all;      /* A line has level all. */

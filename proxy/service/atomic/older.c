@@ -190,6 +190,9 @@ static void on_key_step_response(void *context, const struct quo_response *respo
     case QUO_ATOMIC_DECIDE:
     case QUO_ATOMIC_REFUSE:
         event = quo_atomic_event_of_decide_reply(response);
+        while (event.line_key < s->lines.count - 1 &&
+               s->lines.order[event.line_key] + 1 != event.line)
+            event.line_key++;
         break;
     default:
         event = (struct quo_atomic_event){
@@ -197,7 +200,10 @@ static void on_key_step_response(void *context, const struct quo_response *respo
         break;
     }
     event.key = step->key;
-    if (!s->is_answered && s->machine.phase != QUO_ATOMIC_REMEMBERING)
+    const bool is_unrecorded =
+        step->type == QUO_ATOMIC_REFUSE &&
+        (event.result == QUO_ATOMIC_OPEN || event.result == QUO_ATOMIC_MAYBE);
+    if (!s->is_answered && (s->machine.phase != QUO_ATOMIC_REMEMBERING || is_unrecorded))
         quo_atomic_store_line_response(&s->job, line_of_key(s, step->key), response);
     else if (!s->is_answered && step->type == QUO_ATOMIC_REFUSE)
         use_counter_of_earlier_refusal(s, response);

@@ -143,7 +143,7 @@ TEST(the_first_key_that_fails_is_named_and_later_intents_are_removed)
     expect_steps("refuse4");
     assert_int_equal(effects.list[0].line, 2);
     const struct quo_atomic_event refused = {
-        .key = 4, .result = QUO_ATOMIC_FAILED, .code = QUO_CHANGE_BOUND, .line = 2};
+        .key = 4, .result = QUO_ATOMIC_FAILED, .code = QUO_CHANGE_BOUND, .line = 2, .line_key = 1};
     quo_atomic_handle_event(&batch, &refused, &effects);
     expect_steps("refuse1 drop0 drop2");
     report_step(0, QUO_ATOMIC_DONE);
@@ -151,6 +151,23 @@ TEST(the_first_key_that_fails_is_named_and_later_intents_are_removed)
     report_step(2, QUO_ATOMIC_DONE);
     report_step(1, QUO_ATOMIC_DONE);
     expect_steps("answer4");
+}
+
+TEST(an_earlier_refusal_is_answered_only_once_the_key_of_its_line_has_it)
+{
+    const struct quo_atomic_event refused = {
+        .key = 1, .result = QUO_ATOMIC_FAILED, .code = QUO_CHANGE_BOUND, .line = 1, .line_key = 0};
+
+    for (int is_reached = 0; is_reached < 2; is_reached++) {
+        start_batch(2, 0);
+        report_step(0, QUO_ATOMIC_HELD);
+        quo_atomic_handle_event(&batch, &refused, &effects);
+        expect_steps("refuse0");
+        report_step(0, is_reached ? QUO_ATOMIC_FAILED : QUO_ATOMIC_MAYBE);
+        expect_steps(is_reached ? "answer1 drop0" : "answer0 drop0");
+        assert_int_equal(effects.list[0].ending,
+                         is_reached ? QUO_ATOMIC_REFUSED : QUO_ATOMIC_UNDONE);
+    }
 }
 
 TEST(a_step_that_fails_leaves_no_intent_behind)
@@ -183,7 +200,8 @@ TEST(the_answer_is_the_refusal_that_the_last_key_has_recorded)
                 {QUO_ATOMIC_FAILED, QUO_ATOMIC_MAYBE, 0, 0, QUO_ATOMIC_UNDONE}};
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        const struct quo_atomic_event event = {1, rows[i].refuse, {0}, rows[i].code, rows[i].line};
+        const struct quo_atomic_event event = {1, rows[i].refuse, {0}, rows[i].code, rows[i].line,
+                                               1};
         start_batch(2, 0);
         report_step(0, rows[i].hold);
         quo_atomic_handle_event(&batch, &event, &effects);
