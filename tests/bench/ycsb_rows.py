@@ -9,8 +9,9 @@ import generators
 from row import Context, Row
 
 WORKLOADS = "ABCF"
-LEVELS = {"quorate": ("strong", "eventual"), "etcd": ("strong", "eventual"),
-          "mongodb": ("strong", "majority", "eventual"), "redis": ("strong", "eventual")}
+LEVELS = {"quorate": ("strong", "eventual"), "2e62ff6": ("strong", "eventual"),
+          "etcd": ("strong", "eventual"), "mongodb": ("strong", "majority", "eventual"),
+          "redis": ("strong", "eventual")}
 # Of a measurement in which a member fails: long enough for another one to take over.
 FAILURE_SECONDS = {"quorate": 3, "etcd": 5, "mongodb": 20}
 FAILURES = {"stopped": signal.SIGSTOP, "killed": signal.SIGKILL}
@@ -83,9 +84,6 @@ def ycsb_rows(keys: int) -> Iterator[Row]:
                 yield Row(system, f"YCSB {workload}, {level}", "ycsb", load(workload, level, keys),
                           data, goal=level == "strong" and system in ("quorate", "etcd"))
     for workload in WORKLOADS:
-        for level in LEVELS["quorate"]:
-            yield Row("2e62ff6", f"YCSB {workload}, {level}", "ycsb", load(workload, level, keys),
-                      data)
         yield Row("quorate", f"YCSB {workload}, strong, HTTP/2", "ycsb",
                   load(workload, "strong", keys, "--system", "quorate-http2"), data)
     # The slowest writes of F compete for one key, so their time depends on how many clients do.
