@@ -93,6 +93,7 @@ struct quo_displaced *quo_displaced_add(struct quo_server *server, struct quo_sl
     }
     replace_record(server, write, quo_slice_copy(copy, record));
     write->version = version;
+    write->stored_by = 0;
     return write;
 }
 
