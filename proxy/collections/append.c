@@ -273,6 +273,10 @@ static bool is_restore(const struct append *a)
 
 static enum quo_status store_entry_in_turn(struct append *a)
 {
+    /* An earlier line may need a node that this one does not. So, as for any line of a batch, the
+     * wait does not count towards the timeout. */
+    if (a->awaits_turn)
+        a->job.deadline_us = quo_mono_us(a->job.env) + a->want.timeout_ms * UINT64_C(1000);
     a->awaits_turn = a->earlier != NULL;
     if (a->awaits_turn)
         return QUO_OK;
