@@ -221,7 +221,8 @@ static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
             .expires_ms = item.expires_ms,
             .is_open = is_open,
             .is_held = is_held,
-            /* If the hidden write turns out to be a delete, too few replicas may have it. */
+            /* A deletion keeps a hidden key even if it is then read as absent, because too few
+             * replicas may have that delete. */
             .is_deleted = hides ? l->acks > 0 : !is_live && !is_open,
         };
         key->key = quo_slice_put(&out, item.key);

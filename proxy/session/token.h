@@ -92,7 +92,8 @@ enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
                                  struct quo_token_secret *ret);
 
 /* Sets up the HMAC once, which otherwise takes longer than the rest of a read. Afterwards only one
- * thread may use this copy of the secret, and must release it. Returns false when out of memory. */
+ * thread may use this copy of the secret, until it is released. Returns false when out of memory.
+ */
 bool quo_token_secret_prepare(struct quo_token_secret *secret);
 void quo_token_secret_release(struct quo_token_secret *secret);
 
