@@ -21,7 +21,8 @@ static bool same_record(const struct quo_held *held, const struct quo_data_reque
            held->older->digest == quo_overlay_digest(request->record);
 }
 
-static struct quo_replica_verdict judge(const struct quo_held *held,
+static struct quo_replica_verdict judge(const struct quo_server *server,
+                                        const struct quo_held *held,
                                         const struct quo_data_request *request)
 {
     uint8_t flags = 0;
@@ -43,7 +44,9 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
     };
     if (request->op == QUO_OP_HEAL) {
         quo_record_peek(request->record, &version, &flags);
-        incoming.gone = quo_floors_cover(held->view->cleared, request->record);
+        /* The view's own floor would not do: without a vote it covers everything. */
+        incoming.gone =
+            quo_floors_cover(quo_request_gc_floors(server, request)->cleared, request->record);
         return quo_replica_judge_heal_write(held->view, &incoming, (flags & QUO_RECORD_BLIND) != 0,
                                             request->next);
     }
@@ -333,7 +336,7 @@ void quo_apply(struct quo_server *server, const struct quo_data_request *request
         quo_displaced_apply_release(server, request, held->view);
         return;
     }
-    struct quo_replica_verdict verdict = judge(held, request);
+    struct quo_replica_verdict verdict = judge(server, held, request);
     if (request->op == QUO_OP_PREP && verdict.status == QUO_OK) {
         promise(server, request, &verdict, held);
         return;

@@ -152,6 +152,26 @@ TEST(what_is_lost_comes_back)
     }
 }
 
+/* A replica without a vote may drop any record, but that makes no delete a collected one. */
+TEST(a_replica_without_a_vote_gets_its_deletes_back)
+{
+    struct world w;
+
+    start_world(&w, 1);
+    for (uint32_t node = 0; node < NODES; node++)
+        client_acc(&w.c, node, PARTITION, NS_CAS, "key-10", 5, quo_slice(NULL, 0));
+    cluster_run(&w.c, SECOND_US);
+    lose_at(&w, NS_CAS, "key-10", "key-20");
+    w.c.nodes[0].server->partitions[PARTITION].has_forgotten = true;
+    for (int i = 0; i < 120000 && NODE_STAT(&w.c, 0, holes_healed) == 0; i++)
+        cluster_run(&w.c, SECOND_US / 1000);
+    /* An exchange would bring the delete too. */
+    links_set(&w.c, false);
+    w.c.nodes[0].server->partitions[PARTITION].has_forgotten = false;
+    assert_true(shows(&w, 0, NS_CAS, "key-10", 5));
+    cluster_stop(&w.c);
+}
+
 /* Its trees are made anew also if nothing of the partition is left behind it. */
 TEST(a_hole_may_end_a_partition)
 {
