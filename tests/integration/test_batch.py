@@ -434,16 +434,6 @@ class Timeouts(BatchTest):
 
 
 class Unavailable(BatchTest):
-    def test_an_append_does_not_spend_its_timeout_on_the_line_before(self):
-        slow = self.line("append", ns="social", value="a", level="all", timeout="4s",
-                         idempotency_key="needs-all")
-        quick = self.line("append", ns="social", value="b", level="quorum", timeout="3s",
-                          idempotency_key="needs-two")
-        with self.cluster.paused(self.cluster.nodes[:1]):
-            answers, _ = self.lines(slow, quick)
-        self.assertEqual([one["outcome"] for one in answers], ["not-applied", "applied"], answers)
-        wait_until(self.cluster.reaches_all, 30, "all three answer again")
-
     def test_lines_fail_one_by_one(self):
         self.one("put", value="x", level="all")  # the node that stays must have it
         for node in self.cluster.nodes[1:]:

@@ -294,3 +294,28 @@ TEST(all_who_wait_for_one_timeline)
     pass(200);
     assert_int_equal(a.calls, count);
 }
+
+TEST(an_append_does_not_spend_its_timeout_on_the_one_before)
+{
+    struct quo_append_request request = {.ns = &w.map.namespaces[0],
+                                         .name = quo_slice_of("t"),
+                                         .consistency = cw_want(&w, QUO_LEVEL_QUORUM, true),
+                                         .has_opid = true,
+                                         .opid = quo_opid_of_key(quo_slice_of("first"))};
+    struct quo_service *service = w.services[0].service;
+    struct cw_appended first = {0}, second = {0};
+
+    assert_int_equal(quo_service_append(service, &request, cw_on_appended, &first, &first.job),
+                     QUO_OK);
+    request.has_opid = false;
+    request.consistency.timeout_ms = 20;
+    request.follows = first.job;
+    assert_int_equal(quo_service_append(service, &request, cw_on_appended, &second, &second.job),
+                     QUO_OK);
+    world_skip(&w, 30);
+    world_run_but(&w, QUO_MESSAGE_STORE);
+    world_wait(&w, 10);
+    world_run(&w);
+    assert_int_equal(first.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(second.verdict, QUO_VERDICT_WRITTEN);
+}
