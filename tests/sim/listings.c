@@ -39,6 +39,13 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
         request.after = sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER));
     else if (sim_chance(&rng, 300))
         request.prefix = quo_slice(sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER)).data, 1);
+    /* A listing has differing keys repaired by reads with their own timeout, which may adopt a
+     * hidden write [S10]. */
+    for (uint32_t key = 0; key < SIM_KEYS_USER && ns->kind == QUO_KIND_MIXED; key++) {
+        uint64_t *limit = &sim_world->limit[proxy->number][key];
+        *limit =
+            QUO_MAX(*limit, sim_world->now + (ask.timeout_ms + QUO_TIMEOUT_DEFAULT_MS) * SIM_MS);
+    }
     (void)quo_service_list_sorted(proxy->service, &request, 0, ignore_answer, NULL, &job);
 }
 
