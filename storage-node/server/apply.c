@@ -304,7 +304,7 @@ static bool has_lost_quorum(const struct quo_entry *entry, const struct quo_name
     uint8_t survivors = 0;
     if (entry->state != QUO_ENTRY_GONE || quo_entry_count_holders(entry, ns) != ns->n)
         return false;
-    for (uint8_t i = 0; i < QUO_MIN(entry->n, ns->n); i++)
+    for (uint8_t i = 0; i < entry->n && i < ns->n; i++)
         survivors += quo_entry_is_voter(entry, entry->replicas[i]);
     return survivors < QUO_MAX(ns->rs, ns->ws);
 }
