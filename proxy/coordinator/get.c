@@ -706,6 +706,9 @@ static void on_timer(struct quo_get *get, const struct quo_event *event,
     if (get->phase != QUO_GET_QUERY)
         return;
     get->is_patient = get->is_patient && event->now_us < get->patient_until;
+    /* The read may go on waiting for another reason, such as its session. */
+    if (event->now_us >= get->spread_until)
+        get->spread_until = 0;
     count_hedges(get, quo_query_timer(&get->query, &get->plan, event->now_us, effects));
     quo_fetch_timer(&get->fetch, event->now_us);
     decide(get, event->now_us, effects);
@@ -795,7 +798,8 @@ uint64_t quo_get_deadline(const struct quo_get *get)
     deadline = QUO_MIN(deadline, quo_query_deadline(&get->query, &get->plan));
     if (quo_fetch_waiting(&get->fetch) != 0)
         deadline = QUO_MIN(deadline, quo_fetch_deadline(&get->fetch));
-    else if (get->spread && !is_in_hurry(get)) /* which waits for replies, not for agreement */
+    /* A read in a hurry waits for replies, not for agreement. */
+    else if (get->spread && get->spread_until != 0 && !is_in_hurry(get))
         deadline = QUO_MIN(deadline, get->spread_until);
     if (get->is_patient)
         deadline = QUO_MIN(deadline, get->patient_until);
