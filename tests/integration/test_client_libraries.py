@@ -170,7 +170,8 @@ class Python(Suite, ClusterTest):
 
     def test_calls_of_earlier_releases_still_fit(self):
         for release in (first_release.THIRD, first_release.FOURTH, first_release.FIFTH,
-                        first_release.SIXTH, first_release.SEVENTH, first_release.EIGHTH):
+                        first_release.SIXTH, first_release.SEVENTH, first_release.EIGHTH,
+                        first_release.NINTH):
             with self.subTest(release):
                 self.assert_calls_fit(release)
 

@@ -10,6 +10,7 @@ clocks begin in 2024 so that no clock of today is behind them:
 
 Backups in it are written by deploy/quorate of this checkout, which must then be that release's too.
 """
+import contextlib
 import json
 import pathlib
 import shutil
@@ -23,6 +24,9 @@ import unittest
 
 from client import new_key, target
 from cluster import BIN, ROOT, TIMEOUT_MS, Cluster, wait_until
+from guarded import ADMIN, ADMIN_IDENTITY
+from test_access import TOKENS, bearer, identity
+from test_hidden_writes import KEY, VALUE, hide_a_write
 
 GOLDEN = pathlib.Path(__file__).resolve().parents[1] / "golden"
 NODES = 3
@@ -117,15 +121,27 @@ def holds(found, stored):
     return found == stored
 
 
+def cluster_in_the_past(programs):
+    # The same distance for all processes, whenever they start.
+    environment = {**FAKETIME, "FAKETIME": f"{BEGINNING - int(time.time())}"}
+    return Cluster(nodes=NODES, environment=environment, programs=programs)
+
+
+def pack(path, cluster, answers, more_files=()):
+    (cluster.folder / "answers.json").write_text(json.dumps(answers, indent=1))
+    with tarfile.open(path, "w:xz") as archive:
+        for name in ["map.json", "answers.json", *more_files,
+                     *(node.name for node in cluster.nodes)]:
+            archive.add(cluster.folder / name, name)
+
+
 class FirstRelease(unittest.TestCase):
     archive = GOLDEN / "first_release.tar.xz"
     more_targets: list[str] = []
 
     @classmethod
     def make(cls, path, programs=BIN):
-        # The same distance for all processes, whenever they start.
-        environment = {**FAKETIME, "FAKETIME": f"{BEGINNING - int(time.time())}"}
-        with Cluster(nodes=NODES, environment=environment, programs=programs) as cluster:
+        with cluster_in_the_past(programs) as cluster:
             client = cluster.client(contract=None)
             write(client)
             more_files = cls.write_more(cluster, client)
@@ -142,11 +158,7 @@ class FirstRelease(unittest.TestCase):
             cls.write_late(client)
             for node in cluster.nodes[1:]:
                 assert node.terminate() == 0
-            (cluster.folder / "answers.json").write_text(json.dumps(answers, indent=1))
-            with tarfile.open(path, "w:xz") as archive:
-                for name in ["map.json", "answers.json", *more_files,
-                             *(node.name for node in cluster.nodes)]:
-                    archive.add(cluster.folder / name, name)
+            pack(path, cluster, answers, more_files)
 
     @staticmethod
     def write_more(cluster, client):
@@ -313,6 +325,61 @@ class EighthRelease(SixthRelease):
     archive = GOLDEN / "eighth_release.tar.xz"
 
 
+@contextlib.contextmanager
+def access_control(cluster):
+    """In this block the proxy has an access file, which the cluster's tokens need."""
+    proxy, file = cluster.proxies[0], cluster.folder / "access"
+    file.write_text(f"identities = ({ADMIN_IDENTITY});")
+    settings = proxy.config.read_text()
+
+    def restart(more_settings):
+        assert proxy.terminate() == 0
+        proxy.config.write_text(settings + more_settings)
+        proxy.start()
+
+    restart(f'access = "{file}";')
+    yield cluster.client()
+    restart("")
+    cluster.wait_for_links()
+
+
+class NinthRelease(SixthRelease):
+    """Release 0.5.0 records the history of each namespace in its backups."""
+
+    archive = GOLDEN / "ninth_release.tar.xz"
+
+
+class NinthReleaseState(FifthRelease):
+    """Release 0.5.0 also stores the cluster's tokens and displaced writes. These have their own
+    archive, because a running proxy would adopt the write."""
+
+    archive = GOLDEN / "ninth_release_state.tar.xz"
+
+    @classmethod
+    def make(cls, path, programs=BIN):
+        with cluster_in_the_past(programs) as cluster:
+            with access_control(cluster) as client:
+                for name in ("watcher", "gone"):
+                    text = f"identities = ({identity(name, 'watch = true;')});"
+                    succeeds(client.request("POST", "/v1/cluster/tokens", text, bearer(ADMIN)))
+                run_command(cluster, "-H", f"Authorization: Bearer {ADMIN}", "token", "revoke",
+                            "gone")
+            newest_map = cluster.proxies[0].get("/v1/cluster/map")[2]
+            hide_a_write(cluster)
+            (cluster.folder / "map.json").write_bytes(newest_map)
+            pack(path, cluster, {})
+
+    def test_everything_is_there(self):
+        with self.cluster as cluster:
+            self.assertEqual(cluster.client().get(KEY, "level=all").body, VALUE)
+            with access_control(cluster) as client:
+                def status_for(name):
+                    return client.request("GET", "/metrics", headers=bearer(TOKENS[name])).status
+
+                wait_until(lambda: status_for("watcher") == 200, 30, "the valid token works")
+                self.assertEqual(status_for("gone"), 401)
+
+
 class FifthReleaseBackup(unittest.TestCase):
     release = FifthRelease
     namespaces = ["shop"]
@@ -346,6 +413,10 @@ class SeventhReleaseBackup(SixthReleaseBackup):
 
 class EighthReleaseBackup(SixthReleaseBackup):
     release = EighthRelease
+
+
+class NinthReleaseBackup(SixthReleaseBackup):
+    release = NinthRelease
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration long
+# labels: integration night
 """A cluster of release 0.4.1 is upgraded like one of release 0.3.0."""
 import unittest
 

@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+# labels: integration long
+"""A cluster of release 0.5.0 is upgraded like one of release 0.3.0."""
+import unittest
+
+import test_late_repeats
+import test_release
+import test_upgrade_sixth
+from first_release import NINTH, build
+
+
+class UpgradeNinth(test_upgrade_sixth.UpgradeSixth):
+    release = NINTH
+
+
+class IntentsLeftBehind(test_release.Release):
+    """The old programs were killed in the middle of a transfer."""
+
+    def first_programs(self):
+        return build(NINTH)
+
+
+class TransfersAnsweredBefore(test_late_repeats.LateRepeats):
+    def first_programs(self):
+        return build(NINTH)
+
+
+class DeferredAdditionsLeftBehind(test_upgrade_sixth.DeferredAdditionsLeftBehind):
+    release = NINTH
+
+
+if __name__ == "__main__":
+    unittest.main()
