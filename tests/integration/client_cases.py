@@ -287,6 +287,11 @@ class Play:
                 break
         return {"count": len(state), "last": [[*key, state[key]] for key in sorted(state)][-7:]}
 
+    def do_see_list_ends(self, _: None) -> None:
+        for proxy in self.cluster.proxies:
+            wait_until(lambda: proxy.get("/v1/changes/bank?since=now&level=all")[0] == 200, LONG,
+                       "all nodes answer")
+
     def do_lose_positions(self, _: None) -> None:
         for setting in {"QUORATE_NODE_CHANGES_BYTES": "0"}, {}:
             self.do_stop([node.name for node in self.cluster.nodes])

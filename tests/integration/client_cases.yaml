@@ -15,6 +15,7 @@
 #   until    a proxy has counted this metric since the last "begin"; gives its name
 #   take     so many changes from a follower; close ends it
 #   catch_up   takes pages of changes up to a complete one, and sets $position; gives their `count`, and the `last` seven
+#   see_list_ends    the proxies learn where the lists of changes end, so that a late node repeats no earlier writes
 #   lose_positions   the nodes forget their lists of changes
 #   relay    the faults of the next requests (faulty_relay.py), the last of them for all that follow; ~ is none
 #   sent     waits for so many requests since then, and gives all
@@ -906,6 +907,7 @@ cases:
     - {append: [social, $k/t, one], level: all, as: one}
     - {add_elements: [social, $k/s, [a/b, ..]], level: all}
     - {add: [social, $k/c, 9007199254740993], level: all}
+    - {see_list_ends: ~}
     - {follow_changes: [social, $k], as: follower}
     - {catch_up: $follower, gives: {count: 1009, last: [
         [key, "${k}01001", "", "0"], [key, "${k}01002", "", "0"], [key, "${k}01003", "", "0"], [key, "${k}01004", "", "0"],

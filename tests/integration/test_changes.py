@@ -55,9 +55,9 @@ class ChangesTest(ClusterTest):
     def follower(self, namespace=None, prefix=None):
         follower = Follower(self.client, namespace or self.namespace,
                             self.prefix if prefix is None else prefix)
-        # Without a prefix, a node that is late for since=now could repeat earlier writes.
-        self.assertEqual(follower.page("&level=all")["changes"] if prefix == "" else
-                         follower.follow(), [])
+        # At a lower level, a node that is late for since=now could repeat earlier writes.
+        wait_until(lambda: follower.ask("&level=all").status == 200, 30, "all nodes vote")
+        self.assertEqual(follower.page("&level=all")["changes"], [])
         return follower
 
     def put_all(self, values, namespace="default", level="quorum"):
@@ -100,6 +100,10 @@ class Following(ChangesTest):
             self.assertEqual([item["key"] for item in items if item.get("deleted")], [k + "gone"])
             self.assertEqual((listed[0]["etag"], follower.copy),
                              (etag, {k + "a": {"n": 2}, k + "long": None}))
+            # A late node that the page has skipped repeats its items in a later one.
+            while follower.receipt["replies"] < 3:
+                for item in follower.follow():
+                    self.assertIn(item, items)
             self.assertEqual(follower.follow(), [])
 
     def test_a_page_has_at_most_limit_items(self):
