@@ -246,7 +246,8 @@ static void on_batch_refused(struct quo_atomic *several, const struct quo_atomic
 static void on_refusal_recorded(struct quo_atomic *several, const struct quo_atomic_event *event,
                                 struct quo_atomic_effects *effects)
 {
-    if (event->result == QUO_ATOMIC_OPEN || event->result == QUO_ATOMIC_MAYBE)
+    if ((event->result == QUO_ATOMIC_OPEN || event->result == QUO_ATOMIC_MAYBE) &&
+        !QUO_MUTANT(REFUSAL_HALF_RECORDED))
         answer_client(several, QUO_ATOMIC_UNDONE, event->key, effects);
     else
         answer_client_with_refusal(several, effects);

@@ -54,7 +54,8 @@ struct quo_replica_verdict quo_replica_judge_heal_write(const struct quo_replica
     bool is_promised = incoming->promises && quo_version_compare(view->version, below) > 0 &&
                        quo_version_compare(incoming->version, view->promised) < 0;
     /* The other replica has yet to drop this delete. Here it may have been dropped already. */
-    bool is_collected = incoming->gone && quo_version_is_none(view->version);
+    bool is_collected =
+        incoming->gone && quo_version_is_none(view->version) && !QUO_MUTANT(HEAL_COPIES_COLLECTED);
 
     if (incoming->promises && quo_version_compare(view->promised, below) < 0) {
         verdict.promise = QUO_PROMISE_PUT;

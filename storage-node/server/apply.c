@@ -3,6 +3,7 @@
 #include "api/rpc/deferred.h"
 #include "quorate/collection.h"
 #include "quorate/own_namespace.h"
+#include "quorate/testpoints.h"
 #include "storage-node/server/internal.h"
 
 static uint64_t digest_of(const struct quo_held *held)
@@ -306,7 +307,7 @@ static bool has_lost_quorum(const struct quo_entry *entry, const struct quo_name
         return false;
     for (uint8_t i = 0; i < entry->n && i < ns->n; i++)
         survivors += quo_entry_is_voter(entry, entry->replicas[i]);
-    return survivors < QUO_MAX(ns->rs, ns->ws);
+    return survivors < QUO_MAX(ns->rs, ns->ws) || QUO_MUTANT(ANY_LOSS_ENDS_PROMISES);
 }
 
 /* As `held`, with `view`, which shows floors and promises as they are now. */
@@ -326,7 +327,7 @@ static struct quo_held show_bounds(const struct quo_server *server,
         view->floor = QUO_VERSION_NONE;
     /* [G8] Nobody could settle a key whose copy is refused, so the move would never end. */
     if (request->op == QUO_OP_ACC && has_lost_quorum(&request->entry, request->ns) &&
-        quo_request_is_from_node(server, request->peer))
+        quo_request_is_from_node(server, request->peer) && !QUO_MUTANT(PROMISE_OUTLIVES_QUORUM))
         *view = quo_replica_nonvoting_view(view);
     /* Of a removed namespace everything may go. */
     if (request->op == QUO_OP_DROP && quo_namespace_is_removed(request->ns))

@@ -451,6 +451,49 @@ TEST(a_replica_that_came_counts_soon)
     }
 }
 
+/* Two of three replicas are left. One has a record, and the other a promise above it. */
+static bool copy_passes_promise(uint8_t rs, uint8_t ws)
+{
+    struct cluster c;
+    cluster_prepare(&c, 12);
+    for (uint32_t i = 0; i < c.map->namespace_count; i++) {
+        c.map->namespaces[i].rs = rs;
+        c.map->namespaces[i].ws = ws;
+    }
+    cluster_open(&c);
+    client_acc(&c, 0, MOVED, NS_CAS, "k", 1, quo_slice_of("v"));
+    client_prep(&c, 1, MOVED, NS_CAS, "k", 2);
+    cluster_run(&c, SECOND_US);
+    assert_int_equal(c.refusals, 0);
+    node_close(&c.nodes[LEAVER]);
+    moves_publish(&c, QUO_ENTRY_GONE);
+    moves_tell_all(&c);
+
+    /* A proxy's proposal never passes. */
+    client_acc(&c, 1, MOVED, NS_CAS, "k", 1, quo_slice_of("v"));
+    cluster_run(&c, SECOND_US);
+    assert_int_equal(contents_of(&c.nodes[1]).records, 0);
+
+    link_set(&c, 0, 1, true);
+    link_set(&c, 1, 0, true);
+    link_both(&c, 0, true);
+    link_both(&c, 1, true);
+    cluster_run(&c, 2 * MINUTE_US);
+    const bool ret = contents_of(&c.nodes[1]).records == 1;
+    cluster_stop(&c);
+    return ret;
+}
+
+static bool promises_end_with_either_quorum(void)
+{
+    return copy_passes_promise(1, 3) && copy_passes_promise(3, 1);
+}
+
+static bool promises_bind_while_a_quorum_is_left(void)
+{
+    return !copy_passes_promise(2, 2);
+}
+
 static const struct {
     enum quo_mutant mutant;
     bool (*holds)(void);
@@ -466,6 +509,8 @@ static const struct {
     {QUO_MUTANT_SLOT_NOTED_ALONE, a_noted_key_outlasts_its_replica},
     {QUO_MUTANT_KEYED_BEFORE_EQUAL, who_may_lack_it_does_not_add},
     {QUO_MUTANT_LEAVERS_SLOT_RESENT, a_leavers_slot_does_not_come_late},
+    {QUO_MUTANT_PROMISE_OUTLIVES_QUORUM, promises_end_with_either_quorum},
+    {QUO_MUTANT_ANY_LOSS_ENDS_PROMISES, promises_bind_while_a_quorum_is_left},
 };
 
 TEST(each_schedule_is_right)

@@ -3,6 +3,7 @@
 
 #include "proxy/coordinator/atomic.h"
 #include "quorate/ring.h"
+#include "quorate/testpoints.h"
 #include "tests/support/test.h"
 
 static struct quo_atomic batch;
@@ -153,21 +154,32 @@ TEST(the_first_key_that_fails_is_named_and_later_intents_are_removed)
     expect_steps("answer4");
 }
 
-TEST(an_earlier_refusal_is_answered_only_once_the_key_of_its_line_has_it)
+/* The last key has an earlier refusal of the first line, whose key is then asked to record it. */
+static void repeat_refusal(enum quo_atomic_result recording)
 {
     const struct quo_atomic_event refused = {
         .key = 1, .result = QUO_ATOMIC_FAILED, .code = QUO_CHANGE_BOUND, .line = 1, .line_key = 0};
 
-    for (int is_reached = 0; is_reached < 2; is_reached++) {
-        start_batch(2, 0);
-        report_step(0, QUO_ATOMIC_HELD);
-        quo_atomic_handle_event(&batch, &refused, &effects);
-        expect_steps("refuse0");
-        report_step(0, is_reached ? QUO_ATOMIC_FAILED : QUO_ATOMIC_MAYBE);
-        expect_steps(is_reached ? "answer1 drop0" : "answer0 drop0");
-        assert_int_equal(effects.list[0].ending,
-                         is_reached ? QUO_ATOMIC_REFUSED : QUO_ATOMIC_UNDONE);
-    }
+    start_batch(2, 0);
+    report_step(0, QUO_ATOMIC_HELD);
+    quo_atomic_handle_event(&batch, &refused, &effects);
+    expect_steps("refuse0");
+    report_step(0, recording);
+}
+
+TEST(an_earlier_refusal_is_answered_only_once_the_key_of_its_line_has_it)
+{
+    repeat_refusal(QUO_ATOMIC_FAILED);
+    expect_steps("answer1 drop0");
+    assert_int_equal(effects.list[0].ending, QUO_ATOMIC_REFUSED);
+    repeat_refusal(QUO_ATOMIC_MAYBE);
+    expect_steps("answer0 drop0");
+    assert_int_equal(effects.list[0].ending, QUO_ATOMIC_UNDONE);
+
+    quo_mutant_planted = QUO_MUTANT_REFUSAL_HALF_RECORDED;
+    repeat_refusal(QUO_ATOMIC_MAYBE);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    assert_int_equal(effects.list[0].ending, QUO_ATOMIC_REFUSED);
 }
 
 TEST(a_step_that_fails_leaves_no_intent_behind)
