@@ -12,6 +12,7 @@
 struct plan_reader {
     struct quo_plan_spec *spec;
     struct quo_problem *problem;
+    const char *subject; /* Errors say whether the current change is of a "node" or a "proxy". */
 };
 
 #define REFUSE(r, ...) QUO_FAIL((r)->problem, QUO_PROBLEM_BAD_BODY, __VA_ARGS__)
@@ -22,7 +23,8 @@ static bool parse_string(struct plan_reader *r, const char *member, yajl_val val
     const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
     if (text[0] == '\0' || strlen(text) >= size)
-        return REFUSE(r, "The %s of a node must be text of 1 to %zu bytes.", member, size - 1);
+        return REFUSE(r, "The %s of a %s must be text of 1 to %zu bytes.", member, r->subject,
+                      size - 1);
     memcpy(out, text, strlen(text) + 1);
     return true;
 }
@@ -82,22 +84,22 @@ static bool parse_node_field(struct plan_reader *r, const char *name, yajl_val v
                       "A node has no member %s; it has name, host, port, replica, weight and "
                       "zone.",
                       QUO_QUOTE(quo_slice_of(name)));
-    return parse_number(r, name, "node", value, UINT16_MAX, &ret->port, sizeof ret->port);
+    return parse_number(r, name, r->subject, value, UINT16_MAX, &ret->port, sizeof ret->port);
 }
 
 static bool parse_new_node(struct plan_reader *r, yajl_val value, struct quo_node_info *ret)
 {
     if (!YAJL_IS_OBJECT(value))
-        return REFUSE(r, "A node that comes must be an object with name, host and port.");
+        return REFUSE(r, "A new node must be an object with name, host and port.");
     for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
         if (!parse_node_field(r, YAJL_GET_OBJECT(value)->keys[i], YAJL_GET_OBJECT(value)->values[i],
                               ret))
             return false;
     }
     if (ret->name[0] == '\0' || ret->host[0] == '\0' || ret->port == 0)
-        return REFUSE(r, "A node that comes needs a name, a host and a port.");
+        return REFUSE(r, "A %s needs a name, a host and a port.", r->subject);
     return quo_host_fault(ret->host) == NULL ||
-           REFUSE(r, "Of a node that comes the %s.", quo_host_fault(ret->host));
+           REFUSE(r, "A %s's %s.", r->subject, quo_host_fault(ret->host));
 }
 
 /* Adds a change to the plan. Returns NULL with the problem if there are too many. */
@@ -110,13 +112,17 @@ static struct quo_plan_change *append_change(struct plan_reader *r, enum quo_pla
     }
     struct quo_plan_change *change = &r->spec->changes[r->spec->count++];
     change->type = type;
+    r->subject = type == QUO_PLAN_ADD_PROXY || type == QUO_PLAN_REMOVE_PROXY ? "proxy" : "node";
     return change;
 }
 
 static bool parse_address(struct plan_reader *r, yajl_val value, struct quo_plan_change *change)
 {
+    yajl_val host = yajl_tree_get(value, (const char *[]){"host", NULL}, yajl_t_any);
+    yajl_val port = yajl_tree_get(value, (const char *[]){"port", NULL}, yajl_t_any);
+
     memcpy(change->node.name, change->name, sizeof change->name);
-    if (!YAJL_IS_OBJECT(value) || YAJL_GET_OBJECT(value)->len != 2)
+    if (!YAJL_IS_OBJECT(value) || YAJL_GET_OBJECT(value)->len != 2 || host == NULL || port == NULL)
         return REFUSE(r, "An address must be an object with only host and port.");
     return parse_new_node(r, value, &change->node);
 }
@@ -129,7 +135,8 @@ static bool parse_node_change(struct plan_reader *r, enum quo_plan_change_type t
     if (change == NULL)
         return false;
     if (strlen(name) >= sizeof change->name)
-        return REFUSE(r, "%s is too long for the name of a node.", QUO_QUOTE(quo_slice_of(name)));
+        return REFUSE(r, "%s is too long for the name of a %s.", QUO_QUOTE(quo_slice_of(name)),
+                      r->subject);
     memcpy(change->name, name, strlen(name) + 1);
     if (type == QUO_PLAN_REPLACE)
         return parse_new_node(r, value, &change->node);
@@ -387,7 +394,7 @@ static bool parse_plan_object(struct plan_reader *r, yajl_val document)
 bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
                          struct quo_problem *problem)
 {
-    struct plan_reader r = {ret, problem};
+    struct plan_reader r = {.spec = ret, .problem = problem};
     const struct quo_slice json = quo_json_strip_bom(body);
     char text[QUO_PLAN_BODY_MAX + 1], why[200];
 

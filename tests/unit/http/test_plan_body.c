@@ -62,3 +62,15 @@ TEST(all_nodes_have_room_in_one_plan)
     assert_true(quo_plan_body_parse(quo_slice_of(body), &spec, &problem));
     assert_int_equal(spec.count, QUO_NODES_MAX);
 }
+
+TEST(a_bad_address_is_refused_as_that_of_a_node_or_a_proxy)
+{
+    expect_refused("{\"add_proxies\": {\"p\": {\"host\": \"h\", \"port\": 0}}}", "port of a proxy");
+    expect_refused("{\"add_proxies\": {\"p\": {\"host\": 1, \"port\": 1}}}", "host of a proxy");
+    expect_refused("{\"add_proxies\": {\"p\": {\"host\": \"h:1\", \"port\": 1}}}",
+                   "A proxy's host must be without its port");
+    expect_refused("{\"add_proxies\": {\"p\": {\"host\": \"h\", \"weight\": 1}}}",
+                   "only host and port");
+    expect_refused("{\"add_proxies\": {\"p\": \"h:1\"}}", "only host and port");
+    expect_refused("{\"addresses\": {\"n\": {\"host\": \"h\", \"port\": 0}}}", "port of a node");
+}
