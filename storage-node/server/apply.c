@@ -298,12 +298,15 @@ static void promise(struct quo_server *server, const struct quo_data_request *re
     quo_reply_after(server, request, &waiter, holder, true);
 }
 
-/* Returns whether so many replicas are gone for good that no proposer can succeed under this entry.
- * If the namespace grows, this node may not know its quorums yet. */
-static bool has_lost_quorum(const struct quo_entry *entry, const struct quo_namespace *ns)
+bool quo_apply_repairs_lost_quorum(const struct quo_server *server,
+                                   const struct quo_data_request *request)
 {
+    const struct quo_entry *entry = &request->entry;
+    const struct quo_namespace *ns = request->ns;
     uint8_t survivors = 0;
-    if (entry->state != QUO_ENTRY_GONE || quo_entry_count_holders(entry, ns) != ns->n)
+    /* If the namespace grows, this node may not know its quorums yet. */
+    if (entry->state != QUO_ENTRY_GONE || quo_entry_count_holders(entry, ns) != ns->n ||
+        !quo_request_is_from_node(server, request->peer))
         return false;
     for (uint8_t i = 0; i < entry->n && i < ns->n; i++)
         survivors += quo_entry_is_voter(entry, entry->replicas[i]);
@@ -326,8 +329,8 @@ static struct quo_held show_bounds(const struct quo_server *server,
         quo_request_is_from_node(server, request->peer))
         view->floor = QUO_VERSION_NONE;
     /* [G8] Nobody could settle a key whose copy is refused, so the move would never end. */
-    if (request->op == QUO_OP_ACC && has_lost_quorum(&request->entry, request->ns) &&
-        quo_request_is_from_node(server, request->peer) && !QUO_MUTANT(PROMISE_OUTLIVES_QUORUM))
+    if ((request->op == QUO_OP_ACC || (request->op == QUO_OP_STORE && request->copy)) &&
+        quo_apply_repairs_lost_quorum(server, request) && !QUO_MUTANT(PROMISE_OUTLIVES_QUORUM))
         *view = quo_replica_nonvoting_view(view);
     /* Of a removed namespace everything may go. */
     if (request->op == QUO_OP_DROP && quo_namespace_is_removed(request->ns))

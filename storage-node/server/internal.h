@@ -475,6 +475,10 @@ void quo_write_resume(struct quo_server *server, const struct quo_data_request *
  */
 void quo_apply(struct quo_server *server, const struct quo_data_request *request,
                const struct quo_held *held);
+/* [G8] Returns whether a node sent this request, and so many replicas are gone for good that no
+ * proposer can succeed under its entry. */
+bool quo_apply_repairs_lost_quorum(const struct quo_server *server,
+                                   const struct quo_data_request *request);
 /* Puts what the verdict changes into the group that gathers and into the overlay. Returns the new
  * entry of the overlay; NULL when out of memory, with nothing changed. */
 struct quo_unsynced *quo_apply_append(struct quo_server *server,

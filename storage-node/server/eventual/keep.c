@@ -22,9 +22,10 @@ static enum quo_status keep_replaced(struct quo_server *server,
         return status;
     const struct quo_slice record = held->older != NULL ? pinned.bytes : held->found->record.bytes;
     struct quo_group *group;
-    /* A replica without a vote can have nothing released, so waiting for room would never end. */
+    /* Without a vote or a quorum nothing can be released, so waiting for room would never end. */
     if (!quo_displaced_keep(server, request, record, &group) &&
-        !server->partitions[request->partition].has_forgotten)
+        !server->partitions[request->partition].has_forgotten &&
+        !quo_apply_repairs_lost_quorum(server, request))
         status = QUO_BUSY;
     quo_pinned_release(server, &pinned);
     return status;

@@ -451,47 +451,74 @@ TEST(a_replica_that_came_counts_soon)
     }
 }
 
-/* Two of three replicas are left. One has a record, and the other a promise above it. */
-static bool copy_passes_promise(uint8_t rs, uint8_t ws)
+static void start_with_quorums(struct cluster *c, uint8_t rs, uint8_t ws)
+{
+    cluster_prepare(c, 12);
+    for (uint32_t i = 0; i < c->map->namespace_count; i++) {
+        c->map->namespaces[i].rs = rs;
+        c->map->namespaces[i].ws = ws;
+    }
+    cluster_open(c);
+}
+
+/* Two of three replicas are left, and get the time to become equal. */
+static void give_up_leaver(struct cluster *c)
+{
+    cluster_run(c, SECOND_US);
+    assert_int_equal(c->refusals, 0);
+    node_close(&c->nodes[LEAVER]);
+    moves_publish(c, QUO_ENTRY_GONE);
+    moves_tell_all(c);
+    link_set(c, 0, 1, true);
+    link_set(c, 1, 0, true);
+    link_both(c, 0, true);
+    link_both(c, 1, true);
+    cluster_run(c, 2 * MINUTE_US);
+}
+
+static uint32_t count_copies_past_promises(uint8_t rs, uint8_t ws)
 {
     struct cluster c;
-    cluster_prepare(&c, 12);
-    for (uint32_t i = 0; i < c.map->namespace_count; i++) {
-        c.map->namespaces[i].rs = rs;
-        c.map->namespaces[i].ws = ws;
-    }
-    cluster_open(&c);
-    client_acc(&c, 0, MOVED, NS_CAS, "k", 1, quo_slice_of("v"));
-    client_prep(&c, 1, MOVED, NS_CAS, "k", 2);
-    cluster_run(&c, SECOND_US);
-    assert_int_equal(c.refusals, 0);
-    node_close(&c.nodes[LEAVER]);
-    moves_publish(&c, QUO_ENTRY_GONE);
-    moves_tell_all(&c);
+    start_with_quorums(&c, rs, ws);
+    client_acc(&c, 0, MOVED, NS_CAS, "strong", 1, quo_slice_of("v"));
+    client_put(&c, 0, MOVED, NS_MIXED, "eventual", 1, quo_slice_of("v"));
+    client_prep(&c, 1, MOVED, NS_CAS, "strong", 2);
+    client_prep(&c, 1, MOVED, NS_MIXED, "eventual", 2);
+    client_prep(&c, 1, MOVED, NS_CAS, "proposed", 2);
+    give_up_leaver(&c);
+    const uint32_t copies = contents_of(&c.nodes[1]).records;
 
     /* A proxy's proposal never passes. */
-    client_acc(&c, 1, MOVED, NS_CAS, "k", 1, quo_slice_of("v"));
+    client_acc(&c, 1, MOVED, NS_CAS, "proposed", 1, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
-    assert_int_equal(contents_of(&c.nodes[1]).records, 0);
-
-    link_set(&c, 0, 1, true);
-    link_set(&c, 1, 0, true);
-    link_both(&c, 0, true);
-    link_both(&c, 1, true);
-    cluster_run(&c, 2 * MINUTE_US);
-    const bool ret = contents_of(&c.nodes[1]).records == 1;
+    assert_int_equal(contents_of(&c.nodes[1]).records, copies);
     cluster_stop(&c);
-    return ret;
+    return copies;
 }
 
 static bool promises_end_with_either_quorum(void)
 {
-    return copy_passes_promise(1, 3) && copy_passes_promise(3, 1);
+    return count_copies_past_promises(1, 3) == 2 && count_copies_past_promises(3, 1) == 2;
 }
 
 static bool promises_bind_while_a_quorum_is_left(void)
 {
-    return !copy_passes_promise(2, 2);
+    return count_copies_past_promises(2, 2) == 0;
+}
+
+TEST(a_copy_waits_for_room_among_displaced_writes_only_while_a_quorum_is_left)
+{
+    for (uint8_t ws = 2; ws <= 3; ws++) {
+        struct cluster c;
+        start_with_quorums(&c, 2, ws);
+        client_put(&c, 1, MOVED, NS_MIXED, "k", 1, quo_slice_of("old"));
+        client_acc(&c, 0, MOVED, NS_MIXED, "k", 2, quo_slice_of("new"));
+        c.nodes[1].server->displaced.memory = QUO_DISPLACED_MEMORY_MAX;
+        give_up_leaver(&c);
+        assert_int_equal(contents_of(&c.nodes[0]).digest == contents_of(&c.nodes[1]).digest,
+                         ws == 3);
+        cluster_stop(&c);
+    }
 }
 
 static const struct {
