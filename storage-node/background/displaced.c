@@ -149,7 +149,7 @@ static void settle_due_writes(struct quo_server *server)
     const uint64_t now_us = quo_mono_us(server->env);
     if (now_us >= server->background->displaced.until_us)
         server->background->displaced.asked = 0;
-    while (next_request_us(server) <= now_us) {
+    while (server->displaced.first != NULL && next_request_us(server) <= now_us) {
         struct quo_displaced *write = server->displaced.first;
         quo_displaced_schedule(server, write, false);
         settle_or_drop(server, write);
