@@ -89,7 +89,9 @@ class OnCall(unittest.TestCase):
         status, said = self.type(*words, "--yes", "--no-wait", status=None)
         if status == 0:
             del self.spares[:count]
-            wait_until(lambda: self.get()["epoch"] > epoch, 30, "the proxy has the new map")
+            # A plan's number is its map's epoch, and a cluster's first plan takes two maps.
+            least = max([epoch + 1, *map(int, re.findall(r"quorate cancel (\d+)", said))])
+            wait_until(lambda: self.get()["epoch"] >= least, 30, "the proxy has the new map")
             if "--proxy" in words:  # The epoch may have been raised by a step of a plan.
                 wait_until(lambda: command not in str(self.get()["troubles"]), 30, "it has left")
         else:
