@@ -6,6 +6,7 @@ import json
 import re
 import select
 import socket
+import statistics
 import unittest
 from typing import Any
 
@@ -56,9 +57,13 @@ class ManyNodes(ClusterTest):
                    for way in ("in", "out"))
 
     def test_each_node_is_asked_only_for_its_share_of_a_page(self) -> None:
-        before = self.count_scanned()
-        self.assertEqual(self.list_keys(f"limit=100&after={KEYS[99]}"), KEYS[100:200])
-        self.assertLess(self.count_scanned() - before, self.records_max)
+        def count_page(first: int) -> float:
+            before = self.count_scanned()
+            self.assertEqual(self.list_keys(f"limit=100&after={KEYS[first - 1]}"),
+                             KEYS[first:first + 100])
+            return self.count_scanned() - before
+        # By chance a node can hold more than its share of a page, which takes a second round.
+        self.assertLess(statistics.median(map(count_page, range(100, 600, 100))), self.records_max)
 
     def test_each_node_gets_only_its_own_cursor(self) -> None:
         position = self.client.request("GET", "/v1/changes/bank?since=now").json["position"]
