@@ -13,7 +13,7 @@ FIFTH = "7f2dc95"  # 0.2.0
 SIXTH = "65c06d0"  # 0.3.0
 SEVENTH = "c35f6f0"  # 0.4.0
 EIGHTH = "d7d6891"  # 0.4.1
-NINTH = "74c473d"  # 0.5.0
+NINTH = "02873f1"  # 0.5.0
 PROGRAMS = ("quorate-node", "quorate-proxy")
 
 
