@@ -224,9 +224,13 @@ static int await_end(const struct quo_program *program, const sigset_t *signals)
     return received;
 }
 
-/* Operators know a proxy by its machine and port, because most proxies have no name in the map. */
-static void prepare_traffic(unsigned port)
+/* Operators know a proxy by its machine and port, because most proxies have no name in the map. A
+ * port that other machines can reach is preferred. */
+static void prepare_traffic(struct quo_proxy_ports ports)
 {
+    const bool is_only_https_public = quo_listeners_are_public(&common.tls_listeners[0]) &&
+                                      !quo_listeners_are_public(&common.listeners[0]);
+    const unsigned port = ports.plain == 0 || is_only_https_public ? ports.secure : ports.plain;
     struct quo_traffic *traffic = &common.shared.traffic;
     char host[100] = "";
 
@@ -266,7 +270,7 @@ int main(int argc, char **argv)
     common.shared.bodies_max = settings->bodies_max << 20;
     raise_descriptors();
     ports = quo_proxy_listen(&common);
-    prepare_traffic(ports.plain != 0 ? ports.plain : ports.secure);
+    prepare_traffic(ports);
     look_for_readers(&program);
     if (common.access != NULL || settings->etcd_user[0] != '\0')
         quo_program_keep_memory_private();

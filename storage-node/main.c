@@ -62,6 +62,7 @@ static struct node {
     struct quo_peers *peers; /* the other nodes */
     struct quo_server *server;
     struct quo_admin *admin; /* NULL: not served */
+    struct quo_text metrics; /* as a proxy last got them */
     struct quo_mark mark;    /* as it was at the start */
     bool marked;             /* it names this boot */
     struct quo_voting_log voting_log;
@@ -365,6 +366,35 @@ static void make_peers(void)
         quo_fail("out of memory");
 }
 
+static struct quo_admin_options make_admin_options(void)
+{
+    return (struct quo_admin_options){
+        .build = QUO_BUILD,
+        .loop = node.loop,
+        .server = node.server,
+        .map = node.map,
+        .replica = node.identity.replica,
+        .peers = node.peers,
+        .net = quo_acceptor_stats(node.acceptor),
+        .open = node.open,
+        .was_removed = &node.was_removed,
+        .links = node.links,
+        .engine_metrics = quo_node_write_engine_metrics,
+        .engine_failure = quo_node_engine_last_error,
+        .engine_advice = quo_node_write_engine_advice,
+    };
+}
+
+/* Proxies get the metrics even if the node has no admin port. */
+static struct quo_slice render_metrics(void)
+{
+    const struct quo_admin_options options = make_admin_options();
+
+    quo_text_free(&node.metrics);
+    quo_admin_metrics(&options, &node.metrics);
+    return quo_slice(node.metrics.data, node.metrics.failed ? 0 : node.metrics.size);
+}
+
 static void make_server(bool new_replicas)
 {
     char why[WHY_MAX];
@@ -378,6 +408,7 @@ static void make_server(bool new_replicas)
         .replica = node.identity.replica,
         .build = QUO_BUILD,
         .fill_program_gauges = fill_program_gauges,
+        .render_metrics = render_metrics,
         .map = node.map,
         .fixed_replicas = true,
         .new_replicas = new_replicas,
@@ -423,21 +454,7 @@ static void read_admin_certificate(void)
 
 static void make_admin(void)
 {
-    struct quo_admin_options options = {
-        .build = QUO_BUILD,
-        .loop = node.loop,
-        .server = node.server,
-        .map = node.map,
-        .replica = node.identity.replica,
-        .peers = node.peers,
-        .net = quo_acceptor_stats(node.acceptor),
-        .open = node.open,
-        .was_removed = &node.was_removed,
-        .links = node.links,
-        .engine_metrics = quo_node_write_engine_metrics,
-        .engine_failure = quo_node_engine_last_error,
-        .engine_advice = quo_node_write_engine_advice,
-    };
+    struct quo_admin_options options = make_admin_options();
     uint16_t port;
 
     if (settings->admin_port == 0)
@@ -799,6 +816,7 @@ static void stop(void)
     quo_map_keeper_close(&node.keeper);
     quo_admin_free(node.admin);
     quo_server_free(node.server);
+    quo_text_free(&node.metrics);
     node.store->ops->close(node.store);
     quo_map_free(node.map);
     quo_map_snapshot_release(node.snapshot);

@@ -2802,6 +2802,64 @@ paths:
         '204': {$ref: '#/components/responses/Options'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
 
+  /metrics/nodes/{node}:
+    parameters:
+      - name: node
+        in: path
+        required: true
+        description: The node's name, or `_local` for the one that has this proxy's host in the cluster map.
+        schema: {type: string}
+      - $ref: '#/components/parameters/ClusterTimeout'
+      - $ref: '#/components/parameters/RequestId'
+    get:
+      tags: [operation]
+      operationId: getNodeMetrics
+      summary: A storage node's metrics for Prometheus
+      description: |
+        The proxy fetches them for each request. It answers 503 if the node does not send them, so that Prometheus
+        sees the node as down.
+      responses:
+        '200':
+          description: The text exposition format, version 0.0.4.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            text/plain:
+              schema: {type: string}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    head:
+      tags: [operation]
+      operationId: headNodeMetrics
+      summary: Headers of GET
+      description: Answers with the status and the headers that GET would, and without a body.
+      responses:
+        '200': {$ref: '#/components/responses/HeadersOfGet'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    options:
+      tags: [operation]
+      operationId: optionsNodeMetrics
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
   /v1/cluster:
     parameters:
       - $ref: '#/components/parameters/ClusterTimeout'
@@ -3228,7 +3286,8 @@ paths:
       operationId: revokeToken
       summary: Revokes a token for good
       description: |
-        The sender needs the right `grant`, and all rights of the token. Repeating the request is harmless.
+        The sender needs the right `grant`, and all rights of the token. Repeating the request is harmless. A token
+        that `quorate join` keeps in the access file gets `token-refused`.
       responses:
         '200': {$ref: '#/components/responses/TokensChanged'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -5464,7 +5523,7 @@ components:
         application/problem+json:
           schema: {$ref: '#/components/schemas/Problem'}
     NotFound:
-      description: There is no such namespace (`namespace-not-found`) or no such path (`not-found`).
+      description: There is no such namespace (`namespace-not-found`), node (`node-unknown`) or path (`not-found`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}

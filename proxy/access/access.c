@@ -3,6 +3,10 @@
 #include "proxy/access/issued.h"
 #include "quorate/testpoints.h"
 
+/* deploy/operator/joining/own_settings.py writes these identities. */
+#define MACHINE_IDENTITY "quorate-machine"
+#define BACKUP_IDENTITY "quorate-backup"
+
 const char *quo_refusal_name(enum quo_refusal refusal)
 {
     static const char *const names[QUO_REFUSAL_COUNT] = {
@@ -42,6 +46,23 @@ const struct quo_access_identity *quo_access_find_in_file(const struct quo_acces
         quo_access_search_hashes(access->tokens, access->token_count, sizeof *token, sha256);
 
     return token != NULL ? token->of : NULL;
+}
+
+bool quo_access_is_joined(const struct quo_access *access)
+{
+    for (uint32_t i = 0; access != NULL && i < access->identity_count; i++) {
+        if (strcmp(access->identities[i].name, MACHINE_IDENTITY) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool quo_access_is_machine_token(const struct quo_access *access, const uint8_t *sha256)
+{
+    const struct quo_access_identity *who = quo_access_find_in_file(access, sha256);
+
+    return who != NULL && quo_access_is_joined(access) &&
+           (strcmp(who->name, MACHINE_IDENTITY) == 0 || strcmp(who->name, BACKUP_IDENTITY) == 0);
 }
 
 static const struct quo_access_identity *

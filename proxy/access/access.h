@@ -102,6 +102,11 @@ const void *quo_access_search_hashes(const void *items, uint32_t count, size_t s
 const struct quo_access_identity *quo_access_find_in_file(const struct quo_access *access,
                                                           const uint8_t *sha256);
 
+/* Returns whether `quorate join` maintains this file, which may be NULL. */
+bool quo_access_is_joined(const struct quo_access *access);
+/* Returns whether it has put this token there, for the machines' own use. */
+bool quo_access_is_machine_token(const struct quo_access *access, const uint8_t *sha256);
+
 /* Identifies the client by its token if it has one, or else by its certificate. An unknown token or
  * an untrusted certificate is refused, never treated as anonymous. A trusted certificate without an
  * identity is anonymous, because clients send theirs to any server that asks. Returns NONE with

@@ -1,5 +1,5 @@
-/* Answers DEBT with what this node still has to deliver, compare and collect, and GAUGE with its
- * measurements. Its task also serves traffic.c and slow_disk.c. */
+/* Answers DEBT with what this node still has to deliver, compare and collect, and GAUGE and
+ * SCRAPE with its measurements. Its task also serves traffic.c and slow_disk.c. */
 #include "quorate/gauge.h"
 #include "storage-node/background/internal.h"
 
@@ -204,9 +204,25 @@ static void handle_gauge_request(struct quo_server *server, uint64_t peer, uint6
     quo_send_gauges(server->transport, peer, id, &answer);
 }
 
+static void handle_scrape_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                  struct quo_slice body)
+{
+    struct quo_msg_scrape asked;
+
+    if (quo_msg_scrape_decode(body, &asked) != QUO_OK || server->render_metrics == NULL) {
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+        return;
+    }
+    struct quo_msg_scraped answer = {server->render_metrics()};
+    if (answer.text.len > QUO_MIN(asked.bytes_max, QUO_NODE_METRICS_MAX))
+        answer.text.len = 0;
+    quo_send_scraped(server->transport, peer, id, &answer);
+}
+
 static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_DEBT, handle_repair_debt_request},
     {QUO_MESSAGE_GAUGE, handle_gauge_request},
+    {QUO_MESSAGE_SCRAPE, handle_scrape_request},
     {QUO_MESSAGE_TRAFFIC, quo_traffic_reports_handle_request},
     {0, NULL},
 };

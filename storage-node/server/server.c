@@ -128,6 +128,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
     server->replica = options->replica;
     server->build = options->build;
     server->fill_program_gauges = options->fill_program_gauges;
+    server->render_metrics = options->render_metrics;
     server->fixed_replicas = options->fixed_replicas;
     server->may_take_replicas =
         options->new_replicas && options->mark != NULL && options->mesh != NULL;

@@ -46,6 +46,8 @@ struct quo_server_options {
     const struct quo_map *map; /* to adopt at start; borrowed for the call */
     /* Sets the gauges (gauge.h) that only the program around the server knows. May be NULL. */
     void (*fill_program_gauges)(uint64_t *gauges);
+    /* Returns all metrics, borrowed until the next call; empty when out of memory. May be NULL. */
+    struct quo_slice (*render_metrics)(void);
     /* Nobody moves partitions: whatever names other replicas for one, the map or a request, comes
      * from a file that was changed by hand, and is refused whatever its epoch. */
     bool fixed_replicas;

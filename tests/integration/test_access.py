@@ -32,7 +32,7 @@ OPENING = '{ name = "anyone"; write = "*"; watch = true; }'
 NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social",
               "changes": "default"}
 PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation",
-              "sha256": 64 * "0"}
+              "sha256": 64 * "0", "node": "node-1"}
 BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}', "/v1/cluster/tokens": b"identities = ();",
           "/v1/batch": b"", "/v1/sessions:merge": b"",
           "/v1/counters/{ns}/{key}:add": b'{"by":1}',
@@ -135,7 +135,7 @@ def who_may(method, template, guarded):
         return set(TOKENS) - {"gone", "watcher", "granter"}
     if template.startswith("/v1/cluster/tokens"):
         return {"granter"}
-    if template == "/metrics" or template.startswith("/v1/cluster"):
+    if template.startswith(("/metrics", "/v1/cluster")):
         return {"watcher"} if reads else {"operator"}
     return {"reader", "writer"} if reads else {"writer"}
 

@@ -63,7 +63,8 @@ class Described(ClusterTest):
     def fill(self, template, namespace, key):
         """The path of a template."""
         values = {"ns": namespace, "key": urllib.parse.quote(key, safe=""), "id": "0" * 48,
-                  "element": "a", "slug": "timeout", "relation": "operation", "sha256": "0" * 64}
+                  "element": "a", "slug": "timeout", "relation": "operation", "sha256": "0" * 64,
+                  "node": "node-1"}
         return template.format(**values)
 
     def paths(self, word, key):

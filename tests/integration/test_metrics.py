@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
+from client import Answer
 from cluster import ROOT, TIMEOUT_MS, ClusterTest, wait_until
 from test_http import parse_metrics
 
@@ -230,6 +231,21 @@ class Metrics(ClusterTest):
         wait_until(lambda: sum(sum(find(node, "quorate_node_hints", third))
                                for node in self.cluster.nodes[:2]) > 0, 10, "hints are kept")
         third.start()
+
+    def test_a_proxy_passes_on_those_of_a_node_that_runs(self) -> None:
+        def ask(name: str) -> Answer:
+            return self.client.request("GET", f"/metrics/nodes/{name}")
+        for node in self.cluster.nodes:
+            wait_until(lambda: ask(node.name).status == 200, 30, "the proxy is connected")
+            direct, passed = (parse_metrics(page.decode())["quorate_node_connected"].keys()
+                              for page in (node.get("/metrics")[2], ask(node.name).body))
+            self.assertEqual(passed, direct)
+        # All three nodes have the proxy's host.
+        self.assertEqual([ask(name).status for name in ("node-9", "_local")], [404, 404])
+        node.terminate()
+        self.assertEqual(ask(node.name).status, 503)
+        node.start()
+        self.cluster.wait_for_links()
 
     def test_the_disk_is_told(self):
         samples = parse_metrics(self.cluster.nodes[0].get("/metrics")[2].decode())

@@ -86,7 +86,7 @@ class Tenants(AccessTest):
     def requests_of(self, method, template, parameters, namespace, known):
         """Yields targets and headers: one plain request, and one for each value of a parameter."""
         def path(operation_id):
-            values = {"ns": namespace, "key": "k", "element": "e", "slug": "forbidden",
+            values = {"ns": namespace, "key": "k", "element": "e", "slug": "forbidden", "node": "n",
                       "relation": "operation", "id": operation_id, "sha256": "0" * 64}
             return re.sub(r"{(\w+)}", lambda match: values[match[1]], template)
 

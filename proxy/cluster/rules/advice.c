@@ -160,9 +160,20 @@ static void advise_recovery(struct incident *in)
         snprintf(spares + strlen(spares), sizeof spares - strlen(spares), "%s NEW%u=HOST:PORT",
                  skips ? " ..." : "", skips ? in->spares : i);
     }
-    SET_STEP(in, QUO_ADVICE_REQUEST, "quorate recover%s%s%s", len < sizeof names ? names : "",
+    SET_STEP(in, QUO_ADVICE_REQUEST, "%squorate recover%s%s%s",
+ in->facts->is_joined && in->spares > 0 ? "start a new machine for each with quorate join --replace NODE, and if that fails: " : "", len < sizeof names ? names : "",
              spares,
              spec->accept_loss ? " --accept-loss. It says what may be lost before it asks" : "");
+}
+
+static void advise_replacement(struct incident *in)
+{
+    if (in->facts->is_joined)
+        SET_STEP(in, QUO_ADVICE_REQUEST,
+                 "run quorate join --replace %s <cluster.secret on a new machine, or give its "
+                 "container an empty volume", in->lost->name);
+    else
+        SET_STEP(in, QUO_ADVICE_REQUEST, "quorate replace %s NEW=HOST:PORT", in->lost->name);
 }
 
 static void advise_on_silent_nodes(struct incident *in)
@@ -183,7 +194,7 @@ static void advise_on_silent_nodes(struct incident *in)
     else if (draft->next->epoch == in->map->epoch)
         SET_STEP(in, QUO_ADVICE_WAIT, "let plan %u finish", (unsigned)in->map->plan.id);
     else if (in->spares == 1 && !draft->request.accept_loss && !in->needs_destruction)
-        SET_STEP(in, QUO_ADVICE_REQUEST, "quorate replace %s NEW=HOST:PORT", in->lost->name);
+        advise_replacement(in);
     else
         advise_recovery(in);
 }

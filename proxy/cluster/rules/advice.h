@@ -14,7 +14,7 @@ enum quo_advice_step {
     QUO_ADVICE_REQUEST,  /* The request gives up the silent nodes. */
 };
 
-#define QUO_REMEDY_MAX 280u
+#define QUO_REMEDY_MAX 352u
 
 struct quo_advice {
     enum quo_advice_step step;

@@ -21,6 +21,7 @@ struct quo_node_facts {
 struct quo_cluster_facts {
     uint32_t epoch;         /* The proxy serves and advises by the map of this epoch. */
     bool is_state_external; /* A service such as etcd keeps the cluster's state. */
+    bool is_joined;         /* Its machines are set up by quorate join, and not by hand. */
     const char *obstacle;   /* What to do before this proxy can change any map, or NULL. */
     uint32_t count;
     struct quo_node_facts nodes[QUO_NODES_MAX + QUO_PLAN_CHANGES_MAX];

@@ -141,6 +141,7 @@ static bool fill_advice(const struct quo_http *http, struct quo_overview *ret)
         if (facts.nodes[i].is_damaged)
             ret->nodes[i].unsound_peer = quo_judge_emptying(map, &facts, facts.nodes[i].replica);
     }
+    ret->is_joined = facts.is_joined;
     ret->fragile = quo_judge_stop(map, &facts);
     const bool has_advice = quo_http_advise(map, &facts, &ret->advice);
     ret->takes_plans = map->plan.id == 0 && ret->advice.silent == 0 && facts.obstacle == NULL &&

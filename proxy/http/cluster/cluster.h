@@ -150,6 +150,7 @@ struct quo_overview {
     uint32_t fragile;  /* The result of quo_judge_stop. */
     bool takes_plans;  /* No plan runs, all nodes answer, and the map can be changed. */
     uint32_t refusing; /* The partitions whose nodes refuse our map. */
+    bool is_joined;    /* As in struct quo_cluster_facts. */
     bool is_alone;     /* No node was ever reached. */
     struct quo_node_view nodes[QUO_NODES_MAX]; /* By index in the map. */
     const struct quo_node_debt *debts;         /* From the nodes that were asked. */

@@ -9,6 +9,7 @@
  * about half of that to try again. */
 #define EXPIRY_TOLD_SHARE 6u
 #define EXPIRY_TOLD_S (UINT64_C(14) * 86400)
+#define JOIN_AGAIN "If a machine lacks the newest cluster file, have it join with that."
 #define WHO_MAX (QUO_TRAFFIC_TEXT_MAX + sizeof "Proxy ")
 
 /* Returns a proxy that should agree with `one` and does not, or NULL. Earlier releases report 0. */
@@ -30,8 +31,9 @@ static const struct quo_proxy_report *find_differing_proxy(const struct quo_prox
 
 /* None of these forbids a stop, because restarting the proxies one by one is how they end. */
 static void add_difference_troubles(struct quo_troubles *troubles,
-                                    const struct quo_proxy_report *proxies, uint32_t count)
+                                    const struct quo_proxy_report *proxies, uint32_t count, bool is_joined)
 {
+    const char *join_first = is_joined ? JOIN_AGAIN " Otherwise you have edited one. " : "";
     const struct quo_proxy_report *other;
     bool are_files_told = false;
 
@@ -50,8 +52,8 @@ static void add_difference_troubles(struct quo_troubles *troubles,
             quo_troubles_add_safe_to_stop(
                 troubles,
                 "Proxies %s and %s use different access files, so a removed token may still work. "
-                "Give them the same file and reload them, or set access_group if it is intended.",
-                one->label, other->label);
+                "%sGive them the same file and reload them, or set access_group if it is intended.",
+                one->label, other->label, join_first);
         }
     }
     other = find_differing_proxy(proxies, count, proxies, QUO_FACT_SESSION_KEY);
@@ -59,8 +61,7 @@ static void add_difference_troubles(struct quo_troubles *troubles,
         quo_troubles_add_safe_to_stop(
             troubles,
             "Proxies %s and %s have different session keys, so each refuses the other's sessions. "
-            "Give all proxies the same session_key, and restart those that had another.",
-            proxies->label, other->label);
+            "%s", proxies->label, other->label, is_joined ? JOIN_AGAIN : "Give all proxies the same session_key, and restart those that had another.");
 }
 
 /* A process would not start with a file that it cannot reload, so nothing should be stopped. */
@@ -94,19 +95,20 @@ static void add_reload_troubles(struct quo_troubles *troubles, const char *who, 
 
 /* Open links outlive their certificates, but a process that restarts could open no new ones. */
 static void add_expiry_trouble(struct quo_troubles *troubles, const char *who, bool is_for_links,
-                               uint64_t end_s, uint64_t lifetime_s, uint64_t now_s)
+                               uint64_t end_s, uint64_t lifetime_s, const struct quo_overview *overview)
 {
+    const uint64_t now_s = overview->wall_s;
     const bool has_expired = end_s <= now_s;
     char span[QUO_AMOUNT_TEXT_MAX], text[QUO_TROUBLE_MAX];
 
     if (end_s == 0 || end_s > now_s + QUO_MIN(EXPIRY_TOLD_S, lifetime_s / EXPIRY_TOLD_SHARE))
         return;
     snprintf(text, sizeof text,
-             "%s has a certificate for %s that %s %s%s. Renew it and reload, as "
-             "deploy/docs/tls.md says.",
+             "%s has a certificate for %s that %s %s%s. %s",
              who, is_for_links ? "links" : "HTTPS", has_expired ? "expired" : "expires in",
              quo_format_duration(has_expired ? now_s - end_s : end_s - now_s, span),
-             has_expired ? " ago" : "");
+             has_expired ? " ago" : "",
+ overview->is_joined ? "Run quorate renew on its machine, or restart its container. For a certificate of your own, see deploy/docs/tls.md." : "Renew it and reload, as deploy/docs/tls.md says.");
     troubles->fails |= has_expired && !is_for_links;
     if (has_expired)
         quo_troubles_add(troubles, "%s", text);
@@ -149,11 +151,11 @@ void quo_troubles_add_for_security(struct quo_troubles *troubles,
             quo_troubles_add_safe_to_stop(troubles, "%s %s", who, token_trouble);
         add_reload_troubles(troubles, who, values[QUO_FACT_NOT_RELOADED]);
         add_expiry_trouble(troubles, who, false, values[QUO_FACT_HTTPS_END_S],
-                           values[QUO_FACT_HTTPS_LIFE_S], overview->wall_s);
+                           values[QUO_FACT_HTTPS_LIFE_S], overview);
         add_expiry_trouble(troubles, who, true, values[QUO_FACT_LINKS_END_S],
-                           values[QUO_FACT_LINKS_LIFE_S], overview->wall_s);
+                           values[QUO_FACT_LINKS_LIFE_S], overview);
     }
-    add_difference_troubles(troubles, proxies, count);
+    add_difference_troubles(troubles, proxies, count, overview->is_joined);
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         const uint64_t *gauges = overview->nodes[i].gauges;
         const char *name = overview->map->nodes[i].name;
@@ -162,6 +164,6 @@ void quo_troubles_add_for_security(struct quo_troubles *troubles,
             continue;
         add_reload_troubles(troubles, name, gauges[QUO_GAUGE_NOT_RELOADED]);
         add_expiry_trouble(troubles, name, true, gauges[QUO_GAUGE_LINKS_END_S],
-                           gauges[QUO_GAUGE_LINKS_LIFE_S], overview->wall_s);
+                           gauges[QUO_GAUGE_LINKS_LIFE_S], overview);
     }
 }

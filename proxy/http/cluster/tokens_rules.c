@@ -87,6 +87,13 @@ bool quo_tokens_revoke(struct quo_tokens_change *change, struct quo_slice hash,
         if (holders[i] != NULL && !quo_identity_covers(change->who, holders[i]))
             return refuse_for_superior(change->who, holders[i], problem);
     }
+    if (quo_access_is_machine_token(change->file, token->sha256)) {
+        quo_problem_set(problem, QUO_PROBLEM_TOKEN_REFUSED,
+                        "The machines use this token, and would be locked out.");
+        problem->title = "The token cannot be revoked";
+        problem->advice = "Replace it with quorate rotate, whose last round also revokes it.";
+        return false;
+    }
     quo_text_append(&change->lines, token->line.data,
                     (size_t)(token->rights.data - token->line.data));
     quo_text_add(&change->lines, "\n");

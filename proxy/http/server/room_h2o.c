@@ -91,7 +91,8 @@ bool quo_room_may_serve_request(const struct quo_connection *connection, struct 
     if (!connection->is_extra)
         return true;
     route = quo_route_find(target).route;
-    return route == QUO_ROUTE_LIVE || route == QUO_ROUTE_READY || route == QUO_ROUTE_METRICS;
+    return route == QUO_ROUTE_LIVE || route == QUO_ROUTE_READY || route == QUO_ROUTE_METRICS ||
+           route == QUO_ROUTE_NODE_METRICS;
 }
 
 void quo_room_set_overloaded_problem(const struct quo_http *http, struct quo_problem *ret)
