@@ -78,10 +78,37 @@ class Import(unittest.TestCase):
                            text=False).stdout
 
     def test_files_of_other_systems(self):
-        for data, count in ((b"", "0 lines,"), (b"\n \n", "0 lines,"), (GOOD, "1 line,"),
-                            (2 * (GOOD + b"\r\n"), "2 lines,"),
+        for data, count in ((GOOD, "1 line,"), (2 * (GOOD + b"\r\n"), "2 lines,"),
                             (b"\xef\xbb\xbf" + GOOD + b"\n", "1 line,")):
             self.assertTrue(self.take(data).startswith(count), data)
+
+    def test_a_doubtful_file_is_refused_with_the_option_that_settles_it(self) -> None:
+        item = b'{"Item":{"a":{"S":"%s"},"b":{"S":"%s"}}}\n'
+        keys = "--key-column a --key-column b"
+        for data, options, remedy, result in (
+                (b"", "", "--allow-empty", "0 JSON lines"),
+                (b"\n \n", keys, "--allow-empty", "0 JSON lines"),
+                (b'{"kvs":[{"key":"YQ=="}],"count":1}', "", "--all-rows", "1 record"),
+                (b'{"Items":[{"a":{"S":"x"}}],"Count":2}', "--key-column a", "--all-rows", "be x:"),
+                (b'[{"key":"a","value":"cmVk"}]', "", "--consul", "  red\n"),
+                (item % (b"x/y", b"z") + item % (b"x", b"y/z"), keys, "--key-separator +", "x/y+z"),
+                (b"a,b,c\nx/y,z,1\nx,y/z,2\n", keys, "--key-separator +", "x/y+z"),
+                (b"1,a\\\\n\n", "--cassandra --columns a,b", "--backslashes once", "a\\\\")):
+            with self.subTest(data):
+                self.assertIn(remedy.split()[0], self.take(data, status=1, options=options.split()))
+                self.assertIn(result, self.take(data, from_pipe=True,
+                                                options=f"--check {options} {remedy}".split()))
+
+    def test_the_format_is_judged_before_the_options(self) -> None:
+        for data, said in ((b"\x1f\x8b\x08\0data", "gunzip"), (b"$ion_1_0 {Item:{}}", "Amazon Ion"),
+                           (b'{"Metadata":{},"Keys":{}}', "full export"),
+                           (b'{"a":' * 9999 + b"\n", "line 1: "),
+                           (b'{"Rows":"' + b"x" * (97 << 20), "longer than any write"),
+                           (b'{"Item":{"a":{"S":"x"},"b":{"S":"%s"}}}' % (b"x" * (16 << 20)),
+                            "the most that any namespace takes")):
+            self.assertIn(said, self.take(data, status=1, options=["--check", "--key-column", "a"]))
+        self.assertIn("another order", self.take(b"id,a,b\n1,2,3\n", status=1,
+                                                 options=["--columns", "id,b,a"]))
 
     def test_a_table(self):
         table = "sku;name\r\ntable-1;Tea\r\n007;Gr\u00fcn, 1,5\r\n".encode()

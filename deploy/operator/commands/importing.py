@@ -6,7 +6,7 @@ import shutil
 import sys
 import tempfile
 from itertools import chain
-from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, Optional, Union
+from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, Iterator, Optional, Union
 
 from cluster.client import Client, Failure, Misuse
 from cluster.connections import connect
@@ -15,11 +15,11 @@ from copies.fence import own_fence
 from copies.remaining import tell_remaining
 from copies.sending import Sender
 from tables.exports import Export, find_store
-from tables.lines import EXAMPLE, Item, body_of, key_of, read_lines
-from tables.rules import Demands, check_file
+from tables.lines import EXAMPLE, Item, body_of, key_of, read_lines, split_lines
+from tables.rules import VALUE_MAX, Demands, check_file
 from tables.table import Options, Table
 from terminal.formats import duration, escaped
-from terminal.progress import Progress, amount, quantity
+from terminal.progress import Progress, amount, quantity, warn
 
 AGAIN = "To continue, import the whole file again: repeating these lines is harmless."
 BEGIN_MAX = 4096  # the format is told from this many bytes
@@ -43,14 +43,23 @@ def register(subparsers) -> None:
                         help="the file to read; default: standard input")
     parser.add_argument("--check", action="store_true",
                         help="say what would be written, and write nothing; needs no proxy")
+    parser.add_argument("--allow-empty", action="store_true",
+                        help="accept an empty file, which is also what a failed export leaves")
+    parser.add_argument("--consul", action="store_true",
+                        help="read a list of keys and values as Consul's, with values in base64, "
+                             "even if it has no flags")
     group = parser.add_argument_group("tables")
     group.add_argument("--key-column", action="append", metavar="NAME",
                        help="the column with the keys, instead of the first; if it is repeated, "
                             "the cells are joined by /")
+    group.add_argument("--key-separator", default="/", metavar="TEXT",
+                       help="what joins those cells instead")
     group.add_argument("--columns", metavar="NAMES", type=read_columns,
                        help="the names of the columns, between commas, if there is no header")
     group.add_argument("--cassandra", action="store_true",
                        help="read backslashes as Cassandra's COPY TO writes them")
+    group.add_argument("--backslashes", choices=["once", "twice"], metavar="HOW",
+                       help="how often it has escaped them: once up to Python 3.9, twice since")
     group.add_argument("--prefix", metavar="TEXT",
                        help="what each key begins with, such as product/")
     group.add_argument("--number", action="append", metavar="NAME",
@@ -71,7 +80,7 @@ def register(subparsers) -> None:
                             "are written atomically")
     group.add_argument("--all-rows", action="store_true",
                        help="also import rows that look like headings, notes or sums, or an "
-                            "export that says it is incomplete")
+                            "export that seems incomplete")
     parser.set_defaults(run=run_import)
 
 
@@ -97,10 +106,20 @@ def read_options(args: argparse.Namespace) -> Options:
     if args.cassandra and not (args.columns or args.names_line):
         raise Misuse("COPY TO writes a header only if it is asked to\n  What to do: add "
                      "--names-line 1 if the file has one, or else name the columns with --columns.")
+    if args.backslashes and not args.cassandra:
+        raise Misuse("--backslashes needs --cassandra")
+    if not args.key_separator or args.key_separator != "/" and len(args.key_column or ()) < 2:
+        raise Misuse("--key-separator needs a text, and --key-column at least twice")
+    if args.cassandra and args.columns:
+        others = args.columns[max(1, len(args.key_column or ())):]
+        if others != sorted(others):
+            warn("unless COPY TO has named the columns, those after the primary key are in "
+                 "alphabetical order, and --columns has another. Exporting WITH HEADER = true "
+                 "leaves no doubt.")
     return Options(args.encoding, args.separator, args.names_line, args.key_column or (),
                    args.prefix or "", args.number or (), args.decimal,
                    args.all_rows or args.cassandra, args.add, args.together, args.columns or (),
-                   args.cassandra)
+                   args.cassandra, args.backslashes, args.consul, args.key_separator)
 
 
 def run_import(client: Client, args: argparse.Namespace) -> int:
@@ -127,9 +146,18 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
         file.seek(start)
     encoding = {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(begin[:2], "utf-8")
     text = begin.decode(encoding, "ignore").lstrip("\ufeff")
-    is_table = not (begin.startswith(PACKED) or JSON.match(text) and not options.columns) \
-        if text.strip() else where.lower().endswith((".csv", ".tsv"))
-    if (store := find_store(text)) or is_table:
+    if not text.strip() and not begin.startswith(PACKED) and len(begin) < BEGIN_MAX and \
+            not args.allow_empty:
+        raise Failure(f"{where} is empty\n  What to do: check that the export has succeeded. If "
+                      "there was nothing to export, skip this file or add --allow-empty.")
+    if text.startswith("$ion_"):
+        raise Failure(f"{where} is Amazon Ion\n  What to do: export the table as DynamoDB JSON.")
+    is_table = text.strip() and \
+        not (begin.startswith(PACKED) or JSON.match(text) and not options.columns)
+    store = find_store(text)
+    if options.is_consul and (store or is_table) and store != "Consul":
+        raise Misuse(f"{where} is not a list of Consul's pairs; leave out --consul")
+    if store or is_table:
         if can_seek:
             return import_table(client, args, file, where, options, store)
         # A table is read several times, so input from a pipe is copied to a file first.
@@ -142,17 +170,18 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
         raise Failure(f"{where} is one JSON document, but no export of etcd, Consul or DynamoDB\n"
                       "  What to do: turn it into CSV, or with jq -c into a line for each write, "
                       f"such as\n  {EXAMPLE}")
-    if options != Options():
-        raise Misuse(f"{where} has JSON lines or is empty, but one of the options is only for "
-                     "tables\n"
-                     "  What to do: leave it out.")
 
-    def read() -> Iterable[Item]:
+    def read() -> Iterator[Item]:
+        lines = split_lines(file)
         if can_seek:
             file.seek(start)
-            return read_lines(file, where)
-        first = begin if begin.endswith(b"\n") else begin + file.readline()
-        return read_lines(chain(io.BytesIO(first), file), where)
+            return read_lines(lines, where)
+        first = begin if begin.endswith(b"\n") else begin + next(lines, b"")
+        return read_lines(chain(io.BytesIO(first), lines), where)
+    # Reading the first line refuses files of other formats, for which the options may be right.
+    if options != Options() and next(read(), None):
+        raise Misuse(f"{where} has JSON lines, but one of the options is only for tables\n"
+                     "  What to do: leave it out.")
     if args.check:
         print(f"{where}: {quantity(Demands(read(), where).lines, 'JSON lines')}, all of them "
               "writes. Nothing was written.")
@@ -179,6 +208,10 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
         table: Union[Export, Table] = Export(file, where, options, store) if store else \
             Table(file, where, options)
         content = table.check()
+        if len(body_of(content.largest)) > VALUE_MAX:
+            raise Failure(f"{where}, {unit} {content.largest.line}: its value is longer than "
+                          f"{VALUE_MAX} bytes, the most that any namespace takes\n"
+                          "  What to do: shorten or remove it.")
     except Misuse:
         raise
     except Failure as failure:

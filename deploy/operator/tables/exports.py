@@ -11,13 +11,14 @@ from tables.charset import find_encoding
 from tables.lines import Item, body_of, key_of
 from tables.rules import KEY_MAX
 from tables.stream import JsonStream
-from tables.table import NUMBER, Content, Options
+from tables.table import NUMBER, Content, Options, advise_on_joined_key
 from terminal.progress import quantity, warn
 
 BEGINNINGS = {
     "etcd": r'\{\s*"(header|kvs|count)"\s*:',
     "Consul": r'\[\s*(\]|\{\s*"(key|flags|value|Key|LockIndex|CreateIndex)"\s*:)',
-    "DynamoDB": r'\{\s*"(Items?|Count|ScannedCount|ConsumedCapacity|LastEvaluatedKey)"\s*:'}
+    "DynamoDB": r'\{\s*"(Items?|Count|ScannedCount|ConsumedCapacity|LastEvaluatedKey|NextToken|'
+                r'Metadata|Keys)"\s*:'}
 COMMANDS = {"etcd": 'etcdctl get "" --prefix -w json', "Consul": "consul kv export",
             "DynamoDB": "aws dynamodb scan --table-name TABLE --output json"}
 MORE = ("more", "LastEvaluatedKey", "NextToken")  # these say that another page follows
@@ -54,7 +55,8 @@ class Export:
 
     def __init__(self, file: IO[bytes], where: str, options: Options, store: str) -> None:
         allowed = Options(encoding=options.encoding, prefix=options.prefix,
-                          all_rows=options.all_rows,
+                          all_rows=options.all_rows, is_consul=options.is_consul,
+                          key_separator=options.key_separator,
                           key_columns=options.key_columns if store == "DynamoDB" else ())
         if options != allowed:
             raise Misuse(f"{where} is an export of {store}, but one of the options is only for "
@@ -62,6 +64,7 @@ class Export:
         self.where, self.options, self.store, self._start = where, options, store, file.tell()
         self._source = io.TextIOWrapper(file, find_encoding(file, where, options.encoding))
         self._lost = dict.fromkeys(LOSSES, 0)
+        self._has_more, self._announced = False, 0
 
     def describe(self) -> str:
         return f"{self.where}: an export of {self.store}" + (
@@ -74,12 +77,12 @@ class Export:
     def _records(self) -> Iterator[Any]:
         """The file may have several documents, such as the pages of a scan."""
         self._source.seek(self._start)
-        stream, has_more = JsonStream(self._source, self.where), False
+        stream, self._announced = JsonStream(self._source, self.where), 0
         while stream.peek():
             if self.store == "Consul":
                 yield from stream.elements()
                 continue
-            has_more, is_known = False, False
+            self._has_more, is_known = False, False
             for name in stream.names():
                 is_known |= name in ("header", "kvs", "Items", "Item")
                 if name in ("kvs", "Items"):
@@ -87,14 +90,21 @@ class Export:
                 elif name == "Item":
                     yield stream.value()
                 else:
-                    has_more |= bool(stream.value()) and name in MORE
+                    self._note_member(name, stream.value())
             if not is_known:
                 raise Failure(f"{self.where}, line {stream.line}: this is not as {self.store} "
                               f"exports its data\n  What to do: use {COMMANDS[self.store]}")
-        if has_more and not self.options.all_rows:
-            raise Failure(f"{self.where} says that {self.store} has more records\n  What to do: "
-                          f"export all with {COMMANDS[self.store]}, or add --all-rows to import "
-                          "this part.")
+
+    def _note_member(self, name: str, value: Any) -> None:
+        """A page of DynamoDB counts its own records, and one of etcd those of later pages too."""
+        if name == "Keys":
+            raise Failure(f"{self.where} is an incremental export, which has only changes\n"
+                          "  What to do: import a full export.")
+        self._has_more |= bool(value) and name in MORE
+        if name == "Count" and isinstance(value, int):
+            self._announced += value
+        elif name == "count" and str(value).isdecimal():
+            self._announced = max(self._announced, int(value))
 
     def items(self) -> Iterator[Item]:
         for number, record in enumerate(self._records(), 1):
@@ -120,10 +130,12 @@ class Export:
         record = {name.lower(): value for name, value in record.items()}
         if self.store == "etcd":
             key, value = b64decode(record["key"], validate=True), record.get("value")
-        elif "flags" in record:
+        elif "flags" in record or self.options.is_consul:
             key, value = record["key"].encode(), record["value"]
         else:
-            raise ValueError  # in any other list of pairs, a value may only look like base64
+            raise Failure(f"{self.where} has a record without Consul's flags, so its values may "
+                          "only look like base64\n  What to do: add --consul if they are base64, "
+                          "as for consul kv import. Otherwise turn the file into CSV.")
         for name in LOSSES:
             self._lost[name] += bool(record.get(name))
         return self._put(key, text_or_base64(b64decode(value or "", validate=True), "value",
@@ -139,8 +151,18 @@ class Export:
                     "name the partition key with --key-column, and a sort key with a second one; "
                     f"there are: {printable(', '.join(record))}")
             parts += record[name].values()
-        return self._put("/".join(parts).encode(),
+        return self._put(self.options.key_separator.join(parts).encode(),
                          {"content-type": "application/json", "value": value})
+
+    def _check_whole(self, records: int, largest: Item) -> None:
+        if self._has_more or records < self._announced:
+            cause = f"says that {self.store} has more records than these {records}"
+        elif self.store == "etcd" and largest.size == 0:
+            cause = "has keys but no values, as after --keys-only"
+        else:
+            return
+        raise Failure(f"{self.where} {cause}\n  What to do: export all with "
+                      f"{COMMANDS[self.store]}, or add --all-rows to import it as it is.")
 
     def check(self) -> Content:
         """Reads all records, raises Failure at the first mistake, and returns a summary."""
@@ -148,13 +170,17 @@ class Export:
         first = largest = None
         for item in self.items():
             if (earlier := numbers.setdefault(key_of(item), item.line)) != item.line:
+                remedy = "name the sort key with a second --key-column" \
+                    if len(self.options.key_columns) == 1 else \
+                    advise_on_joined_key(key_of(item).decode(errors="replace"), self.options)
                 raise self._wrong(item.line, f"it has the same key as record {earlier}",
-                                  "name the sort key with a second --key-column"
-                                  if len(self.options.key_columns) == 1 else "remove one of them")
+                                  remedy or "remove one of them")
             first, largest = first or item, max(largest or item, item, key=lambda one: one.size)
         if not first or not largest:
             raise Failure(f"{self.where} has no records\n  What to do: export them with "
                           f"{COMMANDS[self.store]}")
+        if not self.options.all_rows:
+            self._check_whole(len(numbers), largest)
         for name, count in self._lost.items():
             if count:
                 warn(f"{LOSSES[name]} ({quantity(count, 'keys')})")

@@ -3,7 +3,7 @@ import binascii
 import json
 import re
 from base64 import b64decode
-from typing import Any, Dict, Iterable, Iterator, Optional
+from typing import IO, Any, Dict, Iterable, Iterator, Optional
 
 from cluster.client import Failure, Refused
 from cluster.library import is_passing
@@ -15,8 +15,10 @@ TEXTS = ("value", "base64", "content-type", "expires", "idempotency-key")
 MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{3})?Z")
 # Databases write moments with a space in place of the T, and often with a shorter zone.
 SPACED = re.compile(r"([0-9-]{10})[ T]([0-9:.]+) ?(?:Z|UTC|([-+][0-9]{2}):?([0-9]{2})?)")
+# JSON can take six bytes for each byte of the largest value.
+LONG_LINE, LINE_MAX = 1 << 20, 97 << 20
 EXAMPLE = '{"op":"put","ns":"default","key":"a","value":"b"}'
-UNPACK = "gunzip < FILE | quorate import NAMESPACE"
+UNPACK = "gunzip < FILE | quorate import NAMESPACE, with the same options"
 RECODE = "iconv -f UTF-16 -t UTF-8 FILE | quorate import NAMESPACE"
 SAVE = 'save its table as "CSV UTF-8", and import that file'
 # The first bytes of files that have to be converted before they can be read as lines.
@@ -65,8 +67,14 @@ def is_over(item: Dict[str, Any], at: str) -> bool:
 
 def _read_line(line: bytes) -> Item:
     """Parses one line, or raises ValueError with a message for the user."""
+    if len(line) >= LINE_MAX:
+        raise ValueError("it is longer than any write can be; give each write a line, such as\n  "
+                         + EXAMPLE)
     try:
-        document = json.loads(line)
+        # Parsing other JSON would take many times its size in memory.
+        document = json.loads(line) if len(line) < LONG_LINE or b'"op"' in line else None
+    except (MemoryError, RecursionError):
+        raise ValueError("it is too large or too deeply nested to be read") from None
     except ValueError as error:
         if not line.endswith(b"\n"):
             raise ValueError("the file ends in the middle of it, as if it were truncated") from None
@@ -95,6 +103,11 @@ def _read_line(line: bytes) -> Item:
     except (binascii.Error, UnicodeEncodeError):
         raise ValueError("its value is not base64, or has an unpaired surrogate") from None
     return Item(document)
+
+
+def split_lines(file: IO[bytes]) -> Iterator[bytes]:
+    """Stops reading a line at the length that read_lines refuses."""
+    return iter(lambda: file.readline(LINE_MAX), b"")
 
 
 def read_lines(lines: Iterable[bytes], where: str, first: int = 1) -> Iterator[Item]:

@@ -8,7 +8,7 @@ from typing import Any, BinaryIO, Callable, Dict, Iterable, Optional, Tuple
 
 from cluster.client import Failure, printable
 from cluster.wire import dump
-from tables.lines import Item, body_of, key_of, read_lines
+from tables.lines import Item, body_of, key_of, read_lines, split_lines
 
 KEY_MAX, NAME_MAX, VALUE_MAX = 4096, 1024, 16 << 20  # bytes
 ELEMENTS_MAX, ELEMENT_MAX = 256, 1024
@@ -181,7 +181,7 @@ def check_file(file: BinaryIO, where: str) -> Demands:
     """Checks all lines, and rewinds the file."""
     start = file.tell()
     try:
-        demands = Demands(read_lines(file, where), where)
+        demands = Demands(read_lines(split_lines(file), where), where)
     except Failure as failure:
         raise Failure(f"{failure}\n  Nothing was written.") from None
     file.seek(start)

@@ -66,6 +66,9 @@ class Options(NamedTuple):
     together: Optional[str] = None
     columns: Sequence[str] = ()
     is_cassandra: bool = False
+    backslashes: Optional[str] = None
+    is_consul: bool = False
+    key_separator: str = "/"
 
 
 class Content(NamedTuple):
@@ -132,6 +135,15 @@ def filled(cells: List[str]) -> int:
     return sum(1 for cell in cells if cell and not cell.isspace())
 
 
+def advise_on_joined_key(key: str, options: Options) -> str:
+    """Returns a remedy if different cells may have been joined into the same key, or else ""."""
+    if key.removeprefix(options.prefix).count(options.key_separator) >= \
+            len(options.key_columns) > 1:
+        return (f"the parts of a key are joined by {printable(options.key_separator)}, which also "
+                "occurs in them, so choose another text with --key-separator")
+    return ""
+
+
 class Table:
     """`file` has to be seekable. Whatever is wrong raises Failure with line, cause and remedy."""
 
@@ -142,7 +154,7 @@ class Table:
         self.encoding = find_encoding(file, where, options.encoding)
         self._source = io.TextIOWrapper(file, self.encoding, newline="")
         self._is_escaped_once = options.is_cassandra and \
-            not cassandra.is_escaped_twice(self._lines())
+            cassandra.is_escaped_once(self._lines(), where, options.backslashes)
         self._clean = cassandra.unescape if options.is_cassandra else clean
         self.separator = self._find_separator()
         self.names_line, self.names = (0, list(options.columns)) if options.columns else \
@@ -376,6 +388,9 @@ class Table:
         if self.options.columns and len(texts) != len(self.names):
             raise self._wrong(line, f"it has {len(texts)} cells, and --columns names "
                               f"{len(self.names)}", "name all columns, in the order of the file")
+        if self.options.columns and set(texts) == set(self.names):
+            raise self._wrong(line, "it is a header, with another order than --columns",
+                              f"give --names-line {line} in the place of --columns")
         if len(texts) > len(self.names):
             raise self._wrong(line, f"it has {len(texts)} cells, and there are {len(self.names)} "
                               f"columns in line {self.names_line}",
@@ -410,7 +425,8 @@ class Table:
     def _key(self, line: int, texts: List[str]) -> str:
         for place in self.key_places:
             self._check_key(line, texts[place], f"the column {printable(self.names[place])}")
-        key = self.options.prefix + "/".join(texts[place] for place in self.key_places)
+        key = self.options.prefix + \
+            self.options.key_separator.join(texts[place] for place in self.key_places)
         if len(key.encode()) > KEY_MAX:
             raise self._wrong(line, f"the key is longer than {KEY_MAX} bytes",
                               "shorten it, or name another column with --key-column")
@@ -474,8 +490,9 @@ class Table:
                 raise self._wrong(item.line, *fault)
             if key in lines and item["op"] == "put":
                 raise self._wrong(item.line, f"the key {printable(key)} is in line {lines[key]} "
-                                  "already", "remove one of the rows, or choose a column of unique "
-                                  "values with --key-column, which can be repeated")
+                                  "already", advise_on_joined_key(key, self.options) or
+                                  "remove one of the rows, or choose a column of unique values "
+                                  "with --key-column, which can be repeated")
             lines[key] = item.line
             first = first or item
             if largest is None or item.size > largest.size:

@@ -15,7 +15,8 @@ from tables.lines import body_of, key_of
 from tables.table import Options
 
 ETCD = {"header": {"revision": 3}, "kvs": [
-    {"key": "YQ==", "version": 1, "value": "cmVk"}, {"key": "/w==", "version": 1}], "count": 12345}
+    {"key": "YQ==", "version": 1, "value": "cmVk"}, {"key": "/w==", "version": 1}], "count": 2,
+    "number": 12345}
 ITEM = {"id": {"S": "a"}, "at": {"N": "7"}}
 
 
@@ -42,12 +43,12 @@ class Exports(unittest.TestCase):
         self.assertEqual(read([{"key": "a/", "flags": 0, "value": ""}],
                               [{"LockIndex": 0, "Key": "b", "Flags": 0, "Value": None}]),
                          {b"a/": b"", b"b": b""})
-        self.refused("record 1: it is not as Consul", [{"key": "colour", "value": "blue"}])
+        self.refused("only look like base64", [{"key": "colour", "value": "blue"}])
         self.assertIsNone(find_store('{"count":1,"op":"put"}'))
 
     def test_what_has_no_place_is_named(self):
         with mock.patch("tables.exports.warn") as warn:
-            read({"kvs": [{"key": "YQ==", "lease": 7}]})
+            read({"kvs": [{"key": "YQ==", "value": "YQ==", "lease": 7}]})
             read([{"key": "a", "flags": 4, "value": ""}])
         self.assertRegex(str(warn.mock_calls), r"(?s)leases.*\(1 key\).*flags")
 
@@ -67,6 +68,7 @@ class Exports(unittest.TestCase):
         self.refused("record 2: it has the same key", {"Items": [ITEM, ITEM]}, key_columns=["id"])
         self.refused("line 2: this is not as", {"Item": ITEM}, ITEM, key_columns=["id"])
         self.refused("has more records", {**ETCD, "more": True})
+        self.refused("has more records than these 2", {**ETCD, "count": 3})
         page = {"Items": [ITEM], "LastEvaluatedKey": ITEM}
         self.refused("has more records", page, key_columns=["id"])
         self.assertEqual(read(page, {"Items": []}, key_columns=["id"]),

@@ -220,12 +220,23 @@ class Tables(unittest.TestCase):
         twice = io.StringIO()
         csv.writer(twice, escapechar="\\", doublequote=False).writerows(
             (number, repr(text)[1:-1]) for number, text in enumerate(texts))
-        for data in twice.getvalue(), twice.getvalue().replace("\\\\", "\\"):
-            found = read(data, columns="kv", is_cassandra=True)
+        once = twice.getvalue().replace("\\\\", "\\")
+        self.refused(once, "only once", columns="kv", is_cassandra=True, backslashes="twice")
+        for data, said in (twice.getvalue(), "twice"), (once, None):
+            found = read(data, columns="kv", is_cassandra=True, backslashes=said)
             self.assertEqual([row["v"] for row in found.values()], texts)
         with mock.patch("tables.table.warn") as warn:
             read('k,v\na,the \\"best\\"\n')
         self.assertIn("--cassandra", str(warn.mock_calls))
+
+    def test_backslashes_with_two_readings_are_not_guessed(self) -> None:
+        row = r'1,"C:\\temp\\new"' + "\n"
+        self.refused(row, r"C:\temp\new", "C:<tab>emp<line break>ew", "--backslashes",
+                     columns="kv", is_cassandra=True)
+        for said, text in ("once", r"C:\temp\new"), ("twice", "C:\temp\new"):
+            self.assertEqual(read(row, columns="kv", is_cassandra=True, backslashes=said),
+                             {"1": {"v": text}})
+        self.assertEqual(read('1,a\\"b\n', columns="kv", is_cassandra=True), {"1": {"v": 'a"b'}})
 
 
 if __name__ == "__main__":
