@@ -15,7 +15,7 @@ from buildah import Buildah, Container, new_network
 from cluster import ROOT, wait_until
 from first_release import call
 from test_containers import FOLDER, objects
-from test_manual import block
+from test_manual import blocks_of
 
 ADD_TOKEN = "quorate token add shop --write default".split()
 KILL_AND_RESTART = "kill -9 $(cat /var/lib/quorate/proxy-2.pid); quorate try restart proxy-2"
@@ -52,7 +52,8 @@ class Images(unittest.TestCase):
     def make_cluster_file(self, tool: str) -> None:
         """Types the page's commands up to the first that needs this tool."""
         self.host.shell(f"cd {self.folder}; PATH={ROOT}/deploy:$PATH\n" +
-                        block("containers", tool).partition(tool)[0])
+                        next(text for text in blocks_of("containers") if tool in text)
+                        .partition(tool)[0])
 
     def machines(self, hosts: list[str], *options: str) -> list[Container]:
         (self.folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(

@@ -64,6 +64,11 @@ class Foreground(unittest.TestCase):
         self.assertEqual(process.wait(), 0)
         self.assertEqual(subprocess.check_output(["ss", "-Hltn", "sport = 7101"]), b"")
 
+    def curl(self, path: str, *options: str, header: str = "1/joined/machine.header") -> str:
+        return subprocess.check_output(
+            ["curl", "-s", "-H", f"@{header}", *options, f"http://127.0.0.1:7000/{path}"],
+            cwd=self.folder, text=True)
+
     def assert_refused(self, line: str, why: str) -> None:
         def look() -> dict[pathlib.Path, int]:
             return {path: path.stat().st_mtime_ns for path in self.folder.rglob("*")}
@@ -89,6 +94,9 @@ class Foreground(unittest.TestCase):
         self.assertIn("does not fit this file", self.quorate("run b.secret", 1, number=2))
         self.assertIn("so it is not replaced", self.quorate("run a.secret", 1, number=2))
         self.assertIn("To move that node", self.quorate("run a.secret --address 127.0.0.2", 1))
+        self.assertRegex(self.quorate("status --wait 100"), r"proxies:\n.*:7000 ")
+        self.assertIn("quorate_node_serving 1", self.curl("metrics/nodes/_local"))
+        self.assertIn("Added 0 tokens", self.quorate("token import 1/access.conf --wait 0"))
         wait_until(lambda: subprocess.call(self.command(1, "rotate a.secret")) == 0, 60,
                    "the cluster is well enough for a rotation")
         self.stop(machine)
@@ -113,6 +121,8 @@ class Foreground(unittest.TestCase):
         self.assert_refused("run old.secret", "is not empty")
 
     def test_what_cannot_work_is_refused_before_anything_is_written(self) -> None:
+        self.assertIn("can have 256 nodes", self.quorate(
+            "new a.secret " + " ".join(f"m{number}" for number in range(257)), 2))
         self.quorate("new a.secret 127.0.0.1")
         text = (self.folder / "a.secret").read_text()
         run = subprocess.run([*self.command(1, "run"), text], capture_output=True, text=True)
@@ -133,6 +143,33 @@ class Foreground(unittest.TestCase):
         self.assertIn("bank", self.quorate("namespace list --url http://127.0.0.2:8080"))
         self.assertIsNone(trial.poll())
         self.stop(trial)
+
+    def test_the_first_process_of_a_container_misses_no_early_sigterm(self) -> None:
+        image = (ROOT / "deploy/container/Containerfile").read_text()
+        before = json.loads(re.findall(r'ENTRYPOINT (.*"quorate"\])', image)[0])[:-1]
+        self.assertEqual(subprocess.call(
+            ["unshare", "--pid", "--fork", *before, sys.executable, "-c",
+             "import os, sys; os.kill(os.getpid(), 15); os.execvp('env', sys.argv[1:])",
+             *self.command(1, "run absent.secret")]), 143)
+
+    @nightly
+    def test_a_machine_token_in_the_list_lasts_until_a_rotation_and_no_longer(self) -> None:
+        self.quorate("new a.secret 127.0.0.1")
+        machine = self.start_machine(1)
+        self.await_words(1, ": joined")
+        shutil.copy(self.folder / "1/joined/machine.header", self.folder / "leaked")
+        self.assertIn(":2}", self.curl("v1/cluster/tokens", "--data-binary", "@1/access.conf"))
+        for name in "machine", "backup":
+            self.assertIn("locked out", self.quorate(f"token revoke quorate-{name}", 1))
+        for _ in range(3):
+            self.quorate("status --wait 100")
+            self.quorate("rotate a.secret")
+            self.stop(machine)
+            machine = self.start_machine(1)
+            self.await_words(1, ": joined")
+        self.assertNotIn("quorate-", self.quorate("token list"))
+        wait_until(lambda: "unauthenticated" in self.curl("v1/namespaces", header="leaked"), 30,
+                   "the proxy has followed the list")
 
     def listed_proxies(self, number: int) -> list[str]:
         cluster = json.loads((self.folder / f"{number}/map.json").read_text())

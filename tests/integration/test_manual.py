@@ -16,7 +16,7 @@ DOCS = ROOT / "deploy" / "docs"
 # These pages have tests of their own, or are about building.
 OTHER_PAGES = {"by-hand", "containers-by-hand", "joining",
                "backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
-               "verify"}
+               "monitoring", "verify"}
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 METRICS = "curl 127.0.0.1:8080/metrics | grep 'quo_open\\|quo_links_plain'"

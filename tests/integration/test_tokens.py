@@ -2,6 +2,7 @@
 # labels: integration
 """quorate token: what is added works at every proxy, and what is revoked stays so."""
 import json
+import re
 import shutil
 import unittest
 
@@ -54,13 +55,16 @@ class Tokens(TokensTest):
         for _ in range(2):
             self.assertEqual(self.add("shop", "--watch", "--token-file", file), "")
         new = file.read_text().split()[-1]
+        file.write_text(f"{new}\n")
+        self.add("shop", "--watch", "--token-file", file)
         self.assertEqual((self.statuses(new), file.stat().st_mode & 0o777), ([200, 200], 0o600))
         self.assertIn(b'{identity="shop"} 4\n', self.ask(1, "GET", "/metrics").body)
         self.assertRegex(self.quorate("token", "list").stdout,
                          rf"shop +{sha256(old)[:12]} +write .*; read bank; 900 requests/s\n")
         self.revoke("shop", "--id", sha256(old)[:12])
         self.assertEqual(self.statuses(old) + self.statuses(new), [401, 401, 200, 200])
-        self.assertIn("-H @FILE", self.quorate("status", token=old, status=1).stderr)
+        self.assertIn("-H @FILE", self.quorate("status", "--may-stop", "--wait", "9999", token=old,
+                                               status=1).stderr)
         for token, why in ((old, "has been revoked"), (new, "other rights")):
             self.assertIn(why, self.post(ADMIN, identity("shop", "", token)).problem["detail"])
         self.assertIn("no token", self.quorate("token", "revoke", "admin", status=1).stderr)
@@ -68,6 +72,8 @@ class Tokens(TokensTest):
         self.add("no name", "--watch", "--token-file", file, status=1)
         self.assertFalse(file.exists())
         self.add("idle", status=2)
+        said = self.quorate("token", "add", "typo", "--write", "defualt", "--read", "bank/a").stderr
+        self.assertEqual(re.findall(r"no namespace (\w+)", said), ["defualt"])
 
     def test_nobody_raises_their_own_rights(self):
         other, new = TOKENS["writer"], TOKENS["gone"]

@@ -2,12 +2,18 @@
 import argparse
 import contextlib
 import json
+import re
+import sys
+import time
+from http.client import HTTPException
 from typing import Any, Dict, List
 
-from cluster.client import Client, Failure, printable
+from cluster.client import Client, Failure, NoProxy, Refused, printable
 from cluster.plans import describe_plan
 from terminal.formats import duration, size, table
 from terminal.progress import warn
+
+POLL_SECONDS = 1
 
 
 def register(subparsers) -> None:
@@ -19,14 +25,40 @@ def register(subparsers) -> None:
     parser.add_argument("--may-stop", action="store_true",
                         help="only say whether one node or proxy may be stopped now; exit "
                              "status: 0 if so, 1 if not")
+    parser.add_argument("--wait", type=int, default=0, metavar="SECONDS",
+                        help="wait up to this long for the answer to become yes, also while the "
+                             "proxy starts; a refused token ends it at once")
     parser.add_argument("--json", action="store_true", help="print the proxy's answer")
     parser.set_defaults(run=run)
 
 
+def _is_fine(cluster: Dict[str, Any], args: argparse.Namespace) -> bool:
+    """An older proxy does not tell its troubles apart, so each of them counts."""
+    return cluster["may_stop" if args.may_stop and "may_stop" in cluster else "well"]
+
+
+def _await_status(client: Client, args: argparse.Namespace) -> Dict[str, Any]:
+    """Returns the first status that is fine, or the last one. Mentions each new obstacle."""
+    end, said = time.monotonic() + args.wait, ""
+    while time.monotonic() < end:
+        try:
+            if _is_fine(cluster := client.get("/v1/cluster"), args):
+                return cluster
+            why = args.may_stop and cluster.get("why_not_stop") or cluster["summary"]
+        except (Failure, OSError, HTTPException) as failure:
+            if isinstance(failure, NoProxy) or \
+                    isinstance(failure, Refused) and failure.status < 500 and failure.status != 429:
+                raise
+            why = str(failure).partition("\n")[0]
+        if said != (said := re.sub(r"\b\d+ ", "", why)):  # Durations change all the time.
+            print(f"Waiting: {printable(why)}", file=sys.stderr)
+        time.sleep(POLL_SECONDS)
+    return client.get("/v1/cluster")
+
+
 def run(client: Client, args: argparse.Namespace) -> int:
-    cluster = client.get("/v1/cluster")
-    # An older proxy does not tell its troubles apart, so each of them counts.
-    is_fine = cluster["may_stop" if args.may_stop and "may_stop" in cluster else "well"]
+    cluster = _await_status(client, args)
+    is_fine = _is_fine(cluster, args)
     if args.json:
         print(json.dumps(cluster, indent=2))
     elif args.may_stop and is_fine:

@@ -12,9 +12,13 @@ from typing import Any, Dict, List, Optional
 
 from cluster.client import (Client, Failure, Misuse, Refused, add_options, read_headers,
                             until_refused)
+from joining.own_settings import without_machine_tokens
 from terminal.formats import printable, table
+from terminal.progress import warn
 
 TOKENS = "/v1/cluster/tokens"
+TOKEN = r"([\w.~+/=-]{32,256})"
+LIST_MAX = 512 * 1024  # The proxies add no token to a list of more bytes.
 ID_DIGITS = 12
 ATTEMPTS, PAUSE_SECONDS = 8, 0.5
 FILE_MAX = 1024 * 1024
@@ -60,8 +64,8 @@ def register(subparsers) -> None:
     revoke.add_argument("--id", metavar="ID", help="only this one, as quorate token list shows it")
     bring = commands.add_parser(
         "import", help="add the tokens of an access file",
-        description="Adds all tokens of an access file with their rights, or none. Certificates "
-                    "and the identity anyone are left out.")
+        description="Adds all tokens of an access file with their rights, or none. Certificates, "
+                    "the identity anyone, and those that quorate join maintains are left out.")
     bring.add_argument("file", metavar="FILE")
     for command, run in ((add, run_add), (every, run_list), (revoke, run_revoke),
                          (bring, run_import)):
@@ -142,12 +146,24 @@ def _create_token_file(path: str, token: str) -> bool:
 
 
 def _read_token_file(path: str) -> str:
-    found = re.fullmatch(r"Bearer +([\w.~+/=-]{32,256})",
-                         read_headers([f"@{path}"]).get("Authorization", ""), re.ASCII)
+    """The file may also have only the token, as token add prints it."""
+    with open(path, encoding="latin-1") as file:
+        found = re.fullmatch(TOKEN, file.read(FILE_MAX).strip(), re.ASCII)
+    found = found or re.fullmatch(f"Bearer +{TOKEN}",
+                                  read_headers([f"@{path}"]).get("Authorization", ""), re.ASCII)
     if not found:
         raise Misuse(f"{printable(path)} exists, but has no line 'Authorization: Bearer TOKEN' "
                      "with a token of 32 to 256 characters")
     return found[1]
+
+
+def _warn_of_unknown_namespaces(client: Client, places: List[str]) -> None:
+    """It is no error, because a token may come before its namespace."""
+    with contextlib.suppress(Failure):
+        known = [one["name"] for one in client.get("/v1/namespaces")["namespaces"]]
+        for name in sorted({place.partition("/")[0] for place in places} - {"*", *known}):
+            warn(f"there is no namespace {printable(name)} yet. If that is a typing mistake, "
+                 "revoke this token and add another; quorate namespace list shows the names.")
 
 
 def run_add(client: Client, args: argparse.Namespace) -> int:
@@ -167,6 +183,7 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
     if path is None:
         print(token, flush=True)
     _report_added(client, args, f"the token {sha256[:ID_DIGITS]} of {args.name}")
+    _warn_of_unknown_namespaces(client, args.read + args.write)
     return 0
 
 
@@ -175,9 +192,11 @@ def run_import(client: Client, args: argparse.Namespace) -> int:
         text = file.read(FILE_MAX + 1)
     if len(text) > FILE_MAX:
         raise Failure(f"{printable(args.file)} is no access file: it is larger than 1 MiB")
-    _report_added(client, args, _count(_ask(client, text)["tokens"]))
+    own = without_machine_tokens(text.decode("latin-1")).encode("latin-1")
+    _report_added(client, args, _count(_ask(client, own)["tokens"]))
+    staying = "one administrator" if own == text else "the identities of quorate join"
     print("Once all proxies have confirmed it, you can take them out of the access files. Keep "
-          "certificates, anyone, and one administrator there.", file=sys.stderr)
+          f"certificates, anyone, and {staying} there.", file=sys.stderr)
     return 0
 
 
@@ -203,8 +222,17 @@ def run_list(client: Client, args: argparse.Namespace) -> int:
     return 0
 
 
+def _warn_of_full_list(tokens: List[Dict[str, Any]]) -> None:
+    taken = sum(len(f"{one['sha256']} {one['name']}\n") for one in tokens if one["revoked"])
+    if taken > LIST_MAX // 2:
+        warn(f"revoked tokens take {100 * taken // LIST_MAX} % of the cluster's list, and stay "
+             "there. Keep tokens that you replace often in the access file instead.")
+
+
 def run_revoke(client: Client, args: argparse.Namespace) -> int:
-    hashes = [token["sha256"] for token in _ask(client)["tokens"] if token["name"] == args.name
+    tokens = _ask(client)["tokens"]
+    _warn_of_full_list(tokens)
+    hashes = [token["sha256"] for token in tokens if token["name"] == args.name
               and args.id in (None, token["sha256"], token["sha256"][:ID_DIGITS])]
     # The name may be a token that was given by mistake, so the message does not repeat it.
     if not hashes:

@@ -13,13 +13,15 @@ from copies.files import replace_file
 from joining import certificates, cluster_file, own_settings, peers, steps
 from joining.admission import admit, is_founder
 from joining.cluster_file import ROTATION_STEPS, ClusterFile, Keys
-from joining.machine import read_text
+from joining.machine import Machine, read_text
 from joining.places import ETC, JOINED
 from joining.runners import Children, Runner, Services, systemctl
 from local.processes import wait_until
+from terminal.streams import hang_up_with_reader
 
 WAITER = "quorate-join.service"
 RENEW_SECONDS = 3600
+FOUNDING_SECONDS = 90
 REPORT_SECONDS = 15  # By then every proxy has reported what it has loaded.
 AFTER_STEP = (
     "Machines will accept the new keys too. Give your applications {authority}, which now has "
@@ -54,6 +56,9 @@ def new(args: argparse.Namespace) -> int:
         raise Misuse("name the file first, as in: quorate new cluster.secret ADDRESS...")
     if len(set(args.addresses)) < len(args.addresses):
         raise Misuse("an address is named twice")
+    if len(args.addresses) > steps.NODES_MAX:
+        raise Misuse(f"a cluster can have {steps.NODES_MAX} nodes, and you have named "
+                     f"{len(args.addresses)}")
     if os.path.lexists(args.file):
         raise Failure(f"{args.file} exists, and may be the key to a cluster: choose another name")
     file = ClusterFile(secrets.token_hex(8), 0, True, args.addresses, args.name,
@@ -82,25 +87,48 @@ def _complete(runner: Runner, file: ClusterFile, args: argparse.Namespace,
     _prepare(runner, file).finish(cluster)
 
 
+def _is_waiter_enabled() -> bool:
+    return systemctl("show", "--value", "-p", "UnitFileState", WAITER) == "enabled"
+
+
+def _leave_to_waiter(machine: Machine, file: ClusterFile, joining: steps.Joining) -> None:
+    """Each founder shows itself before it looks at the others. So even if all join at once, the
+    last one sees them all, and stays until the cluster works."""
+    def has_waiter_ended() -> bool:
+        time.sleep(steps.POLL_SECONDS)
+        return not _is_waiter_enabled()
+
+    systemctl("enable", "--now", WAITER)
+    wait_until(lambda: not is_founder(machine, file) or peers.look_at(
+        file, [(machine.notes.address, peers.NODE_PORT)])[0].replica, steps.CONNECT_SECONDS)
+    # A founder whose node runs already is no obstacle here.
+    why = steps.why_not_found([one._replace(is_waiting=bool(one.replica))
+                               for one in joining.founders()])
+    if (not why or machine.map()) and wait_until(has_waiter_ended, FOUNDING_SECONDS):
+        joining.say("joined")
+    else:
+        joining.say(f"{why or 'waiting for the cluster'}. It goes on by itself, if ports "
+                    f"{peers.NODE_PORT} and {peers.HTTPS_PORT} are open: see journalctl -u "
+                    "quorate-join")
+
+
 def join(args: argparse.Namespace) -> int:
+    if not args.as_service:
+        hang_up_with_reader()
     file, services = cluster_file.read(args.file), Services()
     machine = services.machine
     cluster = admit(machine, file, args)
     services.check_installed()
-    is_waiter_enabled = systemctl("show", "--value", "-p", "UnitFileState", WAITER) == "enabled"
+    is_waiter_enabled = _is_waiter_enabled()
     if is_waiter_enabled and not args.as_service:
         systemctl("stop", WAITER)
         cluster = admit(machine, file, args)  # The service may have got further meanwhile.
     lock = machine.lock()
     if not cluster and not args.wait:
         joining = _prepare(services, file)
-        if why := steps.why_not_found(joining.founders()):
+        if steps.why_not_found(joining.founders()):
             os.close(lock)
-            systemctl("enable", "--now", WAITER)
-            # The next machine must find this one waiting, or it would not wait for the founding.
-            wait_until(lambda: not is_founder(machine, file) or peers.look_at(
-                file, [(machine.notes.address, peers.NODE_PORT)])[0].replica, steps.CONNECT_SECONDS)
-            joining.say(f"{why}. It goes on by itself: see journalctl -u quorate-join")
+            _leave_to_waiter(machine, file, joining)
             return 0
     _complete(services, file, args, cluster)
     if is_waiter_enabled:
@@ -176,6 +204,7 @@ def rotate(args: argparse.Namespace) -> int:
     authority = _save(path, file.rotated()._replace(addresses=hosts))
     step = file.revision % ROTATION_STEPS + 1
     print(f"Wrote step {step} of {ROTATION_STEPS} to {path}. Run quorate join with it on every "
-          f"machine, one at a time{', and then this command again' * (step < ROTATION_STEPS)}.\n"
+          "machine, or restart every container with it, one at a time"
+          f"{', and then this command again' * (step < ROTATION_STEPS)}.\n"
           + AFTER_STEP[step - 1].format(authority=authority))
     return 0

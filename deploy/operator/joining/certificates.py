@@ -20,7 +20,7 @@ default_ca = signing
 [signing]
 database = index
 new_certs_dir = .
-rand_serial = yes
+serial = serial
 default_md = sha256
 policy = subject
 x509_extensions = extensions
@@ -50,14 +50,17 @@ def _openssl(*words: str, key: str = "", folder: str = "/") -> str:
 
 
 def _make_key() -> str:
-    return _openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256")
+    """LibreSSL, which macOS has, may spell out the curve unless told to name it."""
+    return _openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256",
+                    "-pkeyopt", "ec_param_enc:named_curve")
 
 
 def _sign(authority: Authority, key: str, subject: str, days: int, extensions: List[str]) -> str:
     """An authority that has no certificate yet signs its own."""
-    start = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() - EARLY_SECONDS))
+    start = time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() - EARLY_SECONDS))
     with tempfile.TemporaryDirectory() as folder:
-        for name, text in (("index", ""), ("authority", authority.certificate),
+        for name, text in (("index", ""), ("serial", f"01{secrets.token_hex(16)}\n"),
+                           ("authority", authority.certificate),
                            ("settings", SETTINGS + "\n".join(extensions))):
             pathlib.Path(folder, name).write_text(text)
         _openssl("req", "-new", "-config", "settings", "-key", "/dev/fd/0", "-subj", subject,

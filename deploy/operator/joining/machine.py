@@ -39,6 +39,8 @@ class Notes:
     started: str = ""  # This is a digest of the settings that the programs run with.
     proxy_name: str = ""  # The proxy was started with this name from the map.
     loaded: str = ""  # This is a digest of the certificates and the access file that they have.
+    # These are the hashes of tokens that a rotation has dropped, until they are revoked.
+    retired: List[str] = dataclasses.field(default_factory=list)
 
 
 def new_id() -> str:
@@ -150,8 +152,13 @@ class Machine:
 
     def accept(self, file: ClusterFile) -> None:
         """Keeps the file. The replica id is kept with the data, so a new disk gets a new one."""
+        path = self.folder / "cluster.secret"
+        if path.exists() and self.cluster_id():
+            self.notes.retired += [
+                own_settings.hash_of(keys, name) for keys in cluster_file.read(str(path)).keys
+                if keys not in file.keys for name in own_settings.RIGHTS]
         self.save_notes()
-        self._write(self.folder / "cluster.secret", file.text())
+        self._write(path, file.text())
         if not self.notes.proxy_only and not self.identity("replica"):
             make_folder(self.data)
             os.chown(self.data, self._user, -1)

@@ -2,10 +2,10 @@
 import hashlib
 import json
 import re
-from typing import Dict, List
+from typing import Dict, List, Optional
 
 from cluster.client import Failure
-from joining.cluster_file import ClusterFile
+from joining.cluster_file import ClusterFile, Keys
 
 STRING = r'"(?:[^"\\]|\\.)*"'
 RIGHTS = {"machine": 'write = "*"; watch = true; operate = true; grant = true;',
@@ -31,18 +31,35 @@ def parse(text: str) -> Dict[str, str]:
     return settings
 
 
+def hash_of(keys: Keys, name: str) -> str:
+    return hashlib.sha256(keys.token(name).encode()).hexdigest()
+
+
+def _find_identity(access: str, name: str) -> Optional[re.Match]:
+    return re.search(rf'{{[^{{}}]*\bname\s*[:=]\s*"quorate-{name}"[^{{}}]*}}',
+                     _blank_comments(access))
+
+
+def without_machine_tokens(access: str) -> str:
+    """Empties the lists of tokens that join maintains in an access file, if it does."""
+    for name in RIGHTS if _find_identity(access, "machine") else ():
+        if old := _find_identity(access, name):
+            entry = re.sub(r'"[0-9a-f]{64}",?', "", old[0])
+            access = access[:old.start()] + entry + access[old.end():]
+    return access
+
+
 def with_identities(access: str, file: ClusterFile) -> str:
     """Adds or updates two identities, and leaves the rest of an access file as it is. They carry
     the stamp, so that the proxies' files are equal only if their cluster files are."""
     access = access or "identities = (\n);\n"
     for name, rights in RIGHTS.items():
-        hashes = [hashlib.sha256(keys.token(name).encode()).hexdigest() for keys in file.keys]
+        hashes = [hash_of(keys, name) for keys in file.keys]
         entry = (f'{{ name = "quorate-{name}"; /* quorate join rewrites this: {file.stamp()} */\n'
                  f"    tokens = {json.dumps(hashes)};\n    {rights} }}")
-        bare = _blank_comments(access)
-        if old := re.search(rf'{{[^{{}}]*\bname\s*[:=]\s*"quorate-{name}"[^{{}}]*}}', bare):
+        if old := _find_identity(access, name):
             access = access[:old.start()] + entry + access[old.end():]
-        elif start := re.search(r"\bidentities\s*[:=]\s*\((?=\s*(\S))", bare):
+        elif start := re.search(r"\bidentities\s*[:=]\s*\((?=\s*(\S))", _blank_comments(access)):
             comma = "" if start[1] == ")" else ","
             access = f"{access[:start.end()]}\n  {entry}{comma}{access[start.end():]}"
         else:

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 from typing import Any, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
-from cluster.client import Client, Failure
+from cluster.client import Client, Failure, Refused
+from cluster.plans import PLANS
 from joining.certificates import is_ip_address
 from joining.cluster_file import ClusterFile
 
@@ -142,9 +143,32 @@ def shown_as_waiting(host: str, certificate: str) -> Iterator[None]:
             thread.join()
 
 
-def client_for(file: ClusterFile, url: str, trusted: str = "") -> Client:
-    return Client(url, {"Authorization": f"Bearer {file.keys[0].token('machine')}"},
+def client_for(file: ClusterFile, host: str, trusted: str = "") -> Client:
+    """`host` may also be a URL."""
+    return Client(host if "/" in host else url_of(host),
+                  {"Authorization": f"Bearer {file.keys[0].token('machine')}"},
                   ssl.create_default_context(cadata=file.authorities("https") + trusted))
+
+
+def check_reached(file: ClusterFile, hosts: List[str], trusted: str, name: str,
+                  change: Map) -> None:
+    """Has other machines' proxies draft a plan, for which each connects to the new node `name`. A
+    machine cannot see its own firewall. Raises Refused if one of them fails to connect."""
+    def ask(host: str) -> None:
+        client = client_for(file, host, trusted)
+        try:
+            if not client.try_connect():
+                client.send("POST", PLANS, change)
+        except (Failure, OSError, HTTPException) as failure:
+            if isinstance(failure, Refused) and failure.kind == "node-unreachable" and \
+                    failure.problem["detail"].startswith(f"{name} at "):
+                raise Refused(client.url, failure.status, {
+                    **failure.problem, "title": f"{host} cannot reach this machine",
+                    "do": f"Open ports {NODE_PORT}, {PROXY_PORT} and {HTTPS_PORT} in its firewall, "
+                          "or give the right --address."}) from None
+
+    with ThreadPoolExecutor(THREADS) as pool:
+        list(pool.map(ask, list(dict.fromkeys(hosts))[:THREADS]))
 
 
 class Search(NamedTuple):
@@ -167,7 +191,7 @@ def search(file: ClusterFile, hosts: List[str], trusted: str, cluster_id: str = 
     failures: List[Exception] = []
 
     def ask(host: str) -> Search:
-        client = client_for(file, host if "/" in host else url_of(host), trusted)
+        client = client_for(file, host, trusted)
         try:
             cluster = client.again(timeout=SECONDS).get(MAP)
             if cluster_id in ("", cluster["cluster"]):

@@ -8,7 +8,7 @@ import time
 from http.client import HTTPException
 from typing import Any, Callable, Dict, List
 
-from cluster.client import Failure, Refused
+from cluster.client import Failure, Refused, until_refused
 from cluster.plans import PLANS, begin_plan, follow_plan
 from joining import peers
 from joining.admission import is_founder
@@ -22,7 +22,7 @@ BACKUP_MACHINES = 3
 POLL_SECONDS = 1
 QUIET_SECONDS = 5  # Shorter waits are normal, and are not mentioned.
 CONNECT_SECONDS = 30
-PROXIES_MAX = 64  # A map cannot list more.
+NODES_MAX, PROXIES_MAX = 256, 64  # A map cannot list more.
 PROXY_NAME = variable_of("proxy", "name")
 
 
@@ -46,7 +46,7 @@ def first_map(founders: List[peers.Peer]) -> peers.Map:
                       **({"zone": one.zone} if one.zone else {})})
     return {"cluster": new_id(), "epoch": 1, "replicas": min(REPLICAS, len(nodes)), "nodes": nodes,
             "proxies": [{"name": node["name"], "host": node["host"], "port": peers.PROXY_PORT}
-                        for node in nodes],
+                        for node in nodes[:PROXIES_MAX]],
             "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}
 
 
@@ -137,6 +137,8 @@ class Joining:
                                machine.setting("proxy", "name")):
             self._insist(self._list_proxy)
             self._await(self._why_not_ready)
+        if notes.retired:
+            self._insist(self._revoke_retired_tokens)
         if is_new or is_unlisted:
             # The next command may go to another machine, which needs a moment to connect.
             wait_until(self._is_well, CONNECT_SECONDS)
@@ -207,6 +209,14 @@ class Joining:
         notes.member, notes.replace, notes.replaced_host = self._replica, "", ""
         self._machine.save_notes()
 
+    def _revoke_retired_tokens(self) -> None:
+        """A machine's token that was copied into the cluster's list would outlast a rotation."""
+        for sha256 in self._notes.retired:
+            with until_refused("not-found"):
+                self._client.send("DELETE", f"/v1/cluster/tokens/{sha256}")
+        self._notes.retired = []
+        self._machine.save_notes()
+
     def _is_well(self) -> bool:
         time.sleep(POLL_SECONDS)
         with contextlib.suppress(Failure):
@@ -243,8 +253,11 @@ class Joining:
         name = _unique(notes.name, self._replica, _all_named(cluster))
         node = {"name": name, "host": notes.address, **({"zone": notes.zone} if notes.zone else {}),
                 "port": int(self._machine.setting("node", "listen.port") or peers.NODE_PORT)}
-        plan = self._client.send(
-            "POST", PLANS, {"replace": {notes.replace: node}} if notes.replace else {"add": [node]})
+        change: peers.Map = {"replace": {notes.replace: node}} if notes.replace else {"add": [node]}
+        plan = self._client.send("POST", PLANS, change)
+        others = [host for host in self._machine.hosts_to_ask(self._file)
+                  if host not in (notes.address, notes.replaced_host)]
+        peers.check_reached(self._file, others, notes.trusted, name, change)
         options = argparse.Namespace(yes=True, no_wait=False, plan_file=None,
                                      url=[self._client.url])
         follow_plan(self._client, options, plan, f"{name} takes the place of {notes.replace}"

@@ -9,7 +9,9 @@ import errno
 import io
 import os
 import select
+import signal
 import sys
+import threading
 from typing import Any, Dict, Optional
 
 NAMES = ("standard input", "standard output", "standard error")
@@ -89,6 +91,18 @@ def install() -> None:
     # Names and keys may have letters that the terminal's encoding lacks.
     sys.stdout = _replace(1, sys.stdout, "backslashreplace")
     sys.stderr = _replace(2, sys.stderr, "backslashreplace")
+
+
+def hang_up_with_reader() -> None:
+    """Has this process sent SIGHUP once nobody reads its output. Ctrl-C on ssh without a terminal
+    sends no signal, so a command that waits in silence would otherwise go on for good."""
+    def watch() -> None:
+        output = select.poll()
+        output.register(1, select.POLLERR | select.POLLHUP)
+        output.poll()
+        os.kill(os.getpid(), signal.SIGHUP)
+
+    threading.Thread(target=watch, daemon=True).start()
 
 
 def is_input_closed() -> bool:

@@ -160,10 +160,13 @@ static void advise_recovery(struct incident *in)
         snprintf(spares + strlen(spares), sizeof spares - strlen(spares), "%s NEW%u=HOST:PORT",
                  skips ? " ..." : "", skips ? in->spares : i);
     }
-    SET_STEP(in, QUO_ADVICE_REQUEST, "%squorate recover%s%s%s",
- in->facts->is_joined && in->spares > 0 ? "start a new machine for each with quorate join --replace NODE, and if that fails: " : "", len < sizeof names ? names : "",
-             spares,
-             spec->accept_loss ? " --accept-loss. It says what may be lost before it asks" : "");
+    SET_STEP(
+        in, QUO_ADVICE_REQUEST, "%squorate recover%s%s%s",
+        in->facts->is_joined && in->spares > 0
+            ? "start a new machine for each with quorate join --replace NODE, and if that fails: "
+            : "",
+        len < sizeof names ? names : "", spares,
+        spec->accept_loss ? " --accept-loss. It says what may be lost before it asks" : "");
 }
 
 static void advise_replacement(struct incident *in)
@@ -171,7 +174,8 @@ static void advise_replacement(struct incident *in)
     if (in->facts->is_joined)
         SET_STEP(in, QUO_ADVICE_REQUEST,
                  "run quorate join --replace %s <cluster.secret on a new machine, or give its "
-                 "container an empty volume", in->lost->name);
+                 "container an empty volume",
+                 in->lost->name);
     else
         SET_STEP(in, QUO_ADVICE_REQUEST, "quorate replace %s NEW=HOST:PORT", in->lost->name);
 }

@@ -31,7 +31,8 @@ static const struct quo_proxy_report *find_differing_proxy(const struct quo_prox
 
 /* None of these forbids a stop, because restarting the proxies one by one is how they end. */
 static void add_difference_troubles(struct quo_troubles *troubles,
-                                    const struct quo_proxy_report *proxies, uint32_t count, bool is_joined)
+                                    const struct quo_proxy_report *proxies, uint32_t count,
+                                    bool is_joined)
 {
     const char *join_first = is_joined ? JOIN_AGAIN " Otherwise you have edited one. " : "";
     const struct quo_proxy_report *other;
@@ -61,7 +62,11 @@ static void add_difference_troubles(struct quo_troubles *troubles,
         quo_troubles_add_safe_to_stop(
             troubles,
             "Proxies %s and %s have different session keys, so each refuses the other's sessions. "
-            "%s", proxies->label, other->label, is_joined ? JOIN_AGAIN : "Give all proxies the same session_key, and restart those that had another.");
+            "%s",
+            proxies->label, other->label,
+            is_joined
+                ? JOIN_AGAIN
+                : "Give all proxies the same session_key, and restart those that had another.");
 }
 
 /* A process would not start with a file that it cannot reload, so nothing should be stopped. */
@@ -95,7 +100,8 @@ static void add_reload_troubles(struct quo_troubles *troubles, const char *who, 
 
 /* Open links outlive their certificates, but a process that restarts could open no new ones. */
 static void add_expiry_trouble(struct quo_troubles *troubles, const char *who, bool is_for_links,
-                               uint64_t end_s, uint64_t lifetime_s, const struct quo_overview *overview)
+                               uint64_t end_s, uint64_t lifetime_s,
+                               const struct quo_overview *overview)
 {
     const uint64_t now_s = overview->wall_s;
     const bool has_expired = end_s <= now_s;
@@ -103,12 +109,13 @@ static void add_expiry_trouble(struct quo_troubles *troubles, const char *who, b
 
     if (end_s == 0 || end_s > now_s + QUO_MIN(EXPIRY_TOLD_S, lifetime_s / EXPIRY_TOLD_SHARE))
         return;
-    snprintf(text, sizeof text,
-             "%s has a certificate for %s that %s %s%s. %s",
-             who, is_for_links ? "links" : "HTTPS", has_expired ? "expired" : "expires in",
+    snprintf(text, sizeof text, "%s has a certificate for %s that %s %s%s. %s", who,
+             is_for_links ? "links" : "HTTPS", has_expired ? "expired" : "expires in",
              quo_format_duration(has_expired ? now_s - end_s : end_s - now_s, span),
              has_expired ? " ago" : "",
- overview->is_joined ? "Run quorate renew on its machine, or restart its container. For a certificate of your own, see deploy/docs/tls.md." : "Renew it and reload, as deploy/docs/tls.md says.");
+             overview->is_joined ? "Run quorate renew on its machine, or restart its container. "
+                                   "For a certificate of your own, see deploy/docs/tls.md."
+                                 : "Renew it and reload, as deploy/docs/tls.md says.");
     troubles->fails |= has_expired && !is_for_links;
     if (has_expired)
         quo_troubles_add(troubles, "%s", text);
