@@ -62,6 +62,11 @@ static void read_origins(const struct quo_program *program)
 
     if (quo_origins_parse(settings->cors_origins, &common.origins, why, sizeof why) != QUO_OK)
         quo_program_fail_on_setting(program, "cors_origins", "%s", why);
+    if (quo_origins_parse(settings->page_remote, &common.page_remote, why, sizeof why) != QUO_OK)
+        quo_program_fail_on_setting(program, "page_remote", "%s", why);
+    if (common.page_remote.count > 1 || common.page_remote.at[0].len > QUO_PAGE_REMOTE_MAX)
+        quo_program_fail_on_setting(program, "page_remote",
+                                    "must be one origin of at most %u bytes", QUO_PAGE_REMOTE_MAX);
 }
 
 static void read_certificate(const struct quo_program *program)

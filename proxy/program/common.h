@@ -19,7 +19,7 @@ struct quo_proxy_common {
     struct quo_etcd *etcd;          /* NULL if the nodes keep the cluster's state. */
     struct quo_access *access;      /* NULL if all clients may do everything. */
     struct quo_token_secret secret; /* For session tokens. */
-    struct quo_origins origins;
+    struct quo_origins origins, page_remote;
     struct quo_places places; /* The limits on client connections. */
     /* Each loop has its own listeners. */
     struct quo_listeners listeners[QUO_LOOPS_MAX], tls_listeners[QUO_LOOPS_MAX];

@@ -55,6 +55,13 @@ const key = encodeURIComponent('odd/ü\u202e\x1b\\u{1b}');
 assert.ok((await proxy(`/v1/kv/default/${key}`, { method: 'PUT', body: 'x' })).ok);
 await page.listKeys('default', 'odd/');
 assert.equal($('keys').all('th')[0].textContent, String.raw`odd/ü\u{202e}\u{1b}\\u{1b}`);
+for (const [kind, rest, body] of [['timeline', '', 'x'], ['set', ':add', '{"elements":["x"]}'],
+    ['counter', ':add', '{"by":1}']]) {
+    assert.ok((await proxy(`/v1/${kind}s/social/odd-${kind}${rest}`,
+        { method: 'POST', body, headers: { 'Content-Type': 'application/json' } })).ok);
+    await page.listKeys('social', 'odd', kind);
+    assert.deepEqual($('keys').all('th').map((one) => one.textContent), [`odd-${kind}`]);
+}
 page.showAnswer('GET', 'strong', { ok: true, status: 200, ms: 1, receipt: {}, text: 'a\n\u202e"\\n"' });
 assert.equal($('answer').all('pre')[0].textContent, 'a\n\\u{202e}"\\n"');
 

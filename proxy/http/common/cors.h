@@ -8,6 +8,8 @@
 #include "quorate/limits.h"
 #include "quorate/status.h"
 
+#define QUO_PAGE_REMOTE_MAX 300u /* The bytes of the origin in the setting page_remote. */
+
 /* A list of origins. A zeroed struct is an empty list. */
 struct quo_origins {
     uint32_t count;

@@ -55,17 +55,19 @@ static bool sha256_base64(struct quo_slice text, char out[QUO_BASE64_SIZE(QUO_SH
     return true;
 }
 
-bool quo_page_make_security_policy(char out[QUO_PAGE_POLICY_MAX])
+bool quo_page_make_security_policy(struct quo_slice remote, char out[QUO_PAGE_POLICY_MAX])
 {
     char style[QUO_BASE64_SIZE(QUO_SHA256_SIZE) + 1], script[sizeof style];
 
     if (!sha256_base64(text_between("<style>", "</style>"), style) ||
         !sha256_base64(text_between("<script>", "</script>"), script))
         return false;
-    snprintf(out, QUO_PAGE_POLICY_MAX,
-             "default-src 'none'; script-src 'sha256-%s'; style-src 'sha256-%s'; img-src data:; "
-             "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-             script, style);
+    snprintf(
+        out, QUO_PAGE_POLICY_MAX,
+        "default-src 'none'; script-src 'sha256-%s'; style-src 'sha256-%s'; img-src data:; "
+        "connect-src 'self'%s%.*s; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+        script, style, remote.len > 0 ? " " : "", (int)remote.len,
+        remote.len > 0 ? (const char *)remote.data : "");
     return true;
 }
 

@@ -22,7 +22,7 @@ static void serve_index(struct quo_http_exchange *exchange)
     struct quo_http *http = exchange->http;
     char page[PAGE_MAX], policy[QUO_PAGE_POLICY_MAX];
 
-    if (http->parsed.wants_page && quo_page_make_security_policy(policy))
+    if (http->parsed.wants_page && quo_page_make_security_policy(http->options.page_remote, policy))
         quo_answer_for_index_page(quo_index_page_html(), policy,
                                   quo_http_get_answer_facts(exchange), &http->answer);
     else

@@ -71,6 +71,7 @@ struct quo_http_options {
     struct quo_listeners tls_listeners;     /* The same, for TLS. */
     struct quo_tls *tls;                    /* NULL if there are no tls_listeners. */
     const struct quo_origins *origins;      /* The origins that CORS allows; NULL for none. */
+    struct quo_slice page_remote;           /* The setting of that name; may be empty. */
     const struct quo_access *access;        /* The rights; NULL allows everybody everything. */
     struct quo_http_shared *shared;
     uint32_t connections_max;    /* Further connections wait, except for health checks. */

@@ -1,7 +1,7 @@
 
 // What each level costs, and how often an eventual read is old
 
-const ROUNDS = 5, STALE_ROUNDS = 40;
+const ROUNDS = 5, STALE_ROUNDS = 20;
 const median = numbers => numbers.sort((a, b) => a - b)[numbers.length >> 1];
 
 // The median of some rounds; the refusal if the level refuses.
@@ -41,17 +41,23 @@ async function compare(place) {
   return Object.fromEntries(prices.map(one => [one.name, one.write]));
 }
 
-// Probabilistically bounded staleness (Bailis et al., 2012). The replicas get a write after times
-// that are taken for exponential, each from then on as if it had just begun to wait. Their mean
-// comes from how much longer a quorum takes to acknowledge than the first replica does.
-function meanDelay(found) {
-  const harmonic = count => count > 0 ? 1 / count + harmonic(count - 1) : 0;
-  const {eventual, strong} = found;
-  if (!eventual || !strong || eventual.refusal || strong.refusal) return null;
-  const n = Number(strong.receipt.n), acks = Number(strong.receipt.w);
-  if (!(acks > 1)) return null;
-  const phase = of => of.ms / Math.max(Number(of.receipt.rtt), 1);
-  return Math.max(phase(strong) - phase(eventual), 0) / (harmonic(n - 1) - harmonic(n - acks));
+// The setting page_remote reaches this page only as part of its security policy.
+async function remoteOrigin() {
+  const answer = await ask('/', {method: 'HEAD', headers: {Accept: 'text/html'}});
+  return /connect-src 'self' ([^; ]+)/.exec(answer.headers.get('Content-Security-Policy'))?.[1];
+}
+
+// Writes here, and reads at once through the proxy at `origin`. Failures count for nothing.
+async function countStale(place, name, origin) {
+  let stale = 0, reads = 0;
+  for (let i = 0; i < STALE_ROUNDS; i++) {
+    const value = random(), {ok, session} = await send(place, 'PUT', name, value);
+    const read = ok && await send({...place, origin, session}, 'GET', name).catch(() => null);
+    if (!read?.ok) break;
+    reads++;
+    stale += Number(read.text !== value);
+  }
+  return reads ? `${stale} of ${reads} ${name} reads returned an old value` : `${name} reads failed`;
 }
 
 async function measureStaleness(place, found) {
@@ -59,23 +65,12 @@ async function measureStaleness(place, found) {
     $('staleness').textContent = 'Eventual writes were refused in this namespace.';
     return;
   }
-  let stale = 0, way = 0, n = 1;
-  for (let i = 0; i < STALE_ROUNDS; i++) {
-    const value = random();
-    await send(place, 'PUT', 'eventual', value);
-    const read = await send(place, 'GET', 'eventual');
-    stale += Number(read.text !== value);
-    way += read.way / STALE_ROUNDS;
-    n = Number(read.receipt.n) || n;
-  }
-  const percent = part => part > 0 && part < 0.001 ? 'under 0.1 %' :
-    `${(100 * part).toFixed(part > 0 && part < 0.1 ? 1 : 0)} %`;
-  const mean = meanDelay(found);
-  const after = ms => mean > 0 ? (n - 1) / n * Math.exp(-ms / mean) : 0;
-  $('staleness').textContent = `Right after an eventual write, ${stale} of ${STALE_ROUNDS} ` +
-    `eventual reads returned an old value (${percent(stale / STALE_ROUNDS)}). ` +
-    (mean === null ? '' : `Predicted from the delays above: ${percent(after(way))}, and ` +
-    `${percent(after(way + 10))} if you read 10 ms later.`);
+  const origin = await remoteOrigin();
+  $('staleness').textContent = 'Read right after a write, ' +
+    (origin ? `in another region (${origin}): ` : 'through the same proxy: ') +
+    `${await countStale(place, 'eventual', origin)}, and ` +
+    `${await countStale(place, 'session', origin)}.` +
+    (origin ? '' : ' To see what distance does, run: quorate try --regions');
 }
 
 $('compare').addEventListener('click', async () => {

@@ -1,5 +1,5 @@
 
-// The keys with a prefix, page by page
+// The keys, timelines, sets or counters with a prefix, page by page
 
 // As it was typed; percent-encoded if it is no text.
 function readable(key) {
@@ -10,20 +10,23 @@ function readable(key) {
   }
 }
 
-async function listKeys(ns, prefix, cursor = '') {
-  const query = new URLSearchParams({prefix, cursor, order: 'key', limit: '50', level: 'quorum'});
-  const answer = await ask(`/v1/kv/${ns}?${query}`), page = await answer.json();
-  const keys = page.keys || [];
-  $('keys').replaceChildren(...keys.map(one => row(readable(one.key), size(one.size),
-    one.expires ? new Date(one.expires).toLocaleString() : 'never')));
+async function listKeys(ns, prefix, kind = 'key', cursor = '') {
+  const isKeys = kind === 'key';
+  const query = new URLSearchParams({prefix, cursor, limit: '50', level: 'quorum',
+    ...(isKeys && {order: 'key'})});
+  const answer = await ask(`/v1/${isKeys ? 'kv' : `${kind}s`}/${ns}?${query}`);
+  const page = await answer.json(), keys = page[`${kind}s`] || [];
+  $('keys').replaceChildren(...keys.map(one => !isKeys ? row(readable(one.name), '–', '–') :
+    row(readable(one.key), size(one.size),
+      one.expires ? new Date(one.expires).toLocaleString() : 'never')));
   $('listed').hidden = keys.length === 0;
-  $('keys-said').textContent = answer.ok ? `${plural(keys.length, 'key')} on this page.` :
+  $('keys-said').textContent = answer.ok ? `${plural(keys.length, kind)} on this page.` :
     `${page.title}. ${page.detail}`;
   $('next-keys').hidden = !page.cursor;
-  $('next-keys').onclick = () => listKeys(ns, prefix, page.cursor);
+  $('next-keys').onclick = () => listKeys(ns, prefix, kind, page.cursor);
 }
 
 $('browse').addEventListener('submit', event => {
   event.preventDefault();
-  listKeys($('keys-ns').value, $('prefix').value);
+  listKeys($('keys-ns').value, $('prefix').value, $('keys-kind').value);
 });

@@ -93,9 +93,11 @@ function readReceipt(text) {
   return receipt;
 }
 
-// `name` is a level, or a number such as w=2.
+// `name` is a level, or a number such as w=2. `place` may have the `origin` of another proxy, and
+// the token of a `session`.
 async function send(place, method, name, value) {
   const options = {method, headers: {}};
+  if (place.session) options.headers['Session-Token'] = place.session;
   let query = name.includes('=') ? name :
     `level=${name}${name === 'bounded' ? '&max-stale=1s' : ''}`;
   if (method === 'PUT') {
@@ -105,14 +107,14 @@ async function send(place, method, name, value) {
     if (place.ns.require_idempotency_key) options.headers['Idempotency-Key'] = `"${random()}"`;
   }
   const began = performance.now();
-  const answer = await ask(`${pathOf(place)}?${query}`, options);
+  const answer = await ask(`${place.origin || ''}${pathOf(place)}?${query}`, options);
   const text = await answer.text();
   const spent = performance.now() - began;
   const timing = /total;dur=([\d.]+)/.exec(answer.headers.get('Server-Timing') || '');
   const ms = timing ? Number(timing[1]) : spent;
   return {ok: answer.ok || answer.status === 404, status: answer.status, text, ms,
     receipt: readReceipt(answer.headers.get('Consistency-Receipt') || ''),
-    way: Math.max(spent - ms, 0)};
+    session: answer.headers.get('Session-Token')};
 }
 
 // What went wrong, and what to do about it
