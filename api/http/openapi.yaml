@@ -172,7 +172,7 @@ info:
     ## Query strings
 
     A parameter is an error if it is unknown, given twice, or has an invalid value. The exceptions are
-    `/v1/sessions:merge` and all paths outside `/v1`: they ignore unknown parameters, because load
+    `/v1/sessions:begin`, `/v1/sessions:merge` and all paths outside `/v1`: they ignore unknown parameters, because load
     balancers, monitoring and browsers add some. A `+` means a space in a query string, and a plus in a
     path.
 
@@ -2014,12 +2014,15 @@ paths:
       description: |
         In kinds `cas` and `mixed`, adds `by` in one linearizable step, if the sum stays within `min` and
         `max` and 64 bits. A counter is a value like any other there, a decimal number: GET and PUT at
-        `/v1/kv/{ns}/{key}` read and set it. A key that is not there counts as 0.
+        `/v1/kv/{ns}/{key}` read and set it. A key that is not there counts as 0. `ttl` and `expires` apply
+        only if the addition creates the counter.
 
         In kind `crdt` (see Counters above) one replica adds to its own part of the counter and passes
         that on; the answer is 204, since nobody knows the sum. Levels are `eventual`, `quorum` and
-        `all`; conditions and bounds are refused (`kind-mismatch`).
+        `all`; conditions, bounds and an expiry are refused (`kind-mismatch`).
       parameters:
+        - $ref: '#/components/parameters/Ttl'
+        - $ref: '#/components/parameters/Expires'
         - $ref: '#/components/parameters/WriteIfMatch'
         - $ref: '#/components/parameters/WriteIfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2557,6 +2560,74 @@ paths:
     options:
       tags: [operation]
       operationId: optionsNamespaces
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/sessions:begin:
+    parameters:
+      - $ref: '#/components/parameters/RequestId'
+    get:
+      tags: [data]
+      operationId: beginSession
+      summary: Get the token of a session that has seen nothing
+      description: |
+        Requests at other levels than `session` return a token only if they were sent one. This gives the
+        first, without asking any node. Any number of sessions can begin with it.
+      responses:
+        '200':
+          description: The token, in the body and as header.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [token]
+                additionalProperties: false
+                properties:
+                  token: {type: string, maxLength: 256}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    head:
+      tags: [data]
+      operationId: headSession
+      summary: The same without the body
+      description: The token is in Session-Token.
+      responses:
+        '200':
+          description: The token, as a header.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    options:
+      tags: [data]
+      operationId: optionsBegin
       summary: Which methods there are
       description: The answer has no body; Allow lists the methods of this path.
       responses:
@@ -4052,6 +4123,9 @@ components:
         `return=representation` (RFC 7240) asks for the value in the answer: the new one, or with a 412 the
         current one (RFC 8144). It is ignored for writes that do not go through consensus, and for a replay
         whose value another write has replaced since.
+
+        With `session=passive`, a write at another level than `session` is added to its Session-Token, but
+        waits for no further replicas on that account while all are up.
       schema: {type: string}
       example: return=representation
 
@@ -5739,8 +5813,10 @@ components:
       description: |
         The key does not meet the condition (`precondition-failed`), or the counter would leave its
         bounds (`counter-bound`). ETag is that of the value there; none when there is no value. With
-        `Prefer: return=representation` a condition is answered with the value itself.
+        `Prefer: return=representation` a condition is answered with the value itself. With `counter-bound`,
+        Quorate-Ttl says when the counter expires.
       headers:
+        Quorate-Ttl: {$ref: '#/components/headers/Quorate-Ttl'}
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}
         Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}

@@ -49,9 +49,10 @@ struct quo_write {
     struct quo_slice content_type; /* PUT */
     struct quo_slice value;        /* PUT, PATCH: the patch */
     /* PUT, PATCH, ADD: how long the value will be there, from now on. 0: of a PUT, until it is
-     * written again; of the others, as long as the value that they change would have been. */
+     * written again; of the others, as long as the value that they change would have been.
+     * An ADD uses it only if it creates the counter. */
     uint64_t ttl_ms;
-    /* PUT, PATCH, with a ttl that comes to about the same: the moment itself at which the value
+    /* With a ttl that comes to about the same: the moment itself at which the value
      * ends, ms since 1970. 0: the ttl counts. */
     uint64_t ends_ms;
     /* ADD; `by` also of RESOLVE, if a user says what became of a write of several keys of which

@@ -26,7 +26,7 @@ static void set_expiry(const struct quo_changing *a, struct quo_record *made)
     const bool is_new = a->is_expired || (a->identity->flags & QUO_RECORD_TOMBSTONE) != 0;
     uint64_t until_ms = UINT64_MAX;
 
-    if (change->ttl_ms != 0)
+    if (change->ttl_ms != 0 && (is_new || change->type != QUO_CHANGE_ADD))
         until_ms = ballot_ms + quo_changing_ttl_ms(a, a->context->ballot);
     else if (change->type != QUO_CHANGE_PUT && !is_new)
         until_ms = quo_record_expires_ms(a->identity);

@@ -129,7 +129,8 @@ def fill(template):
 def who_may(method, template, guarded):
     """Names of TOKENS that are let in."""
     reads = method in ("GET", "HEAD") or template == "/v1/timelines/{ns}:merge"
-    if not guarded or template in ("/v1/batch", "/v1/sessions:merge", "/v1/namespaces"):
+    if not guarded or template in ("/v1/batch", "/v1/sessions:merge", "/v1/sessions:begin",
+                                   "/v1/namespaces"):
         return set(TOKENS) - {"gone"}
     if template.startswith("/v1/snapshots"):
         return set(TOKENS) - {"gone", "watcher", "granter"}

@@ -147,9 +147,17 @@ def _namespaces(client: Client) -> Any:
     return [filled_in(one) for one in cluster["namespaces"] if not one["name"].startswith("_")]
 
 
+def _warn_about_ttl(client: Client, args: argparse.Namespace) -> None:
+    if args.ttl and any((one["name"], one["kind"]) == (args.name, "crdt")
+                        for one in _namespaces(client)):
+        print("Warning: in kind crdt the ttl applies only to keys and timeline entries. Counters "
+              "and sets never expire.", file=sys.stderr)
+
+
 def run_add(client: Client, args: argparse.Namespace) -> int:
     was_there = any(one["name"] == args.name for one in _namespaces(client))
     done = _carry_out(client, _draft(client, add_namespace=_spec(args)))
+    _warn_about_ttl(client, args)
     if was_there:  # its settings are as requested, or the proxy would have refused
         print(f"There is a namespace {args.name} like this: this was done before.")
         return 0
@@ -159,6 +167,7 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
 
 def run_set(client: Client, args: argparse.Namespace) -> int:
     plan = _draft(client, set_namespace=_spec(args))
+    _warn_about_ttl(client, args)
     if plan["moving"] > 0:
         return follow_plan(client, args, plan, f"namespace {args.name} has {args.n} replicas")
     done = _carry_out(client, plan)

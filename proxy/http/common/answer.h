@@ -79,7 +79,7 @@ bool quo_value_is_new_to_client(const struct quo_operation *operation,
 void quo_answer_add_session_token(struct quo_answer *answer, const struct quo_token *token,
                                   const struct quo_token_secret *secret);
 
-/* Makes the answer to POST /v1/sessions:merge. */
+/* Makes the answer to POST /v1/sessions:merge, and to GET /v1/sessions:begin. */
 void quo_answer_for_session_merge(const struct quo_token *token,
                                   const struct quo_token_secret *secret,
                                   const struct quo_answer_facts *facts, struct quo_answer *ret);

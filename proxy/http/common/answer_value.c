@@ -285,6 +285,8 @@ void quo_answer_for_declined_write(const struct quo_answer_case *of, struct quo_
         response->change.code != QUO_CHANGE_BOUND || !quo_version_is_none(response->change.changed);
     if (ret->status == 412 && value != NULL && is_of_now)
         quo_answer_add_etag(ret, value->changed);
+    if (response->change.code == QUO_CHANGE_BOUND && value != NULL)
+        quo_answer_add_ttl(ret, response);
     if (response->change.code == QUO_CHANGE_CONDITION && value != NULL &&
         of->operation->prefers_representation)
         add_current_value_as_body(of, value, ret);

@@ -105,12 +105,12 @@ static bool check_ttl(const struct quo_parsed *parsed, struct quo_problem *probl
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl and expires both say when the value ends: leave one of them out.");
     if ((parsed->ask.ttl_ms == 0 && parsed->ask.expires_ms == 0) || writes_whole_value(parsed) ||
-        parsed->method == QUO_METHOD_PATCH)
+        parsed->method == QUO_METHOD_PATCH || parsed->route == QUO_ROUTE_ADD)
         return true;
-    return QUO_FAIL(
-        problem, QUO_PROBLEM_BAD_QUERY,
-        "%s is only for requests that write a value: PUT, PATCH, and appending to a timeline.",
-        parsed->ask.ttl_ms != 0 ? "A ttl" : "expires");
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                    "%s is only for requests that write a value: PUT, PATCH, adding to a counter, "
+                    "and appending to a timeline.",
+                    parsed->ask.ttl_ms != 0 ? "A ttl" : "expires");
 }
 
 /* A snapshot is read from the replicas that were counted when it was taken, a quorum [I4]. */

@@ -164,7 +164,7 @@ bool quo_route_has_key(enum quo_route route)
 
 bool quo_route_reads_query(enum quo_route route)
 {
-    return route != QUO_ROUTE_NONE && route != QUO_ROUTE_MERGE &&
+    return route != QUO_ROUTE_NONE && route != QUO_ROUTE_MERGE && route != QUO_ROUTE_BEGIN &&
            starts_with(quo_slice_of(routes[route].pattern), "/v1/");
 }
 

@@ -70,6 +70,8 @@ bool quo_counter_check_crdt_request(struct quo_parsed *ret, struct quo_problem *
 {
     if (ret->write.condition != QUO_CONDITION_NONE)
         return refuse_crdt_option(ret, "a condition", problem);
+    if (ret->ask.ttl_ms != 0 || ret->ask.expires_ms != 0)
+        return refuse_crdt_option(ret, "an expiry", problem);
     if (!quo_request_check_name_length(ret, problem))
         return false;
     ret->prefix_len = quo_collection_prefix(quo_slice(ret->key, ret->key_len), ret->prefix);

@@ -232,6 +232,9 @@ static void apply_session(struct quo_http_exchange *exchange, struct quo_parsed 
                             quo_service_now_ms(service));
     else
         quo_service_refresh_equal(service);
+    parsed->consistency.session.is_passive = parsed->consistency.level != QUO_LEVEL_SESSION &&
+                                             parsed->consistency.fallback != QUO_LEVEL_SESSION &&
+                                             quo_prefers_passive_session(parsed->request);
     quo_session_apply_to_job(&exchange->token, parsed->ns, &parsed->consistency);
 }
 

@@ -145,7 +145,8 @@ static bool equals_any_case(struct quo_slice text, const char *word)
     return text.len == strlen(word) && strncasecmp((const char *)text.data, word, text.len) == 0;
 }
 
-bool quo_prefers_representation(const struct quo_http_request *request)
+/* Returns the value of a preference, without its quotes; empty if it is not there. */
+static struct quo_slice find_preference(const struct quo_http_request *request, const char *wanted)
 {
     for (size_t i = 0; i < request->header_count; i++) {
         struct quo_slice field = request->headers[i].value;
@@ -159,13 +160,24 @@ bool quo_prefers_representation(const struct quo_http_request *request)
             struct quo_slice name = cut_at_unquoted_delimiter(&value, '=');
 
             value = quo_slice_trim(value, " \t");
+            if (value.len >= 2 && value.data[0] == '"' && value.data[value.len - 1] == '"')
+                value = quo_slice(value.data + 1, value.len - 2);
             /* "If any preference is specified more than once, only the first is considered." */
-            if (equals_any_case(name, "return"))
-                return equals_any_case(value, "representation") ||
-                       equals_any_case(value, "\"representation\"");
+            if (equals_any_case(name, wanted))
+                return value;
         }
     }
-    return false;
+    return quo_slice_of("");
+}
+
+bool quo_prefers_representation(const struct quo_http_request *request)
+{
+    return equals_any_case(find_preference(request, "return"), "representation");
+}
+
+bool quo_prefers_passive_session(const struct quo_http_request *request)
+{
+    return equals_any_case(find_preference(request, "session"), "passive");
 }
 
 static bool is_bearer_token_char(uint8_t c)

@@ -67,6 +67,9 @@ bool quo_is_media_type(struct quo_slice field, const char *type);
  * other `return` before it. What cannot be understood is ignored, as RFC 7240 has it. */
 bool quo_prefers_representation(const struct quo_http_request *request);
 
+/* Likewise for session=passive: a write should not wait for the sake of its session token. */
+bool quo_prefers_passive_session(const struct quo_http_request *request);
+
 /* "Authorization: Bearer TOKEN" (RFC 6750 section 2.1). Pure.
  */
 

@@ -336,7 +336,7 @@ TEST(values_that_are_written_can_have_a_time_to_live)
     } others[] = {
         {"GET", "/v1/kv/default/k?ttl=30s"},
         {"DELETE", "/v1/kv/default/k?ttl=30s"},
-        {"POST", "/v1/counters/bank/k:add?ttl=30s"},
+        {"GET", "/v1/counters/bank/k?ttl=30s"},
         {"GET", "/v1/kv/bank/k/operations/" DECIDED "?ttl=30s"},
     };
     struct quo_problem problem;

@@ -91,6 +91,7 @@ static void expect_lasting(const struct outcome *outcome)
     assert_int_equal(outcome->made.ttl_ms, 0);
 }
 
+/* An addition limits only the life of a counter that it creates. */
 TEST(every_write_can_limit_the_life)
 {
     static const enum quo_change_type types[] = {QUO_CHANGE_PUT, QUO_CHANGE_PATCH, QUO_CHANGE_ADD};
@@ -99,7 +100,7 @@ TEST(every_write_can_limit_the_life)
     for (size_t i = 0; i < QUO_COUNT(types); i++) {
         const struct quo_write change = change_of(types[i], "7", 300);
         const struct outcome on_it = apply(state, &change, &base, 500, 500);
-        expect_until(&on_it, 800);
+        expect_until(&on_it, types[i] == QUO_CHANGE_ADD ? TTL_MS : 800);
         const struct outcome on_nothing = apply(state, &change, NULL, 500, 500);
         expect_until(&on_nothing, 800);
     }
