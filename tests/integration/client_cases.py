@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import dataclasses
+import functools
 import multiprocessing
 import re
 import secrets
@@ -18,7 +19,8 @@ from faulty_relay import FaultyRelay
 from javascript import quorate
 
 LONG = 60  # seconds: the cases are about what is answered, not how soon
-METHODS = [name for name in vars(quorate.Quorate) if name[0] != "_" and name != "close"]
+METHODS = [name for name in vars(quorate.Quorate)
+           if name[0] != "_" and name not in ("close", "session", "lock")]
 # Members of a step that are no options of its call.
 WORDS = {"gives", "raises", "error", "receipt", "as", "begin", "by", "in", "cancel"}
 Step = dict[str, Any]
@@ -239,13 +241,14 @@ class Play:
         for process in self.processes(names):
             process.resume()
 
-    def do_forget_sessions(self, _: None) -> None:
+    def do_forget_sessions(self, _: None) -> str:
         key = secrets.token_hex(16)
         for proxy in self.cluster.proxies:
             proxy.terminate()
             text = re.sub("session_key.*\n", "", proxy.config.read_text())
             proxy.config.write_text(f'{text}session_key = "{key}";\n')
             proxy.start()
+        return key
 
     def do_until(self, metric: str) -> str:
         def total(text: str) -> float:
@@ -261,6 +264,13 @@ class Play:
 
     def do_connect(self, options: dict[str, Any]) -> Any:
         return self.connect(**options)
+
+    def do_session(self, token: str | None) -> Any:
+        return self.connect().session(token)
+
+    def do_member(self, path: list[Any]) -> Any:
+        return functools.reduce(
+            lambda of, step: of[step] if isinstance(step, int) else getattr(of, step), path)
 
     def do_signal(self, _: None) -> Any:
         return javascript.Signal(self.test.program)

@@ -13,6 +13,8 @@
 #   kill, stop, start, pause, resume   these processes
 #   threads, processes, repeat         so many times its "steps"; $n counts those at once, $turn the others
 #   until    a proxy has counted this metric since the last "begin"; gives its name
+#   session  a new client's session(), with this token
+#   member   of a result: [RESULT, NAME or INDEX, ...]
 #   take     so many changes from a follower; close ends it
 #   catch_up   takes pages of changes up to a complete one, and sets $position; gives their `count`, and the `last` seven
 #   see_list_ends    the proxies learn where the lists of changes end, so that a late node repeats no earlier writes
@@ -74,6 +76,16 @@ arguments:
     right: [~, false, true]
     wrong: ["", "false", 2]
   is_exact: *flag
+  initial: *flag
+  fallback:
+    right: [~, [], $url, [$url]]
+    wrong: ["", 5, [127.0.0.1]]
+  cursor:
+    right: [~, !joined [!times [32, a], .YQ]]
+    wrong: ["", 5, !times [32, a]]
+  element:
+    right: [a, ..]
+    wrong: [~, "", 5, [a]]
   level:
     right: [~, quorum, "quorum; else=eventual; within=50", "eventual;w=2;sloppy=?1"]
     wrong: ["", strnog, 2, [strong], "strong;", "strong;els=eventual", "strong;else=", "strong;all", r=0, r=-1, "r=1;r=2",
@@ -453,6 +465,56 @@ cases:
     - {add_elements: [social, $k, !iterator [ada, "ü/?", grace]], level: all, receipt: {level: all}}
     - {remove_elements: [social, $k, [grace, nobody]], level: all, receipt: {level: all}}
     - {elements: [social, $k], level: eventual, gives: !unordered [[ada, "ü/?"]], receipt: {level: eventual}}
+    - {has_element: [social, $k, "ü/?"], gives: true}
+    - {has_element: [social, $k, grace], gives: false}
+    - {has_element: [social, $k, ..], gives: false}
+
+  merged pages go on within entries that share an id:
+    steps:
+    - {append: [social, "${k}a???>>>", one], as: id}
+    - {append: [social, "${k}b", one], entry_id: $id}
+    - {merged_entries: &both [social, ["${k}a???>>>", "${k}b"]], limit: 1, as: page}
+    - {member: [$page, 0, 1, cursor], as: cursor}
+    - {merged_entries: *both, cursor: $cursor, gives: [["${k}b", {id: $id}]]}
+
+  only the addition that creates a counter sets its expiry:
+    steps:
+    - {add: [bank, $k, 1], if_match: "*", raises: ConditionFailed}
+    - {add: [bank, $k, 1], ttl: 600, gives: 1}
+    - {add: [bank, $k, 1], ttl: 1d, gives: 2}
+    - {batch: [[!line {add: [bank, $k, 1], ttl: 1d}, !line {add: [default, $k, 1], ttl: 600}]]}
+    - {transaction: [[!line {add: [bank, $k, 1], ttl: 1d}, !line {add: [bank, "${k}b", 1], ttl: 600}]], gives: [4, 1]}
+    - {add: [bank, $k, 1], max: 4, ttl: 1d, raises: ConditionFailed, error: &minutes {ttl: !between [400, 601]}}
+    - {get: [bank, "${k}b"], gives: *minutes}
+    - {get: [default, $k], gives: *minutes}
+    - {put: [bank, $k, "0"]}
+    - {add: [bank, $k, 1], ttl: 600}
+    - {get: [bank, $k], gives: {ttl: ~}}
+    - {add: [social, $k, 1], ttl: 600, raises: NotApplied, error: {slug: kind-mismatch}}
+
+  lines that are sent again keep their order:
+    relay: true
+    steps:
+    - {put: [bank, $k, "0"]}
+    - &first_fails {relay: [first-line, ~]}
+    - {batch: [[!line {put: [bank, $k, "1"]}, !line {put: [bank, !bytes $k, "2"]}]], gives: [{outcome: not-applied}, {status: 204}]}
+    - {get: [bank, $k], gives: "2"}
+    - *first_fails
+    - {batch: [[!line {get: [bank, $k]}, !line {put: [bank, $k, "3"]}]], gives: [{status: 503}, {status: 204}]}
+    - *first_fails
+    - {batch: [[!line {put: [bank, $k, "4"]}, !line {get: [bank, $k]}, !line {put: [bank, "${k}b", x]}]],
+       gives: [{status: 204}, {value: "4"}, {status: 204}]}
+    - *first_fails
+    - {batch: [[!line {add: [bank, $k, 1]}, !line {add: [bank, $k, 1]}]], gives: !each [2, {status: 200}]}
+    - *first_fails
+    - {batch: [[{op: append, ns: social, key: $k, value: x}, !line {add: [social, $k, 1]}]], gives: [{status: 201}, {status: 204}]}
+
+  a follower can begin with an absent key:
+    steps:
+    - {follow: [bank, $k], initial: true, as: follower}
+    - {take: [$follower, 1], gives: [~]}
+    - {put: [bank, $k, one]}
+    - {take: [$follower, 1], gives: [one]}
 
   deleting and trimming:
     in: *all
@@ -609,6 +671,57 @@ cases:
     - {repeat: 8, steps: [{put: [cache, "${k}more$turn", x], level: session}]}
     - {stop: [node-3]}
     - {get: [cache, "${k}0"], level: session, timeout: 2, gives: old}
+
+  eventual writes wait for a quorum only for the sake of a session:
+    steps:
+    - {session: ~, as: user}
+    - {connect: {}, as: other}
+    - {put: [cache, $k, x], level: eventual, by: $user, receipt: {stable: true}}
+    - {put: [cache, $k, mine], level: eventual, receipt: {disk: 1}}
+    - {get: [cache, $k], level: session, gives: mine}
+    - {put: [cache, $k, x], level: eventual, receipt: {stable: true}}
+    # A session that began on one disk now could not list anything until the node is back.
+    - {stop: [node-3]}
+    - {get: [cache, $k], level: all, by: $other, timeout: 0.5, raises: NotApplied}
+    - {append: [social, $k, one], level: eventual, by: $other}
+    - {entries: [social, $k], level: session, by: $other, timeout: 5, gives: [one]}
+
+  a session travels in a token that fits a cookie:
+    steps:
+    - {session: ~, as: user}
+    - {stop: [node-1, node-2]}
+    - {pause: [node-3]}
+    - {threads: 30, steps: [{put: [cache, $k$n, $n], level: session, by: $user}], begin: writes}
+    - {until: quo_http_requests_waiting}
+    - {resume: [node-3]}
+    - {end: $writes}
+    - {member: [$user, token], gives: !matches '^[\w.-]{20,2100}$', as: token}
+    - {stop: [node-3]}
+    - {start: [node-1, node-2]}
+    - {session: $token, as: same}
+    - {get: [cache, "${k}0"], level: session, raises: NotFound}
+    - {get: [cache, "${k}0"], level: session, by: $same, timeout: 1, raises: NotApplied}
+    - {start: [node-3]}
+    - {repeat: 30, steps: [{get: [cache, $k$turn], level: session, by: $same, gives: $turn}]}
+    - {member: [$same, was_reset], gives: false}
+
+  a bad cookie begins a new session:
+    steps:
+    - {session: "a\r\nb: ü", as: user}
+    - {put: [cache, $k, x], level: session, by: $user}
+    - &reset {member: [$user], gives: {was_reset: true, token: !matches ^A}}
+    - &forged {session: !times [80, B], as: user}
+    - {threads: 4, steps: [{put: [cache, $k$n, x], level: eventual, by: $user}]}
+    - *reset
+    - *forged
+    - {transaction: [*pay], by: $user}
+    - *reset
+    - *forged
+    - {batch: [[{op: get, ns: cache, key: $k, level: session}]], by: $user, gives: [{value: x}]}
+    - *reset
+    - {session: !joined [!times [100, "BBBBBBBBBBBBBBBBBBBBBBBB."], !times [80, C]], as: user}
+    - {get: [cache, $k], level: session, by: $user, gives: x}
+    - *reset
 
   a session knows of its transfers:
     # One replica cannot tell whether it has the transfer, so it must not answer alone.

@@ -51,7 +51,12 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.close_connection = fault is not None
         if fault == "request-lost":
             return
-        status, headers, text = REFUSALS.get(fault or "") or self.forward(body)
+        if fault == "first-line":
+            status, headers, text = self.forward(body.partition(b"\n")[2])
+            text = b'{"status":503,"outcome":"not-applied","problem":%s}\n%s' % (
+                REFUSALS["busy"][2], text)
+        else:
+            status, headers, text = REFUSALS.get(fault or "") or self.forward(body)
         if fault == "gateway":
             status, headers, text = 502, {"content-type": "text/html"}, b"<p>x"
         if fault == "mixed-up":
@@ -76,6 +81,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self.rfile.read()  # until the client gives up
 
     def forward(self, body: bytes) -> Answer:
+        if body:
+            self.headers.replace_header("Content-Length", str(len(body)))
         self.proxy.request(self.command, self.path, body or None, dict(self.headers))
         answer = self.proxy.getresponse()
         return (answer.status, {name.lower(): value for name, value in answer.headers.items()

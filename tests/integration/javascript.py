@@ -242,11 +242,17 @@ class Generator(Signal):
 class Client:
     """Has the methods of quorate.Quorate."""
 
-    def __init__(self, program: Program, urls: Any, **options: Any) -> None:
+    def __init__(self, program: Program, urls: Any, target: int = 0, **options: Any) -> None:
         self.program = program
-        self.target = program.call(0, "Quorate", urls, _options(options))
+        self.target = target or program.call(0, "Quorate", urls, _options(options))
 
-    def __getattr__(self, name: str) -> Callable[..., Any]:
+    def session(self, token: Any = None) -> Client:
+        return Client(self.program, None, self.program.call(self.target, "session", token))
+
+    def __getattr__(self, name: str) -> Any:
+        if name in ("token", "was_reset"):
+            return self.program.call(0, "read", self.target, _camel(name))
+
         def call(*arguments: Any, **options: Any) -> Any:
             return self.program.call(self.target, _camel(name), *arguments, _options(options))
 
@@ -282,7 +288,7 @@ def _from_json(members: dict[str, Any]) -> Any:
                               of.get("receipt"))
         if "id" not in of:
             return value
-        entry = quorate.Entry(**vars(value), id=of["id"])
+        entry = quorate.Entry(**vars(value), id=of["id"], cursor=of.get("cursor"))
         assert entry.time.isoformat(timespec="milliseconds") == of["time"].replace("Z", "+00:00")
         return entry
     if of := members.get("$receipt"):
@@ -298,4 +304,5 @@ def _error(facts: dict[str, Any]) -> Exception:
     for name in ("receipt", "etag", "value", "line", "failed_line", "earlier_outcome", "operation",
                  "idempotency_key"):
         setattr(error, name, facts.get(_camel(name)))
+    setattr(error, "ttl", _seconds(facts.get("ttl")))
     return error

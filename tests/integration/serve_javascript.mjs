@@ -4,6 +4,7 @@ import { Line, Quorate, QuorateError, Receipt, Value } from '../../api/clients/j
 const targets = [{
     Quorate: (...given) => new Quorate(...given),
     AbortController: () => new AbortController(),
+    read: (target, name) => targets[target][name],
 }];
 let send;
 
@@ -43,6 +44,8 @@ function pack(name, value) {
         return { $bytes: btoa(Array.from(value, (byte) => String.fromCharCode(byte)).join('')) };
     if (value instanceof Value)
         return { $value: { ...value, receipt: value.receipt } };
+    if (value instanceof AbortSignal)
+        return targets.push(value) - 1;
     if (value instanceof Receipt)
         return { $receipt: { ...value, fellBack: value.fellBack } };
     return value;

@@ -89,7 +89,7 @@ class Fenced(BankTest):
             tokens.append(token)
             if len(tokens) == 2:
                 raise InterruptedError
-            tokens.append(self.q.put("bank", "lock/outbox", b"another worker", ttl=0.2))
+            tokens.append(self.q.put("bank", "lock/outbox.fence", b"another worker"))
             tokens.pop(0)
 
         self.q.put("bank", "outbox/p", b"{}")

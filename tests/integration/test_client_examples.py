@@ -39,9 +39,9 @@ class Examples(ClusterTest):
         self.folder.mkdir()
 
     def program(self, page, language, name, number=0):
-        """The path of a file with a program that the page has in that language."""
-        text = re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)[number]
-        self.assertIn("8081", text)
+        """The path of a file with a whole program that the page has in that language."""
+        blocks = re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)
+        text = [block for block in blocks if "8081" in block][number]
         for shown, real in zip(("8080", "8081"), self.ports):
             text = text.replace(shown, real)
         path = self.folder / name

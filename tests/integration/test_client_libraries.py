@@ -2,6 +2,8 @@
 # labels: integration plain
 """The client libraries do what client_cases.yaml says: in Python, in Node.js and in a browser."""
 import asyncio
+import base64
+import hmac
 import inspect
 import os
 import re
@@ -74,6 +76,40 @@ class Suite:
             answers = batch.batch([{"op": "put", "ns": "again", "key": "line", "value": "1"}])
             self.assertEqual(answers[0]["status"], 204, answers)
 
+    def test_near_proxies_are_preferred(self):
+        def goes_far(level="strong"):
+            far.plan([])
+            client.counter("bank", self.prefix, level=level)
+            return bool(far.requests)
+
+        far = FaultyRelay(self.cluster.proxies[1].http_port)
+        self.addCleanup(far.close)
+        client = self.make(self.relay.url, fallback=[far.url], timeout=LONG)
+        self.addCleanup(client.close)
+        self.assertFalse(goes_far())
+        self.relay.plan(["outage"])
+        self.assertEqual([goes_far(), goes_far("eventual")], [True, False])
+        self.cluster.proxies[0].kill()
+        self.assertTrue(goes_far())
+        self.relay.plan([])
+        self.assertEqual((goes_far(), self.relay.requests), (True, []))
+        self.cluster.proxies[0].start()
+        wait_until(lambda: not goes_far(), 30, "it returns")
+
+    def test_a_token_from_the_future_locks_nobody_out(self):
+        client, key = Play(self).client, Play(self).do_forget_sessions(None)
+        blank = base64.urlsafe_b64decode(
+            self.client.request("GET", "/v1/sessions:begin").json["token"] + "==")
+        body = blank[:5] + b"\2" + blank[6:-16]
+        forged = body + hmac.digest(bytes.fromhex(key), body, "sha256")[:16]
+        token = base64.urlsafe_b64encode(forged).decode().rstrip("=")
+        self.cluster.wait_for_links()
+        self.assertIn(b"clock-skew", self.client.request(
+            "PUT", "/v1/kv/cache/k", headers={"Session-Token": token}).body)
+        user = client.session(token)
+        user.put("cache", self.prefix, "x", level="session")
+        self.assertTrue(user.was_reset)
+
     def test_arguments(self):
         """A right value is sent, and a wrong one is an error before anything is."""
         play, usual = Play(self, self.relay), SUITE["arguments"]
@@ -102,7 +138,8 @@ class Suite:
             parameters = list(inspect.signature(getattr(quorate.Quorate, method)).parameters
                               .values())[1:]
             places = [one.name for one in parameters if one.kind != one.KEYWORD_ONLY]
-            names = [one.name for one in parameters if one.name not in ("cafile", "cert")]
+            names = [one.name for one in parameters
+                     if one.name not in ("cafile", "cert", "headers")]
             table = {name: usual.get(f"{name} of {method}", usual[name]) for name in usual}
             for name in names + ["misspelt"]:
                 for kind in ("right", "wrong"):

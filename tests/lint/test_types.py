@@ -42,7 +42,7 @@ class Types(unittest.TestCase):
         self.assertEqual(self.check(declaration), "")
         # One method more than the program has.
         self.assertIn("forget", self.check(declaration.replace(
-            "\n    counter(", "\n    forget(key: Key): void;\n    counter(")))
+            "\n    counter<", "\n    forget(key: Key): void;\n    counter<")))
 
 
 if __name__ == "__main__":

@@ -3,8 +3,14 @@ export type Key = string | Uint8Array;
 
 /** A level as in the HTTP reference, with its parameters, or the parameters alone: "quorum",
  * "w=2;dw=1", "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy". */
-export type Level = 'eventual' | 'session' | 'bounded' | 'quorum' | 'strong' | 'all' |
-    (string & {});
+export type Level = LevelName | (string & {});
+type LevelName = 'eventual' | 'session' | 'bounded' | 'quorum' | 'strong' | 'all';
+type LevelParameter = `${'r' | 'w' | 'dw' | 'else' | 'within' | 'timeout' | 'max-stale' |
+    'not-before' | 'not-after'}=` | 'sloppy';
+/** Refuses a level that is misspelt in the source. Any other string is checked when it is used. */
+type Spelled<L> = { level?: string extends L ? L :
+    L extends LevelName | `${LevelName}${';' | ' '}${string}` | `${LevelParameter}${string}` ? L :
+    LevelName };
 
 export interface QuorateOptions {
     /** A token for proxies with an access file. It is sent as "Authorization: Bearer TOKEN". */
@@ -13,6 +19,8 @@ export interface QuorateOptions {
     timeout?: number;
     /** Replaces the global fetch(), for example to use certificates of your own. */
     fetch?: typeof fetch;
+    /** The URLs of proxies that are farther away, for calls that those in `urls` cannot serve. */
+    fallback?: string | readonly string[];
 }
 
 export interface FollowOptions {
@@ -84,6 +92,10 @@ export interface AddOptions extends ReadOptions {
     /** Bounds of the sum: an addition that would leave them throws ConditionFailed. */
     min?: number | bigint;
     max?: number | bigint;
+    /** If the addition creates the counter, that expires after so many milliseconds. */
+    ttl?: number | string | null;
+    /** With "*", a counter that does not exist is refused instead of created. */
+    ifMatch?: string;
     /** False is cheaper, because nothing is remembered: then a lost answer throws OutcomeUnknown,
      * as it does with `else`. A browser sends such an addition again by itself, so there it may
      * count twice. */
@@ -142,6 +154,8 @@ export class Entry extends Value {
     readonly id: string;
     /** When it was appended, by the clock of the proxy. */
     readonly time: Date;
+    /** For an entry from mergedEntries(): a later call with this `cursor` continues after it. */
+    readonly cursor?: string;
 }
 
 /** The new state of a key, an entry of a timeline, an element of a set, or a counter of kind crdt.
@@ -196,7 +210,7 @@ export const Line: {
         options?: LineGuards & Pick<PutOptions, 'ttl' | 'onlyNew'>): TypedLine<string>;
     /** With `ifMatch: "*"`, a counter that does not exist is refused instead of created. */
     add(namespace: string, name: Key, by?: number | bigint,
-        options?: LineGuards & Pick<AddOptions, 'min' | 'max'>): TypedLine<number>;
+        options?: LineGuards & Pick<AddOptions, 'min' | 'max' | 'ttl'>): TypedLine<number>;
     /** Makes the transaction depend on a key that it does not write. */
     check(namespace: string, key: Key, options: { ifMatch: string } | { onlyNew: true }):
         TypedLine<null>;
@@ -214,20 +228,28 @@ export interface LineAnswer {
 export type Outcome = 'applied' | 'not-applied' | 'unknown';
 
 /** A cluster. Calls go to any one of its proxies, and to the next if it fails. Times are in
- * milliseconds. At most 64 calls are sent at a time; further ones wait for their turn. An
- * argument that makes no sense, or an unknown option, throws TypeError before anything is sent. */
+ * milliseconds. For each namespace and level, 64 reads and 64 writes are sent at a time; further
+ * ones wait for their turn.
+ * An argument that makes no sense, or an unknown option, throws TypeError before anything is sent. */
 export class Quorate {
     constructor(urls: string | readonly string[], options?: QuorateOptions);
 
+    /** Returns one user's session, which shares this client's connections. It continues from the
+     * `token` of an earlier Session, in any process, or begins afresh. This sends nothing. */
+    session(token?: string | null): Session;
+
     /** Returns a key's value, or throws NotFound if it has none. */
-    get(namespace: string, key: Key, options?: SnapshotOptions): Promise<Value>;
+    get<L extends Level>(namespace: string, key: Key, options?: SnapshotOptions & Spelled<L>):
+        Promise<Value>;
     /** Writes a value, and returns its ETag. */
-    put(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
-        options?: PutOptions): Promise<string>;
+    put<L extends Level>(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
+        options?: PutOptions & Spelled<L>): Promise<string>;
     /** Deletes a key. This also succeeds if it has no value, unless `ifMatch` is given. */
-    delete(namespace: string, key: Key, options?: WriteOptions): Promise<void>;
+    delete<L extends Level>(namespace: string, key: Key, options?: WriteOptions & Spelled<L>):
+        Promise<void>;
     /** Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag. */
-    patch(namespace: string, key: Key, document: unknown, options?: PatchOptions): Promise<string>;
+    patch<L extends Level>(namespace: string, key: Key, document: unknown,
+        options?: PatchOptions & Spelled<L>): Promise<string>;
     /** Replaces a value by what `change` makes of it, once, and returns the new Value. `change` is
      * called again if somebody else writes in between; after the timeout that throws
      * ConditionFailed. To write nothing, let it throw. The value keeps its content type and expiry,
@@ -240,24 +262,28 @@ export class Quorate {
 
     /** Yields the keys that begin with the prefix, as bytes if they are not UTF-8. The timeout is
      * for each page. */
-    keys(namespace: string, prefix?: Key, options?: ListOptions): AsyncGenerator<Key, void>;
+    keys<L extends Level>(namespace: string, prefix?: Key, options?: ListOptions & Spelled<L>):
+        AsyncGenerator<Key, void>;
     /** Yields the keys that begin with the prefix, sorted, with their values. */
-    items(namespace: string, prefix?: Key, options?: ListOptions): AsyncGenerator<[Key, Value], void>;
+    items<L extends Level>(namespace: string, prefix?: Key, options?: ListOptions & Spelled<L>):
+        AsyncGenerator<[Key, Value], void>;
     /** Deletes the keys that begin with the prefix, up to 1,000 with each request, at level "quorum"
      * at least. Returns how many; fewer if an answer was lost. The timeout is for each request.
      * After OutcomeUnknown, repeat the call. */
-    deletePrefix(namespace: string, prefix: Key, options?: ReadOptions): Promise<number>;
+    deletePrefix<L extends Level>(namespace: string, prefix: Key,
+        options?: ReadOptions & Spelled<L>): Promise<number>;
 
     /** Yields the value, and then each newer one; null when it was deleted. It goes on until it
      * is cancelled, also when proxies and nodes fail and come back. Of changes that follow each
-     * other quickly only the last one may appear. */
-    follow(namespace: string, key: Key, options?: FollowOptions & { level?: Level }):
+     * other quickly only the last one may appear. With `initial`, an absent key first yields null. */
+    follow<L extends Level>(namespace: string, key: Key,
+        options?: FollowOptions & { initial?: boolean } & Spelled<L>):
         AsyncGenerator<Value | null, void>;
     /** Yields each key that begins with the prefix, with its value, and then each change; null when
      * a key was deleted. For up to 10,000 keys; above 1,000, a change may take some seconds to
      * appear. The default level is "quorum". */
-    followPrefix(namespace: string, prefix?: Key, options?: FollowOptions & { level?: Level }):
-        AsyncGenerator<[Key, Value | null], void>;
+    followPrefix<L extends Level>(namespace: string, prefix?: Key,
+        options?: FollowOptions & Spelled<L>): AsyncGenerator<[Key, Value | null], void>;
     /** Yields pages with all that begins with the prefix, and then with its changes, for any number
      * of keys. `since`: only the changes after a saved position, or after "now". A change may be
      * repeated, and a page may be empty. Throws PositionTooOld rather than miss a change. */
@@ -266,46 +292,58 @@ export class Quorate {
 
     /** Adds to a counter once, and returns the sum; null in namespaces of kind crdt, which do not
      * know it at once. Beyond 2^53 the sum is a bigint, so that it is exact. */
-    add(namespace: string, name: Key, by?: number | bigint, options?: AddOptions):
-        Promise<number | null>;
+    add<L extends Level>(namespace: string, name: Key, by?: number | bigint,
+        options?: AddOptions & Spelled<L>): Promise<number | null>;
     /** The value of a counter; 0 if nothing was added yet. Beyond 2^53 it is a bigint. */
-    counter(namespace: string, name: Key, options?: SnapshotOptions): Promise<number>;
+    counter<L extends Level>(namespace: string, name: Key, options?: SnapshotOptions & Spelled<L>):
+        Promise<number>;
     /** Deletes a counter, so that it restarts at 0. Returns 1, or 0 if there was none. */
-    deleteCounter(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
+    deleteCounter<L extends Level>(namespace: string, name: Key,
+        options?: ReadOptions & Spelled<L>): Promise<number>;
 
     /** Appends an entry to a timeline once, and returns its id. Timelines and sets need a namespace
      * of kind crdt. */
-    append(namespace: string, name: Key, value: string | ArrayBuffer | ArrayBufferView,
-        options?: AppendOptions): Promise<string>;
+    append<L extends Level>(namespace: string, name: Key,
+        value: string | ArrayBuffer | ArrayBufferView, options?: AppendOptions & Spelled<L>):
+        Promise<string>;
     /** The entries of a timeline, the newest first. The timeout is for each page. */
-    entries(namespace: string, name: Key, options?: EntriesOptions): AsyncGenerator<Entry, void>;
-    /** The entries of up to 1,000 timelines as [name, entry], the newest first. */
-    mergedEntries(namespace: string, names: Iterable<string> & object,
-        options?: EntriesOptions): AsyncGenerator<[string, Entry], void>;
+    entries<L extends Level>(namespace: string, name: Key, options?: EntriesOptions & Spelled<L>):
+        AsyncGenerator<Entry, void>;
+    /** The entries of up to 1,000 timelines as [name, entry], the newest first. For the next page
+     * pass the last entry's `cursor`, since `before` would skip other entries with the same id. */
+    mergedEntries<L extends Level>(namespace: string, names: Iterable<string> & object,
+        options?: EntriesOptions & { cursor?: string | null } & Spelled<L>):
+        AsyncGenerator<[string, Entry], void>;
     /** Deletes an entry of a timeline. This also succeeds if there is no such entry. */
-    deleteEntry(namespace: string, name: Key, id: string, options?: ReadOptions): Promise<void>;
+    deleteEntry<L extends Level>(namespace: string, name: Key, id: string,
+        options?: ReadOptions & Spelled<L>): Promise<void>;
     /** Deletes all entries, those older than the entry with the id `before`, or all but the newest
      * `keep`. Otherwise like deletePrefix(). */
-    deleteTimeline(namespace: string, name: Key,
-        options?: ReadOptions & { before?: string; keep?: number }): Promise<number>;
+    deleteTimeline<L extends Level>(namespace: string, name: Key,
+        options?: ReadOptions & { before?: string; keep?: number } & Spelled<L>): Promise<number>;
     /** Yields the entries of a timeline, the oldest first, and then each new one. `after`: only
      * those newer than the entry with this id. Otherwise like followPrefix(). An entry that arrives
      * late is still yielded, unless it is over 10 seconds and 50 entries behind. */
-    followTimeline(namespace: string, name: Key,
-        options?: FollowOptions & { level?: Level; after?: string }): AsyncGenerator<Entry, void>;
+    followTimeline<L extends Level>(namespace: string, name: Key,
+        options?: FollowOptions & { after?: string } & Spelled<L>): AsyncGenerator<Entry, void>;
 
     /** Adds texts to a set. They are sent 256 at a time, and the timeout is for each request. After
      * OutcomeUnknown, repeat the call. */
-    addElements(namespace: string, name: Key, elements: Iterable<string> & object,
-        options?: ReadOptions): Promise<void>;
+    addElements<L extends Level>(namespace: string, name: Key, elements: Iterable<string> & object,
+        options?: ReadOptions & Spelled<L>): Promise<void>;
     /** Removes those of the texts that a read at this level finds in the set. Otherwise like
      * addElements(). */
-    removeElements(namespace: string, name: Key, elements: Iterable<string> & object,
-        options?: ReadOptions): Promise<void>;
+    removeElements<L extends Level>(namespace: string, name: Key,
+        elements: Iterable<string> & object, options?: ReadOptions & Spelled<L>): Promise<void>;
     /** The elements of a set. The timeout is for each page. */
-    elements(namespace: string, name: Key, options?: SnapshotOptions): AsyncGenerator<string, void>;
+    elements<L extends Level>(namespace: string, name: Key, options?: SnapshotOptions & Spelled<L>):
+        AsyncGenerator<string, void>;
+    /** Whether the text is in the set. */
+    hasElement<L extends Level>(namespace: string, name: Key, element: string,
+        options?: SnapshotOptions & Spelled<L>): Promise<boolean>;
     /** Removes all elements. Otherwise like deletePrefix(). */
-    deleteSet(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
+    deleteSet<L extends Level>(namespace: string, name: Key, options?: ReadOptions & Spelled<L>):
+        Promise<number>;
 
     /** Keeps all data as of this moment, and returns the id that reads name as `snapshot`. It lasts
      * until endSnapshot(), five minutes after its last use, or the restart of one of its nodes;
@@ -317,7 +355,8 @@ export class Quorate {
     /** Sends many operations in a few requests. Lines that fail for a moment are sent again, and
      * take effect once. A failed line throws nothing: its answer has `status`, `outcome` and
      * `problem`. If the outcome is unknown, the same line with the answer's
-     * `idempotency-key` continues it. Sums beyond 2^53 are bigints. */
+     * `idempotency-key` continues it. Sums beyond 2^53 are bigints. One key's lines keep their
+     * order, so a line is not sent again once a later write of its key may have taken effect. */
     batch(lines: Iterable<Line | TypedLine>, options?: CallOptions): Promise<LineAnswer[]>;
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of each
      * line, such as its ETag or sum; that is null if the call is repeated after a day and the key
@@ -331,6 +370,40 @@ export class Quorate {
     /** The name of `transaction` in earlier releases. */
     transfer(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
+
+    /** Holds a lock, in a namespace of kind cas, while `work` runs, and returns its result. */
+    withLock<Result>(namespace: string, key: Key, options: LockOptions,
+        work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
+}
+
+/** One user's session. */
+export interface Session extends Quorate {
+    /** The text from which session() continues. Read it once the calls have returned: it then fits
+     * a cookie, without quoting. */
+    readonly token: string;
+    /** The token was damaged or refused, so the session has begun afresh: reads may miss what the
+     * user wrote before. */
+    readonly wasReset: boolean;
+}
+
+export interface LockOptions {
+    /** The lock is renewed in the background, and passes on this many milliseconds after its holder
+     * has died or stalled (10,000). */
+    ttl?: number | string;
+    /** If the lock is not free within this time, ConditionFailed is thrown (Infinity). */
+    wait?: number;
+    /** Ends the wait for the lock. */
+    signal?: AbortSignal;
+}
+
+export interface Lock {
+    /** The fencing token: each later holder has a greater one. */
+    readonly token: string;
+    /** It is aborted, with LockLost, when the lock could not be renewed in time. */
+    readonly lost: AbortSignal;
+    /** Like the client's, for 1 to 15 writes. Throws LockLost, and changes nothing, if somebody else
+     * has taken the lock since. */
+    transaction: Quorate['transaction'];
 }
 
 /** A call that failed. */
@@ -338,7 +411,7 @@ export class QuorateError extends Error {
     protected constructor();
     /** The kind of problem, such as "quorum-unavailable"; every proxy explains it at
      * /problems/SLUG. The client's own are "unreachable", "not-trusted", "too-many-calls",
-     * "cancelled", and "http-error" for the answer of another server. */
+     * "cancelled", "lock-lost", and "http-error" for the answer of another server. */
     readonly slug: string;
     /** The HTTP status, or 0 if no proxy has answered. */
     readonly status: number;
@@ -359,6 +432,8 @@ export class QuorateError extends Error {
     readonly failedLine?: Line | TypedLine;
     /** The counter's value, if the sum would have left its bounds. Beyond 2^53 it is a bigint. */
     readonly value?: number;
+    /** The milliseconds until that counter expires, if it does. */
+    readonly ttl?: number;
     /** With "idempotency-key-reused", the outcome of the write that first had the key. */
     readonly earlierOutcome?: Outcome;
     /** The path at which a proxy reports the outcome of the write, if it is unknown. */
@@ -373,6 +448,8 @@ export class NotApplied extends QuorateError {}
 export class NotFound extends NotApplied {}
 /** The key does not meet the condition, or a counter would leave its bounds. */
 export class ConditionFailed extends NotApplied {}
+/** The lock has been released or has expired, and somebody else may have taken it. */
+export class LockLost extends ConditionFailed {}
 /** The changes since this position are no longer known, or it belongs to another cluster,
  * namespace or prefix. Discard your copy, and call followChanges() without a position. */
 export class PositionTooOld extends NotApplied {}

@@ -14,8 +14,9 @@
  * ten minutes by default, or for a day if it is a transaction. A later repetition can take effect
  * again.
  *
- * An object is one session: at level 'session' it reads what it wrote, through any proxy. What each
- * method takes and returns stands in quorate.d.ts. Times are in milliseconds.
+ * An object is one session: at level 'session' it reads what it wrote, through any proxy. session()
+ * gives each user of an application a session of their own. quorate.d.ts says what each method
+ * takes and returns. Times are in milliseconds.
  *
  * In a project whose package.json does not say "type": "module", name this file quorate.mjs. */
 
@@ -35,9 +36,15 @@ const WAIT_SECONDS = 50; // this is below the usual idle timeout of load balance
 const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, in addition to any Retry-After
 // After a conflict, update() waits up to this long; the limit doubles with each one.
 const CONFLICT_MIN = 5, CONFLICT_MAX = 200;
-const CALLS_MAX = 64; // this many calls run at once; further ones wait for their turn
+const CALLS_MAX = 64; // this many calls of one kind run at once; further ones wait for their turn
 const WAITING_MAX = 100000;
-const TOKENS_MAX = 64; // session tokens in one request; more are merged first
+const RETURN = 1000; // how often a client that uses a fallback checks on the near proxies
+const HEADER_TOKENS = 16; // session tokens in one request: 4 KB, half of what nginx accepts
+const COOKIE_TOKENS = 8; // tokens in Session.token: 2 KB, half of what a cookie holds
+const MERGE_TOKENS = 64; // tokens that one request can merge
+const TOKEN_KEYS = 7; // a token lists this many keys
+const AHEAD = 600000; // no genuine token is this far ahead of the clock
+const LOCK_TTL = 10000;
 const ANSWER_MAX = 256 * 1024 * 1024; // bytes
 const NAMESPACES_AGE = 300000; // the namespaces' kinds and default levels are cached this long
 // These refusals may mean that the namespace was changed or removed, so the client asks sooner.
@@ -49,6 +56,11 @@ const PAGE = 1000; // keys, entries or elements
 const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // the limits of one batch request
 const TRANSACTION_LINES = 16;
 const READS = ['get', 'entries', 'entry', 'elements', 'counter']; // lines of a batch that change nothing
+// Lines with one of these operations and no condition may overtake others with the same operation.
+const COMMUTING = ['add', 'append', 'add-elements', 'remove-elements'];
+// A timeline, a set and a key of the same name are different things.
+const COLLECTIONS = [['append', 'entries', 'entry', 'delete-timeline'],
+    ['add-elements', 'remove-elements', 'elements', 'delete-set']];
 const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // elements in one request, and bytes in one element
 
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
@@ -65,6 +77,8 @@ const READ_AS_OF = [...READ, 'snapshot'];
 const WRITE = [...READ, 'ifMatch', 'onlyNew', 'idempotencyKey'];
 
 const PATCH_TYPE = { 'Content-Type': 'application/merge-patch+json' };
+const PASSIVE = 'session=passive'; // with this, a token records a write without delaying it
+const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 const DOTS = /^\.\.?$/; // fetch() drops these from a path, however they are encoded
 // A retry may get past these statuses. 0 means that no proxy answered.
 const PASSING = new Set([0, 429, 500, 502, 503, 504]);
@@ -83,7 +97,7 @@ const REQUEST_ID = 'quorate-'; // every Request-Id that this library sends begin
 const IS_BROWSER = 'document' in globalThis || 'WorkerNavigator' in globalThis;
 
 export class QuorateError extends Error {
-    slug; status; outcome; title; detail; remedy; receipt; etag; value; line; failedLine;
+    slug; status; outcome; title; detail; remedy; receipt; etag; value; ttl; line; failedLine;
     earlierOutcome; operation; idempotencyKey; retryAfter;
 
     constructor(facts) {
@@ -99,6 +113,7 @@ export class QuorateError extends Error {
 export class NotApplied extends QuorateError {}
 export class NotFound extends NotApplied {}
 export class ConditionFailed extends NotApplied {}
+export class LockLost extends ConditionFailed {}
 export class PositionTooOld extends NotApplied {}
 export class OutcomeUnknown extends QuorateError {}
 export class LevelNotReached extends QuorateError {}
@@ -201,8 +216,9 @@ export class Line {
     }
 
     static add(namespace, name, by = 1, options = {}) {
-        const given = optionsOf(options, ['min', 'max', ...LINE_GUARDS]);
-        return new Line('add', namespace, name, { ...additionOf(by, given), ...guardsOf(given) });
+        const given = optionsOf(options, ['min', 'max', 'ttl', ...LINE_GUARDS]);
+        return new Line('add', namespace, name,
+            { ...additionOf(by, given), ...ttlOf(given.ttl), ...guardsOf(given) });
     }
 
     static check(namespace, key, options) {
@@ -222,6 +238,10 @@ class Call {
     isOnce = false; // the write must not be sent again if an attempt may have taken effect
     doubt = null; // the error of an earlier attempt that may have taken effect
     departures = 0; // how many silent proxies it has left
+    route = null; // the proxies that it will try next, if its last attempt has failed
+    tokens = []; // the session tokens that it sent last
+    hasShrunk = false; // it has tried again with a shorter header
+    turn = null; // the kind of calls among which it has a turn
 
     /* `names` lists the options that the method takes. A null option counts as not given. */
     constructor(options, names, timeout) {
@@ -250,6 +270,11 @@ class Call {
 
     left() {
         return this.end - performance.now();
+    }
+
+    /* Returns a call for a step that this one can do without, and that gets at most `time`. */
+    aside(time) {
+        return new Call({ signal: this.options.signal }, [], milliseconds(Math.min(time, this.left())));
     }
 
     hasTimeAfter(pause) {
@@ -316,6 +341,23 @@ class SentLine {
             name === 'sloppy' ? Number(value) : value !== undefined));
         this.isWrite = !READS.includes(line.op);
         this.isKeyGiven = 'idempotency-key' in this.members;
+        this.hasCondition = 'if-match' in this.members || 'if-none-match' in this.members;
+    }
+
+    /* Returns what the line is about, however its key is spelled. */
+    record() {
+        const key = this.members['key-base64'] ??
+            btoa(binaryOf(new TextEncoder().encode(this.members.key)));
+        return [this.namespace, key, COLLECTIONS.findIndex((ops) => ops.includes(this.members.op))]
+            .join();
+    }
+
+    /* Returns whether this write may already have its final place among those of its key. One
+     * without an Idempotency-Key gets a new place when it is sent again. */
+    isFixed(isResent) {
+        const { status, problem } = this.answer;
+        return isResent ? this.doubt && 'idempotency-key' in this.members :
+            this.doubt || (status > 0 && status < 400) || DECISIONS.has(slugOf(problem));
     }
 
     /* Keeps the answer, with the outcome of all attempts. Returns whether to send it again. */
@@ -352,34 +394,209 @@ class SentLine {
     }
 }
 
-export class Quorate {
-    #urls;
-    #current;
-    #timeout;
-    #fetch;
-    #headers;
-    #tokens = []; // the session's tokens; parallel requests each add one
-    #lostSession = null;
-    #namespaces = new Map();
-    #namespacesEnd = 0;
-    #probes = new Map(); // the last one of each proxy, by its URL
-    #attempts = 0; // how many requests wait for their answer, not counting probes
-    #calls = 0;
-    #waiting = new Set(); // functions that begin the calls which wait for their turn
+/* Limits how many calls run at once, since each opens a connection. Each kind of call has turns of
+ * its own, so that strong ones cannot hold up eventual ones in an outage. */
+class Turns {
+    #kinds = new Map(); // for each, how many calls run, and functions that begin those which wait
+
+    /* Returns whether the turn came within the call's time. */
+    async take(kind, call) {
+        call.check();
+        const queue = this.#kinds.get(kind) ?? { running: 0, waiting: new Set() };
+        this.#kinds.set(kind, queue);
+        if (queue.running < CALLS_MAX) {
+            queue.running++;
+            call.turn = kind;
+        } else if (queue.waiting.size < WAITING_MAX) {
+            call.turn = await new Promise((resolve) => {
+                const begin = (turn = kind) => {
+                    forget();
+                    queue.waiting.delete(begin);
+                    resolve(turn);
+                };
+                const forget = call.watch(call.left(), () => begin(null));
+                queue.waiting.add(begin);
+            });
+            call.check();
+        }
+        return call.turn !== null;
+    }
+
+    end(call) {
+        const queue = this.#kinds.get(call.turn), [next] = queue?.waiting ?? [];
+        if (next)
+            next();
+        else if (queue && --queue.running === 0)
+            this.#kinds.delete(call.turn);
+        call.turn = null;
+    }
+
+    /* Lets others use the call's turn for a while. Returns whether the call may go on. */
+    async pause(call, time) {
+        const kind = call.turn;
+        this.end(call);
+        await call.sleep(time);
+        return kind === null || this.take(kind, call);
+    }
+}
+
+/* What a client shares with its sessions: the proxies, of which the first `near` are preferred, and
+ * what it has learned from them. */
+class Cluster {
+    namespaces = new Map();
+    namespacesEnd = 0;
+    blankToken = null; // that of a session which has seen nothing
+    headerTokens = HEADER_TOKENS;
+    probes = new Map(); // the last one of each proxy, by its URL
+    attempts = 0; // how many requests wait for their answer, not counting probes
+    turns = new Turns();
+    #nextLook = 0;
 
     constructor(urls, options) {
-        const given = optionsOf(options, ['token', 'timeout', 'fetch']);
-        const isOne = typeof urls === 'string' || urls instanceof URL;
-        this.#urls = Array.from(isOne ? [urls] : several('urls', urls), urlOf);
-        if (this.#urls.length === 0)
+        const given = optionsOf(options, ['token', 'timeout', 'fetch', 'fallback']);
+        const near = urlsOf('urls', urls);
+        if (near.length === 0)
             throw new TypeError('there must be the URL of at least one proxy');
-        // This spreads clients over the proxies.
-        this.#current = Math.floor(Math.random() * this.#urls.length);
-        this.#timeout = timeoutOf(given.timeout ?? TIMEOUT);
-        this.#headers = authorizationOf(given.token);
+        this.near = near.length;
+        this.urls = [...near, ...urlsOf('fallback', given.fallback ?? [])];
+        this.current = Math.floor(Math.random() * this.near); // this spreads clients over the proxies
+        this.timeout = timeoutOf(given.timeout ?? TIMEOUT);
+        this.headers = authorizationOf(given.token);
         const fetch = given.fetch ?? globalThis.fetch;
         need('fetch', fetch, typeof fetch === 'function', 'a function');
-        this.#fetch = fetch.bind(globalThis);
+        this.fetch = fetch.bind(globalThis);
+    }
+
+    /* Returns the places of all proxies, in the order in which a call should try them. `isAlive`
+     * asks the proxy at a URL for a sign of life. */
+    route(isAlive) {
+        const isFar = this.current >= this.near;
+        if (isFar && performance.now() > this.#nextLook) {
+            this.#nextLook = performance.now() + RETURN;
+            this.urls.slice(0, this.near).forEach((url, place) =>
+                isAlive(url).then((answers) => answers && this.noteAnswer(place)));
+        }
+        const rank = (place) => Number(place >= this.near !== isFar);
+        return this.urls.map((_, step) => (this.current + step) % this.urls.length)
+            .sort((one, other) => rank(one) - rank(other));
+    }
+
+    /* A proxy has served what another could not. That is no reason to leave the near ones, which
+     * may still serve weaker levels. */
+    noteAnswer(place) {
+        if (place < this.near || this.current >= this.near)
+            this.current = place;
+    }
+
+    /* Another call may have moved on already, and then this one must not skip a proxy. */
+    noteAbsence(place, following) {
+        if (this.current === place)
+            this.current = following;
+    }
+}
+
+/* A lock is two keys. KEY expires unless it is renewed. KEY.fence is written once by each holder,
+ * so its ETag can guard the holder's transactions whatever the renewals are doing. */
+class Lease {
+    token = '';
+    lost = new AbortController();
+    #released = new AbortController();
+    #renewed = 0;
+
+    constructor(client, namespace, key, ttl, timeout) {
+        need('the ttl of a lock', ttl, ttl !== 'none', 'a duration, or a dead holder keeps it');
+        this.client = client;
+        this.namespace = namespace;
+        this.key = key;
+        this.fence = Uint8Array.of(...bytesOf('the key', key), ...bytesOf('the key', '.fence'));
+        this.ttl = parseInt(ttlOf(ttl).ttl);
+        this.timeout = Math.min(this.ttl, timeout);
+    }
+
+    async acquire(signal) {
+        const { namespace, key, fence, ttl, timeout } = this;
+        this.#renewed = performance.now();
+        [, this.token] = await this.client.transaction([
+            Line.put(namespace, key, '', { ttl, onlyNew: true }), Line.put(namespace, fence, ''),
+        ], { timeout, signal });
+    }
+
+    /* Runs until the lock is released or lost. Its time counts from before each request, so the
+     * holder gives up no later than the key expires. */
+    async renew() {
+        const { ttl } = this, { signal } = this.#released, pauses = new Call({ signal }, [], ttl);
+        const line = Line.put(this.namespace, this.key, '', { ttl, ifMatch: '*' });
+        let cause;
+        while (!signal.aborted && !(cause instanceof ConditionFailed)) {
+            try {
+                await pauses.sleep(Math.max(this.#renewed + ttl / 3 - performance.now(),
+                    Math.min(PAUSE_MIN, ttl / 10)));
+                const began = performance.now(), left = this.#renewed + 0.9 * ttl - began;
+                if (left <= 0)
+                    break;
+                await this.transaction([line], { timeout: Math.min(left, this.timeout), signal });
+                this.#renewed = began;
+            } catch (error) {
+                cause = error;
+            }
+        }
+        this.#lose(cause);
+    }
+
+    #lose(cause) {
+        const error = errorOf({ type: 'lock-lost', title: 'The lock is no longer held',
+            detail: 'It has been released or has expired, and somebody else may have taken it.',
+            do: 'Take the lock again, and read again what it guards.' }, 412, 'not-applied', { cause });
+        if (!this.#released.signal.aborted)
+            this.lost.abort(error);
+        return error;
+    }
+
+    async transaction(lines, options) {
+        const check = Line.check(this.namespace, this.fence, { ifMatch: this.token });
+        try {
+            return (await this.client.transaction([...several('lines', lines), check], options))
+                .slice(0, -1);
+        } catch (error) {
+            throw error instanceof ConditionFailed && error.failedLine === check ?
+                this.#lose(error) : error;
+        }
+    }
+
+    async release() {
+        this.#released.abort();
+        await this.client.transaction([
+            Line.delete(this.namespace, this.fence, { ifMatch: this.token }),
+            Line.delete(this.namespace, this.key),
+        ], { timeout: this.timeout }).catch(() => {}); // it has passed on already, or will expire
+    }
+}
+
+export class Quorate {
+    #cluster;
+    #tokens = []; // the session's tokens; parallel requests each add one
+    #lostSession = null;
+    // Until the program uses level session, its writes are recorded but not delayed for it.
+    #isPassive = true;
+    #weakKeys = [];
+    #user = null; // for an object from session(): its calls under way, and whether it was reset
+
+    constructor(urls, options) {
+        this.#cluster = urls instanceof Cluster ? urls : new Cluster(urls, options);
+    }
+
+    /** @returns {any} */
+    session(token) {
+        // Cookie parsers turn some texts into objects, so those count as damaged tokens too.
+        const tokens = typeof token === 'string' && token ? token.split('.', PAGE) : [];
+        const wasReset = typeof (token ?? '') !== 'string' ||
+            !tokens.every((one) => /^[\w-]{20,256}$/.test(one));
+        const session = new Quorate(this.#cluster);
+        session.#tokens = wasReset ? [] : tokens;
+        session.#isPassive = false;
+        session.#user = { calls: new Set(), wasReset };
+        return Object.defineProperties(session, { token: { get: () => session.#tokens.join('.') },
+            wasReset: { get: () => session.#user.wasReset } });
     }
 
     // Keys
@@ -557,15 +774,16 @@ export class Quorate {
     // Following
 
     async *follow(namespace, key, options) {
-        const call = this.#beginFollowing(options);
-        const request = { ...about('GET', 'kv', namespace, key, call.ask), wait: WAIT_SECONDS };
-        for (let headers; ;) {
-            const answer = await this.#read({ ...request, headers }, call)
+        const call = this.#beginFollowing(options, 'initial');
+        const request = about('GET', 'kv', namespace, key, call.ask);
+        let wait = flagOf('initial', call.options.initial) ? 0 : WAIT_SECONDS;
+        for (let headers; ; wait = WAIT_SECONDS) {
+            const answer = await this.#read({ ...request, headers, wait }, call)
                 .catch(unlessNotFound(null));
             if (answer?.status === 200) {
                 headers = { 'If-None-Match': etagOfRead(answer) };
                 yield valueOf(answer);
-            } else if (!answer && headers) {
+            } else if (!answer && (headers || !wait)) {
                 headers = undefined;
                 yield null;
             }
@@ -687,16 +905,8 @@ export class Quorate {
         if (kind === 'counter')
             return this.#read({ ...request, query: { numbers: 'text' } }, call)
                 .then((answer) => numberOf(jsonOf(answer).value), unlessNotFound(null));
-        if (kind === 'set' && !found && (request.line || DOTS.test(element))) {
-            for await (const { page } of this.#pages({ ...request, query: { limit: PAGE } }, call))
-                if (page.elements.includes(element))
-                    return element;
-            return null;
-        }
         if (kind === 'set')
-            return found ?? this.#read(
-                { ...request, path: `${request.path}/elements/${encode(element)}` }, call)
-                .then(() => element, unlessNotFound(null));
+            return found ?? (await this.#hasElement(request, element, call) ? element : null);
         // A read by id may answer with the entry of another attempt at the same append.
         const version = BigInt(`0x${entry.slice(0, 32)}`);
         const beside = (by) => (version + by).toString(16).padStart(32, '0');
@@ -718,10 +928,12 @@ export class Quorate {
     // Counters
 
     async add(namespace, name, by = 1, options = {}) {
-        const call = this.#begin(options, [...READ, 'min', 'max', 'isExact', 'idempotencyKey']);
+        const call = this.#begin(options,
+            [...READ, 'min', 'max', 'ttl', 'ifMatch', 'isExact', 'idempotencyKey']);
         const answer = await this.#write('add', {
             ...about('POST', 'counters', namespace, name, call.ask, ':add'),
-            query: { numbers: 'text' }, headers: { 'Content-Type': 'application/json' },
+            query: { numbers: 'text', ...ttlOf(call.options.ttl) },
+            headers: { 'Content-Type': 'application/json', ...conditionOf(call.options) },
             body: JSON.stringify(additionOf(by, call.options)),
         }, call, name, flagOf('isExact', call.options.isExact));
         return answer.status === 204 ? null : numberOf(jsonOf(answer).value);
@@ -759,18 +971,23 @@ export class Quorate {
     }
 
     async *mergedEntries(namespace, names, options) {
-        const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit']);
+        const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit', 'cursor']);
         const texts = Array.from(several('names', names),
             (name) => matching('a name', name, /./s, 'a text that is not empty'));
         const request = { method: 'POST', path: `${pathOf('timelines', namespace)}:merge`,
             namespace, ask: call.ask, query: pageOfEntries(call.options),
             headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ names: texts }) };
+        if ('cursor' in call.options)
+            request.query['cursor'] = matching('cursor', call.options.cursor,
+                /^[0-9a-f]{32,64}\.[\w-]+$/, 'the cursor of a merged entry');
         if (texts.length === 0)
             return;
         yield* this.#rows(request, call, 'entries', async (row, receipt) => {
             const timeline = aboutListed('timelines', namespace, encode(row.timeline), call.ask);
             const entry = await this.#entry(timeline, row, receipt, call);
-            return entry && [row.timeline, entry];
+            const name = btoa(binaryOf(bytesOf('a name', row.timeline)))
+                .replace(/[+/=]/g, (sign) => ({ '+': '-', '/': '_', '=': '' })[sign]);
+            return entry && [row.timeline, Object.assign(entry, { cursor: `${row.id}.${name}` })];
         });
     }
 
@@ -867,6 +1084,22 @@ export class Quorate {
             yield* page.elements;
     }
 
+    async hasElement(namespace, name, element, options) {
+        const call = this.#begin(options, READ_AS_OF);
+        return this.#hasElement(about('GET', 'sets', namespace, name, call.ask), elementOf(element),
+            call, name);
+    }
+
+    async #hasElement(set, element, call, name) {
+        if (!set.line && !DOTS.test(element))
+            return this.#read({ ...set, path: `${set.path}/elements/${encode(element)}` }, call, name)
+                .then(() => true, unlessNotFound(false));
+        for await (const { page } of this.#pages({ ...set, query: { limit: PAGE } }, call))
+            if (page.elements.includes(element))
+                return true;
+        return false;
+    }
+
     async deleteSet(namespace, name, options) {
         const call = this.#begin(options, READ);
         return this.#deleteAll(about('DELETE', 'sets', namespace, name, call.ask), name, call);
@@ -893,14 +1126,17 @@ export class Quorate {
         call.check();
         call.isKeyGiven = all.some((line) => line.isKeyGiven);
         await this.#chooseKeys(all, call).catch((error) => Promise.reject(call.verdict(error)));
-        await this.#settleLines(all, call);
-        const refused = all.filter((line) =>
-            !line.doubt && OUTDATED.has(slugOf(line.answer.problem)));
-        if (refused.length > 0) {
-            this.#namespacesEnd = 0;
-            // If the namespaces cannot be read, the lines keep their refusals.
-            await this.#settleLines(await this.#chooseKeys(refused, call).catch(() => []), call);
-        }
+        await this.#underWay(null, call, async () => {
+            await this.#settleLines(all, all, call);
+            const refused = all.filter((line) =>
+                !line.doubt && OUTDATED.has(slugOf(line.answer.problem)));
+            if (refused.length > 0) {
+                this.#cluster.namespacesEnd = 0;
+                // If the namespaces cannot be read, the lines keep their refusals.
+                const changed = await this.#chooseKeys(refused, call).catch(() => []);
+                await this.#settleLines(all, inOrder(all, changed), call);
+            }
+        });
         return told(all.map((line) => line.answer), call);
     }
 
@@ -909,8 +1145,7 @@ export class Quorate {
     async #chooseKeys(lines, call) {
         const changed = [];
         for (const line of lines.filter((one) => !one.isKeyGiven)) {
-            const { members } = line;
-            const hasCondition = 'if-match' in members || 'if-none-match' in members;
+            const { members, hasCondition } = line;
             const needsKey = await this.#needsKey(members.op, line, hasCondition, call);
             line.isOnce = !needsKey && (members.op === 'add' || members.op === 'append');
             if (needsKey !== ('idempotency-key' in members))
@@ -924,12 +1159,12 @@ export class Quorate {
     }
 
     /* Sends lines until each has its final answer, or the time is over. */
-    async #settleLines(lines, call) {
+    async #settleLines(all, lines, call) {
         for (let open = lines, pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
             const again = [];
             for (const some of portions(open))
                 again.push(...await this.#sendLines(some, call));
-            open = again;
+            open = inOrder(all, again);
             const delay = pause + 1000 * open.reduce((least, { answer }) =>
                 Math.min(least, Number(answer['retry-after']) || 0), Infinity);
             if (open.length === 0 || !call.hasTimeAfter(delay) ||
@@ -947,8 +1182,9 @@ export class Quorate {
         try {
             await this.#joinSession(lines[0].namespace, lines[0].key, lines, call);
             [token] = await this.#session(call, 1);
+            const prefer = this.#isPassive && lines.some((line) => line.isWrite) ? PASSIVE : undefined;
             const body = lines.map((line) =>
-                `${JSON.stringify({ 'session-token': token, ...line.members })}\n`).join('');
+                `${JSON.stringify({ 'session-token': token, prefer, ...line.members })}\n`).join('');
             answers = linesOf(await this.#run({ method: 'POST', path: '/v1/batch', isWrite: true,
                 headers: { 'Content-Type': 'application/x-ndjson' }, body, hasKeys }, call),
             lines.length);
@@ -966,13 +1202,15 @@ export class Quorate {
             .filter((one, place) => !isWeakRead(lines[place], one['consistency-receipt']))
             .map((one) => one['session-token']).filter(Boolean));
         answers.forEach((one) => delete one['session-token']);
+        lines.forEach((line, place) => this.#noteWrite(line.members.op, line.namespace, line.key,
+            !answers[place]['consistency-receipt']?.includes('stable=?0')));
         const again = lines.filter((line, place) => line.take(answers[place], call.doubt !== null));
         const lost = lines.filter((line) => !('session-token' in line.members) &&
             slugOf(line.answer.problem) === 'bad-session-token');
-        if (lost.length > 0)
-            this.#endSession(errorOf(lost[0].answer.problem, 400, 'not-applied'), lost);
+        const mustFail = lost.length > 0 && this.#endSession(
+            errorOf(lost[0].answer.problem, 400, 'not-applied'), lost, token ? [token] : call.tokens);
         return again.concat(lost.filter((line) =>
-            !this.#reliesOnSession(line) && !(line.isOnce && line.doubt)));
+            !(mustFail && this.#reliesOnSession(line)) && !(line.isOnce && line.doubt)));
     }
 
     /** The name of `transaction` in earlier releases. */
@@ -1012,6 +1250,41 @@ export class Quorate {
         }
     }
 
+    // Locks
+
+    async withLock(namespace, key, options, work) {
+        const { ttl = LOCK_TTL, wait = Infinity, signal } =
+            optionsOf(options, ['ttl', 'wait', 'signal']);
+        need('wait', wait, typeof wait === 'number' && wait >= 0, '0 or more milliseconds');
+        need('the work', work, typeof work === 'function', 'a function');
+        const read = about('GET', 'kv', namespace, key, { level: 'strong' });
+        const lease = new Lease(this, namespace, key, ttl, this.#cluster.timeout);
+        for (const end = performance.now() + wait; !lease.token;) {
+            await lease.acquire(signal).catch((error) => {
+                if (!(error instanceof ConditionFailed) || performance.now() >= end)
+                    throw error;
+                return this.#watchHolder(read, end, signal).catch(unlessNotFound(null));
+            });
+        }
+        try {
+            lease.renew();
+            return await work({ token: lease.token, lost: lease.lost.signal,
+                transaction: (lines, given) => lease.transaction(lines, given) });
+        } finally {
+            await lease.release();
+        }
+    }
+
+    /* Throws NotFound as soon as the lock is free. */
+    async #watchHolder(read, end, signal) {
+        for (let left; (left = end - performance.now()) > 0;) {
+            const call = this.#begin({ signal }, []), held = valueOf(await this.#read(read, call));
+            const wait = Math.min(left, held.ttl ?? left, 1000 * WAIT_SECONDS);
+            call.restart(wait);
+            await this.#hasChanged(read, held.etag, wait / 1000, call);
+        }
+    }
+
     /* The methods below carry out requests. Besides the members for HTTP, a request has these:
      *   namespace  is set if it takes a level and session tokens
      *   ask        the level and its parameters, as in a query
@@ -1021,14 +1294,16 @@ export class Quorate {
      *   wait       how many seconds it waits for a change */
 
     #begin(options, names) {
-        return new Call(options, names, this.#timeout);
+        return new Call(options, names, this.#cluster.timeout);
     }
 
     /* Runs a read, and reports its receipt. A read of a `key` joins the session first. */
     async #read(request, call, key) {
-        const answer = await this.#inTurn(key, call, async () => {
-            if (key)
+        const answer = await this.#underWay(key && request, call, async () => {
+            if (key && this.#sendsTokens(request))
                 await this.#joinSession(request.namespace, key, [request], call);
+            else
+                await this.#activateSession([request], call);
             return this.#run(request, call);
         }).catch((error) => {
             call.tell(error instanceof QuorateError && error.receipt);
@@ -1051,14 +1326,14 @@ export class Quorate {
                 await this.#joinSession(request.namespace, key, [request], call);
             return this.#run(request, call);
         };
-        const answer = await this.#inTurn(key, call, async () => {
+        const answer = await this.#underWay(key && request, call, async () => {
             // Without a key, an addition that the browser sends again would count twice.
             call.isKeyOptional = IS_BROWSER && isExact === false && !call.key && !request.ask.else;
             const hasKey = Boolean(call.key) || await needsKey();
             return send(hasKey).catch(async (refusal) => {
                 if (!OUTDATED.has(refusal?.slug) || call.isKeyGiven || call.doubt)
                     throw refusal;
-                this.#namespacesEnd = 0;
+                this.#cluster.namespacesEnd = 0;
                 if (refusal.slug === 'namespace-not-found' || await needsKey() === hasKey)
                     throw refusal;
                 return send(!hasKey);
@@ -1068,47 +1343,30 @@ export class Quorate {
             call.tell(error instanceof QuorateError && error.receipt);
             throw error;
         });
+        this.#noteWrite(operation, request.namespace, key, answer.receipt?.stable);
         call.tell(answer.receipt);
         return answer;
     }
 
-    /* Limits how many calls for single keys run at once, since each opens a connection. */
-    async #inTurn(key, call, work) {
-        if (!key)
-            return work();
-        call.check();
-        if (this.#calls < CALLS_MAX)
-            this.#calls++;
-        else
-            await this.#waitForTurn(call);
+    /* Surrounds each read, write and batch. A `request` for a single key waits for its turn. In a
+     * user's session, the last of several parallel calls merges their tokens. */
+    async #underWay(request, call, work) {
+        const { turns } = this.#cluster, calls = call.isPatient ? null : this.#user?.calls;
+        calls?.add(call);
         try {
+            if (request && !await turns.take(kindOf(request), call))
+                throw errorOf({ type: 'too-many-calls',
+                    title: 'This client has too many calls under way',
+                    detail: `${CALLS_MAX} are sent at a time, and the turn of this one did not come.`,
+                    do: 'Await some calls before you begin others, or send them with batch().',
+                }, 0, 'not-applied');
             return await work();
         } finally {
-            const [next] = this.#waiting;
-            if (next)
-                next();
-            else
-                this.#calls--;
+            turns.end(call);
+            // If the merge fails, the tokens stay valid, only longer.
+            if (calls?.delete(call) && calls.size === 0 && this.#tokens.length > COOKIE_TOKENS)
+                await this.#session(call.aside(PROBE_TIMEOUT), COOKIE_TOKENS).catch(() => {});
         }
-    }
-
-    async #waitForTurn(call) {
-        const hasTurn = this.#waiting.size < WAITING_MAX && await new Promise((resolve) => {
-            const begin = (isItsTurn = true) => {
-                forget();
-                this.#waiting.delete(begin);
-                resolve(isItsTurn);
-            };
-            const forget = call.watch(call.left(), () => begin(false));
-            this.#waiting.add(begin);
-        });
-        if (hasTurn)
-            return;
-        call.check();
-        throw errorOf({ type: 'too-many-calls', title: 'This client has too many calls under way',
-            detail: `${CALLS_MAX} are sent at a time, and the turn of this one did not come.`,
-            do: 'Await some calls before you begin others, or send them with batch().',
-        }, 0, 'not-applied');
     }
 
     /* Returns whether the write gets an Idempotency-Key. Last-writer-wins writes do not, since the
@@ -1133,12 +1391,12 @@ export class Quorate {
 
     /* Returns a namespace's settings, or {} if it does not exist or may not be read. */
     async #namespace(name, call) {
-        if (performance.now() > this.#namespacesEnd || !this.#namespaces.has(name)) {
+        if (performance.now() > this.#cluster.namespacesEnd || !this.#cluster.namespaces.has(name)) {
             const answer = await this.#run({ method: 'GET', path: '/v1/namespaces' }, call);
-            this.#namespaces = new Map(jsonOf(answer).namespaces.map((one) => [one.name, one]));
-            this.#namespacesEnd = performance.now() + NAMESPACES_AGE;
+            this.#cluster.namespaces = new Map(jsonOf(answer).namespaces.map((one) => [one.name, one]));
+            this.#cluster.namespacesEnd = performance.now() + NAMESPACES_AGE;
         }
-        return this.#namespaces.get(name) ?? {};
+        return this.#cluster.namespaces.get(name) ?? {};
     }
 
     /* Sends a request until it is answered for good, or the time is over. Throws the failure of the
@@ -1171,16 +1429,16 @@ export class Quorate {
                     throw error;
             }
             // Another proxy is tried at once, unless this client sends too much.
-            const isNext = error.status !== 429 && failures % this.#urls.length !== 0;
+            const isNext = error.status !== 429 && failures % this.#cluster.urls.length !== 0;
             const delay = isNext ? 0 : error.retryAfter + pause * (0.5 + Math.random() / 2);
             // A read may have to write back, so a follower also waits until the disks have room.
             const mayPass = isPassing(error) || (call.isPatient && error.status === 507);
             if (!mayPass || !call.hasTimeAfter(delay) ||
-                (error.slug === 'not-trusted' && failures >= this.#urls.length))
+                (error.slug === 'not-trusted' && failures >= this.#cluster.urls.length))
                 throw error;
             if (delay > 0) {
-                await call.sleep(delay);
-                if (!call.hasTimeAfter(0)) // a busy machine can sleep much longer
+                // A busy machine can sleep much longer.
+                if (!await this.#cluster.turns.pause(call, delay) || !call.hasTimeAfter(0))
                     throw error;
                 pause = Math.min(2 * pause, PAUSE_MAX);
             }
@@ -1190,24 +1448,14 @@ export class Quorate {
     /* Gives up a token or an Idempotency-Key that is in the way. Returns whether the request can be
      * sent again at once. */
     async #adapt(request, error, call) {
-        if (request.joins && ['bad-header', 'bad-session-token'].includes(error.slug)) {
+        if (request.joins && error.slug === 'bad-header') {
             // Earlier releases refuse the header, and a transaction does not depend on it.
             request.joins = null;
-            if (error.slug === 'bad-session-token')
-                this.#endSession(error, []);
             return true;
         }
-        if (!request.namespace)
-            return false;
-        if (error.slug === 'bad-session-token' && call.hasTimeAfter(0)) {
-            this.#tokens = [];
-            if (!request.ask?.level)
-                await this.#namespace(request.namespace, call);
-            if (this.#endSession(error, [request]))
-                throw error;
+        if ((request.joins || request.namespace) && await this.#mendSession(request, error, call))
             return true;
-        }
-        if (!request.isWrite || !call.key || call.isKeyGiven || call.doubt)
+        if (!request.namespace || !request.isWrite || !call.key || call.isKeyGiven || call.doubt)
             return false;
         // An eventual write has erased the record's idempotency history, or a counter has no room
         // for more keys. The write is sent once without a key.
@@ -1246,11 +1494,13 @@ export class Quorate {
 
     /* Makes one attempt at the current proxy, and moves on to the next if it is in trouble. */
     async #try(request, call) {
-        const tokens = this.#sendsTokens(request) ? await this.#session(call) : [];
+        const tokens = call.tokens = await this.#tokensFor(request, call);
         const id = REQUEST_ID + newKey().slice(16);
-        const headers = { ...this.#headers, ...request.headers, 'Request-Id': id };
+        const headers = { ...this.#cluster.headers, ...request.headers, 'Request-Id': id };
         if (tokens.length > 0)
             headers['Session-Token'] = tokens.join(', ');
+        if (this.#isPassive && request.isWrite && request.namespace)
+            headers.Prefer = PASSIVE;
         if (call.key && request.isWrite)
             headers['Idempotency-Key'] = JSON.stringify(call.key);
         call.check();
@@ -1259,19 +1509,20 @@ export class Quorate {
             throw errorOf({ type: 'timeout', title: 'The time of the call is over',
                 detail: 'The request was not sent.', do: 'Give the call a longer timeout.',
             }, 0, 'not-applied');
-        const place = this.#current, url = this.#urls[place];
+        const [place, ...others] = call.route ?? this.#cluster.route((one) => this.#isAlive(one));
+        const url = this.#cluster.urls[place];
         const { target, patience, parameters } = attemptOf(request, left);
         const [path, message] = request.line ? asBatch({ ...request.line, ...parameters }, headers) :
             [target, { method: request.method, headers, body: request.body }];
         // The silent proxy may still carry out the request, so a repetition has to be harmless.
         const mayLeave = (!request.isWrite || call.key || request.hasKeys) && !request.wait &&
-            request.path !== '/v1/snapshots' && call.departures < this.#urls.length - 1;
+            request.path !== '/v1/snapshots' && call.departures < others.length;
         let error;
         try {
-            this.#attempts++;
+            this.#cluster.attempts++;
             let answer = await this.#exchange(url + path,
                 { ...message, cache: 'no-store', redirect: 'manual' }, patience, call,
-                mayLeave ? url : null).finally(() => this.#attempts--);
+                mayLeave ? url : null).finally(() => this.#cluster.attempts--);
             // A load balancer may replace the id, so only one from this library shows a mix-up.
             const itsId = answer.headers.get('Request-Id');
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
@@ -1280,6 +1531,12 @@ export class Quorate {
                 answer = answerOfLine(linesOf(answer, 1)[0]);
             if (!isWeakRead(request, answer.headers.get('Consistency-Receipt')))
                 this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
+            if (answer.receipt?.asked === 'session' && !request.isForToken)
+                this.#isPassive = false;
+            if (call.route && !PASSING.has(answer.status)) {
+                this.#cluster.noteAnswer(place);
+                call.route = null;
+            }
             if (isDone(answer) || (request.isForToken && answer.headers.has('Session-Token')))
                 return answer;
             error = failureOf(request, answer);
@@ -1289,22 +1546,28 @@ export class Quorate {
                 call.doubt ??= error;
             call.check();
         }
-        if (PASSING.has(error.status) && error.status !== 429 && this.#current === place)
-            this.#current = (place + 1) % this.#urls.length;
+        if (PASSING.has(error.status) && error.status !== 429) {
+            call.route = [...others, place];
+            if (error.status === 0 || error.slug === 'http-error')
+                this.#cluster.noteAbsence(place, call.route[0]);
+        }
         throw error;
+    }
+
+    #isAlive(url) {
+        return this.#exchange(`${url}/livez`, { cache: 'no-store', redirect: 'manual' }, PROBE_TIMEOUT,
+            new Call({}, [], PROBE_TIMEOUT), null).then(({ status }) => status === 200, () => false);
     }
 
     /* Returns a recent request for /livez, which a proxy answers at once however slow the cluster
      * is. All requests that wait share it. */
     #probe(url) {
-        const last = this.#probes.get(url);
+        const last = this.#cluster.probes.get(url);
         if (last && performance.now() <= last.ended + QUIET)
             return last;
         const probe = { began: performance.now(), ended: Infinity, isAlive: false };
-        this.#probes.set(url, probe);
-        this.#exchange(`${url}/livez`, { cache: 'no-store', redirect: 'manual' }, PROBE_TIMEOUT,
-            new Call({}, [], PROBE_TIMEOUT), null)
-            .then(({ status }) => status === 200, () => false)
+        this.#cluster.probes.set(url, probe);
+        this.#isAlive(url)
             .then((isAlive) => Object.assign(probe, { ended: performance.now(), isAlive }));
         return probe;
     }
@@ -1312,11 +1575,11 @@ export class Quorate {
     /* Another proxy has to answer first, or else a slow network would look like silence. */
     #isSilent(url) {
         // The probe might never leave the browser, and a slow proxy would look silent.
-        if (IS_BROWSER && this.#attempts >= BROWSER_CONNECTIONS)
+        if (IS_BROWSER && this.#cluster.attempts >= BROWSER_CONNECTIONS)
             return false;
         const own = this.#probe(url), overdue = own.began + QUIET;
         return own.ended === Infinity && performance.now() > overdue &&
-            this.#urls.filter((other) => other !== url).map((other) => this.#probe(other))
+            this.#cluster.urls.filter((other) => other !== url).map((other) => this.#probe(other))
                 .some((probe) => probe.isAlive && probe.began >= overdue);
     }
 
@@ -1343,7 +1606,7 @@ export class Quorate {
         };
         try {
             waitOn();
-            const response = await this.#fetch(target, { ...options, signal: controller.signal });
+            const response = await this.#cluster.fetch(target, { ...options, signal: controller.signal });
             const body = await bodyOf(response, waitOn);
             // Without TLS, Chromium mistakes a closed connection for the end of the headers.
             if (IS_BROWSER && target.startsWith('http:') && response.ok && body.length === 0 &&
@@ -1364,17 +1627,35 @@ export class Quorate {
 
     // The session
 
+    async #tokensFor(request, call) {
+        const { headerTokens } = this.#cluster;
+        if (!this.#sendsTokens(request))
+            return [];
+        if (this.#tokens.length > headerTokens && headerTokens > 1) {
+            if (request.namespace && !request.ask?.level)
+                await this.#namespace(request.namespace, call);
+            if (!this.#levels(request).some((level) => level === 'session' || level === 'bounded')) {
+                // Other levels need only the newest time, so they are spared the wait for a merge.
+                // Each takes a few more tokens along, which its answer replaces by one.
+                const some = this.#tokens.slice(0, 3);
+                this.#tokens = [...this.#tokens.slice(3), ...some];
+                return [...some, ...newestOf(this.#tokens)];
+            }
+        }
+        return this.#session(call, headerTokens);
+    }
+
     /* Returns the tokens to send, which together cover all that the session has seen. If there are
      * more than `countMax`, a proxy merges them first. */
-    async #session(call, countMax = TOKENS_MAX) {
+    async #session(call, countMax) {
         let tokens = this.#tokens;
         while (tokens.length > countMax) {
-            const some = tokens.slice(0, TOKENS_MAX);
+            const some = tokens.slice(0, MERGE_TOKENS);
             const { token } = jsonOf(await this.#run({ method: 'POST', path: '/v1/sessions:merge',
                 headers: { 'Content-Type': 'application/json' },
-                body: JSON.stringify({ tokens: some }) }, call));
+                body: JSON.stringify({ tokens: some }) }, call).finally(() => { call.tokens = some; }));
             this.#learn(some, [token]);
-            tokens = [...tokens.slice(TOKENS_MAX), token];
+            tokens = [...tokens.slice(MERGE_TOKENS), token];
         }
         return tokens;
     }
@@ -1386,8 +1667,7 @@ export class Quorate {
                 .concat(got))];
     }
 
-    /* Begins the session if it has no token yet, since only requests with a token get the next one.
-     * The read that does so transfers no value, and need not reach a replica. */
+    /* Begins the session if it has no token yet, since only requests with a token get the next. */
     async #joinSession(namespace, key, parts, call) {
         if (this.#lostSession)
             await this.#namespace(namespace, call);
@@ -1396,15 +1676,69 @@ export class Quorate {
             this.#lostSession = null;
             throw lost;
         }
-        if (this.#tokens.length > 0 || !(typeof key === 'string' || key instanceof Uint8Array))
+        await this.#activateSession(parts, call);
+        if (this.#tokens.length > 0)
             return;
-        await this.#run({ method: 'GET', path: `/v1/kv/${encode(namespace)}/${encode(key)}`,
-            headers: { 'If-None-Match': '*' }, namespace, isForToken: true,
-            ask: { level: 'session', timeout: 1000 } }, call)
-            .catch((error) => {
-                if (!(error instanceof NotApplied) || PASSING.has(error.status))
-                    throw error;
-            });
+        const blank = this.#cluster.blankToken ??=
+            await this.#askForToken({ method: 'GET', path: '/v1/sessions:begin' }, call);
+        if (blank)
+            this.#learn([], [blank]);
+        else if (isKey(key)) // proxies of earlier releases begin a session only with a read
+            await this.#askForToken(sessionRead(namespace, key), call);
+    }
+
+    /* A refusal is left for the call's own request to report. */
+    #askForToken(request, call) {
+        return this.#run(request, call).then(({ headers }) => headers.get('Session-Token'), (error) => {
+            if (!(error instanceof NotApplied) || PASSING.has(error.status))
+                throw error;
+        });
+    }
+
+    #noteWrite(operation, namespace, key, isStable) {
+        if (this.#isPassive && !isStable && ['put', 'delete'].includes(operation) && isKey(key))
+            this.#weakKeys = [...this.#weakKeys, [namespace, key]].slice(-TOKEN_KEYS);
+    }
+
+    /* Notices the first use of level session. The latest writes are then read once, which shows the
+     * token that a quorum has them. Otherwise the session would need every node. */
+    async #activateSession(parts, call) {
+        const usesSession = (part) => {
+            const known = this.#cluster.namespaces.get(part.namespace);
+            return [...this.#levels(part), known?.read, known?.read_else].includes('session');
+        };
+        if (!this.#isPassive || !parts.some(usesSession))
+            return;
+        this.#isPassive = false;
+        const brief = call.aside(Math.min(call.timeout / 10, PAUSE_MAX));
+        for (const [namespace, key] of this.#weakKeys)
+            await this.#run(sessionRead(namespace, key), brief).catch(() => {});
+    }
+
+    /* Handles a refusal of the tokens. Returns whether to send the request again at once. */
+    async #mendSession(request, error, call) {
+        const refused = call.tokens;
+        if (request.isForToken || !call.hasTimeAfter(0))
+            return false;
+        if (error.slug === 'http-error' && [400, 431].includes(error.status) && refused.length > 1 &&
+            !call.hasShrunk) {
+            // A server in front of the proxies may have found the header too long.
+            this.#cluster.headerTokens = 1;
+            call.hasShrunk = true;
+            return true;
+        }
+        // Without a session_key, anybody can make a token that no clock will ever catch up with.
+        const isForged = ['clock-skew', 'session-unsatisfied'].includes(error.slug) && this.#user &&
+            refused.some((one) => timeOfToken(one) > Date.now() + AHEAD);
+        if (error.slug !== 'bad-session-token' && !isForged)
+            return false;
+        if (request.namespace && !request.ask?.level)
+            await this.#namespace(request.namespace, call);
+        if (this.#endSession(error, [request], refused))
+            return false;
+        const [namespace, key] = request.joins ?? [request.namespace, '-'];
+        await this.#joinSession(namespace, key, [], call);
+        return true;
     }
 
     /* Returns false for a weak read, since the token in its answer would be ignored. */
@@ -1422,17 +1756,25 @@ export class Quorate {
     #levels(request) {
         const { namespace, ask = {}, isWrite } = request;
         const isAsked = ['level', 'r', 'w', 'dw'].some((name) => name in ask);
-        const known = isAsked ? {} : this.#namespaces.get(namespace) ?? {};
+        const known = isAsked ? {} : this.#cluster.namespaces.get(namespace) ?? {};
         const way = isWrite ? 'write' : 'read';
         return [ask.level ?? known[way], ask.else ?? known[`${way}_else`]];
     }
 
-    /* Drops tokens that the proxies refuse because their session_key has changed. Returns whether
-     * one of the `parts` relies on the session. If none does, the next request that relies on it
-     * will fail, once. */
-    #endSession(error, parts) {
+    /* Drops tokens that the proxies refuse, as they do when their session_key has changed. Returns
+     * whether the `parts` that rely on the session have to fail. If none of a client's own requests
+     * does, the next one that relies on it will fail, once. */
+    #endSession(error, parts, refused) {
+        this.#tokens = this.#tokens.filter((one) => !refused.includes(one));
+        if (refused.join() === this.#cluster.blankToken) {
+            this.#cluster.blankToken = null;
+            return false;
+        }
+        if (this.#user) {
+            this.#user.wasReset = true;
+            return false;
+        }
         const relies = parts.some((part) => this.#reliesOnSession(part));
-        this.#tokens = [];
         this.#lostSession = relies ? null : error;
         return relies;
     }
@@ -1475,6 +1817,11 @@ function urlOf(given) {
         'like http://127.0.0.1:8080'));
     need('the URL of a proxy', text, url.port !== '0', 'like http://127.0.0.1:8080');
     return url.href.replace(/\/+$/, '');
+}
+
+function urlsOf(name, urls) {
+    const isOne = typeof urls === 'string' || urls instanceof URL;
+    return Array.from(isOne ? [urls] : several(name, urls), urlOf);
 }
 
 /* Returns the header for a token, which errors never show. It is trimmed, because a token from a
@@ -1601,6 +1948,10 @@ function several(name, values) {
     return values;
 }
 
+function isKey(value) {
+    return typeof value === 'string' || value instanceof Uint8Array;
+}
+
 function isBytes(value) {
     return value instanceof ArrayBuffer || ArrayBuffer.isView(value);
 }
@@ -1650,6 +2001,17 @@ function aboutListed(kind, namespace, name, ask) {
     const op = { kv: 'get', timelines: 'entries', sets: 'elements', counters: 'counter' }[kind];
     return { method: 'GET', path: `${pathOf(kind, namespace)}/${name}`, namespace, ask,
         line: DOTS.test(name) ? { op, ns: namespace, key: name } : undefined };
+}
+
+/* Builds a read that is made only for its token, and transfers no value. */
+function sessionRead(namespace, key) {
+    return { method: 'GET', path: `/v1/kv/${encode(namespace)}/${encode(key)}`, namespace,
+        headers: { 'If-None-Match': '*' }, isForToken: true, ask: { level: 'session', timeout: 1000 } };
+}
+
+/* Requests of one kind need the same replies. */
+function kindOf({ namespace, isWrite, ask }) {
+    return [namespace, isWrite, ask.level, ask.else, ask.r, ask.w, ask.dw, ask.sloppy].join();
 }
 
 /* Returns whether the session ignores this answer. It would otherwise depend on the one replica
@@ -1750,7 +2112,7 @@ function attemptOf({ path, query, ask = {}, namespace, isTimed, wait = 0 }, left
     if (namespace || isTimed)
         all.timeout = Math.min(within + milliseconds(0.9 * more), timeout);
     if (wait)
-        all.wait = `${wait}s`;
+        all.wait = wait % 1 ? `${milliseconds(1000 * wait)}ms` : `${wait}s`;
     const text = Object.entries(all).map(([name, value]) => `${name}=${encode(value)}`).join('&');
     return { target: text ? `${path}?${text}` : path, patience: within + more + 1000 * wait,
         parameters: all };
@@ -1773,7 +2135,45 @@ function* portions(lines) {
         yield portion;
 }
 
+/* Returns the lines to send again: those that have `failed`, unless they would take effect after a
+ * later write of their key, and the reads that should see them. */
+function inOrder(lines, failed) {
+    const wanted = new Set(failed), fixed = new Map(), rewritten = new Set();
+    const movable = (failed.length > 0 ? [...lines] : []).reverse().filter((line) => {
+        const kind = COMMUTING.includes(line.members.op) && !line.hasCondition ? line.members.op : line;
+        const later = fixed.get(line.record()) ?? new Set();
+        const isMovable = later.size === Number(later.has(kind));
+        if (line.isWrite && line.isFixed(isMovable && wanted.has(line)))
+            fixed.set(line.record(), later.add(kind));
+        return isMovable;
+    });
+    return movable.reverse().filter((line) => {
+        if (wanted.has(line) && line.isWrite)
+            rewritten.add(line.record());
+        return wanted.has(line) || (!line.isWrite && rewritten.has(line.record()));
+    });
+}
+
 // Answers
+
+/* A token is base64url. Its bytes 5 to 10 are the newest time that it has seen, in milliseconds,
+ * and the next two count within that millisecond. */
+function timeOfToken(token) {
+    return Array.from(token.slice(0, 15), (sign) => BASE64URL.indexOf(sign)).slice(6)
+        .reduce((bits, six) => (64 * bits + six) % 2 ** 50) / 4;
+}
+
+/* Returns the token that has seen the newest time, in an array that is empty if there is none.
+ * The tokens of a cluster do not differ before their times. */
+function newestOf(tokens) {
+    const isNewer = (one, other) => {
+        let place = 0;
+        while (place < one.length && one[place] === other[place])
+            place++;
+        return BASE64URL.indexOf(one[place]) > BASE64URL.indexOf(other[place]);
+    };
+    return tokens.reduce(([best], one) => [isNewer(one, best) ? one : best], tokens.slice(0, 1));
+}
 
 /* Reads the body, and calls `waitOn` before each piece to restart the timeout. */
 async function bodyOf(response, waitOn) {
@@ -1945,7 +2345,7 @@ function classOf(outcome, slug) {
         return outcome === 'applied' ? LevelNotReached : OutcomeUnknown;
     return { 'key-not-found': NotFound, 'precondition-failed': ConditionFailed,
         'counter-bound': ConditionFailed, 'bad-position': PositionTooOld,
-        'position-too-old': PositionTooOld }[slug] ?? NotApplied;
+        'position-too-old': PositionTooOld, 'lock-lost': LockLost }[slug] ?? NotApplied;
 }
 
 function errorOf(problem, status, outcome, facts = {}) {
@@ -2005,5 +2405,6 @@ function failureOf(request, answer) {
         problem.outcome ?? (isRefused ? 'not-applied' : 'unknown');
     return errorOf(problem, answer.status, outcome, { receipt: answer.receipt,
         etag: etagOf(answer) ?? undefined,
+        ttl: 1000 * Number(answer.headers.get('Quorate-Ttl')) || undefined,
         retryAfter: 1000 * (Number(answer.headers.get('Retry-After')) || 0) });
 }

@@ -14,7 +14,8 @@ argument that makes no sense raises TypeError or ValueError before anything is s
 minutes by default, or for a day if it is a transaction. A later repetition can take effect again.
 
 An object may be used by several threads, and after fork(). Its threads are one session: at level
-"session" they read what any of them wrote, through any proxy.
+"session" they read what any of them wrote, through any proxy. session() gives each user of an
+application a session of their own. AsyncQuorate has the same methods for asyncio.
 """
 from __future__ import annotations
 
@@ -36,17 +37,25 @@ import re
 import selectors
 import socket
 import ssl
+import sys
 import threading
 import time
 import urllib.parse
 import uuid
+import weakref
 from email.message import Message
-from typing import (Any, AsyncIterator, Callable, Deque, Dict, Generator, Iterable, Iterator, List,
-                    Mapping, Optional, Tuple, Type, TypeVar, Union)
+from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Deque, Dict,
+                    Generator, Iterable, Iterator, List, Mapping, Optional, Set, Tuple, Type,
+                    TypeVar, Union)
 
-__all__ = ["Change", "Changes", "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line",
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec
+    _P = ParamSpec("_P")
+
+__all__ = ["AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Change", "Changes",
+           "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line", "Lock", "LockLost",
            "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld", "Quorate", "QuorateError",
-           "Receipt", "Value"]
+           "Receipt", "Session", "Value"]
 
 TIMEOUT = 10.0  # seconds for one call, with all attempts
 CONNECT_SECONDS = 2.0  # after this time another proxy is tried
@@ -64,8 +73,15 @@ PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, in addition to any
 # After a conflict, update() waits up to this many seconds; the limit doubles with each one.
 CONFLICT_MIN, CONFLICT_MAX = 0.005, 0.2
 IDLE_SECONDS = 50.0  # proxies close connections that were idle for a minute
-IDLE_MAX = 16  # connections that are kept for each proxy
-TOKENS_MAX = 64  # session tokens in one request; more are merged first
+IDLE_MAX = 64  # connections that are kept for each proxy
+CALLS_MAX = 64  # with asyncio, this many calls of one kind run at once; further ones wait
+RETURN_SECONDS = 1.0  # how often a client that uses a fallback checks on the near proxies
+HEADER_TOKENS = 16  # session tokens in one request: 4 KB, half of what nginx accepts
+COOKIE_TOKENS = 8  # tokens in Session.token: 2 KB, half of what a cookie holds
+MERGE_TOKENS = 64  # tokens that one request can merge
+TOKEN_KEYS = 7  # a token lists this many keys
+AHEAD_SECONDS = 600  # no genuine token is this far ahead of the clock
+LOCK_SECONDS = 10.0
 ANSWER_MAX = 256 * 1024 * 1024  # bytes
 NAMESPACES_SECONDS = 300.0  # the namespaces' kinds and default levels are cached this long
 # These refusals may mean that the namespace was changed or removed, so the client asks sooner.
@@ -99,7 +115,16 @@ DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json"
 MISTAKES = {"bad-query", "bad-key", "bad-consistency", "bad-header", "bad-body", "kind-mismatch",
             "key-too-long"}
 READS = {"get", "entries", "entry", "elements", "counter"}  # lines of a batch that change nothing
+# Lines with one of these operations and no condition may overtake others with the same operation.
+COMMUTING = {"add", "append", "add-elements", "remove-elements"}
+# A timeline, a set and a key of the same name are different things.
+COLLECTIONS = {**dict.fromkeys(("append", "entries", "entry", "delete-timeline"), "timeline"),
+               **dict.fromkeys(("add-elements", "remove-elements", "elements", "delete-set"),
+                               "set")}
+PASSIVE = "session=passive"  # with this preference, a token records a write without delaying it
 PATCH_TYPE = {"Content-Type": "application/merge-patch+json"}
+OWN_HEADERS = ("host|connection|content-.*|.*-encoding|if-.*|consistency|idempotency-key|prefer|"
+               "request-id|session-token")
 REQUEST_ID = "quorate-"  # every Request-Id that this library sends begins with this
 
 Key = Union[str, bytes]
@@ -112,8 +137,8 @@ class QuorateError(Exception):
     """A call that failed.
 
     slug         the kind of problem, such as "quorum-unavailable"; every proxy explains it at
-                 /problems/SLUG. Three are the client's own: "unreachable", "not-trusted", and
-                 "http-error" for the answer of another server
+                 /problems/SLUG. The client's own are "unreachable", "not-trusted", "lock-lost",
+                 and "http-error" for the answer of another server
     status       the HTTP status, or 0 if no proxy has answered
     outcome      "not-applied", "unknown", or "applied" if only the level was not reached
     detail       what was wrong with this request
@@ -121,6 +146,7 @@ class QuorateError(Exception):
     receipt      what the replicas have confirmed, if any were asked
     etag         the ETag of the current value, if a condition was not met
     value        the counter's value, if the sum would have left its bounds
+    ttl          the seconds until that counter expires, if it does
     line         the line, counted from 1, for which a transaction was refused
     failed_line  that line itself, as it was given
     earlier_outcome  with "idempotency-key-reused", the outcome of the write that first had the key
@@ -137,6 +163,7 @@ class QuorateError(Exception):
         self.receipt: Optional[Receipt] = None
         self.etag: Optional[str] = None
         self.value: Optional[int] = None
+        self.ttl: Optional[float] = None
         self.line: Optional[int] = None
         self.failed_line: Any = None
         self.earlier_outcome: Optional[str] = None
@@ -159,6 +186,10 @@ class NotFound(NotApplied):
 
 class ConditionFailed(NotApplied):
     """The key does not meet the condition, or a counter would leave its bounds."""
+
+
+class LockLost(ConditionFailed):
+    """The transaction was refused because its lock has been released, or taken by somebody else."""
 
 
 class PositionTooOld(NotApplied):
@@ -245,9 +276,11 @@ class Value:
 
 @dataclasses.dataclass(frozen=True)
 class Entry(Value):
-    """A value in a timeline. Later entries have greater ids."""
+    """A value in a timeline. Later entries have greater ids. An entry from merged_entries() has a
+    `cursor`, with which a later call continues after it."""
 
     id: str = ""
+    cursor: Optional[str] = dataclasses.field(default=None, compare=False, repr=False)
 
     @property
     def time(self) -> datetime.datetime:
@@ -323,11 +356,11 @@ class Line:
 
     @classmethod
     def add(cls, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
-            max: Optional[int] = None, if_match: Optional[str] = None,
-            idempotency_key: Optional[str] = None) -> Line:
+            max: Optional[int] = None, ttl: Union[float, str, None] = None,
+            if_match: Optional[str] = None, idempotency_key: Optional[str] = None) -> Line:
         """With if_match="*", a counter that does not exist is refused instead of created."""
-        return cls("add", namespace, name,
-                   {**_addition(by, min, max), **_line_guards(if_match, False, idempotency_key)})
+        return cls("add", namespace, name, {**_addition(by, min, max), **_ttl(ttl),
+                                            **_line_guards(if_match, False, idempotency_key)})
 
     @classmethod
     def check(cls, namespace: str, key: Key, *, if_match: Optional[str] = None,
@@ -411,7 +444,7 @@ class _Request:
     ask: _Ask = dataclasses.field(default_factory=dict)
     is_write: bool = False
     is_timed: bool = False
-    wait: int = 0
+    wait: float = 0
     is_for_token: bool = False
     has_keys: bool = False
     joins: Optional[Tuple[str, object]] = None
@@ -429,9 +462,120 @@ class _Request:
             limit = max(_milliseconds(within + 0.9 * more), _milliseconds(within) + 1)
             query["timeout"] = str(min(limit, int(self.ask.get("timeout", DURATIONS["timeout"]))))
         if self.wait:
-            query["wait"] = f"{self.wait}s"
+            query["wait"] = f"{_milliseconds(self.wait)}ms" if self.wait % 1 else f"{self.wait:g}s"
         text = urllib.parse.urlencode(query)
         return f"{self.path}?{text}" if text else self.path, within + more + self.wait
+
+
+class _ThreadWaits:
+    """All the ways in which a call waits. These block its thread."""
+
+    def sleep(self, seconds: float, stop: Optional[threading.Event]) -> bool:
+        """Returns whether `stop` was set."""
+        if stop:
+            return stop.wait(seconds)
+        time.sleep(seconds)
+        return False
+
+    def for_future(self, future: concurrent.futures.Future[Any], seconds: float) -> bool:
+        return bool(concurrent.futures.wait([future], seconds).done)
+
+    def for_socket(self, sock: socket.socket, is_write: bool, seconds: float) -> bool:
+        # Unlike the default, poll() needs no file descriptor of its own.
+        with getattr(selectors, "PollSelector", selectors.DefaultSelector)() as selector:
+            selector.register(sock, selectors.EVENT_WRITE if is_write else selectors.EVENT_READ)
+            return bool(selector.select(seconds))
+
+    def turns(self, kind: object) -> Any:
+        """Threads need no turns, since their number limits the connections."""
+        return None
+
+
+class _TaskWaits(_ThreadWaits):
+    """The same waits for a call that _in_task() runs. They suspend only its task."""
+
+    _semaphores: weakref.WeakValueDictionary[object, Any] = weakref.WeakValueDictionary()
+
+    @staticmethod
+    def result_of(awaitable: Awaitable[_T]) -> _T:
+        result: _T = sys.modules["greenlet"].getcurrent().parent.switch(awaitable)
+        return result
+
+    def sleep(self, seconds: float, stop: Optional[threading.Event]) -> bool:
+        import asyncio
+        end = time.monotonic() + seconds
+        while not (stop and stop.is_set()):
+            if (left := end - time.monotonic()) <= 0:
+                return False
+            self.result_of(asyncio.sleep(min(left, STOP_SECONDS) if stop else left))
+        return True
+
+    def for_future(self, future: concurrent.futures.Future[Any], seconds: float) -> bool:
+        import asyncio
+        wrapped = asyncio.wrap_future(future)
+        # The caller takes any error from `future`, so asyncio must not log it as overlooked.
+        wrapped.add_done_callback(lambda done: done.exception())
+        self.result_of(asyncio.wait([wrapped], timeout=seconds))
+        return future.done()
+
+    def for_socket(self, sock: socket.socket, is_write: bool, seconds: float) -> bool:
+        import asyncio
+        loop = asyncio.get_running_loop()
+        ready: asyncio.Future[bool] = loop.create_future()
+
+        def settle(is_ready: bool) -> None:
+            if not ready.done():
+                ready.set_result(is_ready)
+        (loop.add_writer if is_write else loop.add_reader)(sock.fileno(), settle, True)
+        timer = loop.call_later(seconds, settle, False)
+        try:
+            return self.result_of(ready)
+        finally:
+            timer.cancel()
+            (loop.remove_writer if is_write else loop.remove_reader)(sock.fileno())
+
+    def turns(self, kind: object) -> Any:
+        import asyncio
+        return self._semaphores.setdefault((asyncio.get_running_loop(), kind),
+                                           asyncio.Semaphore(CALLS_MAX))
+
+    @classmethod
+    def acquire(cls, turns: Any, seconds: float) -> bool:
+        import asyncio
+        if not turns.locked():
+            return bool(cls.result_of(turns.acquire()))
+        # Before Python 3.12, wait_for() can swallow a cancellation.
+        turn = asyncio.ensure_future(turns.acquire())
+        try:
+            cls.result_of(asyncio.wait([turn], timeout=seconds))
+        except BaseException:
+            if not turn.cancel() and not turn.cancelled():
+                turns.release()
+            raise
+        return not turn.cancel()
+
+
+def _waits() -> _ThreadWaits:
+    current = getattr(sys.modules.get("greenlet"), "getcurrent", None)
+    return _TaskWaits() if current and hasattr(current(), "is_quorate_call") else _ThreadWaits()
+
+
+async def _in_task(function: Callable[[], _T]) -> _T:
+    """Runs blocking code of this file in a greenlet, which hands over whatever it has to wait for.
+    That way threads and asyncio share one implementation."""
+    greenlet = sys.modules["greenlet"]
+    call = greenlet.greenlet(function)
+    call.is_quorate_call, call.gr_context = True, greenlet.getcurrent().gr_context
+    step = call.switch()
+    while not call.dead:
+        try:
+            awaited = await step
+        except BaseException as error:
+            step = call.throw(error)
+        else:
+            step = call.switch(awaited)
+    result: _T = step
+    return result
 
 
 class _Call:
@@ -444,6 +588,10 @@ class _Call:
     doubt    the error of an earlier attempt that may have taken effect
     is_silent  says whether the proxy of this attempt has fallen silent; may be None
     departures  how many silent proxies the call has left
+    route    the proxies that it will try next, if its last attempt has failed
+    tokens   the session tokens that it sent last
+    has_shrunk  it has tried again with a shorter header
+    turns    with asyncio, the semaphore that it holds; may be None
     """
 
     def __init__(self, timeout: float, on_receipt: OnReceipt, key: object = None) -> None:
@@ -455,6 +603,10 @@ class _Call:
         self.is_key_given, self.is_once = key is not None, False
         self.doubt: Optional[QuorateError] = None
         self.is_silent: Optional[Callable[[float], bool]] = None
+        self.route: List[int] = []
+        self.tokens: List[str] = []
+        self.has_shrunk = False
+        self.turns: Any = None
         self.restart()
 
     def restart(self, wait: float = 0) -> None:
@@ -470,10 +622,22 @@ class _Call:
         return bool(self.stop) or self.left() - pause > min(ATTEMPT_MIN_SECONDS, self.timeout / 10)
 
     def sleep(self, seconds: float) -> None:
-        if not self.stop:
-            time.sleep(seconds)
-        elif self.stop.wait(seconds):
+        """Other calls can use this one's turn meanwhile."""
+        turns = self.end_turn()
+        if _waits().sleep(seconds, self.stop):
             raise _Stopped()
+        self.take_turn(turns)
+
+    def take_turn(self, turns: Any) -> None:
+        """If the turn does not come, this returns when the call's time is over."""
+        if turns and _TaskWaits.acquire(turns, self.left()):
+            self.turns = turns
+
+    def end_turn(self) -> Any:
+        turns, self.turns = self.turns, None
+        if turns:
+            turns.release()
+        return turns
 
     def slices(self, seconds: float) -> Iterator[float]:
         """Splits a wait into timeouts that are short enough to notice a follower's close(), or a
@@ -500,18 +664,6 @@ class _Call:
                                               "same idempotency key may have taken effect.")
         error.idempotency_key = self.key
         return error
-
-
-class _Rotation:
-    """Says which proxy is asked: the same one, until it is in trouble."""
-
-    def __init__(self, count: int, current: int) -> None:
-        self._count, self.current = count, current
-
-    def note_failure(self, place: int, status: int) -> None:
-        """Another thread may have moved on already, and then this one must not skip a proxy."""
-        if status in PASSING and status != 429 and self.current == place:
-            self.current = (place + 1) % self._count
 
 
 class _Backoff:
@@ -551,16 +703,20 @@ class _Wire(io.RawIOBase):
     def send(self, data: bytes) -> None:
         rest = memoryview(data)
         while rest:
-            rest = rest[self.wait_for(self._sock.send, rest):]
+            rest = rest[self.wait_for(self._sock.send, rest, is_write=True):]
 
-    def wait_for(self, step: Callable[..., _T], *arguments: Any) -> _T:
+    def wait_for(self, step: Callable[..., _T], *arguments: Any, is_write: bool = False) -> _T:
         for seconds in self._call.slices(self._seconds):
-            self._sock.settimeout(seconds)
             try:
                 return step(*arguments)
-            except socket.timeout as error:
-                if error.errno:  # the connection has timed out, not this wait
-                    raise
+            except BlockingIOError:
+                needs_room = is_write
+            except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
+                needs_room = isinstance(error, ssl.SSLWantWriteError)
+            if _waits().for_socket(self._sock, needs_room, seconds):
+                with contextlib.suppress(BlockingIOError, ssl.SSLWantReadError,
+                                         ssl.SSLWantWriteError):
+                    return step(*arguments)
         raise TimeoutError("it did not answer in time")
 
 
@@ -568,7 +724,8 @@ class _Probe:
     """Asks a proxy for /livez, which it answers at once however slow the cluster is. `ended` is
     the time of the answer or of an error, and infinite until then."""
 
-    def __init__(self, proxy: _Proxy) -> None:
+    def __init__(self, proxy: _Proxy, on_alive: Callable[[], None] = lambda: None) -> None:
+        self._on_alive = on_alive
         self.began, self.ended, self.is_alive = time.monotonic(), float("inf"), False
         with contextlib.suppress(RuntimeError):  # no thread can start while the program exits
             _in_thread(self._ask, proxy)
@@ -580,6 +737,8 @@ class _Probe:
                                     {"Connection": "close"}, call)
             self.is_alive = answer.status == 200
         self.ended = time.monotonic()
+        if self.is_alive:
+            self._on_alive()
 
 
 class _Proxy:
@@ -630,7 +789,7 @@ class _Proxy:
         except socket.gaierror:
             lookup = self._lookup = self._lookup or _in_thread(socket.getaddrinfo, *place)
         for some in call.slices(seconds):
-            if concurrent.futures.wait([lookup], some).done:
+            if _waits().for_future(lookup, some):
                 self._lookup = None
                 return lookup.result()
         raise TimeoutError("the name server did not answer in time")
@@ -650,10 +809,10 @@ class _Proxy:
                                                      do_handshake_on_connect=False)
                     _Wire(sock, limit, call).wait_for(sock.do_handshake)
                 return sock
-            except (OSError, _Stopped) as error:
+            except BaseException as error:
                 if sock:
                     sock.close()
-                if isinstance(error, (ssl.SSLError, _Stopped)):
+                if isinstance(error, ssl.SSLError) or not isinstance(error, OSError):
                     raise
                 failure = error
         raise failure
@@ -711,14 +870,64 @@ class _Proxy:
                        _receipt(response.headers["Consistency-Receipt"]))
 
 
+class _Cluster:
+    """What a client shares with its sessions: the proxies, of which the first `near` are preferred,
+    and what it has learned from them."""
+
+    def __init__(self, urls: List[urllib.parse.SplitResult], near: int,
+                 context: Optional[ssl.SSLContext]) -> None:
+        self._urls, self._near, self._context = urls, near, context
+        self.namespaces: Dict[str, Dict[str, Any]] = {}
+        self.namespaces_end = 0.0
+        self.blank_token: Optional[str] = None  # that of a session which has seen nothing
+        self.header_tokens = HEADER_TOKENS
+        self.proxies: List[_Proxy] = []
+        self._pid, self._next_look = 0, 0.0
+        self.enter_process()
+
+    def enter_process(self) -> None:
+        """Starts afresh after fork(): the connections are shared with the parent, and the lock may
+        be held by a thread that does not exist in the child."""
+        if self._pid != os.getpid():
+            self.close()
+            self.proxies = [_Proxy(url, self._context) for url in self._urls]
+            self._current = random.randrange(self._near)  # this spreads clients over the proxies
+            self.lock = threading.Lock()
+            self._pid = os.getpid()
+
+    def close(self) -> None:
+        for proxy in self.proxies:
+            proxy.close()
+
+    def route(self) -> List[int]:
+        """Returns the places of all proxies, in the order in which a call should try them."""
+        current, count = self._current, len(self.proxies)
+        is_far = current >= self._near
+        if is_far and time.monotonic() > self._next_look:
+            self._next_look = time.monotonic() + RETURN_SECONDS
+            for place in range(self._near):
+                _Probe(self.proxies[place], functools.partial(self.note_answer, place))
+        return sorted(range(count), key=lambda place: ((place >= self._near) != is_far,
+                                                       (place - current) % count))
+
+    def note_answer(self, place: int) -> None:
+        """A proxy has served what another could not. That is no reason to leave the near ones,
+        which may still serve weaker levels."""
+        if place < self._near or self._current >= self._near:
+            self._current = place
+
+    def note_absence(self, place: int, following: int) -> None:
+        """Another thread may have moved on already, and then this one must not skip a proxy."""
+        if self._current == place:
+            self._current = following
+
+
 def _connect_socket(sock: socket.socket, address: Any, slices: Iterable[float]) -> None:
     sock.setblocking(False)
     with contextlib.suppress(BlockingIOError):
         sock.connect(address)
-    with selectors.DefaultSelector() as selector:
-        selector.register(sock, selectors.EVENT_WRITE)
-        if not any(selector.select(seconds) for seconds in slices):
-            raise TimeoutError("timed out")
+    if not any(_waits().for_socket(sock, True, seconds) for seconds in slices):
+        raise TimeoutError("timed out")
     if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
         raise OSError(code, os.strerror(code))
 
@@ -726,7 +935,6 @@ def _connect_socket(sock: socket.socket, address: Any, slices: Iterable[float]) 
 def _is_open(sock: socket.socket) -> bool:
     """Returns False if the proxy has closed this idle connection."""
     try:
-        sock.setblocking(False)
         sock.recv(1)
     except OSError as error:
         return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
@@ -773,6 +981,21 @@ class _Line:
         self.is_key_given, self.is_once = "idempotency-key" in line, False
         self.doubt: Optional[str] = None
         self.answer: Dict[str, Any] = {}
+        self.operation = str(line.get("op"))
+        self.has_condition = "if-match" in line or "if-none-match" in line
+
+    def record(self) -> Tuple[str, str, Optional[str]]:
+        """Returns what the line is about, however its key is spelled."""
+        key = self.members.get("key-base64") or base64.b64encode(str(self.key).encode()).decode()
+        return self.namespace, str(key), COLLECTIONS.get(self.operation)
+
+    def is_fixed(self, is_resent: bool) -> bool:
+        """Returns whether this write may already have its final place among those of its key. One
+        without an Idempotency-Key gets a new place when it is sent again."""
+        if is_resent:
+            return bool(self.doubt) and "idempotency-key" in self.members
+        return bool(self.doubt) or 0 < self.answer["status"] < 400 or \
+            _slug(self.answer.get("problem", {})) in DECISIONS
 
     def take(self, answer: Dict[str, Any], is_sent_twice: bool) -> bool:
         """Keeps the answer, with the outcome of all attempts. Returns whether to send it again."""
@@ -810,6 +1033,8 @@ class Quorate:
     cafile   for https: a file with the certificates of authorities, instead of the system's
     cert     for https: the files of a certificate that says who asks, and of its key
     timeout  for how many seconds a call is tried
+    fallback  the URLs of proxies that are farther away, for calls that those in `urls` cannot serve
+    headers  a function that returns further headers for each request, such as traceparent
 
     Keys are text or bytes. What most calls take:
 
@@ -822,37 +1047,29 @@ class Quorate:
 
     def __init__(self, urls: Union[str, Iterable[str]], *, token: Optional[str] = None,
                  cafile: Optional[str] = None, cert: Optional[Tuple[str, str]] = None,
-                 timeout: Optional[float] = TIMEOUT) -> None:
-        self._urls = list(map(_url, [urls] if isinstance(urls, str) else _several("urls", urls)))
-        if not self._urls:
+                 timeout: Optional[float] = TIMEOUT,
+                 fallback: Union[str, Iterable[str], None] = None,
+                 headers: Optional[Callable[[], Mapping[str, str]]] = None) -> None:
+        near, far = _urls("urls", urls), _urls("fallback", [] if fallback is None else fallback)
+        if not near:
             raise ValueError("there must be the URL of at least one proxy")
         if cafile == "" or isinstance(cert, str):
             raise ValueError("cafile is the name of a file, and cert a pair of such names")
-        self._context = None
-        if any(url.scheme == "https" for url in self._urls):
-            self._context = ssl.create_default_context(cafile=cafile)
+        if headers is not None and not callable(headers):
+            raise TypeError(f"headers is of type {type(headers).__name__}, it should be a function")
+        context = None
+        if any(url.scheme == "https" for url in near + far):
+            context = ssl.create_default_context(cafile=cafile)
             if cert:
-                self._context.load_cert_chain(*cert)
-        self._headers = _authorization(token)
+                context.load_cert_chain(*cert)
+        self._headers, self._more_headers = _authorization(token), headers
         self._timeout = TIMEOUT if timeout is None else _timeout(timeout)
+        self._cluster = _Cluster(near + far, len(near), context)
         self._tokens: List[str] = []  # the session's tokens; parallel requests each add one
         self._lost_session: Optional[QuorateError] = None
-        self._namespaces: Dict[str, Dict[str, Any]] = {}
-        self._namespaces_end = 0.0
-        self._proxies: List[_Proxy] = []
-        self._pid = 0
-        self._enter_process()
-
-    def _enter_process(self) -> None:
-        """Starts afresh after fork(): the connections are shared with the parent, and the lock may
-        be held by a thread that does not exist in the child."""
-        if self._pid != os.getpid():
-            self.close()
-            self._proxies = [_Proxy(url, self._context) for url in self._urls]
-            # This spreads clients over the proxies.
-            self._rotation = _Rotation(len(self._urls), random.randrange(len(self._urls)))
-            self._lock = threading.Lock()
-            self._pid = os.getpid()
+        # Until the program uses level session, its writes are recorded but not delayed for it.
+        self._is_passive = True
+        self._weak_keys: Deque[Tuple[str, Key]] = collections.deque(maxlen=TOKEN_KEYS)
 
     def __enter__(self) -> "Quorate":
         return self
@@ -862,8 +1079,12 @@ class Quorate:
 
     def close(self) -> None:
         """Closes idle connections. The object can still be used."""
-        for proxy in self._proxies:
-            proxy.close()
+        self._cluster.close()
+
+    def session(self, token: Optional[str] = None) -> Session:
+        """Returns one user's session, which shares this client's connections. It continues from
+        the `token` of an earlier Session, in any process, or begins afresh. This sends nothing."""
+        return Session(self, token)
 
     # Keys
 
@@ -1052,19 +1273,21 @@ class Quorate:
     # Following
 
     def follow(self, namespace: str, key: Key, *, level: Optional[str] = None,
-               on_receipt: OnReceipt = None) -> Follower[Optional[Value]]:
+               initial: bool = False, on_receipt: OnReceipt = None) -> Follower[Optional[Value]]:
         """Yields the value, and then each newer one; None when it was deleted. It goes on until it
         is closed, also when proxies and nodes fail and come back. Of changes that follow each other
-        quickly only the last one may appear."""
-        request = _about("GET", "kv", namespace, key, level, wait=WAIT_SECONDS)
+        quickly only the last one may appear. With `initial`, an absent key first yields None."""
+        request = _about("GET", "kv", namespace, key, level)
+        first_wait = 0 if _flag("initial", initial) else WAIT_SECONDS
 
         def changes(call: _Call) -> Generator[Optional[Value], None, None]:
             headers: Dict[str, str] = {}
-            while True:
+            for wait in itertools.chain([first_wait], itertools.repeat(WAIT_SECONDS)):
                 try:
-                    answer = self._read(dataclasses.replace(request, headers=headers), call)
+                    answer = self._read(dataclasses.replace(request, headers=headers, wait=wait),
+                                        call)
                 except NotFound:
-                    if headers:
+                    if headers or not wait:
                         headers = {}
                         yield None
                     continue
@@ -1195,7 +1418,7 @@ class Quorate:
         call.stop = threading.Event()
         return Follower(changes(call), call.stop)
 
-    def _has_changed(self, page: _Request, tag: str, wait: int, call: _Call) -> bool:
+    def _has_changed(self, page: _Request, tag: str, wait: float, call: _Call) -> bool:
         return self._run(dataclasses.replace(page, headers={"If-None-Match": tag}, wait=wait),
                          call).status != 304
 
@@ -1203,16 +1426,19 @@ class Quorate:
 
     def add(self, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
             max: Optional[int] = None, is_exact: Optional[bool] = None, level: Optional[str] = None,
+            ttl: Union[float, str, None] = None, if_match: Optional[str] = None,
             idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
             on_receipt: OnReceipt = None) -> Optional[int]:
         """Adds to a counter once, and returns the sum; None in namespaces of kind crdt, which do
-        not know it at once. If the sum would leave `min` or `max`, raises ConditionFailed.
+        not know it at once. If the sum would leave `min` or `max`, raises ConditionFailed. If the
+        addition creates the counter, that expires after `ttl` seconds. With if_match="*" it
+        creates none.
 
         `is_exact=False` is cheaper, because nothing is remembered: then a lost answer raises
         OutcomeUnknown, as it does with `else`."""
         request = _about("POST", "counters", namespace, name, level, ":add",
-                         body=_json(_addition(by, min, max)),
-                         headers={"Content-Type": "application/json"})
+                         query=_ttl(ttl), body=_json(_addition(by, min, max)), headers={
+                             "Content-Type": "application/json", **_condition(if_match, False)})
         answer = self._write("add", request, self._begin(timeout, on_receipt, idempotency_key),
                              name, _flag("is_exact", is_exact))
         return int(answer.json()["value"]) if answer.body else None
@@ -1266,16 +1492,20 @@ class Quorate:
     def merged_entries(self, namespace: str, names: Iterable[str], *, before: Optional[str] = None,
                        after: Optional[str] = None, limit: Optional[int] = None,
                        level: Optional[str] = None, snapshot: Optional[str] = None,
-                       timeout: Optional[float] = None, on_receipt: OnReceipt = None) \
-            -> Iterator[Tuple[str, Entry]]:
-        """Yields the entries of up to 1,000 timelines as (name, entry), the newest first.
-        Otherwise like entries()."""
+                       cursor: Optional[str] = None, timeout: Optional[float] = None,
+                       on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Entry]]:
+        """Yields the entries of up to 1,000 timelines as (name, entry), the newest first. For the
+        next page pass the last entry's `cursor`, since `before` would skip other entries with the
+        same id. Otherwise like entries()."""
         texts = [_matching("a name", name, "(?s).+", "a text that is not empty")
                  for name in _several("names", names)]
-        path = _path("timelines", namespace)
+        path, query = _path("timelines", namespace), _page_of_entries(limit, before, after)
+        if cursor is not None:
+            query["cursor"] = _matching("cursor", cursor, r"[0-9a-f]{32,64}\.[A-Za-z0-9_-]+",
+                                        "the cursor of a merged entry")
         request = _as_of(snapshot, _Request(
-            "POST", path + ":merge", _page_of_entries(limit, before, after),
-            {"Content-Type": "application/json"}, _json({"names": texts}), namespace, _ask(level)))
+            "POST", path + ":merge", query, {"Content-Type": "application/json"},
+            _json({"names": texts}), namespace, _ask(level)))
         call = self._begin(timeout, on_receipt)
 
         def found() -> Iterator[Tuple[str, Entry]]:
@@ -1285,7 +1515,9 @@ class Quorate:
                                         namespace=namespace, ask=request.ask)
                     entry = self._entry(timeline, row, answer.receipt, call)
                     if entry:
-                        yield row["timeline"], entry
+                        name = base64.urlsafe_b64encode(row["timeline"].encode()).decode()
+                        yield row["timeline"], dataclasses.replace(
+                            entry, cursor=f"{entry.id}.{name.rstrip('=')}")
 
         if texts:
             yield from itertools.islice(found(), _limit(limit))
@@ -1395,6 +1627,18 @@ class Quorate:
         for _, _, page in self._pages(_as_of(snapshot, request), self._begin(timeout, on_receipt)):
             yield from page["elements"]
 
+    def has_element(self, namespace: str, name: Key, element: str, *, level: Optional[str] = None,
+                    snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                    on_receipt: OnReceipt = None) -> bool:
+        """Returns whether the text is in the set."""
+        request = _about("GET", "sets", namespace, name, level,
+                         "/elements/" + _quoted(_element(element)))
+        try:
+            self._read(_as_of(snapshot, request), self._begin(timeout, on_receipt), name)
+        except NotFound:
+            return False
+        return True
+
     def delete_set(self, namespace: str, name: Key, *, level: Optional[str] = None,
                    timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
         """Removes all elements. Otherwise like delete_prefix()."""
@@ -1423,7 +1667,8 @@ class Quorate:
         reference, whose `value` may also be bytes. Answers are such dicts. Lines that fail for a
         moment are sent again, and take effect once. A failed line raises nothing: its answer has
         `status`, `outcome` and `problem`. If the outcome is unknown, the same line with the
-        answer's `idempotency-key` continues it."""
+        answer's `idempotency-key` continues it. One key's lines keep their order, so a line is not
+        sent again once a later write of its key may have taken effect."""
         all_lines = [_Line(line) for line in _several("lines", lines)]
         call = self._begin(timeout, on_receipt)
         call.is_key_given = any(line.is_key_given for line in all_lines)
@@ -1431,13 +1676,20 @@ class Quorate:
             self._choose_keys(all_lines, call)
         except QuorateError as error:
             raise call.verdict(error) from None
-        self._settle_lines(all_lines, call)
-        refused = [line for line in all_lines
-                   if not line.doubt and _slug(line.answer.get("problem", {})) in OUTDATED]
-        if refused:
-            self._namespaces_end = 0.0
-            with contextlib.suppress(QuorateError):  # the lines keep their refusals
-                self._settle_lines(self._choose_keys(refused, call), call)
+        try:
+            with self._under_way(None, call):
+                self._settle_lines(all_lines, all_lines, call)
+                refused = [line for line in all_lines
+                           if not line.doubt and _slug(line.answer.get("problem", {})) in OUTDATED]
+                if refused:
+                    self._cluster.namespaces_end = 0.0
+                    with contextlib.suppress(QuorateError):  # the lines keep their refusals
+                        changed = self._choose_keys(refused, call)
+                        self._settle_lines(all_lines, _in_order(all_lines, changed), call)
+        except BaseException as error:
+            _note_if_cancelled(error, idempotency_keys=[line.members.get("idempotency-key")
+                                                        for line in all_lines])
+            raise
         return _told([line.answer for line in all_lines], call)
 
     def _choose_keys(self, lines: List[_Line], call: _Call) -> List[_Line]:
@@ -1445,21 +1697,20 @@ class Quorate:
         Returns the lines that this has changed."""
         changed = []
         for line in (line for line in lines if not line.is_key_given):
-            operation = str(line.members.get("op"))
-            has_condition = "if-match" in line.members or "if-none-match" in line.members
-            needs_key = self._needs_key(operation, line.namespace, line.ask, has_condition, call)
-            line.is_once = not needs_key and operation in ("add", "append")
+            needs_key = self._needs_key(line.operation, line.namespace, line.ask,
+                                        line.has_condition, call)
+            line.is_once = not needs_key and line.operation in ("add", "append")
             if needs_key != bool(line.members.pop("idempotency-key", None)):
                 changed.append(line)
             if needs_key:
                 line.members["idempotency-key"] = _new_key()
         return changed
 
-    def _settle_lines(self, open_lines: List[_Line], call: _Call) -> None:
+    def _settle_lines(self, lines: List[_Line], open_lines: List[_Line], call: _Call) -> None:
         """Sends lines until each has its final answer, or the time is over."""
         pause = PAUSE_MIN
-        while open_lines := [line for some in _portions(open_lines)
-                             for line in self._send_lines(some, call)]:
+        while open_lines := _in_order(lines, [line for some in _portions(open_lines)
+                                              for line in self._send_lines(some, call)]):
             delay = pause + min(float(line.answer.get("retry-after", 0)) for line in open_lines)
             if not call.has_time_after(delay):
                 break
@@ -1475,6 +1726,8 @@ class Quorate:
             self._join_session(lines[0].namespace, lines[0].key, lines, call)
             tokens = self._session(call, 1)
             session = {"session-token": tokens[0]} if tokens else {}
+            if self._is_passive and any(line.is_write for line in lines):
+                session["prefer"] = PASSIVE
             answers = _lines_of(self._run(_Request(
                 "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
                 b"".join(_json({**session, **line.members}) + b"\n" for line in lines),
@@ -1488,14 +1741,18 @@ class Quorate:
         self._learn([] if any("session-token" in line.members for line in lines) else tokens,
                     [token for token, line, one in zip(got, lines, answers)
                      if token and not _is_weak_read(line, one.get("consistency-receipt", ""))])
+        for line, answer in zip(lines, answers):
+            if line.operation in ("put", "delete"):
+                self._note_write(line.namespace, line.key,
+                                 "stable=?0" not in answer.get("consistency-receipt", ""))
         again = [line for line, answer in zip(lines, answers)
                  if line.take(answer, call.doubt is not None)]
         lost = [line for line in lines if "session-token" not in line.members and
                 _slug(line.answer.get("problem", {})) == "bad-session-token"]
-        if lost:
-            self._end_session(_error(lost[0].answer["problem"], 400, "not-applied"), lost)
-        return again + [line for line in lost if not self._relies_on_session(line) and
-                        not (line.is_once and line.doubt)]
+        if lost and self._end_session(_error(lost[0].answer["problem"], 400, "not-applied"), lost,
+                                      tokens or call.tokens):
+            lost = [line for line in lost if not self._relies_on_session(line)]
+        return again + [line for line in lost if not (line.is_once and line.doubt)]
 
     def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
                     timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
@@ -1530,19 +1787,52 @@ class Quorate:
 
     transfer = transaction  # its name in earlier releases
 
+    # Locks
+
+    @contextlib.contextmanager
+    def lock(self, namespace: str, key: Key, *, ttl: Union[float, str, None] = LOCK_SECONDS,
+             wait: Optional[float] = None) -> Iterator[Lock]:
+        """Holds a lock, in a namespace of kind cas, for the length of a `with` block. It is renewed
+        in the background, and passes on `ttl` seconds after its holder has died or stalled. If it
+        is not free within `wait` seconds, this raises ConditionFailed; None waits for ever."""
+        lost = threading.Event()
+        lease = _Lease(self, namespace, key, ttl, lost.set)
+        lease.acquire(wait)
+        try:
+            _in_thread(lease.renew)
+            yield Lock(lease, lost)
+        finally:
+            lease.release()
+
     # How a request is carried out
 
     def _begin(self, timeout: Optional[float], on_receipt: OnReceipt, key: object = None) -> _Call:
-        self._enter_process()
+        self._cluster.enter_process()
         return _Call(self._timeout if timeout is None else _timeout(timeout), on_receipt, key)
+
+    @contextlib.contextmanager
+    def _under_way(self, request: Optional[_Request], call: _Call) -> Iterator[None]:
+        """Surrounds each read, write and batch. A request takes turns only with those that need the
+        same replies, so that strong ones cannot hold up eventual ones in an outage."""
+        if request and request.namespace and not call.stop:
+            call.take_turn(_waits().turns((
+                self._cluster, request.namespace, request.is_write,
+                *map(request.ask.get, ("level", "else", "r", "w", "dw", "sloppy")))))
+        try:
+            yield
+        finally:
+            call.end_turn()
 
     def _read(self, request: _Request, call: _Call, key: Optional[Key] = None) -> _Answer:
         """Runs a read, and reports its receipt. A read of a `key` joins the session first."""
         _check_within(request, call)
         try:
-            if key:
-                self._join_session(request.namespace, key, [request], call)
-            answer = self._run(request, call)
+            with self._under_way(request, call):
+                if key and self._sends_tokens(request):
+                    self._join_session(request.namespace, key, [request], call)
+                else:
+                    self._activate_session([request], call)
+                answer = self._run(request, call)
         except QuorateError as error:
             call.tell(error.receipt)
             raise
@@ -1567,20 +1857,26 @@ class Quorate:
             return self._run(request, call)
 
         try:
-            has_key = bool(call.key) or needs_key()
-            try:
-                answer = send(has_key)
-            except NotApplied as refusal:
-                if refusal.slug not in OUTDATED or call.is_key_given or call.doubt:
-                    raise
-                self._namespaces_end = 0.0
-                if refusal.slug == "namespace-not-found" or needs_key() == has_key:
-                    raise
-                answer = send(not has_key)
+            with self._under_way(request, call):
+                has_key = bool(call.key) or needs_key()
+                try:
+                    answer = send(has_key)
+                except NotApplied as refusal:
+                    if refusal.slug not in OUTDATED or call.is_key_given or call.doubt:
+                        raise
+                    self._cluster.namespaces_end = 0.0
+                    if refusal.slug == "namespace-not-found" or needs_key() == has_key:
+                        raise
+                    answer = send(not has_key)
         except QuorateError as last:
             error = call.verdict(last)
             call.tell(error.receipt)
             raise error from None
+        except BaseException as other:
+            _note_if_cancelled(other, idempotency_key=call.key)
+            raise
+        if operation in ("put", "delete") and answer.receipt:
+            self._note_write(request.namespace, key, answer.receipt.stable)
         call.tell(answer.receipt)
         return answer
 
@@ -1605,18 +1901,18 @@ class Quorate:
 
     def _namespace(self, name: str, call: _Call) -> Dict[str, Any]:
         """Returns a namespace's settings, or {} if it does not exist or may not be read."""
-        if time.monotonic() > self._namespaces_end or name not in self._namespaces:
+        if time.monotonic() > self._cluster.namespaces_end or name not in self._cluster.namespaces:
             answer = self._run(_Request("GET", "/v1/namespaces"), call)
-            self._namespaces = {one["name"]: one for one in answer.json()["namespaces"]}
-            self._namespaces_end = time.monotonic() + NAMESPACES_SECONDS
-        return self._namespaces.get(name, {})
+            self._cluster.namespaces = {one["name"]: one for one in answer.json()["namespaces"]}
+            self._cluster.namespaces_end = time.monotonic() + NAMESPACES_SECONDS
+        return self._cluster.namespaces.get(name, {})
 
     def _run(self, request: _Request, call: _Call) -> _Answer:
         """Sends a request until it is answered for good, or the time is over. Raises the failure of
         the last attempt."""
         if request.joins:
             self._join_session(*request.joins, [], call)
-        backoff = _Backoff(len(self._urls))
+        backoff = _Backoff(len(self._cluster.proxies))
         while True:
             if call.stop:
                 call.restart(request.wait)
@@ -1624,18 +1920,11 @@ class Quorate:
                 return self._try(request, call)
             except QuorateError as failure:
                 error = failure
-            if request.joins and error.slug in ("bad-header", "bad-session-token"):
+            if request.joins and error.slug == "bad-header":
                 # Earlier releases refuse the header, and a transaction does not depend on it.
                 request = dataclasses.replace(request, joins=None)
-                if error.slug == "bad-session-token":
-                    self._end_session(error, [])
                 continue
-            if error.slug == "bad-session-token" and request.namespace and call.has_time_after(0):
-                self._tokens = []
-                if "level" not in request.ask:
-                    self._namespace(request.namespace, call)
-                if self._end_session(error, [request]):
-                    raise error
+            if (request.joins or request.namespace) and self._mend_session(request, error, call):
                 continue
             if request.is_write and call.key and not call.is_key_given and not call.doubt:
                 if error.slug == "history-lost" and request.namespace:
@@ -1660,7 +1949,7 @@ class Quorate:
             # A read may have to write back, so a follower also waits until the disks have room.
             is_passing = _is_passing(error.status, error.slug) or call.stop and error.status == 507
             if not is_passing or not call.has_time_after(delay) or \
-                    error.slug == "not-trusted" and backoff.failures >= len(self._urls):
+                    error.slug == "not-trusted" and backoff.failures >= len(self._cluster.proxies):
                 raise error
             if delay:
                 call.sleep(delay)
@@ -1695,24 +1984,26 @@ class Quorate:
 
     def _try(self, request: _Request, call: _Call) -> _Answer:
         """Makes one attempt at the current proxy, and moves on to the next if it is in trouble."""
-        self._enter_process()
-        tokens = self._session(call) if self._sends_tokens(request) else []
-        headers = {**self._headers, **request.headers}
+        self._cluster.enter_process()
+        tokens = call.tokens = self._tokens_for(request, call)
+        headers = {**_further_headers(self._more_headers), **self._headers, **request.headers}
         if tokens:
             headers["Session-Token"] = ", ".join(tokens)
+            if self._is_passive and request.is_write and request.namespace:
+                headers["Prefer"] = PASSIVE
         if call.key and request.is_write:
             headers["Idempotency-Key"] = json.dumps(call.key)
         left = call.left() - request.wait
         if left <= 0:
             raise NotApplied("timeout", 0, "not-applied", "The time of the call is over",
                              "The request was not sent.", "Give the call a longer timeout.")
-        place = self._rotation.current
-        proxy = self._proxies[place]
+        proxies, route = self._cluster.proxies, call.route or self._cluster.route()
+        proxy = proxies[route[0]]
         # The silent proxy may still carry out the request, so a repetition has to be harmless.
         may_leave = (not request.is_write or call.key or request.has_keys) and \
             request.path != "/v1/snapshots" and not request.wait and \
-            call.departures < len(self._proxies) - 1
-        call.is_silent = functools.partial(proxy.is_silent, self._proxies) if may_leave else None
+            call.departures < len(proxies) - 1
+        call.is_silent = functools.partial(proxy.is_silent, proxies) if may_leave else None
         try:
             answer = proxy.exchange(request, left, headers, call)
         except _NotSent as error:
@@ -1724,53 +2015,132 @@ class Quorate:
         else:
             if not _is_weak_read(request, answer.headers.get("Consistency-Receipt", "")):
                 self._learn(tokens, answer.headers.get_all("Session-Token") or [])
+            if answer.receipt and answer.receipt.asked == "session" and not request.is_for_token:
+                self._is_passive = False
+            if call.route and answer.status not in PASSING:
+                self._cluster.note_answer(route[0])
+                call.route = []
             if _is_done(answer) or request.is_for_token and "Session-Token" in answer.headers:
                 return answer
             failure = _failure(request, answer)
-        self._rotation.note_failure(place, failure.status)
+        if failure.status in PASSING and failure.status != 429:
+            call.route = route[1:] + route[:1]
+            if failure.status == 0 or failure.slug == "http-error":
+                self._cluster.note_absence(route[0], call.route[0])
         raise failure
 
     # The session
 
-    def _session(self, call: _Call, count_max: int = TOKENS_MAX) -> List[str]:
+    def _tokens_for(self, request: _Request, call: _Call) -> List[str]:
+        if not self._sends_tokens(request):
+            return []
+        if len(self._tokens) > self._cluster.header_tokens > 1:
+            if request.namespace and "level" not in request.ask:
+                self._namespace(request.namespace, call)
+            if not {"session", "bounded"} & set(self._levels(request)):
+                # Other levels need only the newest time, so they are spared the wait for a merge.
+                # Each takes a few more tokens along, which its answer replaces by one.
+                with self._cluster.lock:
+                    some = self._tokens[:3]
+                    self._tokens = self._tokens[3:] + some
+                    return some + sorted(self._tokens, key=_time_of_token)[-1:]
+        return self._session(call, self._cluster.header_tokens)
+
+    def _session(self, call: _Call, count_max: int) -> List[str]:
         """Returns the tokens to send, which together cover all that the session has seen. If there
         are more than `count_max`, a proxy merges them first."""
         tokens = self._tokens
         while len(tokens) > count_max:
-            some = tokens[:TOKENS_MAX]
-            merged = self._run(_Request("POST", "/v1/sessions:merge", {},
-                                        {"Content-Type": "application/json"},
-                                        _json({"tokens": some})), call).json()["token"]
+            some = tokens[:MERGE_TOKENS]
+            try:
+                merged = self._run(_Request("POST", "/v1/sessions:merge", {},
+                                            {"Content-Type": "application/json"},
+                                            _json({"tokens": some})), call).json()["token"]
+            finally:
+                call.tokens = some
             self._learn(some, [merged])
-            tokens = tokens[TOKENS_MAX:] + [merged]
+            tokens = tokens[MERGE_TOKENS:] + [merged]
         return tokens
 
     def _learn(self, sent: List[str], got: List[str]) -> None:
         """Replaces the tokens that were sent by those of the answer, which cover them."""
         if got:
-            with self._lock:
+            with self._cluster.lock:
                 kept = [one for one in self._tokens if one not in sent]
                 self._tokens = list(dict.fromkeys(kept + got))
 
     def _join_session(self, namespace: str, key: object, parts: Iterable[Union[_Request, _Line]],
                       call: _Call) -> None:
         """Begins the session if it has no token yet, since only requests with a token get the next
-        one. The read that does so transfers no value, and need not reach a replica."""
+        one."""
         lost = self._lost_session
         if lost:
             self._namespace(namespace, call)
             if any(map(self._relies_on_session, parts)):
                 self._lost_session = None
                 raise lost
-        if not self._tokens and namespace and key and isinstance(key, (str, bytes)):
-            try:
-                self._run(_Request("GET", f"/v1/kv/{_quoted(namespace)}/{_quoted(key)}",
-                                   headers={"If-None-Match": "*"}, namespace=namespace,
-                                   ask={"level": "session", "timeout": "1000"}, is_for_token=True),
-                          call)
-            except NotApplied as error:
-                if error.status in PASSING:
-                    raise
+        self._activate_session(parts, call)
+        if self._tokens:
+            return
+        blank = self._cluster.blank_token
+        if not blank:
+            answer = self._ask_for_token(_Request("GET", "/v1/sessions:begin"), call)
+            blank = self._cluster.blank_token = answer.json()["token"] if answer else None
+        if blank:
+            self._learn([], [blank])
+        elif namespace and key and isinstance(key, (str, bytes)):
+            # Proxies of earlier releases begin a session only with a read.
+            self._ask_for_token(_session_read(namespace, key), call)
+
+    def _ask_for_token(self, request: _Request, call: _Call) -> Optional[_Answer]:
+        """A refusal is left for the call's own request to report."""
+        try:
+            return self._run(request, call)
+        except NotApplied as error:
+            if error.status in PASSING:
+                raise
+            return None
+
+    def _note_write(self, namespace: str, key: object, is_stable: bool) -> None:
+        if self._is_passive and not is_stable and isinstance(key, (str, bytes)):
+            self._weak_keys.append((namespace, key))
+
+    def _activate_session(self, parts: Iterable[Union[_Request, _Line]], call: _Call) -> None:
+        """Notices the first use of level session. The latest writes are then read once, which shows
+        the token that a quorum has them. Otherwise the session would need every node."""
+        def uses_session(part: Union[_Request, _Line]) -> bool:
+            known = self._cluster.namespaces.get(part.namespace, {})
+            return "session" in (*self._levels(part), known.get("read"), known.get("read_else"))
+
+        if self._is_passive and any(map(uses_session, parts)):
+            self._is_passive = False
+            brief = _Call(min(call.timeout / 10, PAUSE_MAX), None)
+            with contextlib.suppress(QuorateError):
+                for namespace, key in set(self._weak_keys.copy()):
+                    self._run(_session_read(namespace, key), brief)
+
+    def _mend_session(self, request: _Request, error: QuorateError, call: _Call) -> bool:
+        """Handles a refusal of the tokens. Returns whether to send the request again at once."""
+        refused = call.tokens
+        if request.is_for_token or not call.has_time_after(0):
+            return False
+        if error.slug == "http-error" and error.status in (400, 431) and len(refused) > 1 and \
+                not call.has_shrunk:
+            # A server in front of the proxies may have found the header too long.
+            self._cluster.header_tokens, call.has_shrunk = 1, True
+            return True
+        # Without a session_key, anybody can make a token that no clock will ever catch up with.
+        is_forged = error.slug in ("clock-skew", "session-unsatisfied") and \
+            isinstance(self, Session) and \
+            any(_time_of_token(one) >> 16 > 1000 * (time.time() + AHEAD_SECONDS) for one in refused)
+        if error.slug != "bad-session-token" and not is_forged:
+            return False
+        if request.namespace and "level" not in request.ask:
+            self._namespace(request.namespace, call)
+        if self._end_session(error, [request], refused):
+            return False
+        self._join_session(*(request.joins or (request.namespace, "-")), [], call)
+        return True
 
     def _sends_tokens(self, request: _Request) -> bool:
         """Returns False for a weak read, since the token in its answer would be ignored."""
@@ -1783,21 +2153,323 @@ class Quorate:
 
     def _levels(self, part: Union[_Request, _Line]) -> Tuple[Optional[str], Optional[str]]:
         """Returns the level and its fallback, as far as they are known."""
-        default = self._namespaces.get(part.namespace, {})
+        default = self._cluster.namespaces.get(part.namespace, {})
         way = "write" if part.is_write else "read"
         if part.ask.keys() & {"level", "r", "w", "dw"}:
             default = {}
         return (part.ask.get("level", default.get(way)),
                 part.ask.get("else", default.get(way + "_else")))
 
-    def _end_session(self, error: QuorateError, parts: Iterable[Union[_Request, _Line]]) -> bool:
-        """Drops tokens that the proxies refuse because their session_key has changed. Returns
-        whether one of the `parts` relies on the session. If none does, the next request that relies
-        on it will fail, once."""
-        self._tokens = []
-        relies = any(map(self._relies_on_session, parts))
-        self._lost_session = None if relies else error
-        return relies
+    def _end_session(self, error: QuorateError, parts: Iterable[Union[_Request, _Line]],
+                     refused: List[str]) -> bool:
+        """Drops tokens that the proxies refuse, as they do when their session_key has changed.
+        Returns whether the `parts` that rely on the session have to fail."""
+        with self._cluster.lock:
+            self._tokens = [one for one in self._tokens if one not in refused]
+        if refused == [self._cluster.blank_token]:
+            self._cluster.blank_token = None
+            return False
+        return self._report_loss(error, any(map(self._relies_on_session, parts)))
+
+    def _report_loss(self, error: QuorateError, is_relied_on: bool) -> bool:
+        """If this request does not rely on the session, the next one that does will fail, once."""
+        self._lost_session = None if is_relied_on else error
+        return is_relied_on
+
+
+class Session(Quorate):
+    """One user's session, from Quorate.session(). If its token is damaged or refused, it begins
+    afresh and sets `was_reset`: reads may then miss what the user wrote before."""
+
+    def __init__(self, client: Quorate, token: Optional[str]) -> None:
+        if token is not None and not isinstance(token, str):
+            raise TypeError(f"the token is {_shown(token)}, it should be a text or None")
+        vars(self).update(vars(client))
+        tokens = token.split(".", PAGE) if token else []
+        self.was_reset = not all(re.fullmatch("[A-Za-z0-9_-]{20,256}", one) for one in tokens)
+        self._tokens = [] if self.was_reset else tokens
+        self._lost_session, self._is_passive = None, False
+        self._calls: Set[_Call] = set()
+
+    @property
+    def token(self) -> str:
+        """The text from which Quorate.session() continues. Read it once the calls have returned:
+        it then fits a cookie, without quoting."""
+        return ".".join(self._tokens)
+
+    def close(self) -> None:
+        """Does nothing, since the connections belong to the client."""
+
+    def _report_loss(self, error: QuorateError, is_relied_on: bool) -> bool:
+        self.was_reset = True
+        return False
+
+    @contextlib.contextmanager
+    def _under_way(self, request: Optional[_Request], call: _Call) -> Iterator[None]:
+        """The last of several parallel calls merges their tokens."""
+        if not call.stop:
+            self._calls.add(call)
+        try:
+            with super()._under_way(request, call):
+                yield
+        finally:
+            self._calls.discard(call)
+            if not self._calls:
+                with contextlib.suppress(QuorateError):  # the tokens stay valid, only longer
+                    self._session(_Call(min(call.left(), CONNECT_SECONDS), None), COOKIE_TOKENS)
+
+
+class _Lease:
+    """A lock is two keys. KEY expires unless it is renewed. KEY.fence is written once by each
+    holder, so its ETag can guard the holder's transactions whatever the renewals are doing."""
+
+    def __init__(self, client: Quorate, namespace: str, key: Key, ttl: Union[float, str, None],
+                 on_lost: Callable[[], None]) -> None:
+        if ttl == "none":
+            raise ValueError("the ttl of a lock should be a duration, or a dead holder keeps it")
+        self._client, self._on_lost = client, on_lost
+        self._key, self._fence = (namespace, key), (namespace, _bytes("the key", key) + b".fence")
+        self._ttl = int(_ttl(LOCK_SECONDS if ttl is None else ttl)["ttl"][:-2]) / 1000
+        self._timeout = min(self._ttl, client._timeout)
+        self._released = threading.Event()
+        self.token, self._renewed = "", 0.0
+
+    def acquire(self, wait: Optional[float]) -> None:
+        if wait is not None and not (_is_number(wait) and wait >= 0):
+            raise ValueError(f"wait is {_shown(wait)}, it should be 0 or more seconds, or None")
+        end = time.monotonic() + (float("inf") if wait is None else wait)
+        lines = [Line.put(*self._key, b"", ttl=self._ttl, only_new=True),
+                 Line.put(*self._fence, b"")]
+        while True:
+            self._renewed = time.monotonic()
+            try:
+                self.token = self._client.transaction(lines, timeout=self._timeout)[1]
+                return
+            except ConditionFailed:
+                if time.monotonic() >= end:
+                    raise
+            with contextlib.suppress(NotFound):
+                self._watch_holder(end)
+
+    def _watch_holder(self, end: float) -> None:
+        """Raises NotFound as soon as the lock is free."""
+        while (left := end - time.monotonic()) > 0:
+            held = self._client.get(*self._key, level="strong")
+            call, wait = self._client._begin(None, None), min(left, held.ttl or left, WAIT_SECONDS)
+            call.restart(wait)
+            self._client._has_changed(_about("GET", "kv", *self._key, "strong"), held.etag, wait,
+                                      call)
+
+    def renew(self) -> None:
+        """Runs until the lock is released or lost. Its time counts from before each request, so
+        the holder gives up no later than the key expires."""
+        line = Line.put(*self._key, b"", ttl=self._ttl, if_match="*")
+        try:
+            while not _waits().sleep(max(self._renewed + self._ttl / 3 - time.monotonic(),
+                                         min(PAUSE_MIN, self._ttl / 10)), self._released):
+                began = time.monotonic()
+                left = self._renewed + 0.9 * self._ttl - began
+                if left <= 0:
+                    return
+                try:
+                    self.transaction([line], timeout=min(left, self._timeout))
+                    self._renewed = began
+                except ConditionFailed:
+                    return
+                except QuorateError:
+                    continue
+        finally:
+            if not self._released.is_set():
+                self._on_lost()
+
+    def transaction(self, lines: Iterable[AnyLine], **options: Any) -> List[Any]:
+        check = Line.check(*self._fence, if_match=self.token)
+        try:
+            return self._client.transaction(itertools.chain(_several("lines", lines), [check]),
+                                            **options)[:-1]
+        except ConditionFailed as error:
+            if error.failed_line is not check:
+                raise
+            if not self._released.is_set():
+                self._on_lost()
+            raise LockLost("lock-lost", error.status, error.outcome, "The lock is no longer held",
+                           "It has been released, or somebody else has taken it.",
+                           "Take the lock again, and read again what it guards.") from None
+
+    def release(self) -> None:
+        self._released.set()
+        with contextlib.suppress(QuorateError):  # it has passed on already, or will expire
+            self._client.transaction([Line.delete(*self._fence, if_match=self.token),
+                                      Line.delete(*self._key)], timeout=self._timeout)
+
+
+class Lock:
+    """A lock that is held. `token` is its fencing token: each later holder has a greater one.
+    The event `lost` is set when the lock could not be renewed in time."""
+
+    def __init__(self, lease: _Lease, lost: threading.Event) -> None:
+        self._lease, self.token, self.lost = lease, lease.token, lost
+
+    def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
+                    timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
+        """Like Quorate.transaction(), for 1 to 15 writes. Raises LockLost, and changes nothing, if
+        somebody else has taken the lock since."""
+        return self._lease.transaction(lines, idempotency_key=idempotency_key, timeout=timeout,
+                                       on_receipt=on_receipt)
+
+
+# asyncio
+
+class AsyncFollower(AsyncIterator[_T]):
+    """An iterator for `async for`. close() ends the loop, and so does cancelling its task."""
+
+    def __init__(self, steps: Any) -> None:
+        self._steps = steps
+
+    async def __anext__(self) -> _T:
+        found: List[_T] = await _in_task(lambda: list(itertools.islice(self._steps, 1)))
+        if not found:
+            raise StopAsyncIteration
+        return found[0]
+
+    def close(self) -> None:
+        self._steps.close()
+
+
+def _awaited(method: Callable[Concatenate[Any, _P], _T]) \
+        -> Callable[Concatenate[Any, _P], Coroutine[Any, Any, _T]]:
+    @functools.wraps(method)
+    async def call(self: Any, /, *arguments: _P.args, **options: _P.kwargs) -> _T:
+        return await _in_task(lambda: method(self._blocking, *arguments, **options))
+    return call
+
+
+def _iterated(method: Callable[Concatenate[Any, _P], Iterator[_T]]) \
+        -> Callable[Concatenate[Any, _P], AsyncFollower[_T]]:
+    @functools.wraps(method)
+    def call(self: Any, /, *arguments: _P.args, **options: _P.kwargs) -> AsyncFollower[_T]:
+        return AsyncFollower(method(self._blocking, *arguments, **options))
+    return call
+
+
+class AsyncQuorate:
+    """Quorate for asyncio, with the same arguments and methods. It needs the package greenlet.
+
+    A write that is cancelled may still take effect. Its CancelledError has the `idempotency_key`
+    that continues it, and that of a batch has `idempotency_keys`, one for each line."""
+
+    def __init__(self, urls: Union[str, Iterable[str]], *, token: Optional[str] = None,
+                 cafile: Optional[str] = None, cert: Optional[Tuple[str, str]] = None,
+                 timeout: Optional[float] = TIMEOUT,
+                 fallback: Union[str, Iterable[str], None] = None,
+                 headers: Optional[Callable[[], Mapping[str, str]]] = None) -> None:
+        try:
+            __import__("greenlet")
+        except ImportError as error:
+            raise ImportError("AsyncQuorate needs greenlet: run `pip install greenlet`, or install "
+                              "the Debian package python3-greenlet") from error
+        self._blocking = Quorate(urls, token=token, cafile=cafile, cert=cert, timeout=timeout,
+                                 fallback=fallback, headers=headers)
+
+    async def __aenter__(self: _T) -> _T:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Closes idle connections. The object can still be used."""
+        self._blocking.close()
+
+    def session(self, token: Optional[str] = None) -> AsyncSession:
+        """See Quorate.session()."""
+        return AsyncSession(self._blocking.session(token))
+
+    async def update(self, namespace: str, key: Key, function: Callable[
+                         [Optional[Value]], Union[bytes, str, Awaitable[Union[bytes, str]]]], *,
+                     content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+                     idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+                     on_receipt: OnReceipt = None) -> Optional[Value]:
+        """See Quorate.update(). The function may be a coroutine function."""
+        def change(old: Optional[Value]) -> Union[bytes, str]:
+            new = function(old)
+            return _TaskWaits.result_of(new) if isinstance(new, Awaitable) else new
+        return await _in_task(lambda: self._blocking.update(
+            namespace, key, change if callable(function) else function, content_type=content_type,
+            ttl=ttl, idempotency_key=idempotency_key, timeout=timeout, on_receipt=on_receipt))
+
+    @contextlib.asynccontextmanager
+    async def lock(self, namespace: str, key: Key, *, ttl: Union[float, str, None] = LOCK_SECONDS,
+                   wait: Optional[float] = None) -> AsyncIterator[AsyncLock]:
+        """See Quorate.lock(). This one is for `async with`."""
+        import asyncio
+        lease = _Lease(self._blocking, namespace, key, ttl, lambda: lock.lost.set())
+        await _in_task(lambda: lease.acquire(wait))
+        lock: AsyncLock = AsyncLock(lease)
+        renewal = asyncio.create_task(_in_task(lease.renew))
+        try:
+            yield lock
+        finally:
+            renewal.cancel()
+            await _in_task(lease.release)
+
+    get = _awaited(Quorate.get)
+    put = _awaited(Quorate.put)
+    delete = _awaited(Quorate.delete)
+    patch = _awaited(Quorate.patch)
+    delete_prefix = _awaited(Quorate.delete_prefix)
+    add = _awaited(Quorate.add)
+    counter = _awaited(Quorate.counter)
+    delete_counter = _awaited(Quorate.delete_counter)
+    append = _awaited(Quorate.append)
+    delete_entry = _awaited(Quorate.delete_entry)
+    delete_timeline = _awaited(Quorate.delete_timeline)
+    add_elements = _awaited(Quorate.add_elements)
+    remove_elements = _awaited(Quorate.remove_elements)
+    has_element = _awaited(Quorate.has_element)
+    delete_set = _awaited(Quorate.delete_set)
+    take_snapshot = _awaited(Quorate.take_snapshot)
+    end_snapshot = _awaited(Quorate.end_snapshot)
+    batch = _awaited(Quorate.batch)
+    transaction = _awaited(Quorate.transaction)
+    transfer = _awaited(Quorate.transfer)
+    keys = _iterated(Quorate.keys)
+    items = _iterated(Quorate.items)
+    entries = _iterated(Quorate.entries)
+    merged_entries = _iterated(Quorate.merged_entries)
+    elements = _iterated(Quorate.elements)
+    follow = _iterated(Quorate.follow)
+    follow_prefix = _iterated(Quorate.follow_prefix)
+    follow_changes = _iterated(Quorate.follow_changes)
+    follow_timeline = _iterated(Quorate.follow_timeline)
+
+
+class AsyncSession(AsyncQuorate):
+    """A Session for asyncio."""
+
+    _blocking: Session
+
+    def __init__(self, session: Session) -> None:
+        self._blocking = session
+
+    @property
+    def token(self) -> str:
+        return self._blocking.token
+
+    @property
+    def was_reset(self) -> bool:
+        return self._blocking.was_reset
+
+
+class AsyncLock:
+    """A Lock for asyncio."""
+
+    def __init__(self, lease: _Lease) -> None:
+        import asyncio
+        self._blocking = Lock(lease, threading.Event())
+        self.token, self.lost = lease.token, asyncio.Event()
+
+    transaction = _awaited(Lock.transaction)
 
 
 # Arguments
@@ -1823,6 +2495,21 @@ def _url(url: object) -> urllib.parse.SplitResult:
     if not parts.hostname or parts.port == 0 or not parts.netloc.encode("idna"):
         raise ValueError(f"the URL of a proxy is {url!r}, it should be like http://127.0.0.1:8080")
     return parts
+
+
+def _urls(name: str, urls: Union[str, Iterable[str]]) -> List[urllib.parse.SplitResult]:
+    return list(map(_url, [urls] if isinstance(urls, str) else _several(name, urls)))
+
+
+def _further_headers(function: Optional[Callable[[], Mapping[str, str]]]) -> Dict[str, str]:
+    """Errors do not show a header's value, which may be a secret."""
+    headers = dict(function()) if function else {}
+    for name, value in headers.items():
+        _matching("the name of a header", name, f"(?i)(?!({OWN_HEADERS})$)[a-z0-9_-]+",
+                  "one that the client does not set itself")
+        if not isinstance(value, str) or not re.fullmatch("[ -~]*", value):
+            raise ValueError(f"the header {name} should be one line of ASCII")
+    return headers
 
 
 def _authorization(token: object) -> Dict[str, str]:
@@ -2000,6 +2687,13 @@ def _about(method: str, kind: str, namespace: str, key: Key, level: Optional[str
                     ask=_ask(level), is_write=method != "GET", **members)
 
 
+def _session_read(namespace: str, key: Key) -> _Request:
+    """Builds a read that is made only for its token, and transfers no value."""
+    return _Request("GET", f"/v1/kv/{_quoted(namespace)}/{_quoted(key)}",
+                    headers={"If-None-Match": "*"}, namespace=namespace,
+                    ask={"level": "session", "timeout": "1000"}, is_for_token=True)
+
+
 def _listing(namespace: str, prefix: Key, level: Optional[str], **query: Key) -> _Request:
     return _Request("GET", _path("kv", namespace),
                     {"prefix": _bytes("the prefix", prefix), "limit": str(PAGE), **query},
@@ -2088,7 +2782,42 @@ def _portions(lines: List[_Line]) -> Iterator[List[_Line]]:
         yield portion
 
 
+def _in_order(lines: List[_Line], failed: List[_Line]) -> List[_Line]:
+    """Returns the lines to send again: those that have `failed`, unless they would take effect
+    after a later write of their key, and the reads that should see them."""
+    if not failed:
+        return []
+    wanted, movable = set(failed), []
+    fixed: Dict[object, Set[object]] = collections.defaultdict(set)
+    for line in reversed(lines):
+        kind = line.operation if line.operation in COMMUTING and not line.has_condition else line
+        later = fixed[line.record()]
+        if is_movable := later <= {kind}:
+            movable.append(line)
+        if line.is_write and line.is_fixed(is_movable and line in wanted):
+            later.add(kind)
+    again, rewritten = [], set()
+    for line in reversed(movable):
+        if line in wanted and line.is_write:
+            rewritten.add(line.record())
+        if line in wanted or not line.is_write and line.record() in rewritten:
+            again.append(line)
+    return again
+
+
 # Answers
+
+@functools.lru_cache(maxsize=PAGE)
+def _time_of_token(token: str) -> int:
+    """Returns the newest time that the token has seen: milliseconds, and 16 bits of a counter."""
+    return int.from_bytes(base64.urlsafe_b64decode(token[:20])[5:13], "big")
+
+
+def _note_if_cancelled(error: BaseException, **members: object) -> None:
+    """CancelledError and KeyboardInterrupt must keep their class, so they only get members."""
+    if not isinstance(error, Exception):
+        vars(error).update(members)
+
 
 def _restore_etag(method: str, response: http.client.HTTPResponse) -> None:
     """A server that compresses answers weakens, extends or drops their ETag, and some do so even if
@@ -2174,6 +2903,9 @@ def _failing_as_update(call: _Call, name: str) -> Iterator[None]:
         error = call.verdict(last)
         error.idempotency_key = call.key and name
         raise error from None
+    except BaseException as other:
+        _note_if_cancelled(other, idempotency_key=call.key and name)
+        raise
 
 
 def _told(answers: List[Dict[str, Any]], call: _Call) -> List[Dict[str, Any]]:
@@ -2260,6 +2992,7 @@ def _failure(request: _Request, answer: _Answer) -> QuorateError:
     error = _error(problem, answer.status,
                    problem.get("outcome", guess) if request.is_write else guess)
     error.etag, error.receipt = answer.headers["ETag"], answer.receipt
+    error.ttl = _seconds_left(answer.headers["Quorate-Ttl"])
     retry = answer.headers["Retry-After"] or ""
     error._retry_after = float(retry) if re.fullmatch("[0-9]{1,6}", retry) else 0.0
     return error

@@ -7,7 +7,7 @@ Its keys, all in one namespace of kind cas:
     account/NAME           the balance, a counter
     entry/NAME/PAYMENT     a line of the account's statement
     outbox/PAYMENT         a message that still has to be delivered
-    lock/outbox            who may deliver them
+    lock/outbox            the lock of the worker that delivers them, with lock/outbox.fence
     delivered              how many were, a counter
 
 Money comes from the account "vault", the only one that may be below zero. So all balances always
@@ -15,6 +15,7 @@ add up to zero.
 """
 import argparse
 import collections
+import contextlib
 import hashlib
 import json
 import os
@@ -24,7 +25,7 @@ import time
 import uuid
 from typing import Any, Callable, Dict, List, Optional, Tuple, TypeVar
 
-from quorate import ConditionFailed, Line, NotFound, Quorate, QuorateError, Value
+from quorate import ConditionFailed, Line, Lock, NotFound, Quorate, QuorateError, Value
 
 NAMESPACE, VAULT = "bank", "vault"
 T = TypeVar("T")
@@ -65,29 +66,6 @@ def key_of(payment: str) -> str:
 def share(name: str, entry: Value) -> int:
     """Returns what a payment adds to this account."""
     return int(entry.json()["amount"]) * (1 if entry.json()["payee"] == name else -1)
-
-
-class Lock:
-    """A key that expires. Its ETag is the fencing token: each later holder has a greater one."""
-
-    def __init__(self, q: Quorate, key: str, seconds: float) -> None:
-        self.q, self.key, self.seconds = q, key, seconds
-        self.token: Optional[str] = None
-        self.renew_at = 0.0
-
-    def hold(self) -> str:
-        """Waits for the lock, or renews it, and returns the token. A holder that stands still loses
-        the lock without noticing, so only a write with a check of the token is safe."""
-        while self.token is None or time.monotonic() > self.renew_at:
-            self.renew_at = time.monotonic() + self.seconds / 2
-            try:
-                self.token = self.q.put(NAMESPACE, self.key, b"", ttl=self.seconds,
-                                        if_match=self.token, only_new=self.token is None)
-                return str(self.token)
-            except ConditionFailed:
-                self.token = None
-                time.sleep(self.seconds / 10)
-        return self.token
 
 
 class Bank:
@@ -172,27 +150,23 @@ class Bank:
         token, so that its receiver can turn away a worker whose token is lower than one it knows.
 
         Messages are deleted, not skipped with a cursor: a key may appear behind any cursor."""
-        lock = Lock(self.q, "lock/outbox", lock_seconds)
+        def hand_over(key: str, lock: Lock) -> None:
+            with contextlib.suppress(NotFound):  # an earlier attempt has delivered it
+                deliver(self.q.get(NAMESPACE, key).json(), lock.token)
+                lock.transaction([Line.delete(NAMESPACE, key, if_match="*"),
+                                  Line.add(NAMESPACE, "delivered")])
 
-        def hand_over(key: str) -> bool:
-            token = lock.hold()
-            try:
-                deliver(self.q.get(NAMESPACE, key).json(), token)
-                self.q.transaction([Line.check(NAMESPACE, lock.key, if_match=token),
-                                    Line.delete(NAMESPACE, key, if_match="*"),
-                                    Line.add(NAMESPACE, "delivered")])
-            except NotFound:
-                pass  # another worker has delivered it
-            except ConditionFailed:
-                lock.renew_at = 0.0
-                return False
-            return True
+        def lead() -> None:
+            with self.q.lock(NAMESPACE, "lock/outbox", ttl=lock_seconds) as lock:
+                for key, value in self.q.follow_prefix(NAMESPACE, "outbox/"):
+                    if lock.lost.is_set():
+                        return
+                    if value is not None:
+                        hand_over(key, lock)
 
-        # A follower waits for the cluster silently, which would hide a wrong address.
-        insist(lambda: self.q.counter(NAMESPACE, "delivered"))
-        for key, value in self.q.follow_prefix(NAMESPACE, "outbox/"):
-            while value is not None and not insist(lambda: hand_over(key)):
-                pass
+        while True:
+            with contextlib.suppress(ConditionFailed):  # the lock or the message is gone
+                insist(lead)
 
 
 def main() -> int:

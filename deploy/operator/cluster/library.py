@@ -11,14 +11,25 @@ from typing import Any, Callable, Dict, List, Optional
 MODULES = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(MODULES if (MODULES / "quorate.py").exists() else
                        MODULES.parents[1] / "api/clients/python"))
-from quorate import NotFound, Quorate, QuorateError, Value, _Proxy
+from quorate import PASSING, NotFound, Quorate, QuorateError, Value, _Cluster, _urls
 from quorate import _Backoff as Backoff
 from quorate import _is_passing as is_passing
 from quorate import _restore_etag as restore_etag
-from quorate import _Rotation as Rotation
 
 __all__ = ["Backoff", "Library", "NotFound", "QuorateError", "Rotation", "Value", "is_passing",
            "restore_etag"]
+
+
+class Rotation:
+    """Says which proxy is asked: the same one, until it is in trouble."""
+
+    def __init__(self, count: int, current: int) -> None:
+        self._count, self.current = count, current
+
+    def note_failure(self, place: int, status: int) -> None:
+        """Another thread may have moved on already, and then this one must not skip a proxy."""
+        if status in PASSING and status != 429 and self.current == place:
+            self.current = (place + 1) % self._count
 
 
 class Library(Quorate):
@@ -31,7 +42,7 @@ class Library(Quorate):
         super().__init__(urls, timeout=timeout)
         self._headers, self._is_failing = headers, False
         self._on_outage, self._on_receipt = on_outage, on_receipt
-        self._proxies = [_Proxy(url, tls) for url in self._urls]
+        self._cluster = _Cluster(_urls("urls", urls), len(urls), tls)
 
     def _try(self, request: Any, call: Any) -> Any:
         try:

@@ -61,6 +61,19 @@ export async function shop(q: Quorate, older: Line[]): Promise<void> {
     await q.update('bank', 'k', () => {});
 }
 
+export async function site(q: Quorate, cookie: string | undefined, level: string,
+    options: declared.PutOptions): Promise<string> {
+    const user = q.session(cookie);
+    await user.put('social', 'k', 'x', options);
+    await user.get('social', 'k', { level });
+    await user.get('social', 'k', { level: cookie ? 'session' : 'r=2' });
+    // @ts-expect-error: the level is misspelt
+    await user.get('social', 'k', { level: 'evental' });
+    const [sum] = await q.withLock('bank', 'leader', { ttl: '5s' },
+        (lock) => lock.transaction([Line.add('bank', 'n', 1, { ttl: 50 })], { signal: lock.lost }));
+    return user.token + sum.toFixed();
+}
+
 export function judge(error: unknown): string {
     if (error instanceof NotFound || error instanceof ConditionFailed)
         return error.etag ?? '';

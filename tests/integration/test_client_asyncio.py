@@ -1,0 +1,102 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""AsyncQuorate does all that Quorate does, never blocks its loop, and can be cancelled."""
+import asyncio
+import contextvars
+import subprocess
+import sys
+import unittest
+from typing import Any
+
+import event_loop
+from client_cases import LONG
+from cluster import ClusterTest, nightly, wait_until
+from faulty_relay import FaultyRelay
+from javascript import quorate
+from test_client_libraries import Suite
+
+
+@nightly
+class Python(Suite, ClusterTest):
+    """Its name selects the cases that Quorate plays."""
+
+    def make(self, urls: Any, **options: Any) -> Any:
+        return event_loop.connect(urls, **options)
+
+    def tearDown(self) -> None:
+        self.assertEqual(event_loop.take_complaints(), [])
+
+
+class Tasks(ClusterTest):
+    options = {"nodes": 1}
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.relay = FaultyRelay(self.client.port)
+        self.addCleanup(self.relay.close)
+        self.trace = contextvars.ContextVar("trace", default="none")
+        self.q = quorate.AsyncQuorate(self.relay.url.replace("127.0.0.1", "localhost"),
+                                      timeout=LONG, headers=lambda: {"Trace": self.trace.get()})
+        self.addCleanup(self.q.close)
+        event_loop.run(self.q.put("bank", self.prefix, "0"))
+
+    def tearDown(self) -> None:
+        self.assertEqual(event_loop.take_complaints(), [])
+
+    def cancel(self, call: Any, *faults: str | None) -> Any:
+        """Cancels the call once it has taken effect unseen, and returns its CancelledError."""
+        async def catch() -> Any:
+            try:
+                await call
+            except asyncio.CancelledError as error:
+                return error
+
+        async def main() -> Any:
+            task = asyncio.create_task(catch())
+            await asyncio.to_thread(wait_until, lambda: self.client.get(
+                self.prefix, namespace="bank").body == b"5", 30, "it takes effect")
+            task.cancel()
+            return await task
+        self.relay.plan([*faults, "silence"])
+        return event_loop.run(main())
+
+    def test_a_cancelled_addition_counts_once(self) -> None:
+        key = self.cancel(self.q.add("bank", self.prefix, 5)).idempotency_key
+        self.assertEqual(event_loop.run(self.q.add("bank", self.prefix, 5, idempotency_key=key)), 5)
+
+    def test_a_cancelled_batch_counts_once(self) -> None:
+        key, = self.cancel(self.q.batch([quorate.Line.add("bank", self.prefix, 5)])) \
+            .idempotency_keys
+        again = quorate.Line.add("bank", self.prefix, 5, idempotency_key=key)
+        self.assertEqual(event_loop.run(self.q.batch([again]))[0]["document"], {"value": 5})
+
+    def test_a_cancelled_update_counts_once(self) -> None:
+        async def plus_five(old: Any) -> str:
+            return str(old.json() + 5)
+        key = self.cancel(self.q.update("bank", self.prefix, plus_five), None).idempotency_key
+        again = self.q.update("bank", self.prefix, plus_five, idempotency_key=key)
+        self.assertEqual(event_loop.run(again).text, "5")
+
+    def test_headers_come_from_the_context_of_the_task(self) -> None:
+        async def read(trace: str) -> list[str]:
+            self.trace.set(trace)
+            return [key async for key in self.q.keys("bank", self.prefix)]
+        self.assertEqual(event_loop.run(read("mine")), [self.prefix])
+        self.assertIn("Trace: mine", self.relay.requests[-1])
+        self.assertRaisesRegex(ValueError, "one line", event_loop.run, read("a\r\nB: c"))
+
+    def test_it_has_every_method(self) -> None:
+        self.assertEqual(*({name for name in dir(one) if name[0] != "_"}
+                           for one in (quorate.Quorate, quorate.AsyncQuorate)))
+
+    def test_only_asyncio_needs_a_package(self) -> None:
+        program = (f"import quorate; url = {self.relay.url!r}\n"
+                   "print(quorate.Quorate(url).counter('bank', 'none')); quorate.AsyncQuorate(url)")
+        run = subprocess.run([sys.executable, "-BS", "-c", program], capture_output=True, text=True,
+                             cwd=quorate.__file__.removesuffix("quorate.py"), check=False)
+        self.assertEqual(run.stdout, "0\n")
+        self.assertIn("pip install greenlet", run.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

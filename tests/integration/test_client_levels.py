@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""Behind the manual's nginx, with TLS and tokens, each level is as quick and as available through
+the libraries as it is through curl."""
+import contextlib
+import functools
+import subprocess
+import threading
+import unittest
+from typing import Any
+
+import event_loop
+import javascript
+from client_cases import LONG
+from cluster import Cluster, Threads, in_threads, nightly, wait_until
+from javascript import quorate
+from nginx import nginx
+from test_access import AccessFile, identity, reload
+from test_tls import Certificates
+
+TOKEN = "shop-" + 32 * "x"
+WRITES = ["eventual", "eventual;dw=0", "eventual;w=2;dw=1", "quorum", "strong", "all", "session"]
+READS = ["eventual", "bounded;max-stale=1", "quorum", "strong", "all", "session"]
+
+
+class BehindNginx(unittest.TestCase):
+    certificates: Certificates
+    cluster: Cluster
+    node: javascript.Node
+    url: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.certificates, access = Certificates(), AccessFile()
+        cls.addClassCleanup(cls.certificates.remove)
+        cls.addClassCleanup(access.remove)
+        cls.cluster = cls.enterClassContext(
+            Cluster(proxies=2, proxy_settings=f'loops = 1; access = "{access.path}";'))
+        access.write(identity("shop", 'write = "*";', TOKEN),
+                     '{ name = "anyone"; read = [ "default/probe-" ]; watch = true; }')
+        for proxy in cls.cluster.proxies:
+            reload(proxy)
+        cls.url = cls.enterClassContext(nginx(cls.cluster, certificates=cls.certificates.folder))
+        cls.node = javascript.Node(NODE_EXTRA_CA_CERTS=str(cls.certificates.authority_pem))
+        cls.addClassCleanup(cls.node.close)
+
+    def setUp(self) -> None:
+        self.cluster.wait_for_links()
+
+    def tearDown(self) -> None:
+        self.assertEqual(event_loop.take_complaints(), [])
+
+    def clients(self, url: str = "") -> dict[str, Any]:
+        options: dict[str, Any] = {"urls": url or self.url, "token": TOKEN, "timeout": LONG}
+        trust = {"cafile": str(self.certificates.authority_pem), **options}
+        made = {"threads": quorate.Quorate(**trust), "asyncio": event_loop.connect(**trust),
+                "node": javascript.Client(self.node, **options)}
+        return {name: self.enterContext(contextlib.closing(one)) for name, one in made.items()}
+
+    def curl(self, level: str, *words: str) -> Any:
+        return quorate.Receipt.parse(subprocess.check_output(
+            ["curl", "-sf", "--noproxy", "*", "--cacert", self.certificates.authority_pem, "-o",
+             "/dev/null", "-w", "%header{consistency-receipt}", "--oauth2-bearer", TOKEN, *words,
+             f"{self.url}/v1/kv/cache/curl?level={level.replace(';', '&')}"], text=True))
+
+    def test_receipts_are_those_of_curl(self) -> None:
+        """Level session comes last, because a client's writes wait for its sake from then on."""
+        def facts(receipt: Any) -> tuple[Any, ...]:
+            return receipt.asked, receipt.n, receipt.r, receipt.w, receipt.dw
+
+        clients = self.clients()
+        got: list[Any] = []
+        for level in WRITES:
+            expected = self.curl(level, "-X", "PUT", "-d", "x")
+            for name, q in clients.items():
+                q.put("cache", name, "x", level=level, on_receipt=got.append)
+                self.assertEqual((facts(got[-1]), got[-1].level), (facts(expected), expected.level))
+                if level == "eventual":
+                    q.batch([{"op": "put", "ns": "cache", "key": name, "value": "x", "w": 1}],
+                            on_receipt=got.append)
+                    q.append("social", name, "x", level=level, on_receipt=got.append)
+                    self.assertEqual([one.disk for one in got[-3:]], 3 * [expected.disk], name)
+        for level in READS:
+            expected = self.curl(level)
+            for name, q in clients.items():
+                self.assertEqual(facts(q.get("cache", name, level=level).receipt), facts(expected))
+
+    def crowd(self, q: Any, name: str, count: int) -> None:
+        together = threading.Barrier(count, timeout=LONG)
+
+        def work(number: int) -> None:
+            q.put("bank", f"{name}/{number}", str(number))
+            together.wait()
+            self.assertEqual(q.get("bank", f"{name}/{number}", level="session").json(), number)
+
+        # Tokens have their full length once they list seven keys.
+        q.batch([{"op": "put", "ns": "bank", "key": f"{name}-{i}", "value": ""} for i in range(8)])
+        with self.cluster.paused():
+            threads = Threads(work, count).__enter__()
+            wait_until(lambda: self.total("quo_http_requests_waiting") >= min(count, 64), 30,
+                       "the calls are under way at once")
+        threads.__exit__(None)
+
+    def total(self, metric: str) -> int:
+        return sum(int(line.split()[1]) for proxy in self.cluster.proxies
+                   for line in proxy.get("/metrics")[2].decode().splitlines()
+                   if line.startswith(metric + " "))
+
+    @nightly
+    def test_200_calls_at_once(self) -> None:
+        for name, q in self.clients().items():
+            self.crowd(q, name, 200)
+        log = self.cluster.folder / f"nginx-{self.url.rpartition(':')[2]}.log"
+        self.assertNotIn("too long header", log.read_text())
+
+    def test_a_smaller_limit_on_headers_is_found_out(self) -> None:
+        with nginx(self.cluster, "large_client_header_buffers 4 1k;") as url:
+            for name, q in self.clients(url).items():
+                self.crowd(q, name, 12)
+
+    @nightly
+    def test_eventual_reads_pass_100_strong_ones_that_cannot_succeed(self) -> None:
+        def read(q: Any, level: str, timeout: float, _: int) -> None:
+            self.assertEqual(q.get("cache", "curl", level=level, timeout=timeout).text, "x")
+
+        self.curl("all", "-X", "PUT", "-d", "x")
+        clients, absent = self.clients().values(), self.cluster.nodes[1:]
+        refusals = functools.partial(self.total, 'quo_http_responses_total{code="503"}')
+        for node in absent:
+            node.kill()
+        with contextlib.ExitStack() as pending:
+            try:
+                before = refusals()
+                for q in clients:
+                    pending.enter_context(
+                        Threads(functools.partial(read, q, "strong", 4 * LONG), 100))
+                wait_until(lambda: refusals() >= before + 400, 60, "strong reads are refused")
+                for q in clients:
+                    in_threads(functools.partial(read, q, "eventual", LONG), 10)
+            finally:
+                for node in absent:
+                    node.start()
+
+
+if __name__ == "__main__":
+    unittest.main()
