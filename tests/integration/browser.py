@@ -77,11 +77,11 @@ class Browser:
             raise AssertionError(result["exceptionDetails"])
         return result["result"].get("value")
 
-    def save(self, path):
+    def save(self, path, height=None):
         size = self.call("Page.getLayoutMetrics")["cssContentSize"]
         shot = self.call("Page.captureScreenshot", captureBeyondViewport=True,
-                         clip={"x": 0, "y": 0, "width": size["width"], "height": size["height"],
-                               "scale": 1})
+                         clip={"x": 0, "y": 0, "width": size["width"], "scale": 1,
+                               "height": height or size["height"]})
         with open(path, "wb") as file:
             file.write(base64.b64decode(shot["data"]))
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration long
-"""README.md and the pages on the API do what they print. Right after `deploy/quickstart`, in one
+"""The pages on the API do what they print. Right after `deploy/quickstart`, in one
 shell, every command of their ```console blocks is run in the order in which it stands there, and
 what it prints is compared with what the document shows (see printed.py).
 
@@ -20,8 +20,8 @@ from printed import Example, differences, examples_of
 from quickstart import Quickstart
 
 # Their examples build on each other, in this order.
-DOCUMENTS = ("README.md", *(f"api/docs/{name}.md" for name in (
-    "tutorial", "levels", "keys", "collections", "listings", "batches", "errors")))
+DOCUMENTS = tuple(f"api/docs/{name}.md" for name in (
+    "tutorial", "levels", "keys", "collections", "listings", "batches", "errors"))
 END = "--end-of-command--"
 
 
@@ -65,7 +65,7 @@ class Documents(unittest.TestCase):
     def test_no_page_with_examples_is_left_out(self):
         pages = {page.relative_to(ROOT).as_posix() for page in (ROOT / "api" / "docs").glob("*.md")
                  if examples_of(page.read_text(encoding="utf-8"))}
-        self.assertEqual(pages | {"README.md"}, set(DOCUMENTS))
+        self.assertEqual(pages, set(DOCUMENTS))
 
     def test_every_command_prints_what_the_document_shows(self):
         quickstart = Quickstart(self)

@@ -404,7 +404,8 @@ class Try(UsedTest):
         self.act("remove", "node-3")
         self.act("status", says="node-5")
         self.assert_whole(client)
-        self.assertEqual(self.tried | {"try run"},  # See test_joining.py.
+        # See test_joining.py and test_try_regions.py for the others.
+        self.assertEqual(self.tried | {"try run", "try cut", "try heal"},
                          {name for name in documented_commands() if name.startswith("try ")})
 
 

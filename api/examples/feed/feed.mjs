@@ -51,15 +51,15 @@ export class Feed {
         await this.follow(user, author, 'remove-elements');
     }
 
-    /* The newest posts of the user and of all whom they follow, in three requests. `before`: the
-     * id of the last post of the previous page. */
-    async home(user, { limit = 20, before = undefined } = {}) {
+    /* The newest posts of the user and of all whom they follow, in three requests. `cursor`: that
+     * of the last post of the previous page. */
+    async home(user, { limit = 20, cursor = undefined } = {}) {
         const names = [user, ...await this.#elements(`following/${user}`)]
             .map((one) => `posts/${one}`);
-        const options = { limit, before, level: 'session;else=eventual' }, newest = [];
+        const options = { limit, cursor, level: 'session;else=eventual' }, newest = [];
         for await (const [name, post] of this.q.mergedEntries(this.ns, names, options))
             newest.push({ id: post.id, time: post.time, author: name.slice('posts/'.length),
-                text: post.text() });
+                text: post.text(), cursor: post.cursor });
         const likes = await this.#batch(newest.map(({ id }) =>
             ({ op: 'counter', key: `likes/${id}`, level: 'eventual' })));
         return newest.map((post, i) => ({ ...post, likes: likes[i]?.value ?? 0 }));

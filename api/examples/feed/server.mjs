@@ -10,21 +10,20 @@ import { Feed } from './feed.mjs';
 
 const { QUORATE_URL = 'http://127.0.0.1:8080', QUORATE_TOKEN: token } = process.env;
 const quorate = new Quorate(QUORATE_URL.split(/[\s,]+/), { token, timeout: 60000 });
-const feed = new Feed(quorate, 'social');
 const page = readFileSync(new URL('index.html', import.meta.url));
 const listeners = new Set();
 
 // What the page may call, with the query's parameters.
 const ACTIONS = {
-    'GET /home': (of) => feed.home(of('user'), { before: of('before', /^[0-9a-f]*$/) || undefined }),
-    'GET /profile': (of) => feed.profile(of('user')),
-    'PUT /profile': (of) => feed.setProfile(of('user'), of('text', /^.{0,500}$/su)),
-    'PUT /post': (of) => feed.post(of('user'), of('text', /^.{1,500}$/su)),
-    'PUT /like': (of) => feed.like(of('post', /^[0-9a-f]{32,64}$/)),
-    'PUT /follow': (of) => feed.follow(of('user'), of('author')),
-    'DELETE /follow': (of) => feed.unfollow(of('user'), of('author')),
-    'DELETE /posts': (of) => feed.trim(of('user'), Number(of('keep', /^\d{1,6}$/))),
-    'DELETE /user': (of) => feed.deleteUser(of('user')),
+    'GET /home': (feed, of) => feed.home(of('user'), { cursor: of('cursor', /^/) || undefined }),
+    'GET /profile': (feed, of) => feed.profile(of('user')),
+    'PUT /profile': (feed, of) => feed.setProfile(of('user'), of('text', /^.{0,500}$/su)),
+    'PUT /post': (feed, of) => feed.post(of('user'), of('text', /^.{1,500}$/su)),
+    'PUT /like': (feed, of) => feed.like(of('post', /^[0-9a-f]{32,64}$/)),
+    'PUT /follow': (feed, of) => feed.follow(of('user'), of('author')),
+    'DELETE /follow': (feed, of) => feed.unfollow(of('user'), of('author')),
+    'DELETE /posts': (feed, of) => feed.trim(of('user'), Number(of('keep', /^\d{1,6}$/))),
+    'DELETE /user': (feed, of) => feed.deleteUser(of('user')),
 };
 
 async function answer(request, response) {
@@ -41,7 +40,15 @@ async function answer(request, response) {
         response.writeHead(200, { 'Content-Type': 'text/event-stream' }).flushHeaders();
         listeners.add(response.on('close', () => listeners.delete(response)));
     } else if (route in ACTIONS) {
-        const result = JSON.stringify(await ACTIONS[route](parameter) ?? null);
+        // Each user's session is in a cookie, so their next request can go to any server.
+        const cookie = `session-${parameter('user', /^\w{0,30}$/)}=`;
+        const session = quorate.session(request.headers.cookie?.split('; ')
+            .find((one) => one.startsWith(cookie))?.slice(cookie.length));
+        const feed = new Feed(session, 'social');
+        const result = JSON.stringify(await ACTIONS[route](feed, parameter) ?? null);
+        // The answer to a slow read must not replace the cookie of a later write.
+        if (request.method !== 'GET' || session.wasReset)
+            response.setHeader('Set-Cookie', `${cookie}${session.token}; HttpOnly; SameSite=Lax`);
         response.writeHead(200, { 'Content-Type': 'application/json' }).end(result);
     } else {
         response.writeHead(404).end();
@@ -57,5 +64,5 @@ server.listen(Number(process.argv[2] ?? 3000), '127.0.0.1', () => {
 });
 
 // One waiting read serves all pages.
-for await (const author of feed.news())
+for await (const author of new Feed(quorate, 'social').news())
     listeners.forEach((response) => response.write(`data: ${author}\n\n`));

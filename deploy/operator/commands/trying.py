@@ -4,23 +4,25 @@ import shlex
 import sys
 
 VARIABLES = """\
-Environment variables, with their defaults for a new cluster. A cluster keeps the first six: a
+Environment variables, with their defaults for a new cluster. A cluster keeps the first seven: a
 later start without them changes nothing.
   QUORATE_GUARD      1 for a cluster with access control: only TLS, also between proxies and nodes,
                      and a token for each of two identities, in app.header and admin.header for
                      curl; 0 for an open cluster (0)
   QUORATE_PORT       port of the first proxy; the others use the following ports. 0 picks free
-                     ports for all processes, as tests need, and the action url prints them (8080)
+                     ports for all processes, as tests need, and the action url prints them
+                     (8080; with regions 8091)
   QUORATE_PROXIES    number of proxies (2)
   QUORATE_TLS_PORT   port of the first proxy for HTTPS; 0 for no HTTPS (0)
   QUORATE_NODES      number of storage nodes (3); fixed once there is data
   QUORATE_ZONES      number of zones that they are in: a, b, c and so on. No two replicas of a key
                      are in one zone, if there are three or more; 0 for none (0); also fixed
-  QUORATE_NODE_PORT  where to begin looking for free ports for the nodes (7101)
+  QUORATE_TRIP_MS    milliseconds for a round trip between two regions (200)
+  QUORATE_NODE_PORT  where to begin looking for free ports for the nodes (7101; with regions 7201)
   QUORATE_LISTEN     0.0.0.0 lets clients on other machines, or outside a container, reach the
                      proxies; without QUORATE_GUARD they may do everything (127.0.0.1)
   QUORATE_DATA       directory for data, settings, logs and pid files (~/.local/state/quorate/try;
-                     in the sources build/quickstart)
+                     in the sources build/quickstart; with regions, the name ends in -regions)
   QUORATE_BIN        directory of quorate-node and quorate-proxy (that of quorate; in the sources
                      they are built first)
 """
@@ -35,8 +37,11 @@ ACTIONS = {
     "replace": ("replace a node, which may be dead, with a new one", "such as node-2"),
     "add": ("add a node", ""),
     "remove": ("move a node's data to the others, and remove the node", "such as node-2"),
+    "cut": ("cut a region off from the other two", "a, b or c"),
+    "heal": ("reconnect all regions", ""),
     "stop": ("stop everything; the data stays", ""),
 }
+REGIONS_HELP = "use a second cluster, of three distant regions with a node and a proxy each"
 
 
 def register(subparsers) -> None:
@@ -47,9 +52,12 @@ def register(subparsers) -> None:
         formatter_class=argparse.RawDescriptionHelpFormatter)
     # deploy/quickstart passes its own name, so that the printed commands use it.
     parser.add_argument("--called-as", help=argparse.SUPPRESS)
+    parser.add_argument("--regions", action="store_true", help=REGIONS_HELP)
     actions = parser.add_subparsers(dest="action", metavar="ACTION")
     for name, (text, argument) in ACTIONS.items():
         action = actions.add_parser(name, help=text, description=f"{text[0].upper()}{text[1:]}.")
+        action.add_argument("--regions", action="store_true", default=argparse.SUPPRESS,
+                            help=argparse.SUPPRESS)
         if argument:
             action.add_argument("name", metavar="NAME", help=argument)
     parser.set_defaults(run=run, is_local=True)
@@ -60,4 +68,6 @@ def run(_: None, args: argparse.Namespace) -> int:
     # Line buffering keeps our output in order with that of the programs we run.
     getattr(sys.stdout, "reconfigure")(line_buffering=True, errors="surrogateescape")
     command = shlex.quote(args.called_as) if args.called_as else f"{shlex.quote(sys.argv[0])} try"
-    return actions.perform(args.action or "start", getattr(args, "name", ""), command)
+    if args.action == "stop" and not args.regions:
+        actions.stop_default_regions(command)
+    return actions.perform(args.action or "start", getattr(args, "name", ""), command, args.regions)

@@ -9,20 +9,22 @@ from typing import IO
 
 from cluster.client import Failure
 from joining.places import JOINED
-from local import nodes, ports, prepare, spec
-from local.folder import HOME, Folder, quoted
+from local import nodes, ports, prepare, regions, spec
+from local.folder import HOME, RELAY, Folder, quoted
 from local.processes import Processes
 from local.show import Show
 
 
-def perform(action: str, name: str, command: str) -> int:
+def perform(action: str, name: str, command: str, wants_regions: bool = False) -> int:
     """Returns the exit status. `command` is what the user typed to call this program."""
     spec.check_variables()
-    folder = Folder(command)
+    folder = Folder(command, wants_regions or action in ("cut", "heal"))
     processes = Processes(folder)
     if folder.has(JOINED):
         raise Failure(f"{folder.path} belongs to a machine that has joined a cluster: use quorate "
                       "run, or set QUORATE_DATA to another directory")
+    if folder.has_regions and action in ("add", "replace", "remove"):
+        raise Failure(f"each region has exactly one node; {action} needs a cluster without regions")
     if action == "run":
         return _run_in_foreground(processes, command)
     if action in ("start", "show"):
@@ -46,17 +48,26 @@ def perform(action: str, name: str, command: str) -> int:
         return _perform(processes, action, name)
 
 
+def stop_default_regions(command: str) -> None:
+    """A plain stop should leave nothing running, so it also ends the cluster with regions."""
+    if not os.environ.get("QUORATE_DATA"):
+        processes = Processes(Folder(command, True))
+        if processes.running("node|proxy") or processes.pid(RELAY):
+            print("the cluster with regions: ", end="")
+            perform("stop", "", command, True)
+
+
 def _run_in_foreground(processes: Processes, command: str) -> int:
     """Holds no lock while it waits, so that other actions can stop and restart processes."""
     spec.read(processes.folder)  # Wrong settings must not stop a cluster that is running.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:
-        perform("start", "", command)
+        perform("start", "", command, processes.folder.has_regions)
         while processes.running("node|proxy"):
             time.sleep(1)
     finally:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        perform("stop", "", command)
+        perform("stop", "", command, processes.folder.has_regions)
     return 0
 
 
@@ -87,6 +98,10 @@ def _perform(processes: Processes, action: str, name: str) -> int:
         _status(processes)
     elif action == "restart":
         _restart(processes, name)
+    elif action == "cut":
+        regions.cut(processes, name)
+    elif action == "heal":
+        regions.heal(processes)
     elif action == "stop":
         _stop(processes)
     else:
@@ -114,12 +129,14 @@ def _start(processes: Processes, wanted: spec.Spec) -> None:
     _provide_programs(folder)
     prepare.write_all(processes, wanted)
     ports.check_stopped(processes, folder.names())
+    if folder.has_regions:
+        regions.start_relay(processes, wanted)
     for name in folder.names():
         processes.start(name)
     try:
         processes.check_for_copies()  # a copy may have been started at the same time
     except Failure:
-        for name in reversed(folder.names()):
+        for name in [*reversed(folder.names()), RELAY]:
             processes.stop(name)
         raise
     processes.await_ready(folder.names())
@@ -133,7 +150,7 @@ def _stop(processes: Processes) -> None:
     except Failure:
         pass  # a map that cannot be read must not keep a cluster running
     # Proxies stop first, so that no client is refused because the nodes are gone.
-    for name in reversed(processes.folder.names()):
+    for name in [*reversed(processes.folder.names()), RELAY]:
         processes.stop(name)
     print("stopped")
 
@@ -143,7 +160,11 @@ def _status(processes: Processes) -> None:
         pid = processes.pid(name)
         state = "ready" if pid and processes.is_ready(name) else \
             "running, not ready" if pid else "stopped"
-        print(f"{name:9} {state:20} pid {pid or '-':<8} {processes.folder.url(name)}")
+        print(f"{name:9} {state:20} pid {pid or '-':<8} {processes.folder.url(name)}"
+              f"{regions.describe(processes.folder, name)}")
+    if processes.folder.has_regions:
+        pid = processes.pid(RELAY)
+        print(f"{RELAY:9} {'ready' if pid else 'stopped':20} pid {pid or '-'}")
 
 
 def _restart(processes: Processes, name: str) -> None:
@@ -171,7 +192,7 @@ def _say_how_to_go_on(folder: Folder) -> None:
     key, command = f"{folder.url('proxy-1')}/v1/kv/default/my-key", folder.command
     print("\nThe cluster is running:")
     for name in folder.names("proxy"):
-        print(f"  {name}  {folder.url(name)}")
+        print(f"  {name}  {folder.url(name)}{regions.describe(folder, name)}")
     print(f"Logs and data: {folder.path}\nGo on:")
     if _is_diverted():
         print('  export no_proxy="127.0.0.1,localhost,$no_proxy"')
@@ -182,6 +203,8 @@ def _say_how_to_go_on(folder: Folder) -> None:
               f"https://localhost:{folder.port('proxy-1', 'tls')}/v1/kv/default/my-key")
     for name in folder.names("node")[:1]:
         print(f"  kill -9 $(cat {quoted(folder.path / f'{name}.pid')}); {command} restart {name}")
+    if folder.has_regions:
+        print(f"  {command} cut a\n  {command} heal")
     print(f"  {command} status\n  {command} stop")
     if not folder.is_guarded():
         print(f"For a cluster with access control: QUORATE_GUARD=1 {command} start")

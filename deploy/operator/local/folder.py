@@ -15,13 +15,17 @@ IN_SOURCES = (HOME / "build-programs").exists()
 PROGRAMS = HOME.parent / "build/programs" if IN_SOURCES else HOME.parents[1] / "bin"
 MAKE_CERTIFICATE = HOME / "make-certificate" if IN_SOURCES else \
     PROGRAMS / "quorate-make-certificate"
+REGIONS = ("a", "b", "c")
+RELAY = "relay"  # the process that connects the regions
 
 
-def default_path() -> pathlib.Path:
+def default_path(has_regions: bool = False) -> pathlib.Path:
+    """The cluster with regions has its own folder, so that both can run at once."""
+    suffix = "-regions" if has_regions else ""
     if IN_SOURCES:
-        return (HOME.parent / "build/quickstart").resolve()
+        return (HOME.parent / f"build/quickstart{suffix}").resolve()
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    return pathlib.Path(state, "quorate/try").resolve()
+    return pathlib.Path(state, f"quorate/try{suffix}").resolve()
 
 
 def quoted(word: object) -> str:
@@ -33,18 +37,26 @@ def number_of(name: str) -> int:
     return int(name.rpartition("-")[2])
 
 
+def region_of(name: str) -> str:
+    return REGIONS[number_of(name) - 1]
+
+
 class Folder:
-    def __init__(self, command: str) -> None:
+    def __init__(self, command: str, wants_regions: bool = False) -> None:
         """`command` is what the user typed to call this program."""
         data, programs = os.environ.get("QUORATE_DATA"), os.environ.get("QUORATE_BIN")
-        self.path = pathlib.Path(data).resolve() if data else default_path()
+        self.path = pathlib.Path(data).resolve() if data else default_path(wants_regions)
+        self.has_regions = self.has(f"{RELAY}.conf") if self.has("map.json") else wants_regions
+        if wants_regions and not self.has_regions:
+            raise Failure(f"the cluster in {self.path} has no regions: set QUORATE_DATA to another "
+                          "directory")
         self.programs = pathlib.Path(programs).resolve() if programs else PROGRAMS
         self.builds_programs = IN_SOURCES and not programs
         # The user can type this command to reach the same cluster again.
-        self.command = command
+        self.command = f"{command} --regions" if self.has_regions else command
         if programs:
             self.command = f"QUORATE_BIN={quoted(self.programs)} {self.command}"
-        if self.path != default_path():
+        if self.path != default_path(self.has_regions):
             self.command = f"QUORATE_DATA={quoted(self.path)} {self.command}"
 
     def has(self, file: str) -> bool:

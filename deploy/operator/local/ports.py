@@ -66,13 +66,17 @@ def check_stopped(processes: Processes, names: List[str]) -> None:
     would answer in their place."""
     folder = processes.folder
     mapped = {one["name"]: one["port"] for kind in ("nodes", "proxies")
-              for one in folder.map().get(kind, ())}
+              for one in folder.map().get(kind, ()) if not folder.has_regions}
     for name in (name for name in names if not processes.pid(name)):
-        for port in (mapped.get(name), *(folder.port(name, setting)
-                                         for setting in ("listen", "admin", "tls"))):
-            if port and _is_taken(port):
-                raise Failure(f"{name} cannot start: its port {port} is taken by another program\n"
-                              f"  What to do: stop that program; ss -tanp sport = {port} names it.")
+        check_free(name, [mapped.get(name), *(folder.port(name, setting)
+                                              for setting in ("listen", "admin", "tls"))])
+
+
+def check_free(name: str, ports: List[Optional[int]]) -> None:
+    for port in ports:
+        if port and _is_taken(port):
+            raise Failure(f"{name} cannot start: its port {port} is taken by another program\n"
+                          f"  What to do: stop that program; ss -tanp sport = {port} names it.")
 
 
 def free(processes: Processes, spec: Optional[Spec] = None) -> Iterator[int]:

@@ -10,7 +10,7 @@ from typing import Iterator, List, Optional
 
 from cluster.client import Failure
 from local import ports
-from local.folder import MAKE_CERTIFICATE, Folder, number_of
+from local.folder import MAKE_CERTIFICATE, RELAY, Folder, number_of, region_of
 from local.processes import Processes
 from local.spec import Spec, host
 
@@ -68,7 +68,7 @@ def _membership(folder: Folder, member: str) -> str:
 
 def _node_lines(folder: Folder, name: str, guard: bool, admin: Optional[int],
                 port: Optional[int] = None) -> List[str]:
-    """Returns a node's settings. A node that is not in the map yet listens on `port`."""
+    """Returns a node's settings. It listens on `port`, or else on the one in the map."""
     lines = [f"data = {_path(folder, name)};", f"map = {_path(folder, 'map.json')};",
              f'admin : {{ host = "127.0.0.1"; port = {admin}; }};']
     if port:
@@ -81,6 +81,11 @@ def _proxy_lines(folder: Folder, name: str, spec: Spec) -> List[str]:
     lines, offset = [f"map = {_path(folder, 'map.json')};"], number_of(name) - 1
     if any(proxy["name"] == name for proxy in folder.map().get("proxies", ())):
         lines.append(f'name = "{name}";')
+    if folder.has_regions:
+        scheme = "https" if spec.guard else "http"
+        before, after = (spec.port + (offset + step) % spec.proxies for step in (-1, 1))
+        lines += [f'zone = "{region_of(name)}";', f'page_remote = "{scheme}://127.0.0.1:{after}";',
+                  f'cors_origins = "{scheme}://127.0.0.1:{before}, {scheme}://localhost:{before}";']
     if spec.guard:
         lines += [f'listen : {{ host = "{host()}"; plain = false; }};',
                   f"access = {_path(folder, 'access.conf')};", _membership(folder, "proxy")]
@@ -118,11 +123,16 @@ def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
         zone = {"zone": string.ascii_lowercase[number % spec.zones]} if spec.zones else {}
         nodes.append({"name": name, "replica": _init_node(folder, name, cluster),
                       "host": "127.0.0.1", "port": next(free), **zone})
-        _write_settings(folder, name, _node_lines(folder, name, False, next(free)))
+        _write_settings(folder, name, _node_lines(folder, name, False, next(free),
+                                                  next(free) if folder.has_regions else None))
+    folder.remove(f"{RELAY}.conf")
+    if folder.has_regions:
+        folder.write(f"{RELAY}.conf", "")
     namespaces = [{"id": number, "name": name, "kind": kind, "timeout_ms": TIMEOUT_MS}
                   for number, (name, kind) in enumerate(NAMESPACES.items(), 1)]
+    # Proxies in the map connect to each other, which would bypass the relay between regions.
     proxies = [{"name": f"proxy-{number + 1}", "host": "127.0.0.1", "port": next(free)}
-               for number in range(spec.proxies)]
+               for number in range(0 if folder.has_regions else spec.proxies)]
     node_lines, proxy_lines, namespace_lines = (
         ",\n".join(f"    {json.dumps(row)}" for row in rows)
         for rows in (nodes, proxies, namespaces))

@@ -11,7 +11,7 @@ import ssl
 import subprocess
 import sys
 import time
-from typing import Callable, Dict, List, NamedTuple, Optional
+from typing import Any, Callable, Dict, List, NamedTuple, Optional
 
 from cluster.client import Failure
 from local.folder import Folder
@@ -131,9 +131,14 @@ class Processes:
         # Each node would size its caches as if it had the machine to itself.
         if name.startswith("node") and "memory_bytes" not in self.folder.read(f"{name}.conf"):
             environment.setdefault("QUORATE_NODE_MEMORY_BYTES", str(1 << 30))
+        self.launch(name, [program, "--config"], environment)
+
+    def launch(self, name: str, command: List[Any],
+               environment: Optional[Dict[str, str]] = None) -> None:
+        """Runs a command in the background, with the path of NAME.conf as its last argument."""
         with open(self.folder.path / f"{name}.log", "ab") as log:
             self._children[name] = subprocess.Popen(
-                [program, "--config", self.folder.path / f"{name}.conf"], env=environment,
+                [*command, self.folder.path / f"{name}.conf"], env=environment,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         self.folder.write(f"{name}.pid", f"{self._children[name].pid}\n")
 
@@ -226,7 +231,9 @@ class Processes:
         """Gives the proxies a moment to reconnect to restarted nodes. With too few nodes they never
         succeed, so a timeout is not an error."""
         level = "all" if self.running("node") == self.folder.names("node") else "strong"
-        paths = [f"/v1/kv/default/quickstart-{number}?level={level}" for number in range(1, 9)]
+        # With regions each read is slow, and every key is on all nodes.
+        paths = [f"/v1/kv/default/quickstart-{number + 1}?level={level}"
+                 for number in range(1 if self.folder.has_regions else 8)]
         wait_until(lambda: all(self.ask(proxy, path, timeout=2).status // 100 in (2, 4)
                                for proxy in self.running("proxy") for path in paths),
                    MOMENT_SECONDS)

@@ -4,10 +4,10 @@ import re
 from typing import NamedTuple
 
 from cluster.client import Failure
-from local.folder import HOME, Folder
+from local.folder import HOME, REGIONS, RELAY, Folder
 
 RANGES = {"GUARD": (0, 1), "NODES": (1, 32), "ZONES": (0, 26), "PROXIES": (1, 16),
-          "PORT": (0, 65000), "TLS_PORT": (0, 65000), "NODE_PORT": (1, 65000)}
+          "PORT": (0, 65000), "TLS_PORT": (0, 65000), "NODE_PORT": (1, 65000), "TRIP_MS": (1, 600)}
 
 
 class Spec(NamedTuple):
@@ -18,6 +18,7 @@ class Spec(NamedTuple):
     port: int  # 0 means that free ports have yet to be picked
     tls_port: int  # 0 means no HTTPS
     node_port: int = 7101  # unless the environment says otherwise, nodes get ports from here on
+    trip_ms: int = 0  # the round trip between regions, if there are any
 
 
 def variable(name: str, otherwise: int) -> int:
@@ -45,6 +46,18 @@ def check_variables() -> None:
         variable(name, 0)
 
 
+def _with_regions(folder: Folder, spec: Spec, had_port: int) -> Spec:
+    count = len(REGIONS)
+    for name in ("NODES", "ZONES", "PROXIES"):
+        if variable(name, count) != count:
+            raise Failure(f"each of the {count} regions has one node and one proxy; leave out "
+                          f"QUORATE_{name}")
+    had_trip = re.search(r'"trip_ms": ([0-9]+)', folder.read(f"{RELAY}.conf"))
+    return spec._replace(nodes=count, zones=count, proxies=count, node_port=7201,
+                         port=variable("PORT", had_port or 8091) or had_port,
+                         trip_ms=variable("TRIP_MS", int(had_trip[1]) if had_trip else 200))
+
+
 def read(folder: Folder) -> Spec:
     """Raises Failure for settings that contradict each other or the data."""
     guard = bool(variable("GUARD", folder.is_guarded()))
@@ -59,6 +72,8 @@ def read(folder: Folder) -> Spec:
                 variable("PROXIES", len(folder.names("proxy")) or 2),
                 variable("PORT", had_port or 8080) or had_port,
                 variable("TLS_PORT", had_tls_port or 0))
+    if folder.has_regions:
+        spec = _with_regions(folder, spec, had_port)
     if has_data and spec.zones != zones:
         raise Failure(f"the data in {folder.path} is of {zones} zones, QUORATE_ZONES is "
                       f"{spec.zones}; set it to {zones}, or say which nodes are in which zone: "

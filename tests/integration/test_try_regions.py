@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""quorate try --regions: the README's steps, the page, and the example servers in two regions."""
+import os
+import re
+import socket
+import subprocess
+import sys
+import unittest
+from typing import Any
+
+import browser
+from client import Client
+from cluster import ROOT, die_with_parent, in_threads, nightly, wait_until
+from printed import examples_of
+from quickstart import Quickstart
+from test_tutorial import Shell
+
+TRIP_MS = 600  # longer than by default, so that a read on a busy machine still overtakes a write
+EXAMPLES = ROOT / "api/examples"
+UVICORN = [sys.executable, "-m", "uvicorn", "app:app", "--log-level", "warning", "--port"]
+EXPRESS, FEED = ["node", EXAMPLES / "web/app.mjs"], ["node", EXAMPLES / "feed/server.mjs"]
+
+
+def ask(port: int, method: str, target: str, body: str | None = None, cookie: str = "") -> Any:
+    client = Client(port, timeout=60, contract=None)
+    try:
+        return client.request(method, target, body=body, headers={"Cookie": cookie})
+    finally:
+        client.close()
+
+
+class RegionsTest(unittest.TestCase):
+    start: Quickstart
+    trip_ms = TRIP_MS
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.start = Quickstart(cls, QUORATE_TRIP_MS=str(cls.trip_ms))
+        cls.start.first["QUORATE_NODE_PORT"] = str(cls.start.ports.take(9))
+        status, said = cls.start.begin("--regions")
+        assert status == 0, said
+
+    def serve(self, command: list[Any], region: int, **environment: str) -> int:
+        def listens() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", port)) == 0
+
+        port: int = self.start.ports.take()
+        server = self.enterContext(subprocess.Popen(
+            [*command, str(port)], preexec_fn=die_with_parent, stdout=subprocess.DEVNULL, env={
+                **os.environ, "QUORATE_URL": f"http://127.0.0.1:{self.start.port + region}",
+                "PYTHONPATH": f"{ROOT}/api/clients/python:{EXAMPLES}/web",
+                "NODE_PATH": "/usr/share/nodejs", **environment}))
+        self.addCleanup(server.kill)
+        wait_until(listens, 60, "the server listens")
+        return port
+
+
+class FarApart(RegionsTest):
+    def test_the_steps_of_the_readme(self) -> None:
+        self.start.environment["no_proxy"] = "127.0.0.1"
+        shell = Shell(self.start)
+        shell.ports = {"8091": self.start.port, "8092": self.start.port + 1}
+        self.addCleanup(shell.close)
+        seconds: list[float] = []
+        for example in examples_of((ROOT / "README.md").read_text()):
+            printed = shell.run(example.command)
+            seconds += map(float, re.findall(r"(\d\.\d+) s", printed))
+            got, shown = (re.sub(r"\d\.\d+ s", "", one) for one in (printed, example.output))
+            self.assertEqual(got, shown, example.command)
+        self.assertEqual([one >= TRIP_MS / 1000 for one in seconds], [False, True])
+
+    def test_mistakes_are_explained(self) -> None:
+        for words, text in (("cut d", "are a, b, c"), ("add --regions", "exactly one node"),
+                            ("--regions", "leave out QUORATE_NODES")):
+            status, said = self.start.run(*words.split(), QUORATE_NODES="5")
+            self.assertEqual((status, text in said), (1, True), said)
+
+    def assert_follows(self, ports: list[int], target: str, shown: str) -> None:
+        """Eight users write in one region and read in the other. Half of them keep no cookies."""
+        missed = set()
+
+        def user(number: int) -> None:
+            cookie = "q=damaged"
+            for turn in range(4):
+                path, text = target.format(f"u{number}", f"text{turn}"), f"text{turn}"
+                written = ask(ports[turn % 2], "PUT", path, text, cookie)
+                cookie = written.headers["Set-Cookie"].split(";")[0] if number < 4 else ""
+                read = ask(ports[1 - turn % 2], "GET", path, None, cookie)
+                if read.body.decode() != shown.format(text):
+                    missed.add("with a cookie" if cookie else "without")
+        in_threads(user, 8)
+        self.assertEqual(missed, {"without"})
+
+    def test_a_session_travels_between_uvicorn_and_express(self) -> None:
+        self.assert_follows([self.serve(UVICORN, 0), self.serve(EXPRESS, 1)], "/profile/{}", "{}")
+
+    @nightly
+    def test_the_feed_on_two_servers(self) -> None:
+        self.assert_follows([self.serve(FEED, 0), self.serve(FEED, 1)],
+                            "/profile?user=feed_{}&text={}", '"{}"')
+
+    @nightly
+    @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
+    def test_the_page_measures_stale_reads(self) -> None:
+        tab = browser.Browser()
+        self.addCleanup(tab.close)
+        self.assertRegex(compare_levels(tab, self.start.port),
+                         r"another region .*: [1-9]\d* of 20 eventual .* and 0 of 20 session")
+
+
+def compare_levels(tab: browser.Browser, port: int) -> str:
+    """Presses the page's button, and returns what it then says about stale reads."""
+    def is_idle() -> bool:
+        return tab.run("document.getElementById('compare')?.disabled") is False
+
+    tab.call("Page.navigate", url=f"http://127.0.0.1:{port}/")
+    wait_until(is_idle, 60, "the page is loaded")
+    tab.run("$('compare').click()")
+    wait_until(is_idle, 180, "it has compared")
+    return str(tab.run("$('staleness').textContent"))
+
+
+@nightly
+class Close(RegionsTest):
+    trip_ms = 2
+
+    def test_two_servers_admit_exactly_the_limit_while_a_node_is_killed(self) -> None:
+        """In each window the counts 1 to 5 appear once each, however the windows fall."""
+        ports = [self.serve(UVICORN, 0, LOGIN_WINDOW="1s"),
+                 self.serve(EXPRESS, 1, LOGIN_WINDOW="1s")]
+        victims = [int((self.start.folder / "build/quickstart-regions/node-3.pid").read_text())]
+        admitted: list[int] = []
+
+        def is_refused(port: int) -> bool:
+            answer = ask(port, "POST", "/login/ada")
+            self.assertIn((answer.status, "Retry-After" in answer.headers),
+                          [(200, False), (429, True)])
+            if answer.status == 200:
+                count = int(answer.body.split()[1])
+                admitted.append(count)
+                if count == 2 and len(admitted) > 5 and victims:
+                    os.kill(victims.pop(), 9)
+            return bool(answer.status == 429)
+
+        in_threads(lambda number: wait_until(
+            lambda: is_refused(ports[number % 2]) and len(admitted) >= 15, 60, "three windows"), 6)
+        self.assertEqual(victims, [])
+        self.assertEqual(sorted(admitted), sorted([1, 2, 3, 4, 5] * admitted.count(1)))
+
+    def test_a_stop_ends_the_relay_and_a_start_reconnects(self) -> None:
+        for words, text in (("cut b", "cut off"), ("status --regions", "region b, cut off"),
+                            ("stop", "with regions: stopped"), ("heal", "not running"),
+                            ("--regions", "region b\n")):
+            self.assertIn(text, self.start.run(*words.split())[1])
+        self.assertEqual(ask(self.start.port + 1, "PUT", "/v1/kv/bank/k?level=all").status, 204)
+
+
+if __name__ == "__main__":
+    unittest.main()
