@@ -188,6 +188,7 @@ static void fill_program_gauges(uint64_t *gauges)
 {
     gauges[QUO_GAUGE_IGNORES_FILE] = quo_program_ignores_map_file();
     gauges[QUO_GAUGE_NOT_RELOADED] = quo_reload_failures();
+    gauges[QUO_GAUGE_REFUSED_PROTOCOL] = quo_acceptor_refused_protocol(node.acceptor);
     if (node.links != NULL) {
         gauges[QUO_GAUGE_LINKS_END_S] = (uint64_t)quo_member_tls_earliest_expiry(node.links);
         gauges[QUO_GAUGE_LINKS_LIFE_S] = (uint64_t)quo_member_tls_lifetime(node.links);

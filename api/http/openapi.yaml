@@ -119,8 +119,7 @@ info:
 
     A DELETE of a timeline, a set, a counter, or the keys with a prefix deletes up to 1000 items that it has
     found, and says whether there may be `more`: repeat it until there are none, and after a 5xx. It works
-    at level `quorum` at least, and takes no condition, no `else` and no `Idempotency-Key`. While a process
-    of an older release runs, a counter of kind `crdt` cannot be deleted (409, `release-too-old`).
+    at level `quorum` at least, and takes no condition, no `else` and no `Idempotency-Key`.
 
     ## Timelines and sets
 
@@ -3749,8 +3748,7 @@ components:
       in: query
       required: false
       description: |
-        `key`: sorted by the bytes of the keys. If the nodes have an older release that does not support
-        this, the answer is 503.
+        `key`: sorted by the bytes of the keys.
       schema: {type: string, enum: [key]}
     Values:
       name: values
@@ -5660,7 +5658,7 @@ components:
       description: |
         Another plan is under way (`plan-under-way`), too few replicas would be left (`too-few-replicas`),
         a disk is too small for what would come to it (`too-little-room`), the new node does not answer
-        (`node-unreachable`), one runs a release that cannot take part (`release-too-old`), or other proxies
+        (`node-unreachable`), or other proxies
         keep the cluster's state in etcd, or in another one (`state-elsewhere`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
@@ -5674,7 +5672,7 @@ components:
       description: |
         The namespace's kind does not allow the operation (`kind-mismatch`), or another operation on the
         key was in the way (`contention`). Changes cannot be followed if a node keeps no list of them
-        (`changes-off`, `release-too-old`).
+        (`changes-off`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}
@@ -5745,7 +5743,7 @@ components:
       description: |
         A key is not of kind `cas` (`kind-mismatch`), a value is no counter (`not-a-counter`), the operation
         was resolved before it took effect (`operation-fenced`), it is unknown whether it took effect
-        before (`history-lost`), or a node or proxy is of a release that knows no atomic batches
+        before (`history-lost`), or a value and its line together exceed 16 MiB during an upgrade
         (`release-too-old`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
@@ -5760,7 +5758,7 @@ components:
           schema: {$ref: '#/components/schemas/Problem'}
     SnapshotRefused:
       description: |
-        Too many nodes run a release without snapshots (`release-too-old`).
+        Only proxies of earlier releases answer so, if too many nodes lack snapshots (`release-too-old`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}

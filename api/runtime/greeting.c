@@ -75,8 +75,7 @@ static void on_link_up(struct quo_link *link)
     guest->asked_us = quo_mono_us(quo_loop_env(link->loop));
 }
 
-/* A node that takes no writes is refused, because a plan would begin and then wait for it. Older
- * releases reply with another message, and are accepted. */
+/* A node that takes no writes is refused, because a plan would begin and then wait for it. */
 static void on_gauges_reply(struct quo_link *link, const struct quo_frame *frame)
 {
     struct guest *guest = greeting_of_link(link);

@@ -84,6 +84,18 @@ struct quo_link_end {
     struct quo_slice text; /* may come from the peer; borrowed until the return */
 };
 
+/* The last greeting that was refused because its release is too old. */
+struct quo_link_refusal {
+    uint8_t protocol;
+    uint64_t at_us;
+};
+
+/* Returns its version, or 0 after five seconds: a peer that still runs is met every two. */
+static inline uint32_t quo_link_refused_protocol(struct quo_link_refusal refusal, uint64_t now_us)
+{
+    return now_us - refusal.at_us < 5000000 ? refusal.protocol : 0;
+}
+
 struct quo_link_ops {
     /* The peer's greeting; its protocol version is one we speak. Returns QUO_OK to go on; anything
      * else is told the peer and ends the link. */
@@ -111,6 +123,7 @@ struct quo_link {
 
     /* The link's own */
     enum quo_link_state state;
+    uint8_t protocol; /* The newest QUO_PROTOCOL_... in the peer's last greeting. */
     struct st_h2o_socket_t *socket;
     struct quo_outbox outbox;
     struct quo_deferred work;

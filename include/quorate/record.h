@@ -34,10 +34,9 @@ enum quo_record_flag {
     QUO_RECORD_TOMBSTONE = 1u << 0, /* the key is deleted */
     QUO_RECORD_BLIND = 1u << 1,     /* the last write was blind: no read-modify-write */
     QUO_RECORD_EXPIRES = 1u << 2,   /* the value is there for a time only; of no tombstone */
-    /* A write of several keys is to change it (proxy/change/intent.h). Not of a BLIND record, and
-     * refused by releases before QUO_PROTOCOL_INTENTS. */
+    /* A write of several keys is to change it (proxy/change/intent.h). Not of a BLIND record. */
     QUO_RECORD_INTENT = 1u << 3,
-    /* With INTENT: it is a convoy's, which releases before QUO_PROTOCOL_CONVOYS refuse. */
+    /* With INTENT: it is a convoy's. */
     QUO_RECORD_CONVOY = 1u << 4,
 };
 #define QUO_RECORD_FLAGS_HELD (QUO_RECORD_INTENT | QUO_RECORD_CONVOY)

@@ -125,7 +125,6 @@ struct quo_change_result {
     /* What the answer names: the version that the change made, or that of the value which refused
      * it. None: the first is forgotten, or the second has been replaced since. */
     struct quo_version changed;
-    uint8_t line;                 /* of a part that decides: as struct quo_part has it */
     struct quo_verdicts verdicts; /* For a convoy's DECIDE, the decision that stands. */
 };
 

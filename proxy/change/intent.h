@@ -17,8 +17,7 @@
  *   deciding key | that key | i64 result | a BLIND record (record.h): what the key becomes, with
  *   the version at which the intent was set
  *
- * A check leaves its key unchanged, and has a tombstone without BLIND as that record. Releases
- * without checks cannot read it, so they wait for a newer proxy to settle it.
+ * A check leaves its key unchanged, and has a tombstone without BLIND as that record.
  *
  * Pure.
  */

@@ -6,17 +6,12 @@
 
 /* The ttl counts from the operation, not from the ballot. A ballot promised in advance may be older
  * than the ttl, and the value would then expire at once. */
-uint64_t quo_changing_ttl_ms(const struct quo_changing *a, struct quo_version changed)
+static uint64_t ttl_from_ballot_ms(const struct quo_changing *a, uint64_t ballot_ms)
 {
-    const struct quo_part *part = a->change->part;
-    const uint64_t changed_ms = quo_version_ms(changed);
-    uint64_t from_ms = changed_ms;
+    const uint64_t from_ms =
+        QUO_MUTANT(TTL_OF_BALLOT) ? ballot_ms : QUO_MAX(a->context->now_ms, ballot_ms);
 
-    if (part != NULL && !quo_version_is_none(part->set))
-        from_ms = quo_version_ms(part->set);
-    else if (part == NULL && !QUO_MUTANT(TTL_OF_BALLOT))
-        from_ms = QUO_MAX(a->context->now_ms, changed_ms);
-    return quo_write_life_ms(a->change, from_ms, changed_ms);
+    return quo_write_life_ms(a->change, from_ms, ballot_ms);
 }
 
 static void set_expiry(const struct quo_changing *a, struct quo_record *made)
@@ -27,7 +22,7 @@ static void set_expiry(const struct quo_changing *a, struct quo_record *made)
     uint64_t until_ms = UINT64_MAX;
 
     if (change->ttl_ms != 0 && (is_new || change->type != QUO_CHANGE_ADD))
-        until_ms = ballot_ms + quo_changing_ttl_ms(a, a->context->ballot);
+        until_ms = ballot_ms + ttl_from_ballot_ms(a, ballot_ms);
     else if (change->type != QUO_CHANGE_PUT && !is_new)
         until_ms = quo_record_expires_ms(a->identity);
     else if (change->type != QUO_CHANGE_PUT && a->context->ttl_s != 0)

@@ -36,8 +36,8 @@ struct quo_changed {
 
 struct quo_changes_answer {
     /* FOUND; or else UNAVAILABLE, TIMEOUT or REFUSED, and nothing below `node` is set. Besides the
-     * usual refusals there are QUO_TOO_OLD, QUO_CHANGES_OFF and QUO_UNSUPPORTED, for an older
-     * release, and QUO_UNAVAILABLE if all nodes are needed: `node` says which one is the cause. A
+     * usual refusals there are QUO_TOO_OLD, QUO_CHANGES_OFF, and QUO_UNAVAILABLE if all nodes
+     * are needed: `node` says which one is the cause. A
      * tail gets QUO_NOT_REPLICA if the snapshot has no witness of that node's fill. A
      * TIMEOUT with QUO_NACK means that the cursors could not pass an unfinished write. */
     enum quo_verdict verdict;

@@ -20,8 +20,7 @@ struct quo_append_request {
     bool only_replays;        /* as of struct quo_write */
     struct quo_opid opid;
     uint64_t digest; /* with it, of what is appended */
-    /* The id of an entry that is restored; its version none: a new one is made.
-     * REFUSED with QUO_BAD_KIND while an older release is connected, which would not show it. */
+    /* The id of an entry that is restored; its version none: a new one is made. */
     struct quo_entry_id id;
     /* This unanswered append gets its id first, unless it is NULL. Only one may follow it. */
     struct quo_job *follows;

@@ -19,8 +19,7 @@ struct quo_deletion_request {
 };
 
 struct quo_deletion_answer {
-    /* Like the response to one blind write: WRITTEN if all deletes were. A counter's deletion is
-     * REFUSED with QUO_BAD_KIND while an older release is connected. */
+    /* Like the response to one blind write: WRITTEN if all deletes were. */
     const struct quo_response *response;
     uint32_t count; /* entries, elements, counters or keys that were there */
     bool more;      /* the same request may find more */

@@ -59,8 +59,7 @@ enum quo_status quo_service_list(struct quo_service *service,
                                  quo_list_fn *answer, void *context, struct quo_job **ret_job);
 
 /* Lists in the order of the keys' bytes, and ignores `partition` and `end`. Each node gets one
- * request for all its partitions. Nodes of earlier releases do not understand that request, and the
- * answer is then UNAVAILABLE. */
+ * request for all its partitions. */
 enum quo_status quo_service_list_sorted(struct quo_service *service,
                                         const struct quo_list_request *request, uint32_t value_max,
                                         quo_list_fn *answer, void *context,

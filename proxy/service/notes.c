@@ -30,7 +30,7 @@ static bool send_note_query(struct quo_service *service, const struct quo_op *op
     const struct quo_msg_query query = {
         .partition = op->partition,
         .ns = place->ns,
-        .kind = quo_send_kind(service, op, place->peer, QUO_KIND_LWW),
+        .kind = quo_send_kind(op, QUO_KIND_LWW),
         .entry = quo_slice(place->entry, place->entry_len),
         .value_max = QUO_NOTE_RECORD_SIZE,
         .key = quo_slice(place->key, sizeof place->key),
@@ -67,7 +67,7 @@ static bool send_note(struct quo_service *service, const struct quo_op *op,
     const struct quo_msg_store store = {
         .partition = op->partition,
         .ns = place->ns,
-        .kind = quo_send_kind(service, op, place->peer, QUO_KIND_LWW),
+        .kind = quo_send_kind(op, QUO_KIND_LWW),
         .entry = quo_slice(place->entry, place->entry_len),
         .flags = QUO_STORE_SYNC,
         .key = quo_slice(place->key, sizeof place->key),

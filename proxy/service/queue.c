@@ -57,13 +57,6 @@ enum quo_status quo_queue_join(struct quo_queue *queue, struct quo_op *op)
     return QUO_OK;
 }
 
-bool quo_queue_is_busy(struct quo_queue *queue, const struct quo_name *name)
-{
-    const struct quo_op *head = *link_of(queue, name);
-
-    return head != NULL && (!head->is_answered || head->consensus.turn.waiting > 0);
-}
-
 void quo_queue_lead(struct quo_queue *queue, struct quo_op *bundle, struct quo_op *first)
 {
     struct quo_op *second = first->consensus.turn.first;

@@ -24,9 +24,6 @@ void quo_queue_free(struct quo_queue *queue);
  * or waits for it (QUO_TURN_WAITS); QUO_BUSY: QUO_KEY_QUEUE_MAX wait already. */
 enum quo_status quo_queue_join(struct quo_queue *queue, struct quo_op *op);
 
-/* Returns whether a new write of this key would have to wait for one that is not answered yet. */
-bool quo_queue_is_busy(struct quo_queue *queue, const struct quo_name *name);
-
 /* The bundle takes the turn of `first`, which waits behind it from now on, ahead of all others.
  * Requires that `first` has its turn and is not among the ready ones. */
 void quo_queue_lead(struct quo_queue *queue, struct quo_op *bundle, struct quo_op *first);

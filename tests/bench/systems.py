@@ -22,7 +22,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 os.environ.setdefault("QUORATE_BIN", str(ROOT / "build" / "bench"))
 
 import cluster as quorate_cluster  # noqa: E402
-import first_release  # noqa: E402
+import releases  # noqa: E402
 
 BIN = quorate_cluster.BIN
 VALUE_BYTES = 100
@@ -299,7 +299,7 @@ class EarlierRelease(Quorate):
 
     def __init__(self, name, memory=None):
         super().__init__(name, memory=memory)
-        self.programs = first_release.build(name, optimised=True)
+        self.programs = releases.build(name, optimised=True)
 
 
 def prepare():
@@ -340,7 +340,7 @@ def unpack_release():
         archive = build(ROOT / "deploy" / "package", "--profile-guided", "--archive", folder)
         build("tar", "-xf", archive, "-C", folder, "--strip-components=1")
         (folder / name).touch()
-    for program in first_release.PROGRAMS:
+    for program in releases.PROGRAMS:
         (BIN / program).unlink(missing_ok=True)
         (BIN / program).symlink_to(folder / "bin" / program)
 

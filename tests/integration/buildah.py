@@ -10,7 +10,7 @@ from typing import Any, Iterator, Sequence
 
 import other_systems
 from cluster import ROOT, die_with_parent, wait_until
-from first_release import call
+from releases import call
 
 # Debian's slim image leaves out the same files.
 SLIM = "path-exclude /usr/share/doc/*\npath-include /usr/share/doc/*/copyright\n"

@@ -23,6 +23,7 @@ import signal
 import socket
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import threading
 import time
@@ -46,6 +47,10 @@ PR_SET_PDEATHSIG = 1
 BUSY_DISK = 8
 # Name and kind of those that a cluster has unless it is given others.
 NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt", "cache": "lww"}
+# With these variables, and FAKETIME such as "+2d", a program gets another wall clock.
+LIBRARIES = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"
+FAKETIME = {"LD_PRELOAD": f"{LIBRARIES}/faketime/libfaketimeMT.so.1",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 _libc = ctypes.CDLL(None)
 beat.start()
 

@@ -67,7 +67,8 @@ class _Link(socketserver.BaseRequestHandler):
                     self.is_proxy = not any(frame[HELLO_REPLICA])
                 elif self.is_proxy:
                     self.server.trips.note_request(self, frame)
-                self.node.sendall(frame)
+                if self.server.passes(frame):
+                    self.node.sendall(frame)
             self.node.shutdown(socket.SHUT_RDWR)
 
     def read_replies(self) -> None:
@@ -103,6 +104,10 @@ class CountingRelay(socketserver.ThreadingTCPServer):
         self.node_port, self.trips, self.delay = node_port, trips, 0.0
         self.is_holding = False
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def passes(self, request: bytes) -> bool:
+        """A subclass may keep requests from the node."""
+        return True
 
     @contextlib.contextmanager
     def holding(self) -> typing.Iterator[None]:

@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from cluster import ROOT
-from first_release import call
+from releases import call
 
 
 def require(*programs: str) -> None:

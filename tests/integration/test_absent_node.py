@@ -5,9 +5,8 @@ import json
 import time
 import unittest
 
-from cluster import PATIENCE, Cluster, wait_until
+from cluster import FAKETIME, PATIENCE, Cluster, wait_until
 from command import begin_command
-from test_first_release import FAKETIME
 
 AHEAD_SECONDS = 12  # The other replicas refuse such versions, and get no hints for them.
 # A mover that has never heard a node counts it as silent after four seconds.

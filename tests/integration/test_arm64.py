@@ -15,7 +15,7 @@ import unittest
 
 import other_systems
 from cluster import BIN, ROOT
-from first_release import PROGRAMS, call, compile_in
+from releases import PROGRAMS, call, compile_in
 
 TRIPLET = "aarch64-linux-gnu"
 FOLDER = BIN / "arm64"
@@ -70,7 +70,7 @@ class Arm64(unittest.TestCase):
                                   f"LD_LIBRARY_PATH={libraries}", str(build / program)])
             (FOLDER / program).write_text(f'#!/bin/sh\nexec {command} "$@"\n')
             (FOLDER / program).chmod(0o755)
-        for test, *cases in (["test_main_job.py"], ["test_first_release.py"],
+        for test, *cases in (["test_main_job.py"], ["test_stored_data.py"],
                              ["test_access.py", "Rights.test_every_operation"]):
             print(test, call(sys.executable, pathlib.Path(__file__).with_name(test), *cases,
                              QUORATE_BIN=str(FOLDER), QUORATE_PATIENCE="4"))

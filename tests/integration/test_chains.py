@@ -8,7 +8,7 @@ import sys
 import unittest
 from typing import Any
 
-import first_release
+import releases
 from client import ROOT
 from copies import write_manifest
 from javascript import quorate
@@ -80,7 +80,8 @@ class ChainTest(BackupTest):
 
     def unpack_release(self, release: str, *more: str) -> None:
         """Its command is then deploy/quorate."""
-        files = subprocess.check_output(["git", "archive", release, "deploy", *more], cwd=ROOT)
+        files = subprocess.check_output(
+            ["git", "archive", releases.COMMITS[release], "deploy", *more], cwd=ROOT)
         subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
 
     def lose_positions(self) -> None:
@@ -146,9 +147,9 @@ class Chains(ChainTest):
                              [("back", "newer"), ("changed", "new")])
             self.assertEqual(self.copy.get("default", "back").text, "again")
 
-        if not first_release.why_impossible(first_release.THIRD):
+        if not releases.why_impossible("0.1.0-3"):
             with self.subTest("an older release takes the full backup, and no increment"):
-                self.unpack_release(first_release.THIRD)
+                self.unpack_release("0.1.0-3")
                 for name, status in ("tuesday", 1), ("monday", 0):
                     old = self.begin(other, "deploy/quorate", "restore", "--merge", f"moved/{name}")
                     self.assertEqual("quorate-increment-1" in old.communicate()[1], bool(status))

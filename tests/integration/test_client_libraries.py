@@ -17,7 +17,7 @@ import unittest.mock
 import uuid
 
 import browser
-import first_release
+import releases
 import javascript
 from client_cases import LONG, METHODS, SUITE, Play, expect
 from cluster import ROOT, TIMEOUT_MS, Cluster, ClusterTest, wait_until
@@ -206,14 +206,12 @@ class Python(Suite, ClusterTest):
     """And what only Python has."""
 
     def test_calls_of_earlier_releases_still_fit(self):
-        for release in (first_release.THIRD, first_release.FOURTH, first_release.FIFTH,
-                        first_release.SIXTH, first_release.SEVENTH, first_release.EIGHTH,
-                        first_release.NINTH):
+        for release in releases.since("0.1.0-3"):
             with self.subTest(release):
-                self.assert_calls_fit(release)
+                self.assert_calls_fit(releases.COMMITS[release])
 
     def assert_calls_fit(self, release):
-        if reason := first_release.why_impossible(release):
+        if reason := releases.why_impossible(release):
             self.skipTest(reason)
         old = type(sys)("old_quorate")
         with unittest.mock.patch.dict(sys.modules, old_quorate=old):

@@ -13,7 +13,7 @@ import yaml
 
 from buildah import Buildah, Container, new_network
 from cluster import ROOT, wait_until
-from first_release import call
+from releases import call
 from test_containers import FOLDER, objects
 from test_manual import blocks_of
 

@@ -4,9 +4,8 @@
 import json
 import unittest
 
-from cluster import BIN, Cluster, wait_until
+from cluster import BIN, FAKETIME, Cluster, wait_until
 from test_deletes import metric
-from test_first_release import FAKETIME
 
 HOUR = 3600
 

@@ -3,8 +3,7 @@
 """Writes with not-before and not-after, beside a clock that is behind."""
 import unittest
 
-from cluster import wait_until
-from test_first_release import FAKETIME
+from cluster import FAKETIME, wait_until
 from test_periods import KINDS, PeriodTest, milliseconds, moment
 
 

@@ -10,7 +10,7 @@ import threading
 import unittest
 from typing import Any
 
-import first_release
+import releases
 from cluster import ROOT, Threads, wait_until
 from copies import read_backup
 from javascript import quorate
@@ -418,12 +418,12 @@ class Guards(MirrorTest):
             self.assertIn("s behind", mirror.stdout.readline())
         self.assertEqual(len(asked), 1)
 
-    @unittest.skipIf(first_release.why_impossible(first_release.FIFTH), "git lacks the history")
+    @unittest.skipIf(releases.why_impossible("0.2.0"), "git lacks the history")
     def test_it_continues_where_release_0_2_0_has_stopped(self) -> None:
         def run_old(*words: str, status: int = 0) -> None:
             run = self.begin(self.source, "deploy/quorate", *words, stdin=subprocess.DEVNULL)
             self.assertEqual((run.communicate()[1] * (not status), run.returncode), ("", status))
-        self.unpack_release(first_release.FIFTH)
+        self.unpack_release("0.2.0")
         self.fill()
         old = ["mirror", "state", "--once", "--to"]
         run_old(*old, url_of(self.target))
@@ -451,12 +451,12 @@ class Guards(MirrorTest):
         self.assertIn("changes", self.run_it(self.source, "backup", "next", "--since=monday"))
         self.run_it(self.source, "verify", "next", "--cluster")
 
-    @unittest.skipIf(first_release.why_impossible(first_release.SIXTH), "git lacks the history")
+    @unittest.skipIf(releases.why_impossible("0.3.0"), "git lacks the history")
     def test_the_timer_and_the_mirror_of_release_0_3_0_go_on(self) -> None:
         def run_old(*words: str) -> None:
             run = self.begin(self.source, "deploy/quorate", *words, stdin=subprocess.DEVNULL)
             self.assertEqual((run.communicate()[1], run.returncode), ("", 0))
-        self.unpack_release(first_release.SIXTH, "api/clients/python")
+        self.unpack_release("0.3.0", "api/clients/python")
         timer, mirror = ["backup", "all", "--keep=1h"], ["mirror", "state", "--to",
                                                          url_of(self.target)]
         for words in timer, timer, [*mirror, "--once"]:

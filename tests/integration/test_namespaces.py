@@ -77,15 +77,14 @@ class Namespaces(unittest.TestCase):
         self.refuse("a whole number from 1 to 60000", "set_namespace", "default", timeout_ms=0)
         self.assertEqual(self.cluster.proxies[0].get("/v1/cluster/map")[2], before[2])
 
-    def test_a_feature_needs_the_word_of_every_node_only_for_its_first_use(self) -> None:
-        """A node that is down could be of a release that would refuse the map, and all later."""
+    def test_a_first_weight_quota_ttl_or_fallback_is_set_while_a_node_is_down(self) -> None:
         self.cluster = cluster = self.enterContext(Cluster())
-        self.run_it("set", "bank", "--weight", "2")
         cluster.nodes[2].terminate()
-        self.assertIn("node-3 does not answer", " ".join(
-            self.run_it("set", "default", "--read-else", "eventual", "--read-within-ms", "50",
-                        status=1).split()))
-        self.run_it("set", "default", "--bytes-max", "1GB")
+        self.run_it("set", "default", "--weight", "2", "--bytes-max", "1GB", "--ttl", "30d",
+                    "--read-else", "eventual", "--read-within-ms", "50")
+        cluster.nodes[2].start()
+        wait_until(lambda: b"bytes_max" in (cluster.nodes[2].data / "MAP").read_bytes(), 30,
+                   "the node has the new map")
 
     def test_listings_and_changes_work_on_a_quiet_cluster_after_restarts(self) -> None:
         """A process that starts gives all partitions the epoch of its map."""

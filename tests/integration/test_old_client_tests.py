@@ -8,15 +8,17 @@ import tempfile
 import unittest
 
 from cluster import ROOT
-from first_release import THIRD, call, why_impossible
+from releases import COMMITS, call, why_impossible
+
+COMMIT = COMMITS["0.1.0-3"]
 
 
-@unittest.skipIf(why_impossible(THIRD), why_impossible(THIRD))
+@unittest.skipIf(why_impossible(COMMIT), why_impossible(COMMIT))
 class OldTests(unittest.TestCase):
     def play(self, name):
         with tempfile.TemporaryDirectory() as temporary:
             folder = pathlib.Path(temporary)
-            call("git", "-C", ROOT, "archive", "--output", folder / "old.tar", THIRD, "tests")
+            call("git", "-C", ROOT, "archive", "--output", folder / "old.tar", COMMIT, "tests")
             call("tar", "-xf", folder / "old.tar", "-C", folder)
             for part in ("api", "deploy"):
                 (folder / part).symlink_to(ROOT / part)

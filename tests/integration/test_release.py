@@ -6,8 +6,7 @@ import threading
 import unittest
 import uuid
 
-from cluster import BIN, Cluster, wait_until
-from test_first_release import FAKETIME
+from cluster import BIN, FAKETIME, Cluster, wait_until
 from test_operators import quorate
 
 LATER = {**FAKETIME, "FAKETIME": "+2d"}

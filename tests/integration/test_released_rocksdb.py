@@ -8,12 +8,12 @@ import shutil
 import tempfile
 import unittest
 
-import test_first_release
+import test_stored_data
 from cluster import BIN, ROOT
-from first_release import PROGRAMS, call, compile_in
+from releases import PROGRAMS, call, compile_in
 
 SUITES = r"conformance\.\w+|unit\.engine\.[\w.]+"
-WHOLE_PROGRAMS = r"integration\.(first_release|main_job|damage|archive)"
+WHOLE_PROGRAMS = r"integration\.(stored_data|main_job|damage|archive)"
 BUILD = BIN / "released-rocksdb"
 
 
@@ -35,11 +35,11 @@ class Suites(unittest.TestCase):
                    "-R", r"^(conformance\.|unit\.engine\.)|" + WHOLE_PROGRAMS + "$"))
 
 
-class WayBack(test_first_release.SixthRelease):
-    def setUp(self):
-        self.archive = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "data.tar.xz")
-        self.make(self.archive, BUILD)
-        super().setUp()
+class WayBack(test_stored_data.Growth):
+    def get_archive(self):
+        archive = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "data.tar.xz")
+        self.make(archive, BUILD)
+        return archive
 
 
 if __name__ == "__main__":

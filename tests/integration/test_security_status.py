@@ -8,8 +8,8 @@ import time
 import unittest
 
 from cluster import ROOT
-from first_release import call
 from guarded import GuardedCluster, GuardedTest, add_settings, write_access
+from releases import call
 from test_access import identity, reload
 
 MAKE = ROOT / "deploy" / "make-certificate"

@@ -3,8 +3,7 @@
 """`quorate status` notices what is wrong with a node's machine: its clock, disk or certificate."""
 import unittest
 
-from cluster import BIN, Cluster, Threads
-from test_first_release import FAKETIME
+from cluster import BIN, FAKETIME, Cluster, Threads
 from test_links import SecurableCluster
 from test_status import await_trouble
 

@@ -14,9 +14,9 @@ import unittest
 from typing import Callable, Iterator
 
 from cluster import BIN, ROOT, wait_until
-from first_release import call
 from machines import Machines, why_impossible
 from own_network import INSIDE, run_inside
+from releases import call
 
 PAGE = ROOT / "deploy" / "docs" / "by-hand.md"
 # Ids that the page shows for those that its commands print.

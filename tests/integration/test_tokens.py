@@ -6,7 +6,7 @@ import re
 import shutil
 import unittest
 
-import first_release
+import releases
 from cluster import in_threads, nightly, wait_until
 from etcds import Etcd
 from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
@@ -191,11 +191,11 @@ class OtherClusters(TokensTest):
         self.assertEqual(self.statuses(token), [401, 401])
 
     def test_an_older_proxy_confirms_nothing(self):
-        if why := first_release.why_impossible(first_release.EIGHTH):
+        if why := releases.why_impossible("0.4.1"):
             self.skipTest(why)
         cluster = GuardedCluster(nodes=1)
         old = cluster.proxies[1]
-        old.programs = cluster.nodes[0].programs = first_release.build(first_release.EIGHTH)
+        old.programs = cluster.nodes[0].programs = releases.build("0.4.1")
         old.access.write_text(old.access.read_text().replace("grant = true;", ""))
         self.begin(cluster)
         self.await_status("All is well")

@@ -1,27 +1,33 @@
 #!/usr/bin/env python3
-# labels: integration night
-"""A cluster of the first release is upgraded as deploy/docs/upgrade.md says, process by process,
-while clients write and read. They notice nothing but the proxy that restarts, and find everything
-that they have written."""
+# labels: integration long
+"""A cluster is upgraded as deploy/docs/upgrade.md says, process by process, while clients write and
+read. They notice nothing but the proxy that restarts, and find everything that they have written.
+The gate starts from the last release, and the night from each that today's programs run beside."""
 import http.client
 import itertools
 import json
-import re
+import os
+import pathlib
+import subprocess
+import tempfile
 import time
 import unittest
+import urllib.parse
 import uuid
 
-from client import target
-from cluster import BIN, PATIENCE, Cluster, Threads, wait_until
+import test_stored_data
+from client import new_key, target
+from cluster import BIN, IS_NIGHT, PATIENCE, ROOT, Cluster, Threads, nightly, wait_until
 from command import run_command
-from first_release import FIRST, build, why_impossible
-from test_first_release import holds, read, write
+from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
+from test_stored_data import holds, read, write
 
 CUSTOMERS = 4
 SOON_GONE = b""
 KEYS = 40  # of each customer in each namespace
 JSON = {"Content-Type": "application/json"}
-PAYMENT = {"payer": -5, "payee": 5}
+POSTS = "/v1/timelines/social/posts"
+MIB = 1 << 20
 
 
 def write_transfer(amounts):
@@ -31,22 +37,18 @@ def write_transfer(amounts):
         "Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{uuid.uuid4()}"'}
 
 
-def pay(client):
-    """The answer to an atomic batch."""
-    return client.request(*write_transfer(PAYMENT))
-
-
-def payments_begun(proxy):
-    return sum(map(int, re.findall(r"^quo_atomic_writes_\w*total (\d+)$",
-                                   proxy.get("/metrics")[2].decode(), re.M)))
+def restart(process, programs=BIN):
+    assert process.terminate() == 0
+    process.programs = programs
+    process.start()
+    process.cluster.wait_for_links()
 
 
 class Customer:
     """A client with keys of its own. When one proxy does not do what it is asked, the other one is
     asked the same."""
 
-    def __init__(self, cluster, number, has_batches):
-        self.has_batches = has_batches
+    def __init__(self, cluster, number):
         self.name = f"customer-{number}"
         self.clients = [cluster.client(proxy, contract=None) for proxy in range(2)]
         self.turn = number
@@ -97,8 +99,7 @@ class Customer:
                 self.write_value(namespace, number)
             for namespace in ("default", "bank", "social"):
                 self.count(namespace, number)
-            if self.has_batches:
-                self.transfer(number)
+            self.transfer(number)
             self.use_collections(number)
             self.use_session(number)
             self.rounds += 1
@@ -157,12 +158,10 @@ class Customer:
 
 
 class Upgrade(unittest.TestCase):
-    release, has_batches = FIRST, False
+    version = LAST
 
     def setUp(self):
-        if why_impossible(self.release):
-            self.skipTest(why_impossible(self.release))
-        self.cluster = Cluster(proxies=2, programs=build(self.release))
+        self.cluster = Cluster(proxies=2, programs=build(self.version))
         proxies = []
         for proxy in self.cluster.proxies:
             with open(proxy.config, "a", encoding="utf-8") as config:
@@ -171,8 +170,7 @@ class Upgrade(unittest.TestCase):
                             "port": self.cluster.ports.take()})
         self.cluster.write_map(proxies=proxies, partitions=64)
         self.enterContext(self.cluster)
-        self.customers = [Customer(self.cluster, number, self.has_batches)
-                          for number in range(CUSTOMERS)]
+        self.customers = [Customer(self.cluster, number) for number in range(CUSTOMERS)]
         self.restarts = []  # (process, from when, until when)
 
     def go_on(self):
@@ -195,22 +193,33 @@ class Upgrade(unittest.TestCase):
         self.restarts.append((process, begin, time.monotonic()))
         self.go_on()
 
-    def upgrade(self, processes, then=lambda: None, before_last=lambda: None):
+    def upgrade(self, processes, then=lambda: None):
         client = self.cluster.client(contract=None)
         write(client)
         stored = read(client)
+        position = client.request("GET", "/v1/changes/bank?since=now").json["position"]
         self.load = Threads(lambda number: self.customers[number].run(self.load), CUSTOMERS)
         with self.load:
             self.go_on()
             for process in processes:
-                if process is processes[-1]:
-                    before_last()
-                    self.refuse_payments(process)
                 self.exchange(process)
         self.assert_only_restarts_failed()
         then()
-        self.assertEqual(pay(self.cluster.client()).status, 200)
         self.assert_whole(stored)
+        self.assert_changes_follow(position)
+
+    def assert_changes_follow(self, position):
+        """A follower goes on from a position that the old programs gave out, and misses nothing."""
+        page = {"position": position, "complete": False}
+        client, changed = self.cluster.client(), set()
+        while not page["complete"]:
+            answer = client.request("GET", f"/v1/changes/bank?since={page['position']}")
+            self.assertEqual(answer.status, 200, answer)
+            page = answer.json
+            changed |= {urllib.parse.unquote(change["key"]) for change in page["changes"]}
+        written = {key for customer in self.customers for namespace, key in customer.values
+                   if namespace == "bank"}
+        self.assertEqual(written - changed, set())
 
     def assert_only_restarts_failed(self):
         """A proxy that restarts answers nobody. A node that does is missed only by what waits for
@@ -263,63 +272,114 @@ class Upgrade(unittest.TestCase):
         friends = client.request("GET", f"/v1/sets/social/{customer.name}?level=all").json
         self.assertEqual(set(friends["elements"]), customer.friends)
 
-    def refuse_zones(self):
-        """The last proxy of the first release would not understand the map."""
-        client = self.cluster.client()
-        answer = client.request("POST", "/v1/cluster/plans", json.dumps(
-            {"zones": {node.name: [node.name] for node in self.cluster.nodes}}), JSON)
-        self.assertEqual((answer.status, answer.slug), (409, "release-too-old"))
-        self.assertIn("is connected with a proxy or node", answer.problem["detail"])
-        self.assertTrue(any("event=connection.older" in node.last_log()
-                            for node in self.cluster.nodes))
-        client.add("likes", 1, namespace="social")
-        for answer in (client.request("DELETE", "/v1/counters/social/likes"),
-                       client.request("POST", "/v1/cluster/plans",
-                                      '{"remove_namespace": {"name": "cache"}}', JSON)):
-            self.assertEqual((answer.status, answer.slug), (409, "release-too-old"), answer)
-
-    def refuse_payments(self, older):
-        """The last process of that release could not read the record of a key that is held."""
-        client = self.cluster.client()
-        for _ in range(3):
-            answer = pay(client)
-            self.assertEqual((answer.status, answer.slug), (409, "release-too-old"), answer)
-        self.assertIn("install this release", answer.problem["do"])
-        self.assertEqual({client.get(key, namespace="bank").status for key in PAYMENT}, {404})
-        if older in self.cluster.nodes:
-            self.assertEqual(payments_begun(self.cluster.proxies[0]), 0)
-
     def add_a_node(self):
-        """What the first release could not do."""
         self.cluster.programs = BIN
         node = self.cluster.start_waiting_node(4)
         run_command(self.cluster.proxies[0], "add", "--yes", f"node-4=127.0.0.1:{node.port}",
                     status=0)
 
-    def refuse_to_go_back(self):
-        """The first release would forget what a node that was killed had promised."""
-        node = self.cluster.nodes[0]
-        self.assertEqual(self.cluster.client().put("promised", b"value").status, 204)
-        node.kill()
-        node.programs = build(self.release)
-        node.start(wait=False)
-        self.assertEqual(node.process.wait(60), 1)
-        self.assertIn("the stored epoch cannot be read", node.last_log())
-        node.programs = BIN
-        node.start()
-        for proxy in range(2):
-            wait_until(lambda p=proxy: self.cluster.reaches_all(p), 30, "proxies have found it")
+    def go_back_and_forth(self):
+        """A node that goes back has what it had."""
+        node, client = self.cluster.nodes[0], self.cluster.client()
+        for programs in (build(self.version), BIN):
+            value = str(programs).encode()
+            self.assertEqual(client.put("promised", value, "level=all").status, 204)
+            node.kill()
+            node.programs = programs
+            node.start()
+            for proxy in range(2):
+                wait_until(lambda p=proxy: self.cluster.reaches_all(p), 30, "proxies have found it")
+            self.assertEqual(client.get("promised", "level=all").body, value)
 
     def test_nodes_first(self):
-        self.upgrade(self.cluster.nodes + self.cluster.proxies, self.add_a_node,
-                     self.refuse_zones)
+        self.upgrade(self.cluster.nodes + self.cluster.proxies, self.add_a_node)
 
     def test_proxies_first(self):
-        self.upgrade(self.cluster.proxies + self.cluster.nodes, self.refuse_to_go_back)
+        self.upgrade(self.cluster.proxies + self.cluster.nodes, self.go_back_and_forth)
 
+    @nightly
     def test_one_machine_at_a_time(self):
         machines = itertools.zip_longest(self.cluster.nodes, self.cluster.proxies)
         self.upgrade([process for machine in machines for process in machine if process])
+
+    def test_deleted_entries_stay_deleted_through_either_release(self):
+        for process in (self.cluster.nodes[0], self.cluster.proxies[1]):
+            restart(process)
+        clients = [self.cluster.client(proxy, contract=None) for proxy in range(2)]
+
+        def append(client, name):
+            answer = client.request("POST", f"{POSTS}?level=all", name, {"Idempotency-Key": name})
+            self.assertIn(answer.status, (200, 201), answer)
+            return answer.json["id"]
+
+        ids = {}
+        for number, deleter in enumerate(clients):
+            ids |= {name: append(clients[0], name) for name in (f"one-{number}", f"all-{number}")}
+            for path in (f"{POSTS}/entries/{ids[f'one-{number}']}", POSTS):
+                self.assertLess(deleter.request("DELETE", f"{path}?level=all").status, 300)
+        for client in clients:
+            for name, entry in ids.items():
+                append(client, name)
+                self.assertEqual(client.request("GET", f"{POSTS}/entries/{entry}?level=all").status,
+                                 404)
+            self.assertEqual(client.request("GET", f"{POSTS}?level=all").json["entries"], [])
+        self.assertEqual({name: append(clients[1], name) for name in ids}, ids)
+
+
+class LargeBatches(unittest.TestCase):
+    """Up to 0.5.0, a record has no room for a large value and a large intent together."""
+
+    version = "0.5.0"
+
+    def replace(self, proxy, key):
+        """Replaces a value of 15 MiB in a batch, whose other key sorts between a and z."""
+        client = self.cluster.client(proxy, namespace="files", contract=None)
+        self.assertEqual(client.put(key, b"x" * 15 * MIB).status, 204)
+        lines = [{"op": "put", "ns": "files", "key": key, "value": "y" * (2 * MIB - 100)},
+                 {"op": "add", "ns": "files", "key": "revision", "by": 1}]
+        answer = client.request("POST", "/v1/batch?atomic=1", "\n".join(map(json.dumps, lines)),
+                                {"Content-Type": "application/x-ndjson", **new_key()})
+        self.assertEqual(client.get(key).body[:1], b"y" if answer.status == 200 else b"x")
+        return answer.slug if answer.status == 409 else answer.status
+
+    def test_they_wait_for_the_last_process_and_then_fit_in_any_order_of_keys(self):
+        self.cluster = self.enterContext(Cluster(
+            nodes=1, proxies=2, programs=build(self.version), namespaces=[
+                {"id": 1, "name": "files", "kind": "cas", "value_max": 16 * MIB,
+                 "timeout_ms": 30000}]))
+        for process in self.cluster.proxies[0], self.cluster.nodes[0]:
+            restart(process)
+            self.assertEqual(self.replace(0, "a"), "release-too-old")
+        self.assertEqual(self.replace(1, "z"), 200)  # The old proxy takes steps of its own.
+        restart(self.cluster.proxies[1])
+        self.assertEqual([self.replace(0, key) for key in "az"], [200, 200])
+        self.assertEqual(self.cluster.client(namespace="files").get("revision").body, b"3")
+
+
+class Package(unittest.TestCase):
+    """test_upgrade_packages.py has dpkg run the same script, on machines with systemd."""
+
+    version = LAST
+
+    def test_it_replaces_a_release_that_is_too_old_only_while_that_is_stopped(self):
+        systemctl = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "systemctl")
+        systemctl.touch(0o755)
+        for state in "active", "inactive":
+            systemctl.write_text(f"#!/bin/sh\necho {state}\n")
+            run = subprocess.run(
+                ["sh", ROOT / "deploy/debian/service.preinst", "upgrade", f"{self.version}+2026"],
+                env={"PATH": f"{systemctl.parent}:{os.environ['PATH']}"}, capture_output=True,
+                text=True, check=False)
+            is_refused = state == "active" and self.version not in since(OLDEST_PEER)
+            self.assertEqual((run.returncode, "systemctl stop" in run.stderr),
+                             (int(is_refused), is_refused), run.stderr)
+
+
+def load_tests(loader, *_):
+    versions = since(OLDEST_PEER if IS_NIGHT else LAST)
+    return load_for_versions(loader, {
+        **dict.fromkeys((Upgrade, *test_stored_data.AFTER_A_POWER_CUT), versions),
+        LargeBatches: [LargeBatches.version], Package: VERSIONS})
 
 
 if __name__ == "__main__":

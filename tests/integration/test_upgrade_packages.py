@@ -6,12 +6,12 @@ import itertools
 import pathlib
 import unittest
 
-import first_release
+import releases
 import test_three_machines
 from cluster import BIN, ROOT, wait_until
-from first_release import EIGHTH, THIRD, call
 from machines import why_impossible
 from own_network import INSIDE, run_inside
+from releases import LAST, call
 from test_three_machines import PAGE, commands_of, make_packages
 
 URL = "http://127.0.0.1:8080/v1/kv/default"
@@ -26,17 +26,17 @@ done >/root/written'"""
 @unittest.skipIf(INSIDE, "this is where the machines are")
 class Outside(unittest.TestCase):
     def test_in_a_network_of_their_own(self):
-        why = why_impossible() or first_release.why_impossible(THIRD)
+        why = why_impossible() or releases.why_impossible(FullStop.former)
         if why:
             self.skipTest(why)
         run_inside(self, __file__, "ip link set lo up\n")
 
 
 class Upgrade(test_three_machines.Page):
-    former = EIGHTH
+    former = LAST
 
     def make_releases(self, release: pathlib.Path) -> None:
-        old = first_release.build(self.former)
+        old = releases.build(self.former)
         make_packages(old / "sources", old, self.first_release)
         make_packages(ROOT, BIN, self.next_release)
 
@@ -49,16 +49,20 @@ class Upgrade(test_three_machines.Page):
             wait_until(lambda: [status for _, status in self.written(number)[before:]]
                        .count("204") >= 5, 60, "writes go on")
 
-    def test_every_command(self):
+    def install_former_release(self):
+        """Returns the manual's command for the upgrade, whose packages are laid out."""
         self.lay_packages(self.first_release)
         next(step for step in self.follow_page() if step[0].startswith("5."))
-        needs = self.type(0, "dpkg-query -W -f '${Depends}' quorate-node")
-        self.assertEqual("librocksdb" in needs, self.former == THIRD)
-        self.machines.at_once([0, 1, 2], lambda number: self.type(
-            number, f"rm quorate-*.deb; touch written; {WRITER}"))
+        self.machines.at_once([0, 1, 2], lambda number: self.type(number, "rm quorate-*.deb"))
         self.lay_packages(self.next_release)
         upgrade, = (command for heading, _, command in commands_of(PAGE.read_text())
                     if heading.endswith("Upgrade"))
+        return upgrade
+
+    def test_every_command(self):
+        upgrade = self.install_former_release()
+        self.machines.at_once([0, 1, 2],
+                              lambda number: self.type(number, f"touch written; {WRITER}"))
         for number in range(3):
             self.await_writes()
             self.type(number, upgrade)
@@ -81,8 +85,23 @@ class Upgrade(test_three_machines.Page):
         print(f"node-{number + 1}: {len(keys)} of {len(written)} writes succeeded")
 
 
-class FromPackagesWithoutLibraries(Upgrade):
-    former = THIRD
+class FullStop(Upgrade):
+    """These packages are too old for a live upgrade, and use the system's libraries."""
+
+    former = "0.1.0-3"
+
+    def test_every_command(self):
+        install = self.install_former_release().splitlines()[0]
+        stop = "systemctl stop quorate-proxy 'quorate-node*'"
+        self.type(0, f"curl -f -X PUT -d before {URL}/kept")
+        self.assertIn(stop, self.type(0, install, fails=True))
+        self.assertIn(self.former[:5], self.type(0, "quorate-node --version"))
+        for command in stop, install, "systemctl start quorate-node quorate-proxy":
+            self.machines.at_once([0, 1, 2], lambda number: self.type(number, command))
+        wait_until(lambda: self.type(0, f"curl -s {URL}/kept?level=all || true") == "before", 60,
+                   "all nodes serve")
+        self.assertEqual(self.type(0, "quorate-node --version"),
+                         call(BIN / "quorate-node", "--version"))
 
 
 if __name__ == "__main__":

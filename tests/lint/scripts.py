@@ -5,7 +5,7 @@ import subprocess
 from tree import CannotRun
 
 FOLDERS = ("deploy", "tests", ".ci")
-PACKAGE_SCRIPTS = {".postinst", ".prerm", ".postrm"}
+PACKAGE_SCRIPTS = {".preinst", ".postinst", ".prerm", ".postrm"}
 
 
 def check(tree):

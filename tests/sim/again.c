@@ -36,22 +36,7 @@ static void judge_agreement(struct sim *sim, const struct sim_op *first,
         disagree(sim, first, "with two counters that refused it");
 }
 
-/* The digest of a transfer has the id of its first attempt. */
-static void note_decision(struct sim *sim, struct quo_slice body)
-{
-    struct quo_msg_forward_part part;
-    struct quo_msg_forward forward;
-    if (quo_msg_forward_part_decode(body, &part) != QUO_OK ||
-        quo_msg_forward_decode(part.forward, &forward) != QUO_OK ||
-        !quo_slice_equal(part.key, forward.key))
-        return;
-    struct sim_transfer *first = &sim->transfers[(forward.digest >> 8) - 1];
-    first->forwarded_at = sim->stamp;
-    if ((forward.flags & QUO_FORWARD_SENT) != 0)
-        first->forwarded_late_at = sim->stamp;
-}
-
-/* Its first line has that digest too, behind its length. */
+/* The digest of a transfer has the id of its first attempt. Each line follows its length. */
 static void note_batch(struct sim *sim, struct quo_slice body)
 {
     struct quo_msg_forward_batch batch;
@@ -74,8 +59,6 @@ void sim_again_note_forward(struct sim *sim, const struct sim_frame *frame)
         sim->forward_failed_at = sim->stamp;
     if (frame->type == QUO_MESSAGE_FORWARD_BATCH)
         note_batch(sim, body);
-    if (frame->type == QUO_MESSAGE_FORWARD_PART)
-        note_decision(sim, body);
     /* The digest of a client's write is the id of its first request. */
     if (frame->type != QUO_MESSAGE_FORWARD || quo_msg_forward_decode(body, &forward) != QUO_OK ||
         sim_key_index(forward.ns, forward.key) == SIM_KEYS_MAX || forward.digest == 0 ||

@@ -48,7 +48,7 @@ struct sim_swarm sim_shops_draw(uint64_t seed, bool has_all)
 
     sim_rng_seed(&rng, seed ^ 0x73686f70);
     s.features = draw_features(&rng, has_all);
-    s.ops = s.transfer_ops = s.accounts = s.older_proxies = s.view_us = s.follow_us = 0;
+    s.ops = s.transfer_ops = s.accounts = s.view_us = s.follow_us = 0;
     s.sessions = s.crowd_permille = s.wait_permille = s.fallback_permille = s.bounded_permille = 0;
     s.boots = s.idle = s.reuses_name = s.resizes = s.is_told_zones = false;
     s.move = (s.features >> SIM_PLANS & 1) != 0;

@@ -1,6 +1,6 @@
 /* A world in which nodes are lost during plans, and two operators follow the advice at once. The
- * nodes keep the cluster's state, so that is lost too. Lost nodes return, survivors reboot, power
- * fails, and a mover may be of an older release.
+ * nodes keep the cluster's state, so that is lost too. Lost nodes return, survivors reboot, and
+ * power fails.
  *
  * The cluster must become whole again. Every acknowledged write must then be there. Only if an
  * operator has accepted a loss may those be missing that no surviving replica had. */
@@ -33,7 +33,7 @@ static struct {
     _Atomic uint64_t elsewhere_ms;
     struct quo_map_snapshot *seen[SIM_NODES_MAX], *kept[SIM_NODES_MAX];
     uint32_t lost, used; /* These have a bit for each node that ever was lost, or in a map. */
-    bool has_older_mover, has_consent, is_quiet;
+    bool has_consent, is_quiet;
     uint32_t accepted, count;
     struct write {
         char key[8];
@@ -204,17 +204,7 @@ static void gather_facts(struct site *site)
         struct quo_node_facts *node = &site->facts.nodes[i];
         *node = quo_facts_of_sound_node(map->nodes[i].replica);
         node->answers = quo_counted(&quo_service_stats(site->proxy->service)->node_up[i]) > 0;
-        if (w.has_older_mover)
-            node->oldest_peer = QUO_PROTOCOL_AMENDMENTS - 1;
     }
-}
-
-/* An older mover remembers which partitions are at their target for as long as the id stays. */
-static void hide_amendment(struct quo_move_reports *reports, const struct quo_map *next)
-{
-    const uint8_t settled = reports->settled[0];
-    quo_move_drop_stale_at_target_cache(next, reports);
-    reports->settled[0] = settled;
 }
 
 static bool judge_request(void *context, const struct quo_map *map, struct quo_map *next)
@@ -225,14 +215,7 @@ static bool judge_request(void *context, const struct quo_map *map, struct quo_m
                                                         next, &site->draft.size, why, sizeof why);
     sim_note(sim_world, "incidents: a request meets map %u: fault %d %s", map->epoch, (int)fault,
              why);
-    if (fault != QUO_PLAN_FINE || next->epoch == map->epoch)
-        return false;
-    FOR_EACH_SITE(other)
-    {
-        if (w.has_older_mover && next->plan.id == map->plan.id)
-            hide_amendment(&other->proxy->mover->reports, next);
-    }
-    return true;
+    return fault == QUO_PLAN_FINE && next->epoch != map->epoch;
 }
 
 static void on_decided(void *context, enum quo_update_result result, uint32_t epoch)
@@ -414,7 +397,7 @@ void sim_incidents_play(struct sim *sim)
 {
     memset(&w, 0, sizeof w);
     sim->is_oracle_off = true;
-    w.has_older_mover = sim_chance(&sim->rng, 300);
+    (void)sim_chance(&sim->rng, 300); /* Without this draw, kept seeds would play other worlds. */
     for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
         w.seen[n] = w.kept[n] = sim->maps[0];
     FOR_EACH_SITE(site)

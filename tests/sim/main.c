@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "older.h"
 #include "shops.h"
 
 static const char *const mutant_names[QUO_MUTANT_COUNT] = {
@@ -53,7 +52,6 @@ enum {
     KEY_FOLLOWERS,
     KEY_GROWTH,
     KEY_ACCOUNTS,
-    KEY_OLDER,
     KEY_HASHES,
     KEY_CLIENTS,
     KEY_AUDIT,
@@ -222,10 +220,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_ACCOUNTS:
         options.accounts_only = true;
         return 0;
-    case KEY_OLDER:
-        sim_is_all_older = true;
-        replay_with("--older", "");
-        return 0;
     case KEY_FOLLOWERS:
         options.followers_only = true;
         return 0;
@@ -270,7 +264,6 @@ static const struct argp_option known[] = {
     {"history", KEY_HISTORY, "FILE", 0,
      "write what clients saw in the last seed, as HISTORY.md says", 0},
     {"accounts", KEY_ACCOUNTS, NULL, 0, "skip the seeds in which nobody moves money", 0},
-    {"older", KEY_OLDER, NULL, 0, "move it as releases without convoys do", 0},
     {"followers", KEY_FOLLOWERS, NULL, 0, "skip the seeds in which nobody follows changes", 0},
     {"growth", KEY_GROWTH, NULL, 0, "skip the seeds in which no namespace grows", 0},
     {"hashes", KEY_HASHES, NULL, 0, "print the hash of every seed", 0},

@@ -148,13 +148,11 @@ static struct quo_version tag_shown(const struct sim *sim, const struct sim_view
 
 /* Whether the account shows several transfers that were decided together, and may have failed
  * later. No answer has its ETag, and beyond the transfers that were completed it has some of those
- * that were not. A convoy can do that to any of its keys, the older steps only to the last one. */
+ * that were not. A convoy can do that to any of its keys. */
 static bool shows_open_transfers(const struct sim *sim, const struct sim_view *view,
                                  uint32_t account, uint64_t moment)
 {
     enum { ZERO = 4096 };
-    const bool has_convoys =
-        sim->swarm.older_proxies != UINT32_MAX || sim->swarm.older_us != UINT32_MAX;
     bool is_sum[2 * ZERO] = {[ZERO] = true}, before[2 * ZERO];
     int64_t more = view->looks[account].value;
     uint32_t decisions = 0;
@@ -164,15 +162,12 @@ static bool shows_open_transfers(const struct sim *sim, const struct sim_view *v
     for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
          op++) {
         int64_t by = 0;
-        uint32_t last = 0;
-        for (uint32_t k = 0; k < op->count && op->deed == SIM_TRANSFER; k++) {
+        for (uint32_t k = 0; k < op->count && op->deed == SIM_TRANSFER; k++)
             by += op->accounts[k] == account ? sim_transfer_by(op, k) : 0;
-            last = QUO_MAX(last, op->accounts[k]);
-        }
         if (op->is_decided && op->ret < moment) {
             more -= op->is_done ? by : 0;
         } else if (by != 0 && op->call < view->ret) {
-            decisions += has_convoys || last == account;
+            decisions++;
             memcpy(before, is_sum, sizeof before);
             for (int64_t sum = QUO_MAX(by, 0); sum < 2 * ZERO + QUO_MIN(by, 0); sum++)
                 is_sum[sum] |= before[sum - by];

@@ -236,7 +236,6 @@ static void start_proxy(struct sim_process *p)
     struct sim *sim = sim_world;
     struct quo_service_options options = {.env = driver_env(p),
                                           .transport = &p->transport,
-                                          .oldest_node = sim_transfer_oldest_node,
                                           .map = p->map,
                                           .ops_max = sim->swarm.ops_max,
                                           .keyed_max = sim->swarm.keyed_max,

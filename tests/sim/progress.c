@@ -231,8 +231,7 @@ bool sim_progress_fits_crowd(struct sim *sim)
     for (uint32_t p = 0; p < s->proxies; p++)
         if (sim_proxy(sim, p)->service->clock.corrected)
             return false;
-    return s->older_proxies == 0 && s->latency_max_us <= 5 * SIM_MS &&
-           (s->trips_us[0] == 0 || s->seats);
+    return s->latency_max_us <= 5 * SIM_MS && (s->trips_us[0] == 0 || s->seats);
 }
 
 void sim_progress_demand(struct sim *sim)

@@ -26,8 +26,6 @@ struct sim_swarm sim_repeats_draw(uint64_t seed)
     if (sim_chance(&rng, 500))
         s.grace_ms = QUO_MAX(s.grace_ms, REPEAT_DAY_MS);
     s.collect_every_ms = COLLECT_EVERY_MS;
-    s.older_proxies = sim_chance(&rng, 250) ? (uint32_t)sim_between(&rng, 1, 15) : 0;
-    s.older_us = UINT32_MAX;
     s.skew_ms = sim_chance(&rng, 300) ? 1000 : s.skew_ms;
     return s;
 }

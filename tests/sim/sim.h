@@ -512,8 +512,8 @@ struct sim_transfer {
     bool is_resolved;               /* Somebody has tried to resolve it. */
     uint64_t sent_us, since; /* When it was submitted, by the world's clock and its proxy's hlc. */
     bool was_decided;        /* when this attempt was sent */
-    uint64_t forwarded_at, forwarded_late_at; /* These are for its decision, as in struct sim_op. */
-    int64_t shown[SIM_ACCOUNTS_MAX];          /* by an audit, whose statement has the ETags */
+    uint64_t forwarded_at;   /* This is the stamp of its last FORWARD_BATCH. */
+    int64_t shown[SIM_ACCOUNTS_MAX]; /* by an audit, whose statement has the ETags */
     uint64_t call, ret; /* stamps; a transfer returns when it is first said to be done */
 };
 
@@ -606,10 +606,8 @@ struct sim_swarm {
     bool merges_timelines;               /* they use several timelines, and read them merged */
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
-    /* For so long, each proxy with a bit here takes the nodes for those of an older release. */
-    uint32_t older_proxies, older_us;
-    bool has_hot_account; /* The last account is in most transfers. */
-    uint32_t view_us;     /* between views, at most; 0: there are none */
+    bool has_hot_account;                /* The last account is in most transfers. */
+    uint32_t view_us;                    /* between views, at most; 0: there are none */
     uint32_t follow_us;   /* between requests for changes, at most; 0: nobody follows them */
     uint32_t changes_max; /* entries in a node's list; 0: it keeps none */
     /* between nodes */
@@ -1042,8 +1040,6 @@ void sim_collection_verdict(struct sim *sim);
 void sim_collection_judge_answers(struct sim *sim);
 
 /* transfers.c */
-/* Returns the newest protocol version that a proxy believes all nodes to know. */
-uint32_t sim_transfer_oldest_node(struct quo_transport *transport);
 /* Returns whether the accounts' proxies can be expected to get a crowd through in time. */
 bool sim_progress_fits_crowd(struct sim *sim);
 void sim_transfer_next(struct sim *sim);

@@ -16,8 +16,7 @@ static bool changed_proposers(const struct sim *sim, const struct sim_transfer *
     const struct sim_transfer *first = &sim->transfers[op->of];
     const bool has_waited = sim->now - op->sent_us >= QUO_STALLED_MS * SIM_MS * 9 / 10;
 
-    return first->forwarded_late_at >= op->call ||
-           (first->forwarded_at >= op->call && (sim->forward_failed_at >= op->call || has_waited));
+    return first->forwarded_at >= op->call && (sim->forward_failed_at >= op->call || has_waited);
 }
 
 static void judge_repetition(struct sim *sim, const struct sim_transfer *op,

@@ -1,6 +1,5 @@
 #include <inttypes.h>
 
-#include "older.h"
 #include "repeats.h"
 #include "shops.h"
 #include "storage-node/engine/cache/store_cached.h"
@@ -418,8 +417,6 @@ static void draw_deletions(uint64_t seed, struct sim_swarm *s)
     s->grace_ms = 0;
 }
 
-bool sim_is_all_older;
-
 /* Clients of accounts, who mostly share few of them. Likewise. */
 static void draw_transfers(uint64_t seed, struct sim_swarm *s)
 {
@@ -433,16 +430,6 @@ static void draw_transfers(uint64_t seed, struct sim_swarm *s)
         s->accounts = (uint32_t)sim_between(&rng, 5, SIM_ACCOUNTS_MAX);
         s->has_hot_account = sim_chance(&rng, 700);
     }
-    /* A quarter of these seeds is in an upgrade, which may end meanwhile. */
-    if (sim_chance(&rng, 250)) {
-        s->older_proxies = sim_chance(&rng, 600) ? UINT32_MAX : (uint32_t)sim_between(&rng, 1, 6);
-        s->older_us =
-            sim_chance(&rng, 600)
-                ? UINT32_MAX
-                : (uint32_t)sim_below(&rng, (uint64_t)s->transfer_ops * s->think_max_us / 2 + 1);
-    }
-    if (sim_is_all_older)
-        s->older_proxies = s->older_us = UINT32_MAX;
     s->ops_max = 256;
     /* Decisions are remembered for as long as deletes. */
     s->grace_ms = 0;
@@ -636,8 +623,6 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     if (s->transfer_ops > 0)
         fprintf(out, ", %" PRIu32 " operations on %" PRIu32 " accounts%s", s->transfer_ops,
                 s->accounts, s->has_hot_account ? ", one of them hot" : "");
-    if (s->older_proxies != 0)
-        fputs(", during an upgrade", out);
     if (s->crowd_permille > 0)
         fprintf(out, ", a crowd at one key");
     if (s->view_us > 0)

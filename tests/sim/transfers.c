@@ -47,16 +47,6 @@ struct quo_slice sim_account(uint32_t account)
     return quo_slice_of(names[account]);
 }
 
-uint32_t sim_transfer_oldest_node(struct quo_transport *transport)
-{
-    const struct sim_process *p = QUO_CONTAINER_OF(transport, struct sim_process, transport);
-    const struct sim_swarm *s = &sim_world->swarm;
-    const bool is_upgrading = s->older_us == UINT32_MAX || sim_world->now < s->older_us;
-
-    return is_upgrading && (s->older_proxies >> p->number & 1) != 0 ? QUO_PROTOCOL_CONVOYS - 1
-                                                                    : QUO_PROTOCOL_NEWEST;
-}
-
 /* ---- answers ---- */
 
 static void end_op(struct sim_transfer *op, const char *what)
@@ -382,8 +372,8 @@ void sim_transfer_retry(struct sim *sim, uint32_t of)
     uint32_t proxy;
     if (sim->healing || sim->transfers[of].tries >= TRIES_MAX || !sim_choose_proxy(sim, &proxy))
         return;
-    const bool resolves = sim->transfers[of].is_submitted && sim->swarm.older_proxies == 0 &&
-                          sim_chance(&sim->rng, RESOLVED_PERMILLE);
+    const bool resolves =
+        sim->transfers[of].is_submitted && sim_chance(&sim->rng, RESOLVED_PERMILLE);
     const struct sim_transfer *op =
         start_op(sim, resolves ? SIM_RESOLVE : SIM_TRANSFER, of, proxy, any_timeout(sim));
     if (op != NULL)

@@ -205,8 +205,7 @@ static const struct sim_view *start_view(struct sim *sim, bool is_snapshot, uint
 
     sim->views[id] = (struct sim_view){.id = id,
                                        .is_snapshot = is_snapshot,
-                                       .is_quorum = !is_snapshot && id % 3 == 0 &&
-                                                    sim->swarm.older_proxies != UINT32_MAX,
+                                       .is_quorum = !is_snapshot && id % 3 == 0,
                                        .status = QUO_BUSY,
                                        .step = UINT32_MAX,
                                        .steps = is_snapshot ? 2 * width + 3 : width,

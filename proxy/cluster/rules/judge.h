@@ -12,8 +12,8 @@ struct quo_node_facts {
     bool is_recovering; /* It may yet get forgotten writes back from running nodes. */
     bool is_damaged;
     bool refuses_writes;
-    uint32_t not_voting;  /* The partitions in which it has yet to catch up. */
-    uint64_t oldest_peer; /* As from quo_release_oldest_peer_version. */
+    uint32_t not_voting; /* The partitions in which it has yet to catch up. */
+    bool has_gauges;     /* It has sent the measurements behind these facts. */
     struct quo_plan_disk disk;
 };
 

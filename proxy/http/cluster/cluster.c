@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/rpc/releases.h"
 #include "proxy/http/cluster/facts.h"
 #include "proxy/http/server/traffic.h"
 #include "proxy/service/nodes/survey.h"
@@ -38,6 +39,8 @@ static void fill_node_view(const struct quo_http *http, uint32_t index, struct q
         ret->state = quo_node_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
         ret->latency_us = quo_service_node_latency_us(http->options.service, index);
     } else {
+        ret->old_release =
+            quo_release_if_too_old(quo_peers_refused_protocol(http->options.nodes, index));
         ret->silent_s = quo_node_unreachable_seconds(&http->options.shared->sights,
                                                      http->options.map, index, now_us);
     }
@@ -135,7 +138,7 @@ static bool fill_advice(const struct quo_http *http, struct quo_overview *ret)
     for (uint32_t i = 0; i < facts.count; i++) {
         facts.nodes[i].answers = ret->nodes[i].state != QUO_NODE_SILENT;
         /* A node that has just failed to send its gauges may be in any state. */
-        facts.nodes[i].refuses_writes |= facts.nodes[i].oldest_peer == QUO_GAUGE_UNKNOWN;
+        facts.nodes[i].refuses_writes |= !facts.nodes[i].has_gauges;
     }
     for (uint32_t i = 0; i < facts.count; i++) {
         if (facts.nodes[i].is_damaged)

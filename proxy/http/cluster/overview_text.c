@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "api/map/spread.h"
+#include "api/rpc/releases.h"
 #include "proxy/http/cluster/troubles.h"
 #include "proxy/text/amount.h"
 #include "quorate/base.h"
@@ -235,11 +236,27 @@ static bool is_first_node_of_zone(const struct quo_overview *overview, uint32_t 
     return first == node;
 }
 
+/* Returns whether any node is refused. It then counts as silent, but needs another remedy. */
+static bool add_old_node_troubles(struct quo_troubles *troubles,
+                                  const struct quo_overview *overview)
+{
+    bool has_any = false;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (!quo_overview_has_node(overview, i) || overview->nodes[i].old_release == NULL)
+            continue;
+        has_any = true;
+        quo_troubles_add(troubles, "%s is refused. Release %s is too old: " QUO_UPGRADE_ADVICE ".",
+                         overview->map->nodes[i].name, overview->nodes[i].old_release);
+    }
+    return has_any;
+}
+
 static void add_node_and_zone_troubles(struct quo_troubles *troubles,
                                        const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        if (!quo_overview_has_node(overview, i))
+        if (!quo_overview_has_node(overview, i) || overview->nodes[i].old_release != NULL)
             continue;
         if (!is_node_silent(overview, i))
             add_node_troubles(troubles, overview->map, &overview->nodes[i],
@@ -389,13 +406,14 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     char text[QUO_AMOUNT_TEXT_MAX];
 
     quo_troubles_add_consistency_violations(troubles, overview);
+    const bool has_old_nodes = add_old_node_troubles(troubles, overview);
     if (overview->refusing > 0)
         QUO_TROUBLE_FAILS(
             troubles,
             "Nodes refuse this proxy's cluster map in %u of %u partitions. Give it the nodes' map "
             "and restart it.",
             overview->refusing, map->partition_count);
-    if (overview->is_alone)
+    if (overview->is_alone && !has_old_nodes)
         QUO_TROUBLE_FAILS(
             troubles,
             "No node of cluster map %u has answered this proxy since it started. If other proxies "

@@ -26,7 +26,7 @@ static struct quo_list_request make_list_request(const struct quo_operation *ope
     };
 }
 
-/* Nodes of earlier releases cannot list in key order. If the client did not ask for that order, a
+/* A node may be too busy to list in key order. If the client did not ask for that order, a
  * failed listing is retried partition by partition, in the time that is left. */
 static void answer_or_retry_unsorted(void *context, const struct quo_list_answer *list)
 {

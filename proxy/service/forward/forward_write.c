@@ -61,41 +61,20 @@ struct quo_msg_forward_part quo_forward_encode_batch_step(const struct quo_part 
     return (struct quo_msg_forward_part){
         .type = (uint8_t)part->type,
         .code = (uint8_t)part->code,
-        .line = part->line,
-        .ns = part->ns,
-        .attempt_high = quo_get_u64(part->attempt.bytes),
-        .attempt_low = quo_get_u64(part->attempt.bytes + 8),
         .from = part->from,
-        .counter = (uint64_t)part->counter,
         .set = part->set,
         .decided = part->decided,
-        .key = part->key,
     };
 }
 
+/* The steps of convoys are never forwarded, so their members stay zero. */
 struct quo_part quo_forward_decode_batch_step(const struct quo_msg_forward_part *message)
 {
-    /* The members are not named, for the same reason as in quo_forward_decode_write. */
-    struct quo_part ret = {
-        (enum quo_part_type)message->type,
-        {{0}},
-        message->set,
-        message->decided,
-        message->from,
-        message->ns,
-        message->key,
-        (enum quo_change_code)message->code,
-        message->line,
-        (int64_t)message->counter,
-        NULL, /* The steps of convoys are never forwarded. */
-        false,
-        {0, 0},
-        QUO_VERSION_NONE,
-        false,
-        false,
+    return (struct quo_part){
+        .type = (enum quo_part_type)message->type,
+        .code = (enum quo_change_code)message->code,
+        .from = message->from,
+        .set = message->set,
+        .decided = message->decided,
     };
-
-    quo_put_u64(ret.attempt.bytes, message->attempt_high);
-    quo_put_u64(ret.attempt.bytes + 8, message->attempt_low);
-    return ret;
 }

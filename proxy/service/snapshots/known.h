@@ -53,7 +53,7 @@ enum quo_status quo_snapshot_send_command_and_await(struct quo_service *service,
 void quo_snapshot_broadcast_command(struct quo_service *service, enum quo_snapshot_step step,
                                     struct quo_version id, const bool *spared);
 /* Returns a reply's status, and sets *ret_bytes for QUO_OK. Returns QUO_UNAVAILABLE if there was no
- * reply, and QUO_UNSUPPORTED if the node's release has no snapshots. */
+ * reply. */
 enum quo_status quo_snapshot_decode_reply(const struct quo_survey_answer *answer,
                                           struct quo_slice *ret_bytes);
 

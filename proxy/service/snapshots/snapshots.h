@@ -21,9 +21,8 @@ struct quo_snapshot_item {
 };
 
 struct quo_snapshot_answer {
-    /* QUO_OK; QUO_UNAVAILABLE if too few nodes answered in time; QUO_UNSUPPORTED if too many run a
-     * release without snapshots; QUO_TOO_LARGE if they already have too many; QUO_BUSY; or
-     * QUO_NO_MEMORY. */
+    /* QUO_OK; QUO_UNAVAILABLE if too few nodes answered in time; QUO_TOO_LARGE if they already
+     * have too many; QUO_BUSY; or QUO_NO_MEMORY. */
     enum quo_status status;
     uint32_t count; /* 1 for PAUSE. For LIST, the oldest item comes first. */
     struct quo_snapshot_item items[4 * QUO_SNAPSHOTS_MAX];

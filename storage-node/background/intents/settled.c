@@ -18,7 +18,6 @@ static void end_round_if_complete(struct quo_server *server)
     quo_collector_wake(server);
 }
 
-/* A node of an older release cannot tell, and holds nothing back. */
 static void on_gauges(struct quo_server *server, struct quo_question *question,
                       const struct quo_peer_answer *answer)
 {
@@ -26,14 +25,13 @@ static void on_gauges(struct quo_server *server, struct quo_question *question,
     struct quo_msg_gauges gauges;
 
     (void)question;
-    if (answer->type == 0) {
+    if (answer->type != QUO_MESSAGE_GAUGES ||
+        quo_msg_gauges_decode(answer->body, &gauges) != QUO_OK) {
         settled->has_failed = true;
         return;
     }
-    if (answer->type == QUO_MESSAGE_GAUGES &&
-        quo_msg_gauges_decode(answer->body, &gauges) == QUO_OK)
-        settled->round_ms =
-            QUO_MIN(settled->round_ms, quo_gauge_value(gauges.values, QUO_GAUGE_SETTLED_MS));
+    settled->round_ms =
+        QUO_MIN(settled->round_ms, quo_gauge_value(gauges.values, QUO_GAUGE_SETTLED_MS));
     end_round_if_complete(server);
 }
 

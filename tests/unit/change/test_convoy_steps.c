@@ -147,17 +147,26 @@ TEST(a_hold_waits_for_notes_only_at_twice_the_wanted_entries)
     assert_int_equal(quo_ring_count(record.ring), 3); /* Two entries stay, beside the keepsake. */
 }
 
-TEST(value_and_intent_together_are_limited_like_a_value)
+TEST(the_longest_line_fits_beside_the_largest_value_unless_nodes_are_older)
 {
-    static uint8_t value[QUO_VALUE_MAX];
-    const struct quo_part hold = {.type = QUO_PART_CONVOY_HOLD, .intent = &convoy};
+    static uint8_t zeros[QUO_VALUE_MAX];
+    const struct quo_write longest = {.tag_count = QUO_CONDITIONS_MAX,
+                                      .value = quo_slice(zeros, QUO_HTTP_BATCH_LINE_MAX)};
+    struct quo_part hold = {
+        .type = QUO_PART_CONVOY_HOLD, .intent = &convoy, .has_older_nodes = true};
     const struct quo_write write = {.type = QUO_CHANGE_RESOLVE, .part = &hold};
     struct quo_record made;
 
-    record.value = quo_slice(value, sizeof value - quo_intent_size(&convoy));
+    convoy.key = quo_slice(zeros, QUO_KEY_MAX);
+    convoy.lines = quo_slice(zeros, quo_intent_line_size(&longest));
+    assert_true(quo_intent_size(&convoy) <= QUO_INTENT_MAX);
+    record.value = quo_slice(zeros, sizeof zeros - quo_intent_size(&convoy));
     EXPECT_STEP(quo_change_apply(changer, &write, &record, &context, &made, &result), WRITE, DONE);
     record.value.len++;
-    EXPECT_STEP(hold_for_convoy(), KEEP, TOO_LARGE);
+    EXPECT_STEP(apply_write(write), KEEP, TOO_LARGE);
+    record.value.len = sizeof zeros;
+    hold.has_older_nodes = false;
+    EXPECT_STEP(quo_change_apply(changer, &write, &record, &context, &made, &result), WRITE, DONE);
 }
 
 TEST(a_held_key_lets_only_strangers_be_settled)

@@ -288,23 +288,12 @@ TEST(a_position_that_knows_none_of_the_nodes_has_ended)
     expect_page("a", true);
 }
 
-static bool is_not_third(struct quo_transport *transport, uint64_t node, uint32_t version)
-{
-    (void)transport;
-    return node != 2 || version < QUO_PROTOCOL_CHANGES;
-}
-
 TEST(a_node_without_a_list_prevents_only_new_positions)
 {
     lists[2].status = QUO_CHANGES_OFF;
     expect_page("", true);
     request.mode = QUO_CHANGES_NOW;
     expect_refusal(QUO_CHANGES_OFF, 2);
-    w.services[0].service->node_knows = is_not_third;
-    expect_refusal(QUO_UNSUPPORTED, 2);
-    request.mode = QUO_CHANGES_FOLLOW;
-    expect_page("", true);
-    assert_int_equal(lists[2].asked, 2);
 }
 
 TEST(settling_needs_all_nodes_that_are_in_the_map)

@@ -35,7 +35,6 @@ static int setup(void **state)
                        [QUO_GAUGE_DISK_SIZE] = 1000,
                        [QUO_GAUGE_DISK_HELD] = 300,
                        [QUO_GAUGE_UPTIME_S] = 60,
-                       [QUO_GAUGE_OLDEST_PEER] = QUO_PROTOCOL_NEWEST,
                        [QUO_GAUGE_TAKES_WRITES] = 1},
         };
     }
@@ -333,11 +332,16 @@ TEST(a_process_lacks_the_map)
     overview.due_epoch = 7;
     EXPECT("\"troubles\":[\"node-2 still has map 6, and has not taken map 7.");
     EXPECT("No node has taken this proxy's map 7.");
-    overview.nodes[1].epoch = 7;
-    overview.nodes[2].gauges[QUO_GAUGE_OLDEST_PEER] = QUO_PROTOCOL_QUOTAS - 1;
-    EXPECT("{\"well\":true");
-    small_map_add_namespace(&map, 1, "feed", 3)->bytes_max = 5000;
-    EXPECT("\"troubles\":[\"A process is too old for map 7, and must be upgraded. node-3 is ");
+}
+
+TEST(a_release_that_is_too_old_is_named_with_both_ways_to_upgrade)
+{
+    overview.nodes[2].gauges[QUO_GAUGE_REFUSED_PROTOCOL] = QUO_PROTOCOL_OLDEST - 1;
+    EXPECT("[\"node-3 refuses a proxy, whose address is in its log. Release 0.3.0 is too old");
+    overview.nodes[2].state = QUO_NODE_SILENT;
+    overview.nodes[2].old_release = "0.2.0";
+    EXPECT("[\"node-3 is refused. Release 0.2.0 is too old: upgrade its processes to 0.5.0 first, "
+           "or stop them all and start the new release.\"]");
 }
 
 TEST(links_to_a_node_that_has_just_started_are_not_missed)

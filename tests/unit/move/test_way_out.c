@@ -28,7 +28,7 @@ enum plan {
     RECOVER_IN_PLACE,
     PLANS
 };
-enum twist { PLAIN, ZONES, ETCD, QUORUMS, RETURNS, EMPTIED, FULL, OLDER };
+enum twist { PLAIN, ZONES, ETCD, QUORUMS, RETURNS, EMPTIED, FULL };
 
 static struct quo_map base, map, next;
 static struct quo_move_reports reports;
@@ -106,8 +106,6 @@ static void gather_facts(void)
         node.not_voting = id == w.emptied ? (uint32_t)__builtin_popcount(w.voteless) : 0;
         if (w.is_full && quo_map_node(&base, id) >= 0)
             node.disk = (struct quo_plan_disk){.room = 0, .held = 1 << 30};
-        if (twist == OLDER)
-            node.oldest_peer = 6;
         if (is_up(id))
             facts.nodes[facts.count++] = node;
     }
@@ -396,9 +394,4 @@ TEST(with_full_disks)
 {
     search_states(FULL);
     assert_true(advised[QUO_ADVICE_PREPARE] > 0);
-}
-
-TEST(beside_an_older_release)
-{
-    search_states(OLDER);
 }

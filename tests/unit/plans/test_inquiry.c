@@ -59,7 +59,6 @@ TEST(nodes_that_cannot_take_part_are_told_apart)
     for (int i = 0; i < 4; i++) {
         assert_int_equal(inquiry.nodes[i].catches_up, i == 0);
         assert_int_equal(inquiry.nodes[i].is_starting, i == 1);
-        assert_int_equal(inquiry.nodes[i].is_old, i == 2);
         assert_int_equal(reports.nodes[i].answers, i == 3);
         assert_int_equal(reports.nodes[i].epoch, i == 0 ? 4 : 0);
     }

@@ -700,7 +700,7 @@ static size_t hello_from_to(uint8_t *out, uint8_t oldest, uint8_t newest, uint64
 
 static size_t hello_frame(uint8_t *out, uint8_t version, uint64_t cluster)
 {
-    return hello_from_to(out, version, version, cluster);
+    return hello_from_to(out, version, QUO_PROTOCOL_OLDEST, cluster);
 }
 
 static size_t plain_frame(uint8_t *out, uint8_t type, size_t body_len)
@@ -872,7 +872,22 @@ TEST(a_frame_cut_off_is_no_harm)
     assert_echoes(bed, 0);
 }
 
-/* HELLO of the first release, and of one that knows notes and no zones. */
+TEST(a_release_that_is_too_old_is_refused_and_remembered)
+{
+    struct bed *bed = *state;
+    struct node *node = &bed->nodes[0];
+    struct stranger old = meet(node->port);
+    uint8_t bytes[64];
+    assert_int_equal(quo_acceptor_refused_protocol(node->acceptor), 0);
+    say(bed, &old, bytes,
+        hello_from_to(bytes, QUO_PROTOCOL_VERSION, QUO_PROTOCOL_OLDEST - 1, CLUSTER));
+    TURN_UNTIL(bed, has_ended(&old));
+    close(old.fd);
+    assert_true(was_told(&old, QUO_TOO_OLD));
+    assert_int_equal(node->ups, 1);
+    assert_int_equal(quo_acceptor_refused_protocol(node->acceptor), QUO_PROTOCOL_OLDEST - 1);
+}
+
 TEST(who_is_of_an_older_release_is_told_apart)
 {
     struct bed *bed = *state;
@@ -883,15 +898,20 @@ TEST(who_is_of_an_older_release_is_told_apart)
     assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_NEWEST);
     struct stranger first = meet(node->port), second = meet(node->port);
     say(bed, &second, bytes,
-        hello_from_to(bytes, QUO_PROTOCOL_VERSION, QUO_PROTOCOL_NOTES, CLUSTER));
+        hello_from_to(bytes, QUO_PROTOCOL_VERSION, QUO_PROTOCOL_OLDEST + 1, CLUSTER));
     TURN_UNTIL(bed, node->ups == 2);
-    assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_NOTES);
+    assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_OLDEST + 1);
     say(bed, &first, bytes, hello_frame(bytes, QUO_PROTOCOL_VERSION, CLUSTER));
     TURN_UNTIL(bed, node->ups == 3);
-    assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_VERSION);
+    assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_OLDEST);
+    uint8_t *body; /* It would close the link on a frame with a large intent. */
+    const uint64_t peer = node->last_peer;
+    assert_int_equal(transport->ops->reserve(transport, peer, QUO_RECORD_MAX, &body),
+                     QUO_UNAVAILABLE);
+    assert_true(quo_acceptor_knows(transport, peer, QUO_PROTOCOL_OLDEST));
     close(first.fd);
     TURN_UNTIL(bed, node->downs == 1);
-    assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_NOTES);
+    assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_OLDEST + 1);
     close(second.fd);
     TURN_UNTIL(bed, node->downs == 2);
     assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_NEWEST);
@@ -1022,7 +1042,7 @@ TEST_WITH(a_node_that_falls_silent_is_given_up, set_up_nodes, tear_down)
     TURN_UNTIL(bed, (silent.fd = accept(listener, NULL, NULL)) >= 0);
     close(listener);
     uint8_t bytes[512];
-    const struct quo_msg_hello hello = {1, 1, CLUSTER, REPLICA, 1};
+    const struct quo_msg_hello hello = {1, QUO_PROTOCOL_OLDEST, CLUSTER, REPLICA, 1};
     quo_msg_hello_encode(&hello, bytes + QUO_FRAME_HEADER);
     quo_frame_seal(bytes, QUO_MESSAGE_HELLO, 0, quo_msg_hello_size(&hello));
     say(bed, &silent, bytes, QUO_FRAME_HEADER + quo_msg_hello_size(&hello));
@@ -1148,7 +1168,7 @@ static bool is_let_in(struct bed *bed, uint64_t replica)
     uint8_t hello[512];
     say(bed, &late, hello,
         put_hello(hello, (struct quo_msg_hello){.version_min = QUO_PROTOCOL_VERSION,
-                                                .version_max = QUO_PROTOCOL_VERSION,
+                                                .version_max = QUO_PROTOCOL_OLDEST,
                                                 .cluster = CLUSTER,
                                                 .replica = replica}));
     TURN_UNTIL(bed, has_ended(&late) || bed->nodes[0].ups > ups);

@@ -79,35 +79,3 @@ TEST(after_a_move_none_is_taken_and_the_oldest_is_remembered)
     h.entry = entry_of(1, SELF, SECOND, THIRD);
     await_reply(defer_addition(SECOND, 3, 0), QUO_WRONG_EPOCH);
 }
-
-TEST(what_an_older_release_would_misread_is_only_copied_or_deleted)
-{
-    const struct {
-        enum quo_collection collection;
-        uint32_t suffix, named_version, protocol;
-    } cases[] = {
-        {QUO_COLLECTION_COUNTER, QUO_DEFERRED_KEY_SUFFIX, 0, QUO_PROTOCOL_DEFERRED},
-        {QUO_COLLECTION_COUNTER, QUO_MARK_KEY_SUFFIX, 0, QUO_PROTOCOL_DELETIONS},
-        {QUO_COLLECTION_COUNTER, QUO_SLOT_KEY_SUFFIX, 0, QUO_PROTOCOL_VERSION},
-        {QUO_COLLECTION_SET, QUO_MARK_KEY_SUFFIX, 0, QUO_PROTOCOL_VERSION},
-        {QUO_COLLECTION_TIMELINE, 33, 4, QUO_PROTOCOL_DELETIONS}, /* It is restored. */
-        {QUO_COLLECTION_TIMELINE, 33, 5, QUO_PROTOCOL_VERSION},
-        {QUO_COLLECTION_TIMELINE, 17, 4, QUO_PROTOCOL_VERSION},
-    };
-
-    for (script.protocol = 1; script.protocol <= QUO_PROTOCOL_NEWEST; script.protocol++) {
-        for (size_t i = 0; i < QUO_COUNT(cases); i++) {
-            uint8_t bytes[] = {0, 1, (uint8_t)script.protocol, [35] = QUO_DEFERRED_ADDITION};
-            const uint32_t ns = quo_collection_ns(NS_CRDT, cases[i].collection);
-            const struct quo_slice key = quo_slice(bytes, 3 + cases[i].suffix);
-            struct quo_record record = {.version = version_of(5)};
-
-            quo_put_u64(bytes + 4, ~HLC(cases[i].named_version));
-            await_reply(store_blind(ns, key, 0, record),
-                        script.protocol < cases[i].protocol ? QUO_BAD_KIND : QUO_OK);
-            await_reply(store_blind(ns, key, QUO_STORE_WRITEBACK, record), QUO_OK);
-            record = (struct quo_record){.flags = QUO_RECORD_TOMBSTONE, .version = version_of(6)};
-            await_reply(store_blind(ns, key, 0, record), QUO_OK);
-        }
-    }
-}

@@ -1,5 +1,4 @@
-/* Records with an intent (record.h): who is never shown one, and what a node does about one that
- * stays. */
+/* Records with an intent (record.h): what a node does about one that stays. */
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/intent.h"
 
@@ -7,44 +6,6 @@ static const struct quo_msg_reply *hears(struct harness *h, uint64_t id, enum qu
 {
     settle(h);
     return expect(h, id, status);
-}
-
-static uint32_t somebody_knows_none(struct quo_transport *transport)
-{
-    (void)transport;
-    return QUO_PROTOCOL_NOTES;
-}
-
-static bool knows_none(struct quo_transport *transport, uint64_t peer, uint32_t protocol)
-{
-    (void)transport;
-    (void)peer;
-    return protocol <= QUO_PROTOCOL_NOTES;
-}
-
-TEST(are_not_taken_while_somebody_knows_none)
-{
-    struct harness h;
-    harness_prepare(&h);
-    h.oldest_peer = somebody_knows_none;
-    harness_open(&h);
-    hears(&h, hold_key(&h, "k", 5, true), QUO_BAD_KIND);
-    hears(&h, hold_key(&h, "k", 5, false), QUO_OK);
-    harness_stop(&h);
-}
-
-TEST(are_not_shown_to_who_knows_none)
-{
-    struct harness h;
-    harness_prepare(&h);
-    h.knows = knows_none;
-    harness_open(&h);
-    hears(&h, hold_key(&h, "k", 5, true), QUO_OK);
-    hears(&h, query_of(&h, NS_CAS, "k", 1000), QUO_BUSY);
-    hears(&h, prep_of(&h, NS_CAS, "k", 6, 1000), QUO_BUSY);
-    hears(&h, hold_key(&h, "k", 7, false), QUO_OK);
-    hears(&h, query_of(&h, NS_CAS, "k", 1000), QUO_OK);
-    harness_stop(&h);
 }
 
 static bool first_proxy(struct quo_transport *transport, uint64_t *ret_peer)

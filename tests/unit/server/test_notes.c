@@ -39,26 +39,3 @@ SERVER_TEST(are_nothing_else)
     hears(h, put_value(h, NS_CAS, "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
     hears(h, put_value(h, NOTES(NS_LWW), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
 }
-
-static uint32_t there_is_a_first_release(struct quo_transport *transport)
-{
-    (void)transport;
-    return QUO_PROTOCOL_VERSION;
-}
-
-/* It could not tell whether an Idempotency-Key was used whose operation is noted. */
-TEST(are_not_taken_while_somebody_knows_none)
-{
-    struct harness h;
-    const struct quo_slice value = quo_slice(note, QUO_NOTE_VALUE_SIZE);
-    harness_prepare(&h);
-    h.oldest_peer = there_is_a_first_release;
-    harness_open(&h);
-    hears(&h, put_value(&h, NOTES(NS_CAS), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
-    hears(&h, put_value(&h, NS_MIXED, "n", 5, QUO_STORE_SYNC, value), QUO_OK);
-    /* What somebody has taken before goes to all. */
-    hears(&h, put_value(&h, NOTES(NS_CAS), "n", 5, QUO_STORE_SYNC | QUO_STORE_WRITEBACK, value),
-          QUO_OK);
-    hears(&h, query_of(&h, NOTES(NS_CAS), "n", 100), QUO_OK);
-    harness_stop(&h);
-}

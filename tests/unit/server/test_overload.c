@@ -98,12 +98,6 @@ TEST(a_write_that_has_waited_too_long_is_refused_and_has_no_effect)
     expect_version(&h, query_of(&h, NS_CRDT, "last", 0), QUO_OK, 0, true);
 }
 
-static bool knows_nothing_new(struct quo_transport *transport, uint64_t peer, uint32_t version)
-{
-    (void)transport, (void)peer;
-    return version < QUO_PROTOCOL_CONGESTED;
-}
-
 TEST(a_proxy_is_told_which_namespace_waits_long)
 {
     struct quo_msg_congested warning;
@@ -118,10 +112,6 @@ TEST(a_proxy_is_told_which_namespace_waits_long)
                      QUO_OK);
     assert_int_equal(warning.ns, NS_CRDT);
     assert_true(warning.is_write);
-    h.server->knows = knows_nothing_new;
-    h.mono_us += 50000;
-    settle(&h);
-    assert_int_equal(h.other_count, 1);
 }
 
 TEST(while_the_engine_is_behind_only_the_guaranteed_rate_is_written)

@@ -99,24 +99,6 @@ SERVER_TEST(a_removed_namespace_serves_no_client)
     }
 }
 
-static bool is_earlier_release(struct quo_transport *transport, uint64_t peer, uint32_t protocol)
-{
-    (void)transport, (void)peer;
-    return protocol < QUO_PROTOCOL_REMOVALS;
-}
-
-TEST(a_proxy_that_cannot_mark_its_requests_can_still_settle_a_batch)
-{
-    struct harness h;
-
-    harness_prepare(&h);
-    h.knows = is_earlier_release;
-    harness_open(&h);
-    remove_namespace(&h, NS_CAS);
-    expect_status(&h, prep_of(&h, NS_CAS, "k", 1, 0), QUO_OK);
-    harness_stop(&h);
-}
-
 SERVER_TEST(a_snapshot_does_not_show_a_later_namespace_as_empty)
 {
     struct harness *h = *state;

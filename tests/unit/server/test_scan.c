@@ -485,33 +485,3 @@ TEST(draining_nodes_still_show)
     scan(scan_of(NS_LWW, ""));
     assert_string_equal(shown(), "a:5! ");
 }
-
-static bool knows_no_deferring(struct quo_transport *transport, uint64_t peer, uint32_t protocol)
-{
-    (void)transport, (void)peer;
-    return protocol < QUO_PROTOCOL_DEFERRED;
-}
-
-TEST(an_older_proxy_is_not_shown_a_counter_with_deferred_additions)
-{
-    const uint32_t ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_COUNTER);
-    uint8_t key[QUO_DEFERRED_KEY_MAX], record[128];
-    struct quo_msg_store deferred = {
-        .ns = ns,
-        .kind = QUO_KIND_CRDT,
-        .flags = QUO_STORE_SYNC | QUO_STORE_WRITEBACK,
-        .key = quo_deferred_add_encode_key(quo_slice_of("likes"), &(struct quo_opid){{1}},
-                                           QUO_DEFERRED_ADDITION, key),
-        .record = quo_slice(record, make_record(record, version_of(1), quo_slice_of("v"))),
-    };
-
-    h.server->knows = knows_no_deferring;
-    scan(scan_of(ns, ""));
-    send_store(&h, &deferred);
-    settle(&h);
-    const uint64_t id = send(scan_of(ns, ""));
-    settle(&h);
-    expect(&h, id, QUO_BUSY);
-    h.server->knows = NULL;
-    scan(scan_of(ns, ""));
-}

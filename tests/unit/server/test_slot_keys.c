@@ -80,9 +80,6 @@ TEST(a_full_slot_is_busy_only_while_notes_can_be_made)
     fill_slot(QUO_RING_KEYED_MAX, 0);
     await_reply(add_once(0), QUO_RING_FULL);
     set_link(SECOND, true);
-    script.protocol = QUO_PROTOCOL_DELETIONS - 1;
-    await_reply(add_once(0), QUO_RING_FULL);
-    script.protocol++;
     await_reply(add_once(0), QUO_BUSY);
     run_for_ms(999);
     await_reply(add_once(0), QUO_BUSY);

@@ -36,20 +36,6 @@ static inline int teardown(void **state)
     return 0;
 }
 
-static inline int setup_older(void **state)
-{
-    setup(state);
-    w.has_older_nodes = true;
-    return 0;
-}
-
-/* Clients must get the same answers from convoys and from the older steps. */
-#define TEST_BOTH_WAYS(name)                                                                       \
-    TEST_BODY(name);                                                                               \
-    TEST_CASE(#name "_by_older_steps", name, setup_older, teardown, NULL)                          \
-    TEST_CASE(#name, name, setup, teardown, NULL)                                                  \
-    TEST_BODY(name)
-
 static inline void keep_batch(void *context, const struct quo_atomic_answer *answer)
 {
     assert_ptr_equal(context, &ended);

@@ -25,7 +25,7 @@ static struct job_nodes {
     const char *name; /* Records are planted in this collection, */
     unsigned on;      /* and on the replicas with these bits. */
     uint64_t ttl_ms;
-    uint32_t protocol, trip_ms;
+    uint32_t trip_ms;
     bool hides_values;  /* Listings leave out values, as they do for keys with an intent. */
     const char *marked; /* If asked for hidden writes, the first replica lists only this key. */
     void (*before_trip)(int trip);
@@ -40,8 +40,7 @@ static inline void reset_nodes(void)
     {
         r->keeps_notes = true;
     }
-    nodes = (struct job_nodes){
-        .name = "c", .on = ON_ALL, .protocol = QUO_PROTOCOL_NEWEST, .trip_ms = 10};
+    nodes = (struct job_nodes){.name = "c", .on = ON_ALL, .trip_ms = 10};
 }
 
 static inline void list_one_record_a_page(void)

@@ -54,18 +54,6 @@ static inline void job_check(bool holds, const char *what)
                  got.response.receipt.round_trips, got.response.refusal);
 }
 
-static inline uint32_t oldest_protocol(struct quo_transport *transport)
-{
-    (void)transport;
-    return nodes.protocol;
-}
-
-static inline bool knows_protocol(struct quo_transport *transport, uint64_t node, uint32_t version)
-{
-    (void)node;
-    return version <= oldest_protocol(transport);
-}
-
 static inline enum quo_status reserve_if_up(struct quo_transport *t, uint64_t peer, size_t len,
                                             uint8_t **ret)
 {
@@ -80,8 +68,6 @@ static inline struct quo_service *restart_proxy(void)
     quo_service_free(s->service);
     world_start(&w, 0, trial.fault == LOOP_FULL ? 8 : 1024);
     s->transport.ops = &ops;
-    s->service->oldest_node = oldest_protocol;
-    s->service->node_knows = knows_protocol;
     EACH_REPLICA(r)
     {
         if (r->is_down)

@@ -34,7 +34,6 @@ struct replica {
     bool is_down;                     /* whoever carries frames loses those to it and from it */
     enum quo_status refusal;          /* what it says instead of doing as asked; QUO_OK: none */
     uint32_t passed_max;              /* deleted keys left out of one; 0: any number */
-    bool is_old;                      /* does not know SCAN_LIVE */
     bool keeps_notes;                 /* or it refuses them, like the first release */
     bool is_lying;                    /* answers SCAN with everything it has, asked for or not */
     struct replica_key *keys[REPLICA_KEYS]; /* in order; of some nothing is held */
@@ -391,10 +390,6 @@ static inline struct quo_frame replica_scan(struct replica *r, const struct quo_
     struct quo_msg_scan asked;
     struct quo_msg_scan_live live = {.now_ms = 0};
 
-    if (frame->type == QUO_MESSAGE_SCAN_LIVE && r->is_old) {
-        const struct quo_msg_reply unknown = {.status = QUO_MALFORMED};
-        return replica_reply(r, frame->id, &unknown);
-    }
     if (frame->type == QUO_MESSAGE_SCAN_LIVE) {
         assert_int_equal(quo_msg_scan_live_decode(frame->body, &live), QUO_OK);
         assert_true(live.now_ms > 0);

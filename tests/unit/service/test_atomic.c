@@ -1,4 +1,5 @@
 /* What an atomic batch answers, line by line, and how the intents that it leaves are settled. */
+#include "proxy/change/intent.h"
 #include "proxy/service/intents/settle.h"
 #include "proxy/service/state.h"
 #include "tests/unit/heap.h"
@@ -6,7 +7,7 @@
 
 AROUND_EACH_TEST(setup, teardown);
 
-TEST_BOTH_WAYS(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
+TEST(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
 {
     add_to_key("a", 10);
     make_batch(QUO_REQUEST_ADD, "cab");
@@ -29,7 +30,7 @@ TEST_BOTH_WAYS(a_repeated_batch_says_so_in_every_line_and_changes_nothing)
     assert_true(answers[ended.line].response.is_consensus);
 }
 
-TEST_BOTH_WAYS(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
+TEST(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
 {
     for (uint8_t line = 0; line < 3; line++) {
         const char key[] = {"cab"[line], '\0'};
@@ -52,7 +53,7 @@ TEST_BOTH_WAYS(a_refusal_names_its_line_also_when_the_key_would_now_allow_it)
     assert_int_equal(WORLD_COUNTED(&w, 0, atomic_refused), 6);
 }
 
-TEST_BOTH_WAYS(a_check_has_no_etag_and_no_operation)
+TEST(a_check_has_no_etag_and_no_operation)
 {
     make_batch(QUO_REQUEST_PUT, "ab");
     lines[0] = world_request(&w, 0, QUO_REQUEST_CHECK, "a", NULL);
@@ -66,7 +67,7 @@ TEST_BOTH_WAYS(a_check_has_no_etag_and_no_operation)
     }
 }
 
-TEST_BOTH_WAYS(a_batch_keeps_its_own_copy_of_the_request)
+TEST(a_batch_keeps_its_own_copy_of_the_request)
 {
     char keys[] = "ab", type[] = "a/b", value[] = "mine";
 
@@ -87,28 +88,24 @@ TEST_BOTH_WAYS(a_batch_keeps_its_own_copy_of_the_request)
     assert_int_equal(WORLD_COUNTED(&w, 0, atomic_looks), 2);
 }
 
-/* The last key decides, and is the only one that gets no intent. */
-TEST(keys_are_ordered_by_namespace_bytes_and_length)
+TEST(of_several_false_lines_the_first_by_namespace_bytes_and_length_counts)
 {
-    static const char *const keys[] = {"b", "ba", "ab", "a"};
+    static const char *const keys[] = {"a", "ba", "b", "ab"};
     struct quo_namespace *later = small_map_add_kind(&w.map, 9, QUO_KIND_CAS, 1000);
 
-    w.has_older_nodes = true;
-    for (uint8_t count = 3; count <= 4; count++) {
-        make_batch(QUO_REQUEST_ADD, count == 3 ? "xyz" : "wxyz");
-        for (uint8_t i = 0; i < count; i++)
+    for (uint8_t count = 2; count <= 4; count++) {
+        make_batch(QUO_REQUEST_ADD, &"wxyz"[4 - count]);
+        for (uint8_t i = 0; i < count; i++) {
             lines[i].key = quo_slice_of(keys[i]);
-        lines[3].ns = later;
-        submit_batch();
-        while (!has_intent("b") || !has_intent("ab") || (count == 4 && !has_intent("ba"))) {
-            assert_true(count == 4 || !has_intent("ba"));
-            world_deliver(&w, 0);
+            lines[i].write.has_max = true;
         }
-        expect_ending(QUO_ATOMIC_WRITTEN);
+        lines[0].ns = later;
+        run_batch(QUO_ATOMIC_REFUSED);
+        assert_int_equal(ended.line, count - 1);
     }
 }
 
-TEST_BOTH_WAYS(a_batch_that_no_node_takes_was_not_applied)
+TEST(a_batch_that_no_node_takes_was_not_applied)
 {
     set_refusal(QUO_DISK_FULL);
     make_batch(QUO_REQUEST_ADD, "ba");
@@ -123,7 +120,7 @@ TEST_BOTH_WAYS(a_batch_that_no_node_takes_was_not_applied)
     assert_int_equal(WORLD_COUNTED(&w, 0, atomic_failed), 2);
 }
 
-TEST_BOTH_WAYS(an_intent_without_an_answer_applies_nothing)
+TEST(an_intent_without_an_answer_applies_nothing)
 {
     make_batch(QUO_REQUEST_ADD, "ab");
     submit_batch();
@@ -135,36 +132,8 @@ TEST_BOTH_WAYS(an_intent_without_an_answer_applies_nothing)
     assert_int_equal(answers[0].response.outcome, QUO_NOT_APPLIED);
 }
 
-TEST(a_batch_that_is_decided_and_not_carried_out_in_time_is_applied)
+TEST(a_read_whose_keys_change_joins_a_convoy)
 {
-    w.has_older_nodes = true;
-    make_batch(QUO_REQUEST_ADD, "ab");
-    submit_batch();
-    while (quo_version_is_none(world_key(&w, 2, 0, "b")->held.version))
-        world_deliver(&w, 0);
-    set_refusal(QUO_DISK_FULL);
-    expect_ending(QUO_ATOMIC_LATE);
-    assert_int_equal(answers[ended.line].response.verdict, QUO_VERDICT_TIMEOUT);
-    assert_int_equal(answers[ended.line].response.outcome, QUO_APPLIED);
-    assert_int_equal(answers[1].response.since, QUO_SINCE_EVER);
-
-    /* A read does not show half of it, and finishes it once it has waited long enough. */
-    set_refusal(QUO_OK);
-    make_batch(QUO_REQUEST_GET, "ab");
-    request.timeout_ms = QUO_HELD_PATIENCE_MS / 2;
-    run_batch(QUO_ATOMIC_LATE);
-    assert_true(WORLD_COUNTED(&w, 0, atomic_looks) <= request.timeout_ms + 1);
-    assert_true(has_intent("a"));
-    request.timeout_ms = TIMEOUT_MS;
-    run_batch(QUO_ATOMIC_WRITTEN);
-    world_expect_value(&answers[0], "1");
-    assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
-    assert_int_equal(w.services[0].service->settles.count, 0);
-}
-
-TEST(a_read_looks_again_until_nothing_has_changed)
-{
-    w.has_older_nodes = true;
     add_to_key("a", 1);
     make_batch(QUO_REQUEST_GET, "ab");
     submit_batch();
@@ -175,7 +144,7 @@ TEST(a_read_looks_again_until_nothing_has_changed)
     world_run_but(&w, QUO_MESSAGE_QUERY);
     expect_ending(QUO_ATOMIC_WRITTEN);
     world_expect_value(&answers[0], "newer");
-    assert_int_equal(WORLD_COUNTED(&w, 0, atomic_looks), 3);
+    assert_int_equal(WORLD_COUNTED(&w, 0, convoys), 1);
 }
 
 TEST(a_batch_whose_client_has_left_ends_without_an_answer)
@@ -191,7 +160,7 @@ TEST(a_batch_whose_client_has_left_ends_without_an_answer)
     assert_int_equal(add_to_key("a", 0), 1);
 }
 
-TEST_BOTH_WAYS(a_proxy_without_room_refuses)
+TEST(a_proxy_without_room_refuses)
 {
     struct quo_service *service = w.services[0].service;
 
@@ -232,7 +201,7 @@ static enum quo_atomic_ending run_with_failure(uint64_t nth)
     return ended.ending;
 }
 
-TEST_BOTH_WAYS(every_allocation_may_fail)
+TEST(every_allocation_may_fail)
 {
     int64_t sum = 0;
 
@@ -254,24 +223,6 @@ TEST_BOTH_WAYS(every_allocation_may_fail)
     assert_int_equal(ended.ending, QUO_ATOMIC_WRITTEN);
 }
 
-TEST(a_batch_that_gets_no_turn_times_out_and_blocks_nobody)
-{
-    struct quo_atomic_turns *turns = &w.services[0].service->turns;
-
-    w.has_older_nodes = true;
-    make_batch(QUO_REQUEST_ADD, "ab");
-    submit_batch();
-    quo_job_abandon(job);
-    make_batch(QUO_REQUEST_ADD, "ac");
-    request.timeout_ms = 10;
-    submit_batch();
-    world_wait(&w, 10);
-    expect_ending(QUO_ATOMIC_UNDONE);
-    assert_int_equal(answers[ended.line].response.verdict, QUO_VERDICT_TIMEOUT);
-    assert_null(turns->first);
-    assert_int_equal(w.services[0].service->jobs.count, 0);
-}
-
 static void restart_proxy(void)
 {
     quo_service_free(w.services[0].service);
@@ -282,16 +233,47 @@ static void restart_proxy(void)
     world_start(&w, 0, 0);
 }
 
-/* The batch takes the older steps. Its proxy dies when all keys but the last have their intents. */
+/* Leaves what the proxy of an older release did when it died: all keys but the last have the intent
+ * of a single batch, which adds 1 to each [X21]. */
 static void abandon_intents(const char *keys)
 {
-    w.has_older_nodes = true;
+    uint8_t encoded[256], bytes[512];
+
     make_batch(QUO_REQUEST_ADD, keys);
-    submit_batch();
-    for (int i = 0; i < WORLD_REPLICAS; i++)
-        while (replica_records(&w.replicas[i]) < request.count - 1)
-            world_deliver(&w, 0);
-    restart_proxy();
+    const struct quo_intent intent = {.opid = request.opid,
+                                      .attempt = {{QUO_ATTEMPT_HEEDS_CUTOFF, 1}},
+                                      .digest = request.digest,
+                                      .ns = lines[0].ns->id,
+                                      .key = lines[request.count - 1].key,
+                                      .result = 1,
+                                      .next = {.flags = QUO_RECORD_BLIND,
+                                               .version = {w.wall_ms << 16, 1},
+                                               .value = quo_slice_of("1")}};
+    const struct quo_record held = {.flags = QUO_RECORD_TOMBSTONE | QUO_RECORD_INTENT,
+                                    .version = intent.next.version,
+                                    .intent = quo_slice(encoded, quo_intent_size(&intent))};
+    const struct replica_request accept = {.op = QUO_OP_ACC,
+                                           .ns = intent.ns,
+                                           .version = held.version,
+                                           .record = quo_slice(bytes, quo_record_size(&held))};
+    quo_intent_encode(&intent, encoded);
+    quo_record_encode(&held, bytes);
+    for (struct replica *r = w.replicas; r < w.replicas + WORLD_REPLICAS; r++)
+        for (uint8_t i = 0; i + 1 < request.count; i++)
+            replica_apply(r, replica_key(r, intent.ns, lines[i].key), &accept);
+    world_skip(&w, 1);
+}
+
+TEST(a_batch_that_an_older_release_began_counts_once_on_any_loop)
+{
+    teardown(state);
+    init_batch_world(1, 2);
+    abandon_intents("abcdz");
+    for (int i = 0; i < 2; i++)
+        run_batch(QUO_ATOMIC_WRITTEN);
+    assert_true(w.sent[QUO_MESSAGE_FORWARD_PART] > 0);
+    for (const char *key = "abcdz"; *key != '\0'; key++)
+        assert_int_equal(add_to_key((char[]){*key, '\0'}, 0), 1);
 }
 
 static uint32_t want_settled(const char *key, bool is_later)
@@ -362,17 +344,7 @@ TEST(a_write_settles_an_intent_only_after_it_has_waited_for_it)
     assert_int_equal(single.response.verdict, QUO_VERDICT_WRITTEN);
 }
 
-TEST(a_key_that_was_used_for_another_batch_takes_over_none_of_its_intents)
-{
-    abandon_intents("az");
-    request.digest += 0x100;
-    run_batch(QUO_ATOMIC_UNDONE);
-    assert_int_equal(answers[ended.line].response.change.code, QUO_CHANGE_KEY_REUSED);
-    assert_true(answers[ended.line].response.is_consensus);
-    assert_int_equal(add_to_key("z", 0), 0);
-}
-
-TEST_BOTH_WAYS(each_line_tells_its_etag_and_how_long_its_value_lives)
+TEST(each_line_tells_its_etag_and_how_long_its_value_lives)
 {
     const struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "a", NULL);
 
@@ -393,7 +365,7 @@ TEST_BOTH_WAYS(each_line_tells_its_etag_and_how_long_its_value_lives)
     assert_true(answers[1].response.is_consensus && answers[1].value_len == 0);
 }
 
-TEST_BOTH_WAYS(at_a_quota_a_batch_is_only_replayed)
+TEST(at_a_quota_a_batch_is_only_replayed)
 {
     make_batch(QUO_REQUEST_ADD, "ab");
     for (int i = 0; i < 3; i++) {
@@ -472,15 +444,15 @@ TEST(a_lone_batch_waits_for_its_late_key)
     assert_int_equal(answers[0].response.receipt.round_trips, 2);
 }
 
-TEST(after_a_refusal_convoys_are_not_tried_for_five_seconds)
+TEST(a_batch_whose_intent_nodes_refuse_in_an_upgrade_goes_through_afterwards)
 {
-    for (int i = 0; i < 3; i++) {
-        w.refuses_convoys = i == 0;
-        make_batch(QUO_REQUEST_ADD, "ab");
-        run_batch(QUO_ATOMIC_WRITTEN);
-        assert_int_equal(WORLD_COUNTED(&w, 0, convoys), i == 2);
-        world_wait(&w, 2500);
-    }
+    w.refuses_intents = true;
+    make_batch(QUO_REQUEST_ADD, "ab");
+    run_batch(QUO_ATOMIC_UNDONE);
+    assert_int_equal(answers[ended.line].response.refusal, QUO_UNSUPPORTED);
+    w.refuses_intents = false;
+    run_batch(QUO_ATOMIC_WRITTEN);
+    assert_int_equal(add_to_key("a", 0), 1);
 }
 
 TEST(the_intents_of_dead_convoys_each_follow_their_own_decision)

@@ -134,21 +134,17 @@ TEST(a_batch_comes_back_when_its_proposer_goes_down_and_is_no_repeat_then)
 {
     const struct quo_transport *seats = &w.services[proposer].seats;
 
-    for (int is_older = 0; is_older < 2; is_older++) {
-        seats->events->on_up(seats->receiver, FIRST_PROXY_SEAT);
-        make_contended_batch();
-        submit_batch();
-        world_run_but(&w, QUO_MESSAGE_FORWARDED_BATCH);
-        world_lose(&w, QUO_MESSAGE_FORWARDED_BATCH);
-        w.has_older_nodes = is_older;
-        seats->events->on_down(seats->receiver, OTHER_LOOP_SEAT);
-        assert_int_equal(w.count, 0);
-        seats->events->on_down(seats->receiver, FIRST_PROXY_SEAT);
-        assert_int_not_equal(w.count, 0);
-        expect_ending(QUO_ATOMIC_WRITTEN);
-        assert_int_equal(answers[0].response.change.counter, 1 + is_older);
-        assert_false(answers[0].response.change.replayed);
-    }
+    make_contended_batch();
+    submit_batch();
+    world_run_but(&w, QUO_MESSAGE_FORWARDED_BATCH);
+    world_lose(&w, QUO_MESSAGE_FORWARDED_BATCH);
+    seats->events->on_down(seats->receiver, OTHER_LOOP_SEAT);
+    assert_int_equal(w.count, 0);
+    seats->events->on_down(seats->receiver, FIRST_PROXY_SEAT);
+    assert_int_not_equal(w.count, 0);
+    expect_ending(QUO_ATOMIC_WRITTEN);
+    assert_int_equal(answers[0].response.change.counter, 1);
+    assert_false(answers[0].response.change.replayed);
 }
 
 TEST(a_silent_loop_of_the_same_proxy_is_waited_for_until_the_deadline)
@@ -277,4 +273,28 @@ TEST(convoys_do_not_go_to_a_proxy_that_is_down)
     assert_int_equal(quo_proposer_seat_for_convoys(s->service, QUO_RIVAL_PROXY), FIRST_PROXY_SEAT);
     s->seats.events->on_down(s->seats.receiver, FIRST_PROXY_SEAT);
     assert_int_equal(quo_proposer_seat_for_convoys(s->service, QUO_RIVAL_PROXY), UINT32_MAX);
+}
+
+/* The same message is accepted from the proxy's other loop. */
+TEST(a_single_step_from_another_proxy_is_refused)
+{
+    const struct quo_part drop = {.type = QUO_PART_DROP};
+    struct quo_request step = world_request(&w, 0, QUO_REQUEST_RESOLVE, "a", NULL);
+    struct quo_msg_forwarded answer;
+
+    step.write = (struct quo_write){.has_opid = true, .since = w.wall_ms << 16, .part = &drop};
+    quo_opid_make_atomic(&step.write.opid);
+    for (int loop = 0; loop < 2; loop++)
+        world_submit(&w, SECOND_PROXY + loop, &step, &answers[loop]);
+    const struct world_frame *sent = &w.frames[world_find(&w, QUO_MESSAGE_FORWARD_PART)];
+    const struct quo_frame copy = {sent->type, sent->id, quo_slice(sent->body, sent->len)};
+    quo_handed_on_frame(w.services[sent->to].service, FIRST_PROXY_SEAT, &copy);
+    const struct world_frame *refusal = &w.frames[world_find(&w, QUO_MESSAGE_FORWARDED)];
+    assert_int_equal(quo_msg_forwarded_decode(quo_slice(refusal->body, refusal->len), &answer),
+                     QUO_OK);
+    assert_int_equal(answer.status, QUO_MALFORMED);
+    world_lose(&w, QUO_MESSAGE_FORWARDED);
+    world_run(&w);
+    for (int loop = 0; loop < 2; loop++)
+        assert_int_equal(answers[loop].response.verdict, QUO_VERDICT_WRITTEN);
 }

@@ -198,9 +198,6 @@ TEST(the_owner_is_asked_again_if_the_addition_cannot_wait)
     EXPECT("failed", 2, DEFER, .op = 1, .first = &silent, .has_other_digest = true);
     job_run(CALL(DEFER, .op = 2, .first = &silent, .only_replays = true));
     assert_int_equal(w.sent[QUO_MESSAGE_SLOT] + w.sent[QUO_MESSAGE_SLOT_UNTIL], 1);
-    nodes.protocol = QUO_PROTOCOL_DEFERRED - 1;
-    EXPECT("", 4, DEFER, .op = 1, .first = &silent);
-    EXPECT("replayed", 4, DEFER, .op = 1, .first = &unreachable);
     reset_nodes();
     PLANT_SLOT(owner_of(1), 1, .added = INT64_MAX);
     EXPECT("failed", 3, DEFER, .op = 1, .first = &unreachable);
@@ -221,7 +218,6 @@ static void break_owner_after_lookup(int trip)
 
 TEST(only_so_many_neighbours_wait)
 {
-    nodes.protocol = 0; /* The release of a node that never connected is no obstacle. */
     for (int op = 1; op < (int)QUO_DEFERRED_NEIGHBOURS_MAX; op++)
         plant_deferred(op, QUO_DEFERRED_ADDITION, 1, 1);
     plant_deferred(DISTANT, QUO_DEFERRED_ADDITION, 1, 1);

@@ -168,11 +168,3 @@ TEST(with_a_period_every_replica_raises_its_slot_first)
     EXPECT("failed", 0, CLEAR, .of = COUNTER, .not_before = 50);
     assert_int_equal(got.response.outcome, QUO_NOT_APPLIED);
 }
-
-TEST(only_counters_are_refused_while_an_older_release_is_connected)
-{
-    nodes.protocol = QUO_PROTOCOL_DELETIONS - 1;
-    EXPECT("0", 1, CLEAR, .of = SET);
-    EXPECT("failed", 0, CLEAR, .of = COUNTER);
-    assert_int_equal(got.response.refusal, QUO_BAD_KIND);
-}

@@ -90,15 +90,11 @@ TEST(nothing_is_made_up)
 TEST(a_part_arrives_whole)
 {
     const struct quo_part part = {
-        .type = QUO_PART_DECIDE,
-        .attempt = {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}},
+        .type = QUO_PART_DROP,
         .set = {1, 2},
         .decided = {3, 4},
         .from = 5,
-        .ns = 6,
-        .key = quo_slice_of("bob"),
         .code = QUO_CHANGE_FENCED,
-        .line = 16,
     };
     struct quo_msg_forward_part sent = quo_forward_encode_batch_step(&part), received;
     uint8_t body[512];
@@ -111,12 +107,9 @@ TEST(a_part_arrives_whole)
         QUO_OK);
     const struct quo_part arrived = quo_forward_decode_batch_step(&received);
     assert_int_equal(arrived.type, part.type);
-    assert_true(quo_opid_equal(&arrived.attempt, &part.attempt));
     assert_true(quo_version_equal(arrived.set, part.set));
     assert_true(quo_version_equal(arrived.decided, part.decided));
-    assert_true(arrived.from == part.from && arrived.ns == part.ns);
-    assert_true(quo_slice_equal(arrived.key, part.key));
+    assert_true(arrived.from == part.from);
     assert_int_equal(arrived.code, part.code);
-    assert_int_equal(arrived.line, part.line);
     assert_true(quo_slice_equal(received.forward, sent.forward));
 }

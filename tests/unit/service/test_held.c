@@ -1,6 +1,8 @@
 /* A key that a write of several keys holds: other writes begin when it is released, or when nobody
  * releases it. */
+#include "proxy/change/intent.h"
 #include "proxy/service/atomic/atomic.h"
+#include "proxy/service/intents/decided.h"
 #include "tests/unit/service/world.h"
 
 static struct world w;
@@ -25,19 +27,19 @@ static int teardown(void **state)
 AROUND_EACH_TEST(setup, teardown);
 
 /* Runs a step of a transfer on the key k. */
-static void run_step(enum quo_request_type type, enum quo_part_type part_type)
+static void run_step(enum quo_part_type type)
 {
-    const struct quo_part part = {
-        .type = part_type, .attempt = {{1}}, .ns = deciding->id, .key = quo_slice_of("z")};
-    struct quo_request step = world_request(&w, 0, type, "k", NULL);
+    struct quo_intent intent = {.is_convoy = true,
+                                .ns = deciding->id,
+                                .key = quo_slice_of("z"),
+                                .from = w.wall_ms << 16,
+                                .begun_ms = w.wall_ms};
+    const struct quo_part part = {.type = type, .intent = &intent};
     struct kept_answer answer;
 
-    step.write.has_opid = true;
-    step.write.opid = quo_opid_of_key(quo_slice_of("transfer"));
-    quo_opid_make_atomic(&step.write.opid);
-    step.write.digest = 0x100;
-    step.write.since = w.wall_ms << 16;
-    step.write.part = &part;
+    quo_opid_make_atomic(&intent.opid);
+    const struct quo_request step =
+        quo_convoy_make_step_request(&w.map.namespaces[0], quo_slice_of("k"), &intent.opid, &part);
     world_do(&w, 0, &step, &answer);
     assert_int_equal(answer.response.verdict, QUO_VERDICT_WRITTEN);
 }
@@ -51,14 +53,14 @@ TEST(a_write_begins_when_the_key_is_released)
 {
     const struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
-    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    run_step(QUO_PART_CONVOY_HOLD);
     const uint32_t sent = frames_sent();
     world_submit(&w, 0, &put, &answers[0]);
     world_submit(&w, 0, &put, &answers[1]);
     world_pass(&w, 100);
     assert_int_equal(frames_sent(), sent);
     assert_int_equal(answers[0].calls, 0);
-    run_step(QUO_REQUEST_RESOLVE, QUO_PART_DROP);
+    run_step(QUO_PART_CONVOY_CARRY);
     world_run(&w);
     assert_int_equal(answers[0].response.verdict, QUO_VERDICT_WRITTEN);
     assert_int_equal(answers[1].response.verdict, QUO_VERDICT_WRITTEN);
@@ -70,7 +72,7 @@ TEST(writes_look_for_themselves_if_nobody_releases_it)
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     put.consistency.timeout_ms = 100;
-    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    run_step(QUO_PART_CONVOY_HOLD);
     const uint32_t sent = frames_sent();
     for (int i = 0; i < 10; i++) {
         world_submit(&w, 0, &put, &answers[i]);
@@ -85,14 +87,14 @@ TEST(a_write_that_gives_up_holds_up_nobody)
 {
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
-    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    run_step(QUO_PART_CONVOY_HOLD);
     put.consistency.timeout_ms = 20;
     world_submit(&w, 0, &put, &answers[0]);
     put.consistency.timeout_ms = 5000;
     world_submit(&w, 0, &put, &answers[1]);
     world_pass(&w, 50);
     assert_int_equal(answers[0].response.verdict, QUO_VERDICT_TIMEOUT);
-    run_step(QUO_REQUEST_RESOLVE, QUO_PART_DROP);
+    run_step(QUO_PART_CONVOY_CARRY);
     world_run(&w);
     assert_int_equal(answers[1].response.verdict, QUO_VERDICT_WRITTEN);
 }
@@ -113,7 +115,7 @@ static void teach_slow_phases(void)
 /* However patient a slow time has made the proxy. */
 TEST(a_release_that_failed_is_tried_again_when_nodes_ask_again)
 {
-    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    run_step(QUO_PART_CONVOY_HOLD);
     teach_slow_phases();
     world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
     world_run(&w);
@@ -130,7 +132,7 @@ TEST(a_release_that_failed_is_tried_again_when_nodes_ask_again)
 
 TEST(a_key_is_released_while_nodes_refuse_intents)
 {
-    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    run_step(QUO_PART_CONVOY_HOLD);
     w.refuses_intents = true;
     world_pass(&w, QUO_INTENT_ASK_MS);
     world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
@@ -145,7 +147,7 @@ TEST(a_removed_namespace_still_decides_its_batches)
 
     deciding = small_map_add_kind(&w.map, 4, QUO_KIND_CAS, 1000);
     const struct quo_request put = world_request(&w, 3, QUO_REQUEST_PUT, "z", "one");
-    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    run_step(QUO_PART_CONVOY_HOLD);
     quo_namespace_remove(deciding);
     world_do(&w, 0, &put, &answers[0]);
     assert_int_equal(answers[0].response.refusal, QUO_REMOVED);

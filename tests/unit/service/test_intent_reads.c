@@ -1,4 +1,4 @@
-/* Reads that meet an intent, and look for its decision in a ring or a note [X10, X13, X26, I5]. */
+/* Reads that meet an intent, and look for its decision in a ring or a note [X10, X13, X22, I5]. */
 #include "proxy/change/intent.h"
 #include "proxy/service/reads/note_lookup.h"
 #include "quorate/note.h"
@@ -215,7 +215,7 @@ TEST(a_note_looks_as_if_the_record_still_had_its_entry)
         int entries; /* -1 if the lookup fails. */
     } cases[] = {{QUO_VERDICT_FOUND, QUO_OK, 1},
                  {QUO_VERDICT_ABSENT, QUO_OK, 2},
-                 {QUO_VERDICT_REFUSED, QUO_BAD_KIND, 0},
+                 {QUO_VERDICT_REFUSED, QUO_BAD_KIND, -1},
                  {QUO_VERDICT_REFUSED, QUO_BUSY, -1},
                  {QUO_VERDICT_TIMEOUT, QUO_BAD_KIND, -1}};
     uint8_t ring[2 * QUO_RING_ENTRY_SIZE] = {0}, key[QUO_NOTE_KEY_SIZE] = {0};

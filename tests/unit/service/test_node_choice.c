@@ -93,28 +93,23 @@ TEST(readiness_counts_the_widest_namespace_unless_it_is_hidden)
     assert_true(quo_service_ready(f.service, &shortage));
 }
 
-static bool all_but_first_know(struct quo_transport *transport, uint64_t node, uint32_t version)
-{
-    (void)transport;
-    return node > 0 || version < QUO_PROTOCOL_QUOTAS;
-}
-
 static void count_asked(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     (void)answers;
     *(uint32_t *)context = count;
 }
 
-TEST(usage_is_asked_of_the_reachable_nodes_that_know_it)
+TEST(usage_is_asked_of_the_reachable_nodes)
 {
-    f.service->node_knows = all_but_first_know;
+    uint32_t asked = 0;
+
     for (uint32_t left = 4; left-- > 0;) {
-        uint32_t asked = 0;
-        assert_int_equal(quo_usage_ask_nodes(f.service, 10, count_asked, &asked), left > 0);
+        assert_true(quo_usage_ask_nodes(f.service, 10, count_asked, &asked));
         pass_ms(10);
-        assert_int_equal(asked, left);
+        assert_int_equal(asked, left + 1);
         assert_int_equal(COUNTED(node_up[left]), 1);
         f.transport.events->on_down(f.transport.receiver, left);
         assert_int_equal(COUNTED(node_up[left]), 0);
     }
+    assert_false(quo_usage_ask_nodes(f.service, 10, count_asked, &asked));
 }

@@ -149,13 +149,6 @@ TEST(goes_on_past_the_deleted)
     assert_int_equal(result.receipt.round_trips, 2);
     assert_int_equal(w.scans, 4);
     assert_true(result.receipt.stable);
-    /* Nodes that cannot are asked for 4, 8, 16, 32, 64 keys: for more and more. */
-    w.nodes[0].is_old = w.nodes[1].is_old = w.nodes[2].is_old = true;
-    w.scans = 0;
-    scan_do(&w, &request, &result);
-    expect_keys("k97 k98");
-    assert_int_equal(result.receipt.round_trips, 6);
-    assert_in_range(w.scans, 13, 14);
 }
 
 /* Who counts the replicas that have a delete sees those of all pages. */

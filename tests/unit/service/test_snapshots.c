@@ -91,14 +91,12 @@ TEST(each_attempt_has_twice_the_patience_until_attempts_or_time_run_out)
     expect_found(QUO_UNAVAILABLE, 0);
 }
 
-TEST(nodes_that_are_full_or_too_old_get_no_second_attempt)
+TEST(nodes_that_are_full_get_no_second_attempt)
 {
-    for (int is_old = 0; is_old < 2; is_old++) {
-        request_step(QUO_SNAPSHOT_PAUSE, 1000);
-        answer_step("0123", is_old ? QUO_UNSUPPORTED : QUO_TOO_LARGE, nothing);
-        expect_step(QUO_SNAPSHOT_END, "0123");
-        expect_found(is_old ? QUO_UNSUPPORTED : QUO_TOO_LARGE, 0);
-    }
+    request_step(QUO_SNAPSHOT_PAUSE, 1000);
+    answer_step("0123", QUO_TOO_LARGE, nothing);
+    expect_step(QUO_SNAPSHOT_END, "0123");
+    expect_found(QUO_TOO_LARGE, 0);
 }
 
 TEST(a_listing_is_sorted_and_limited_and_shows_the_shortest_time_left)
@@ -190,8 +188,7 @@ TEST(a_snapshot_is_gone_once_most_nodes_lack_it)
     for (int is_gone = 0; is_gone < 2; is_gone++) {
         read_as_of(1000);
         expect_step(QUO_SNAPSHOT_OPEN, "0123");
-        answer_step("0", QUO_UNSUPPORTED, nothing);
-        answer_step(is_gone ? "12" : "1", QUO_GONE, nothing);
+        answer_step(is_gone ? "012" : "01", QUO_GONE, nothing);
         pass_ms(1000);
         expect_verdict(is_gone ? QUO_VERDICT_REFUSED : QUO_VERDICT_UNAVAILABLE,
                        is_gone ? QUO_GONE : QUO_OK);

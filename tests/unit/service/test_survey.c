@@ -102,7 +102,7 @@ TEST(everybody_is_heard)
     assert_int_equal(heard.calls, 1);
     assert_int_equal(heard.count, 3);
     assert_int_equal(heard.answers[0].node, 2);
-    assert_true(heard.answers[0].is_strange && !heard.answers[0].is_there);
+    assert_false(heard.answers[0].is_there);
     assert_true(heard.answers[1].is_there && heard.answers[2].is_there);
     assert_memory_equal(heard.bodies[1], "zero", 4);
     assert_memory_equal(heard.bodies[2], "three", 5);
@@ -123,7 +123,6 @@ TEST(nobody_is_waited_for_longer_than_said)
     assert_int_equal(heard.calls, 1);
     assert_true(heard.answers[0].is_there);
     assert_false(heard.answers[1].is_there || heard.answers[2].is_there);
-    assert_false(heard.answers[1].is_strange); /* it may be slow */
     tell(0, first.id, QUO_MESSAGE_DEBTS, "late");
     assert_int_equal(heard.calls, 1);
 }

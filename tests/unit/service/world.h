@@ -44,9 +44,7 @@ struct world {
     int accepting; /* the loop of a proxy that others' connections come to */
     struct replica replicas[WORLD_REPLICAS];
     struct world_service services[WORLD_SERVICES];
-    bool refuses_intents;                    /* as nodes do while an older release is connected */
-    bool refuses_convoys;                    /* The same for release 0.2.0. */
-    bool has_older_nodes;                    /* The services know that nodes are of that release. */
+    bool refuses_intents;                    /* Nodes refuse large ones during an upgrade. */
     enum quo_status refuse_seat;             /* what reserve returns for every seat */
     struct quo_audit_options audit;          /* of services that are started from now on */
     struct world_frame frames[WORLD_FRAMES]; /* under way, in the order in which they were sent */
@@ -209,9 +207,8 @@ static inline void world_answer(struct world *w, const struct world_frame *to)
 
     *nacks -= is_nacked;
     replica->refusal = is_nacked ? QUO_NACK : refusal;
-    if ((w->refuses_intents && world_brings_flag(&asked, QUO_RECORD_INTENT)) ||
-        (w->refuses_convoys && world_brings_flag(&asked, QUO_RECORD_CONVOY)))
-        replica->refusal = QUO_BAD_KIND;
+    if (w->refuses_intents && world_brings_flag(&asked, QUO_RECORD_INTENT))
+        replica->refusal = QUO_UNSUPPORTED;
     if (world_is_for_removed(w, &asked))
         replica->refusal = QUO_REMOVED;
     replica->now_ms = w->wall_ms;
@@ -374,13 +371,6 @@ static inline void world_init_map(struct quo_map *map, uint32_t proxies)
         snprintf(map->proxies[i].name, sizeof map->proxies[i].name, "proxy-%u", (unsigned)i);
 }
 
-static inline uint32_t world_oldest_node(struct quo_transport *t)
-{
-    const struct world *w = QUO_CONTAINER_OF(t, struct world_service, transport)->world;
-
-    return w->has_older_nodes ? QUO_PROTOCOL_CONVOYS - 1 : QUO_PROTOCOL_NEWEST;
-}
-
 static inline void world_start(struct world *w, int index, uint32_t ops_max)
 {
     struct world_service *s = &w->services[index];
@@ -393,7 +383,6 @@ static inline void world_start(struct world *w, int index, uint32_t ops_max)
     struct quo_service_options options = {
         .env = &s->env,
         .transport = &s->transport,
-        .oldest_node = world_oldest_node,
         .map = &w->map,
         .ops_max = ops_max,
         .node_clocks = s->clocks,

@@ -12,7 +12,6 @@ static struct quo_line_cursor cursor;
 static char keys[256];          /* the last byte of each key in the last answer */
 static struct quo_version last; /* the version of its last line with a key */
 static uint8_t end_flags;       /* the flags of the line that ends it */
-static bool is_proxy_old;
 
 static void send_question(void)
 {
@@ -621,12 +620,6 @@ TEST(the_end_of_the_list_is_remembered_for_each_recent_second)
         assert_int_equal(quo_changes_find_line_at(h.server, start_us + i * 1000000), i > 2 ? i : 0);
 }
 
-static bool knows_protocol(struct quo_transport *transport, uint64_t peer, uint32_t version)
-{
-    (void)transport, (void)peer;
-    return !is_proxy_old || version < QUO_PROTOCOL_WITNESSES;
-}
-
 static void fetch_key(uint8_t letter, uint64_t version)
 {
     const uint8_t key[] = {0, (uint8_t)h.partition, 0, 0, 0, NS_LWW, letter};
@@ -642,8 +635,6 @@ static void fetch_key(uint8_t letter, uint64_t version)
 static void begin_fill(void)
 {
     h.mesh = harness_empty_mesh();
-    h.knows = knows_protocol;
-    is_proxy_old = false;
     h.map->plan.id = h.map->node_count = h.map->nodes[0].port = 1;
     h.map->nodes[0].replica = 'X';
     adopt_entry(entry_of(3, 'X', 'Y', 'Z'));
@@ -671,9 +662,6 @@ TEST(a_fill_that_equals_no_old_replica_names_each_despite_a_restart_and_a_full_d
     }
     restart_node();
     assert_true(quo_fills_close(h.server, h.partition, 0));
-    is_proxy_old = true;
-    assert_int_equal(ask_changes(), QUO_TOO_OLD);
-    is_proxy_old = false;
     adopt_entry(entry_of(5, 'X', 'Y', SELF));
     expect_keys("XYZ", false);
 }

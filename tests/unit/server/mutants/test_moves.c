@@ -402,31 +402,21 @@ TEST(a_replica_whose_clock_is_ahead_makes_notes_once_it_is_not)
     cluster_stop(&c);
 }
 
-static bool is_not_second(struct quo_transport *mesh, uint64_t peer, uint32_t version)
+TEST(after_a_move_keys_become_notes_although_a_replica_is_cut_off)
 {
-    (void)mesh;
-    return peer != 1 || version < QUO_PROTOCOL_MOVED_NOTES;
-}
-
-/* The older one would get the slot without its keys from a proxy, and count a repetition. */
-TEST(after_a_move_keys_stay_in_the_slot_while_an_older_replica_is_cut_off)
-{
+    const uint64_t former[] = {SELF, SECOND, THIRD};
     struct cluster c;
-    for (int is_older = 0; is_older <= 1; is_older++) {
-        start_with_counter(&c, 11);
-        move(&c);
-        links_set(&c, true);
-        cluster_run(&c, 2 * MINUTE_US);
-        c.nodes[0].server->mesh_knows = is_older ? is_not_second : NULL;
-        link_set(&c, 0, 1, false);
-        link_set(&c, 1, 0, false);
-        const uint64_t former[] = {SELF, SECOND, THIRD};
-        for (uint32_t count = 0; count <= QUO_RING_KEYED_MAX && last_status == QUO_OK;)
-            if (quo_slot_choose(++key_hash, former, 3) == SELF)
-                count += add_at(&c, 0) == QUO_OK;
-        assert_int_equal(last_status, is_older ? QUO_RING_FULL : QUO_OK);
-        cluster_stop(&c);
-    }
+    start_with_counter(&c, 11);
+    move(&c);
+    links_set(&c, true);
+    cluster_run(&c, 2 * MINUTE_US);
+    link_set(&c, 0, 1, false);
+    link_set(&c, 1, 0, false);
+    for (uint32_t count = 0; count <= QUO_RING_KEYED_MAX && last_status == QUO_OK;)
+        if (quo_slot_choose(++key_hash, former, 3) == SELF)
+            count += add_at(&c, 0) == QUO_OK;
+    assert_int_equal(last_status, QUO_OK);
+    cluster_stop(&c);
 }
 
 /* The client does not have to wait for the next comparison that is due, be it within a minute. */

@@ -702,40 +702,6 @@ TEST(a_malformed_batch_is_not_taken)
 
 /* ---- older releases ---- */
 
-TEST(batches_take_the_older_steps_while_nodes_refuse_convoys)
-{
-    w.refuses_convoys = true;
-    for (int i = 0; i < 3; i++)
-        pay_keys(0, i, "ab");
-    for (int i = 0; i < 3; i++)
-        assert_int_equal(await_batch(i), QUO_ATOMIC_WRITTEN);
-    assert_int_equal(WORLD_COUNTED(&w, 0, convoys), 0);
-    w.refuses_convoys = false;
-    world_skip(&w, 5000);
-    assert_true(remembers_first_batch());
-    assert_int_equal(WORLD_COUNTED(&w, 0, convoys), 1);
-}
-
-/* At whichever frame its proxy dies, and whichever way the request is then repeated. */
-TEST(a_batch_that_was_begun_one_way_is_finished_the_other_way)
-{
-    for (int turn = 0; turn < 2 * 50; turn++) {
-        begin_world(1, 1, QUO_MUTANT_NONE);
-        w.has_older_nodes = turn % 2 == 0;
-        pay_keys(0, 0, "abc");
-        for (int i = 0; i < turn / 2 && w.count > 0; i++)
-            world_deliver(&w, 0);
-        kill_service(0);
-        world_skip(&w, 1);
-        w.has_older_nodes = !w.has_older_nodes;
-        pay_keys(0, 0, "abc");
-        assert_int_equal(await_batch(0), QUO_ATOMIC_WRITTEN);
-        for (int i = 0; i < 3; i++)
-            assert_int_equal(batches[0].results[i].counter, 1);
-        assert_int_equal(balance_of("a") + balance_of("b") + balance_of("c"), 3);
-    }
-}
-
 /* ---- costs ---- */
 
 static bool has_spare_promise(const char *key)

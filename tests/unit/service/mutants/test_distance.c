@@ -118,25 +118,17 @@ TEST(a_local_replica_that_reads_avoid_still_starts_it)
     assert_int_equal(w.sent[QUO_MESSAGE_EARLY_ACC], 2);
 }
 
-static bool knows_nothing_new(struct quo_transport *transport, uint64_t node, uint32_t version)
+TEST(fallbacks_false_conditions_and_level_all_get_none)
 {
-    (void)transport;
-    (void)node;
-    return version < QUO_PROTOCOL_EARLY;
-}
+    struct quo_request put[3];
 
-TEST(older_nodes_fallbacks_false_conditions_and_level_all_get_none)
-{
-    struct quo_request put[4];
-
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 3; i++)
         put[i] = world_request(&w, MIXED, QUO_REQUEST_PUT, "k", "v");
     put[0].consistency.fallback = QUO_LEVEL_EVENTUAL;
     put[0].consistency.within_ms = 50;
     put[1].write.condition = QUO_CONDITION_ABSENT;
     put[2].consistency.w = 3;
-    for (int i = 0; i < 4; i++) {
-        w.services[0].service->node_knows = i == 3 ? knows_nothing_new : NULL;
+    for (int i = 0; i < 3; i++) {
         submit_far(&put[i], &answer);
         world_run(&w);
         assert_int_equal(answer.response.verdict,

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 # labels: integration
 """What each release has stored opens whole: the data of three of its nodes, one of them killed, and
-what its proxy answered from them, are in tests/golden, as first_release.tar.xz and so on.
+what its proxy answered from them, are in tests/golden, as data-VERSION.tar.xz. The night also
+upgrades a cluster that is too old for a live upgrade.
 
-To make such a file, with the programs of that release (first_release.py has the commits), whose
+To make such a file, with the programs of that release (releases.py has the commits), whose
 clocks begin in 2024 so that no clock of today is behind them:
 
-    QUORATE_BIN=BUILD tests/integration/test_first_release.py --make ThirdRelease
+    QUORATE_BIN=BUILD tests/integration/test_stored_data.py --make data 0.5.0
 
 Backups in it are written by deploy/quorate of this checkout, which must then be that release's too.
 """
@@ -16,23 +17,24 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import sysconfig
 import tarfile
 import tempfile
 import time
 import unittest
 
+import test_late_repeats
+import test_release
 from client import new_key, target
-from cluster import BIN, ROOT, TIMEOUT_MS, Cluster, wait_until
+from cluster import BIN, FAKETIME, IS_NIGHT, ROOT, TIMEOUT_MS, Cluster, wait_until
 from guarded import ADMIN, ADMIN_IDENTITY
+from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
 from test_access import TOKENS, bearer, identity
+from test_deletes import metric
 from test_hidden_writes import KEY, VALUE, hide_a_write
+from test_status import await_trouble, look
 
 GOLDEN = pathlib.Path(__file__).resolve().parents[1] / "golden"
 NODES = 3
-LIBRARIES = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"
-FAKETIME = {"LD_PRELOAD": f"{LIBRARIES}/faketime/libfaketimeMT.so.1",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
 JSON = {"Content-Type": "application/json"}
 KEYED = {"Idempotency-Key": '"once"'}
@@ -121,10 +123,10 @@ def holds(found, stored):
     return found == stored
 
 
-def cluster_in_the_past(programs):
+def cluster_in_the_past(programs, nodes=NODES):
     # The same distance for all processes, whenever they start.
     environment = {**FAKETIME, "FAKETIME": f"{BEGINNING - int(time.time())}"}
-    return Cluster(nodes=NODES, environment=environment, programs=programs)
+    return Cluster(nodes=nodes, environment=environment, programs=programs)
 
 
 def pack(path, cluster, answers, more_files=()):
@@ -135,8 +137,32 @@ def pack(path, cluster, answers, more_files=()):
             archive.add(cluster.folder / name, name)
 
 
-class FirstRelease(unittest.TestCase):
-    archive = GOLDEN / "first_release.tar.xz"
+def find_archive(name, version):
+    return GOLDEN / f"{name}-{version}.tar.xz"
+
+
+def unpack(archive, cluster):
+    """Gives a cluster that has not started the stored data, and the stored map but for the ports.
+    Returns the stored answers."""
+    for node in cluster.nodes:
+        shutil.rmtree(node.data)
+    with tarfile.open(archive) as files:
+        files.extractall(cluster.folder)
+    document = json.loads((cluster.folder / "map.json").read_text())
+    for node, stored in zip(cluster.nodes, document["nodes"]):
+        stored["port"] = node.port
+    for namespace in document["namespaces"]:
+        namespace["timeout_ms"] = TIMEOUT_MS
+    # The nodes may have stored the map, so one with other ports needs a higher epoch.
+    document["epoch"] += 1
+    (cluster.folder / "map.json").write_text(json.dumps(document))
+    return json.loads((cluster.folder / "answers.json").read_text())
+
+
+class Basics(unittest.TestCase):
+    """Every release has stored what write() makes."""
+
+    name, version = "data", LAST
     more_targets: list[str] = []
 
     @classmethod
@@ -169,25 +195,13 @@ class FirstRelease(unittest.TestCase):
     def write_late(cls, client):
         """Uses the features of a later release while the first node is down."""
 
+    def get_archive(self):
+        return find_archive(self.name, self.version)
+
     def setUp(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-first-"))
-        self.addCleanup(shutil.rmtree, self.folder)
-        with tarfile.open(self.archive) as archive:
-            archive.extractall(self.folder)
-        self.answers = json.loads((self.folder / "answers.json").read_text())
         # The node that was killed waits before it votes, but no request from before is left.
         self.cluster = Cluster(nodes=NODES, node_settings="vote_wait_ms = 1000;")
-        self.take_over(json.loads((self.folder / "map.json").read_text()))
-
-    def take_over(self, document):
-        """Gives the cluster the stored map, but for the ports, and the stored data."""
-        for node, stored in zip(self.cluster.nodes, document["nodes"]):
-            shutil.rmtree(node.data)
-            (self.folder / node.name).rename(node.data)
-            stored["port"] = node.port
-        for namespace in document["namespaces"]:
-            namespace["timeout_ms"] = TIMEOUT_MS
-        (self.cluster.folder / "map.json").write_text(json.dumps(document))
+        self.answers = unpack(self.get_archive(), self.cluster)
 
     def test_everything_is_there(self):
         for node in self.cluster.nodes:
@@ -227,23 +241,10 @@ class FirstRelease(unittest.TestCase):
                    "all nodes are back")
 
 
-class SecondRelease(FirstRelease):
-    archive = GOLDEN / "second_release.tar.xz"
+class Deletions(Basics):
+    """From 0.2.0 on, the archives also have removed namespaces, quotas, deleted collections,
+    atomic batches and chains of backups."""
 
-
-class ThirdRelease(FirstRelease):
-    archive = GOLDEN / "third_release.tar.xz"
-
-
-class FourthRelease(FirstRelease):
-    archive = GOLDEN / "fourth_release.tar.xz"
-
-
-class FifthRelease(FirstRelease):
-    """This archive also has what release 0.2.0 stores in new ways: removed namespaces, quotas,
-    deleted collections, atomic batches and chains of backups."""
-
-    archive = GOLDEN / "fifth_release.tar.xz"
     more_targets = [f"/v1/{path}level=all" for path in (
         "counters/bank/payer?", "counters/bank/payee?", "timelines/social/trimmed?",
         "sets/social/gone?", "counters/social/gone?", "kv/cache?prefix=gone/&", "kv/shop/item?",
@@ -277,17 +278,12 @@ class FifthRelease(FirstRelease):
         (cluster.folder / "map.json").write_bytes(client.request("GET", "/v1/cluster/map").body)
         return ["base", "increment"]
 
-    def take_over(self, document):
-        # The nodes have stored the map, so one with other ports needs a higher epoch.
-        super().take_over({**document, "epoch": document["epoch"] + 1})
 
+class Growth(Deletions):
+    """From 0.3.0 on, they also have a namespace that has grown, and additions that wait
+    for their replica."""
 
-class SixthRelease(FifthRelease):
-    """This archive adds what release 0.3.0 stores in new ways: a namespace that has grown, and
-    additions that wait for their replica."""
-
-    archive = GOLDEN / "sixth_release.tar.xz"
-    more_targets = [*FifthRelease.more_targets, "/v1/kv/grown/item?level=all"]
+    more_targets = [*Deletions.more_targets, "/v1/kv/grown/item?level=all"]
     late_additions = 30
 
     @staticmethod
@@ -295,7 +291,7 @@ class SixthRelease(FifthRelease):
         run_command(cluster, "namespace", "add", "grown", "--kind=cas", "--n=1")
         succeeds(client.put("item", b"x", "level=all", "grown"))
         run_command(cluster, "namespace", "set", "grown", "--n=3", "--yes")
-        return FifthRelease.write_more(cluster, client)
+        return Deletions.write_more(cluster, client)
 
     @classmethod
     def write_late(cls, client):
@@ -310,19 +306,6 @@ class SixthRelease(FifthRelease):
         self.assertEqual(client.counter("late", "level=all", "social").json,
                          {"value": self.late_additions})
         super().go_on(client)
-
-
-class SeventhRelease(SixthRelease):
-    """From the same writes, release 0.4.0 also stores an index of deletes and expiring values, and
-    manifests with a checksum."""
-
-    archive = GOLDEN / "seventh_release.tar.xz"
-
-
-class EighthRelease(SixthRelease):
-    """Release 0.4.1 stores two sets of floors for each partition that it has collected."""
-
-    archive = GOLDEN / "eighth_release.tar.xz"
 
 
 @contextlib.contextmanager
@@ -343,17 +326,11 @@ def access_control(cluster):
     cluster.wait_for_links()
 
 
-class NinthRelease(SixthRelease):
-    """Release 0.5.0 records the history of each namespace in its backups."""
-
-    archive = GOLDEN / "ninth_release.tar.xz"
-
-
-class NinthReleaseState(FifthRelease):
+class State(Basics):
     """Release 0.5.0 also stores the cluster's tokens and displaced writes. These have their own
     archive, because a running proxy would adopt the write."""
 
-    archive = GOLDEN / "ninth_release_state.tar.xz"
+    name = "state"
 
     @classmethod
     def make(cls, path, programs=BIN):
@@ -380,19 +357,18 @@ class NinthReleaseState(FifthRelease):
                 self.assertEqual(status_for("gone"), 401)
 
 
-class FifthReleaseBackup(unittest.TestCase):
-    release = FifthRelease
-    namespaces = ["shop"]
+class Backup(unittest.TestCase):
+    version = LAST
 
     def test_its_chain_is_restored(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        with tarfile.open(self.release.archive) as archive:
+        with tarfile.open(find_archive("data", self.version)) as archive:
             archive.extractall(folder)
         with Cluster(nodes=1) as cluster:
-            for name in self.namespaces:
+            for name in "shop", "grown":
                 run_command(cluster, "namespace", "add", name, "--kind=cas")
             run_command(cluster, "restore", folder / "increment")
-            found = read(cluster.client(), self.release.more_targets)
+            found = read(cluster.client(), Growth.more_targets)
         for path, (status, _, body) in json.loads((folder / "answers.json").read_text()).items():
             # Restored keys have new ETags, in listings too.
             if isinstance(body, dict) and "keys" in body:
@@ -402,26 +378,126 @@ class FifthReleaseBackup(unittest.TestCase):
                                 f"{found[path]}, not {body}")
 
 
-class SixthReleaseBackup(FifthReleaseBackup):
-    release = SixthRelease
-    namespaces = ["shop", "grown"]
+class IntentsLeftBehind(test_release.Release):
+    version = LAST
+
+    def first_programs(self):
+        return build(self.version)
 
 
-class SeventhReleaseBackup(SixthReleaseBackup):
-    release = SeventhRelease
+class TransfersAnsweredBefore(test_late_repeats.LateRepeats):
+    version = LAST
+
+    def first_programs(self):
+        return build(self.version)
 
 
-class EighthReleaseBackup(SixthReleaseBackup):
-    release = EighthRelease
+class DeferredAdditionsLeftBehind(unittest.TestCase):
+    version = LAST
+
+    def test_they_are_folded_and_count_once(self):
+        cluster = self.enterContext(Cluster(
+            programs=build(self.version),
+            namespaces=[{"id": 1, "name": "likes", "kind": "crdt", "timeout_ms": 10000}]))
+
+        def add_all():
+            client = cluster.client(namespace="likes", contract=None)
+            answers = [client.add("post", 1, "level=quorum", headers={"Idempotency-Key": f'"{n}"'})
+                       for n in range(30)]
+            self.assertLess(max(answer.status for answer in answers), 300, answers)
+            self.assertEqual(client.request("GET", "/v1/counters/likes/post").json, {"value": 30})
+
+        def is_deferring(node):
+            return b"\nquorate_node_partitions_deferring 0" not in node.get("/metrics")[2]
+
+        cluster.nodes[2].kill()
+        add_all()
+        self.assertTrue(is_deferring(cluster.nodes[0]))
+        for process in cluster.nodes[:2] + cluster.proxies:
+            process.kill()
+        for process in cluster.processes():
+            process.programs = BIN
+        cluster.start()
+        wait_until(lambda: not any(map(is_deferring, cluster.nodes)), 30, "all are folded")
+        add_all()
 
 
-class NinthReleaseBackup(SixthReleaseBackup):
-    release = NinthRelease
+# In these, the old programs are killed at work, and today's start in their place.
+AFTER_A_POWER_CUT = IntentsLeftBehind, TransfersAnsweredBefore, DeferredAdditionsLeftBehind
+
+
+class FullStop(unittest.TestCase):
+    """This release is too old to run beside today's programs."""
+
+    version = VERSIONS[VERSIONS.index(OLDEST_PEER) - 1]
+
+    def start_old_cluster(self, **options):
+        self.cluster = self.enterContext(Cluster(programs=build(self.version), **options))
+        client = self.cluster.client(contract=None)
+        write(client)
+        self.answers = read(client)
+
+    def restart(self, processes, programs=BIN):
+        for process in processes:
+            self.assertEqual(process.terminate(), 0)
+        for process in processes:
+            process.programs = programs
+            process.start(wait=False)
+        wait_until(lambda: all(process.get("/readyz")[0] for process in processes), 30, "they run")
+
+    def assert_whole(self):
+        self.cluster.wait_for_links()
+        wait_until(lambda: look(self.cluster)["well"], 60, "all is well")
+        for path, found in read(self.cluster.client()).items():
+            self.assertTrue(holds(found, self.answers[path]), f"{path}: {found}")
+
+    def test_all_stop_and_the_new_programs_start(self):
+        self.start_old_cluster()
+        self.restart(self.cluster.processes())
+        self.assert_whole()
+
+    def test_old_processes_are_refused_until_the_advice_is_followed(self):
+        self.start_old_cluster(proxies=2)
+        nodes, proxies = self.cluster.nodes, self.cluster.proxies
+        advice = f"elease {self.version} is too old: upgrade its processes to 0.5.0 first, or stop"
+        self.restart([proxies[0], nodes[0]])
+        await_trouble(self.cluster, f"node-3 is refused. R{advice}", serves=False)
+        await_trouble(self.cluster, f"node-1 refuses a proxy.*{advice}", serves=False)
+        wait_until(lambda: all(advice in process.last_log() for process in (nodes[0], *proxies)),
+                   30, "both sides log the reason")
+        self.restart([proxies[1], *nodes[1:]], build("0.5.0"))
+        self.assert_whole()
+
+    def test_its_deletes_are_collected_although_it_kept_no_index_of_them(self):
+        self.start_old_cluster(nodes=1)
+        for process in self.cluster.processes():
+            process.environment.update(test_release.LATER)
+        self.restart(self.cluster.processes())
+        self.cluster.wait_for_links()
+        node = self.cluster.nodes[0]
+        wait_until(lambda: metric(node, "collected_total") >= 3 and metric(node, "tombstones") == 0,
+                   60, "all deletes are dropped")
+
+
+def choose_recipe(version):
+    """Returns the class that makes and checks all that this release can store."""
+    if version in since("0.3.0"):
+        return Growth
+    return Deletions if version in since("0.2.0") else Basics
+
+
+def load_tests(loader, *_):
+    cases = {State: ["0.5.0"], Backup: since("0.2.0")}
+    for version in VERSIONS:
+        cases.setdefault(choose_recipe(version), []).append(version)
+    if IS_NIGHT:
+        cases = dict.fromkeys((FullStop, *AFTER_A_POWER_CUT), [FullStop.version])
+    return load_for_versions(loader, cases)
 
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--make"]:
-        release = globals()[sys.argv[2]]
-        release.make(release.archive)
+        recipe = State if sys.argv[2] == State.name else choose_recipe(sys.argv[3])
+        recipe.make(find_archive(*sys.argv[2:]))
     else:
         unittest.main()

@@ -1,24 +1,49 @@
-"""The programs of former releases, built from the history of this repository."""
+"""The table of releases, and their programs, built from the history of this repository."""
 import fcntl
 import os
 import pathlib
 import shutil
 import subprocess
+import unittest
 
 from cluster import BIN, ROOT
 
-# Commits.
-FIRST, SECOND, THIRD, FOURTH = "ad14f02", "626bc63", "d9a1bc9", "91574d1"
-FIFTH = "7f2dc95"  # 0.2.0
-SIXTH = "65c06d0"  # 0.3.0
-SEVENTH = "c35f6f0"  # 0.4.0
-EIGHTH = "d7d6891"  # 0.4.1
-NINTH = "02873f1"  # 0.5.0
+# Each release has its commit here, oldest first, and its data in tests/golden/data-VERSION.tar.xz.
+COMMITS = {
+    "0.1.0-1": "ad14f02",
+    "0.1.0-2": "626bc63",
+    "0.1.0-3": "d9a1bc9",
+    "0.2.0-pre": "91574d1",
+    "0.2.0": "7f2dc95",
+    "0.3.0": "65c06d0",
+    "0.4.0": "c35f6f0",
+    "0.4.1": "d7d6891",
+    "0.5.0": "02873f1",
+}
+VERSIONS = list(COMMITS)
+LAST = VERSIONS[-1]
+OLDEST_PEER = "0.4.0"  # Today's programs run beside this release and later ones.
 PROGRAMS = ("quorate-node", "quorate-proxy")
 
 
-def why_impossible(release: str = FIRST) -> str:
+def since(version: str) -> list[str]:
+    """Returns this version and all later ones."""
+    return VERSIONS[VERSIONS.index(version):]
+
+
+def load_for_versions(loader: unittest.TestLoader,
+                      cases: dict[type, list[str]]) -> unittest.TestSuite:
+    """Runs each class once for each of its versions, which it finds in its attribute `version`.
+    The option `-k 0.4.0` then selects one release."""
+    return unittest.TestSuite(
+        loader.loadTestsFromTestCase(type(f"{case.__name__}-{version}", (case,),
+                                          {"version": version, "__module__": case.__module__}))
+        for case, versions in cases.items() for version in versions)
+
+
+def why_impossible(version: str) -> str:
     """What keeps them from being built; "" if nothing does."""
+    release = COMMITS.get(version, version)
     found = subprocess.run(["git", "-C", ROOT, "cat-file", "-e", f"{release}^{{commit}}"],
                            capture_output=True, check=False)
     if found.returncode == 0:
@@ -45,9 +70,13 @@ def compile_in(folder: pathlib.Path, sources: pathlib.Path, options: list[str],
     call("ninja", "-C", folder, *targets)
 
 
-def build(release: str = FIRST, optimised: bool = False) -> pathlib.Path:
-    """The folder with the two programs, which is made once for each build folder."""
-    name = "first-release" if release == FIRST else f"release-{release}"
+def build(version: str, optimised: bool = False) -> pathlib.Path:
+    """Returns the folder with the two programs of a version or a commit, which is made once for
+    each build folder. Without the history, the test is skipped."""
+    if why := why_impossible(version):
+        raise unittest.SkipTest(why)
+    release = COMMITS.get(version, version)
+    name = f"release-{release}"
     folder = BIN / (f"{name}-optimised" if optimised else name)
     folder.mkdir(exist_ok=True)
     with open(folder / "lock", "w", encoding="utf-8") as lock:
