@@ -15,8 +15,8 @@ def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "release", help="release a key that an atomic batch holds",
         description="Releases a key that an atomic batch still holds. If a batch's proxy dies, "
-                    "the cluster completes or undoes the batch within seconds. But releases up "
-                    "to 0.3.0 forgot the outcome after a day, and then you have to "
+                    "the cluster completes or undoes the batch within seconds. Data from "
+                    "before an upgrade may lack the outcome, and then you have to "
                     "state it with --as. Exit status: 0 if nothing holds the key.")
     parser.add_argument("name", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
     parser.add_argument("--as", dest="outcome", choices=["applied", "not-applied"],
