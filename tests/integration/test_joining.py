@@ -171,6 +171,28 @@ class Foreground(unittest.TestCase):
         wait_until(lambda: "unauthenticated" in self.curl("v1/namespaces", header="leaked"), 30,
                    "the proxy has followed the list")
 
+    @nightly
+    def test_the_advice_leads_out_of_the_loss_of_a_majority(self) -> None:
+        self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
+        machines = {number: self.start_machine(number) for number in (1, 2, 3)}
+        for number in machines:
+            self.await_words(number, ": joined")
+        self.quorate("put --level all default/colour blue")
+        for number in 2, 3:
+            machines[number].terminate()
+            machines[number].wait()
+        said = self.quorate("status --wait 5", 1)
+        self.assertNotIn("the setting name", said)
+        recover = re.findall(r"join --replace NODE, .*?: quorate (.*?--accept-loss)", said)[-1]
+        for number, name in zip((4, 5), recover.split()[1:]):
+            self.start_machine(number, f"--replace {name}")
+            self.await_words(number, "trying again")
+            recover = re.sub(r"NEW\d=HOST:PORT", f"new-{number}=127.0.0.{number}:7101", recover, 1)
+        self.quorate(f"{recover} --destroyed --yes")
+        for number in 4, 5:
+            self.await_words(number, ": joined")
+        self.assertEqual(self.quorate("get --level all default/colour"), "blue")
+
     def listed_proxies(self, number: int) -> list[str]:
         cluster = json.loads((self.folder / f"{number}/map.json").read_text())
         return [proxy["host"] for proxy in cluster["proxies"]]
