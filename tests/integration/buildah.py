@@ -42,9 +42,9 @@ class Buildah:
         self.call("config", "--env", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "base")
         self.call("commit", "--rm", "base", "docker.io/library/debian:12-slim")
 
-    def build(self, target: str) -> None:
+    def build(self, target: str, *options: str) -> None:
         self.call("bud", "--layers", "--format=docker", "--pull-never", "--target", target,
-                  "-f", ROOT / "deploy/container/Containerfile", "-t", target, ROOT)
+                  *options, "-f", ROOT / "deploy/container/Containerfile", "-t", target, ROOT)
 
     def config_of(self, image: str) -> dict[str, Any]:
         return json.loads(self.call("inspect", "--type=image", image))["Docker"]["config"]
