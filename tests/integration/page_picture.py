@@ -13,6 +13,7 @@ def main() -> None:
     try:
         RegionsTest.setUpClass()
         with contextlib.closing(browser.Browser()) as tab:
+            tab.call("Emulation.setScrollbarsHidden", hidden=True)
             print(compare_levels(tab, RegionsTest.start.port))
             tab.save(ROOT / "deploy/docs/page.png",
                      tab.run("$('trying').getBoundingClientRect().bottom + scrollY + 12"))
