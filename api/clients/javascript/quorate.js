@@ -576,6 +576,7 @@ export class Quorate {
     #cluster;
     #tokens = []; // the session's tokens; parallel requests each add one
     #lostSession = null;
+    #merging = null; // a promise that is fulfilled when the merge under way has ended
     // Until the program uses level session, its writes are recorded but not delayed for it.
     #isPassive = true;
     #weakKeys = [];
@@ -1648,6 +1649,17 @@ export class Quorate {
     /* Returns the tokens to send, which together cover all that the session has seen. If there are
      * more than `countMax`, a proxy merges them first. */
     async #session(call, countMax) {
+        // Parallel calls share merges, but wait only briefly for one that may never end.
+        for (let waits = 0; waits < 3 && this.#merging && this.#tokens.length > countMax; waits++)
+            await Promise.race([this.#merging, call.sleep(Math.min(LOOK, call.left() / 10))]);
+        if (this.#tokens.length <= countMax)
+            return this.#tokens;
+        const merged = this.#merge(call, countMax);
+        this.#merging = merged.catch(() => {}).then(() => { this.#merging = null; });
+        return merged;
+    }
+
+    async #merge(call, countMax) {
         let tokens = this.#tokens;
         while (tokens.length > countMax) {
             const some = tokens.slice(0, MERGE_TOKENS);
@@ -1679,8 +1691,11 @@ export class Quorate {
         await this.#activateSession(parts, call);
         if (this.#tokens.length > 0)
             return;
-        const blank = this.#cluster.blankToken ??=
-            await this.#askForToken({ method: 'GET', path: '/v1/sessions:begin' }, call);
+        // To a browser, a proxy that lacks this route looks unreachable, so it tries only once.
+        const begin = { method: 'GET', path: '/v1/sessions:begin' };
+        const blank = this.#cluster.blankToken ??= await (IS_BROWSER ?
+            this.#try(begin, call).then((answer) => jsonOf(answer).token, () => null) :
+            this.#askForToken(begin, call));
         if (blank)
             this.#learn([], [blank]);
         else if (isKey(key)) // proxies of earlier releases begin a session only with a read

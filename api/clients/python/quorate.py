@@ -1067,6 +1067,7 @@ class Quorate:
         self._cluster = _Cluster(near + far, len(near), context)
         self._tokens: List[str] = []  # the session's tokens; parallel requests each add one
         self._lost_session: Optional[QuorateError] = None
+        self._merging: Optional[concurrent.futures.Future[None]] = None
         # Until the program uses level session, its writes are recorded but not delayed for it.
         self._is_passive = True
         self._weak_keys: Deque[Tuple[str, Key]] = collections.deque(maxlen=TOKEN_KEYS)
@@ -2049,6 +2050,21 @@ class Quorate:
     def _session(self, call: _Call, count_max: int) -> List[str]:
         """Returns the tokens to send, which together cover all that the session has seen. If there
         are more than `count_max`, a proxy merges them first."""
+        # Parallel calls share merges, but wait only briefly for one that may never end.
+        for _ in range(3):
+            if (other := self._merging) and len(self._tokens) > count_max:
+                _waits().for_future(other, min(LOOK_SECONDS, call.left() / 10))
+        if len(tokens := self._tokens) <= count_max:
+            return tokens
+        own: concurrent.futures.Future[None] = concurrent.futures.Future()
+        self._merging = own
+        try:
+            return self._merge(call, count_max)
+        finally:
+            self._merging = None
+            own.set_result(None)
+
+    def _merge(self, call: _Call, count_max: int) -> List[str]:
         tokens = self._tokens
         while len(tokens) > count_max:
             some = tokens[:MERGE_TOKENS]
@@ -2188,7 +2204,7 @@ class Session(Quorate):
         tokens = token.split(".", PAGE) if token else []
         self.was_reset = not all(re.fullmatch("[A-Za-z0-9_-]{20,256}", one) for one in tokens)
         self._tokens = [] if self.was_reset else tokens
-        self._lost_session, self._is_passive = None, False
+        self._lost_session, self._merging, self._is_passive = None, None, False
         self._calls: Set[_Call] = set()
 
     @property
