@@ -15,7 +15,8 @@ from cluster import ROOT, Cluster, ClusterTest, die_with_parent, wait_until
 from faulty_relay import FaultyRelay
 from javascript import quorate
 
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                     urllib.request.HTTPCookieProcessor())
 
 
 @unittest.skipUnless(shutil.which("node"), "Node.js is not installed (package nodejs)")
@@ -57,7 +58,7 @@ class Feed(ClusterTest):
         relay = FaultyRelay(self.cluster.proxies[0].http_port)
         self.addCleanup(relay.close)
         site = self.serve(relay.url)
-        self.call(site, "PUT", "/profile?user=somebody")  # begins the session
+        self.call(site, "PUT", "/profile?" + target.partition("?")[2])  # begins the user's session
         relay.plan([], None)
         answer = self.call(site, method, target)
         return answer, [one.split("\n")[0] for one in relay.requests if "/news" not in one]

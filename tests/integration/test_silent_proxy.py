@@ -25,7 +25,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def serve(self):
         test, (_, proxy, path) = self.server.test, self.path.split("/", 2)
         # A client begins by joining a session and learning the namespaces.
-        if path.startswith("v1/namespaces") or "level=session" in path:
+        if path.startswith(("v1/namespaces", "v1/sessions:begin")) or "level=session" in path:
             return self.answer(200, NAMESPACES)
         if path == "livez" and not test.first:
             return self.answer(503, b"")

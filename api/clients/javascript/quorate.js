@@ -1694,7 +1694,7 @@ export class Quorate {
         // To a browser, a proxy that lacks this route looks unreachable, so it tries only once.
         const begin = { method: 'GET', path: '/v1/sessions:begin' };
         const blank = this.#cluster.blankToken ??= await (IS_BROWSER ?
-            this.#try(begin, call).then((answer) => jsonOf(answer).token, () => null) :
+            this.#try(begin, call).then(({ headers }) => headers.get('Session-Token'), () => null) :
             this.#askForToken(begin, call));
         if (blank)
             this.#learn([], [blank]);

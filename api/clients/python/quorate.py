@@ -2101,7 +2101,7 @@ class Quorate:
         blank = self._cluster.blank_token
         if not blank:
             answer = self._ask_for_token(_Request("GET", "/v1/sessions:begin"), call)
-            blank = self._cluster.blank_token = answer.json()["token"] if answer else None
+            blank = self._cluster.blank_token = answer.headers["Session-Token"] if answer else None
         if blank:
             self._learn([], [blank])
         elif namespace and key and isinstance(key, (str, bytes)):
