@@ -475,8 +475,8 @@ class FullStop(unittest.TestCase):
         self.restart(self.cluster.processes())
         self.cluster.wait_for_links()
         node = self.cluster.nodes[0]
-        wait_until(lambda: metric(node, "collected_total") >= 3 and metric(node, "tombstones") == 0,
-                   60, "all deletes are dropped")
+        wait_until(lambda: metric(node, "collected_total") == 4, 60,
+                   "three deleted keys and a removed element are dropped")
 
 
 def choose_recipe(version):

@@ -279,17 +279,19 @@ class Upgrade(unittest.TestCase):
                     status=0)
 
     def go_back_and_forth(self):
-        """A node that goes back has what it had."""
+        """The old program either refuses a store that the new one has used, or serves it. The new
+        one then opens it again."""
         node, client = self.cluster.nodes[0], self.cluster.client()
+        self.assertEqual(client.put("promised", b"value", "level=all").status, 204)
         for programs in (build(self.version), BIN):
-            value = str(programs).encode()
-            self.assertEqual(client.put("promised", value, "level=all").status, 204)
             node.kill()
             node.programs = programs
-            node.start()
-            for proxy in range(2):
-                wait_until(lambda p=proxy: self.cluster.reaches_all(p), 30, "proxies have found it")
-            self.assertEqual(client.get("promised", "level=all").body, value)
+            node.start(wait=False)
+            wait_until(lambda: not node.is_running() or node.get("/readyz")[0] == 200, 60,
+                       "the node serves or ends")
+            if programs == BIN or node.process.poll() != 1:
+                self.cluster.wait_for_links()
+                self.assertEqual(client.get("promised", "level=all").body, b"value")
 
     def test_nodes_first(self):
         self.upgrade(self.cluster.nodes + self.cluster.proxies, self.add_a_node)

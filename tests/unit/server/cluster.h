@@ -53,8 +53,8 @@ struct cluster {
     struct quo_map *map;
     uint64_t mono_us, seed;
     struct packet *packets, **packets_end, *reserved;
-    bool is_older;    /* nodes answer MISSED as earlier releases do: only comparisons mend */
-    uint32_t lost_in; /* each frame between nodes is lost with a chance of 1 in this; 0: none */
+    bool refuses_missed; /* Only comparisons mend, and the refused frames are not counted. */
+    uint32_t lost_in;    /* each frame between nodes is lost with a chance of 1 in this; 0: none */
     uint32_t frames;
     uint64_t bytes;   /* between nodes */
     uint32_t fetches; /* The requests that the last node has sent to fetch what it lacks. */
@@ -160,8 +160,10 @@ static inline void cluster_seal(struct cluster *c, uint8_t type, uint64_t id)
     struct packet *packet = c->reserved;
     c->reserved = NULL;
     if (packet->node < NODES) {
-        c->frames++;
-        c->bytes += QUO_FRAME_HEADER + packet->frame.body.len;
+        if (!c->refuses_missed || id >> QUO_MESH_PART_SHIFT != QUO_MESH_MISSED) {
+            c->frames++;
+            c->bytes += QUO_FRAME_HEADER + packet->frame.body.len;
+        }
         c->fetches +=
             id >> QUO_MESH_PART_SHIFT == QUO_MESH_MISSED && packet->peer == NODE_PEER + NODES - 1;
         if (c->lost_in != 0 && below(c, c->lost_in) == 0) {
@@ -325,7 +327,7 @@ static inline void node_open(struct node *node)
     options.replica = c->map->nodes[node->index].replica;
     options.map = c->map;
     assert_int_equal(quo_server_new(&options, &node->server, why, sizeof why), QUO_OK);
-    if (c->is_older)
+    if (c->refuses_missed)
         node->server->handlers[QUO_MESSAGE_MISSED] = NULL;
 }
 static inline void link_set(struct cluster *c, uint32_t a, uint32_t b, bool up)

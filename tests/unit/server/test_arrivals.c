@@ -294,13 +294,13 @@ TEST(test_it_keeps_to_the_rate_of_repairs)
     cluster_stop(&c);
 }
 
-/* Releases that do not know MISSED send no pages, so comparisons copy everything. */
-TEST(test_it_is_filled_by_older_releases)
+/* If no old replica sends pages, comparisons copy everything. */
+TEST(test_it_is_filled_without_pages)
 {
     enum { KEYS = 600 };
     struct cluster c;
     cluster_prepare(&c, 14);
-    c.is_older = true;
+    c.refuses_missed = true;
     cluster_open(&c);
     fill_old_replicas(&c, KEYS);
     moves_publish(&c, QUO_ENTRY_JOINT);
@@ -308,7 +308,7 @@ TEST(test_it_is_filled_by_older_releases)
     links_set(&c, true);
     assert_true(moves_reach(&c, QUO_MOVING_READY));
     assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), KEYS);
-    assert_int_equal(c.fetches, COMER);
+    assert_int_equal(c.fetches, 4 * COMER); /* It asks each of them in four rounds. */
     cluster_stop(&c);
 }
 

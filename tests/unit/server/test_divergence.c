@@ -66,7 +66,7 @@ static struct cost mend_one_of(uint64_t keys)
 {
     struct cluster c;
     cluster_prepare(&c, 4);
-    c.is_older = true; /* this is about comparisons */
+    c.refuses_missed = true; /* this is about comparisons */
     c.map->partition_count = MANY_PARTITIONS;
     for (uint32_t i = 0; i < MANY_PARTITIONS; i++)
         c.map->entries[i] = c.map->entries[0];

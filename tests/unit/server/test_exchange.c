@@ -1,15 +1,15 @@
-/* Servers that hold different things become equal by comparisons alone, as they must beside nodes
- * of earlier releases. test_missed.c has the quicker way. */
+/* Servers that hold different things become equal by comparisons alone, as they must if no pages
+ * are sent. test_missed.c has the quicker way. */
 #include "tests/support/seeds.h"
 #include "tests/unit/server/cluster.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define MINUTE_US (60 * SECOND_US)
 
-static void start_older(struct cluster *c, uint64_t seed)
+static void start_without_missed(struct cluster *c, uint64_t seed)
 {
     cluster_prepare(c, seed);
-    c->is_older = true;
+    c->refuses_missed = true;
     cluster_open(c);
 }
 
@@ -58,7 +58,7 @@ TEST(test_equal_servers_say_so_and_no_more)
 {
     struct cluster c;
     char key[24];
-    start_older(&c, 1);
+    start_without_missed(&c, 1);
     for (uint64_t i = 0; i < 200; i++)
         for (uint32_t node = 0; node < NODES; node++)
             client_put(&c, node, (uint16_t)(i % PARTITIONS), NS_LWW, name_of(key, i), i + 1,
@@ -68,10 +68,8 @@ TEST(test_equal_servers_say_so_and_no_more)
     cluster_run(&c, SECOND_US);
     /* Three pairs of nodes, of which both have just started and ask. */
     assert_int_equal(SUM(&c, exchanges_equal), 6 * PARTITIONS);
-    /* Question, answer and what came of it: for each partition, and for all at once. Besides, the
-     * first questions for what was missed are refused. */
-    assert_in_range(c.frames, 3 * (6 * PARTITIONS + 3),
-                    3 * (6 * PARTITIONS + 3) + 2 * 6 * 4 + 4 * PARTITIONS);
+    /* Question, answer and what came of it: for each partition, and for all at once. */
+    assert_in_range(c.frames, 3 * (6 * PARTITIONS + 3), 3 * (6 * PARTITIONS + 3) + 4 * PARTITIONS);
     assert_int_equal(SUM(&c, differences), 0);
     assert_true(quo_server_unequal_us(c.nodes[0].server) <= SECOND_US);
     assert_int_equal(quo_server_unequal_us(c.nodes[2].server), 0); /* it is the one who is asked */
@@ -93,7 +91,7 @@ TEST(test_whatever_differs_becomes_equal)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(20); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        start_older(&c, seed);
+        start_without_missed(&c, seed);
         scatter(&c, 10 + (uint32_t)below(&c, 1500));
         assert_false(all_equal(&c));
         links_set(&c, true);
@@ -113,7 +111,7 @@ TEST(test_who_was_away_is_behind_until_it_is_equal)
 {
     struct cluster c;
     char key[24];
-    start_older(&c, 1);
+    start_without_missed(&c, 1);
     for (uint32_t node = 0; node < NODES; node++)
         assert_int_equal(quo_server_count_partitions_behind(c.nodes[node].server), PARTITIONS);
     links_set(&c, true);
@@ -146,7 +144,7 @@ TEST(test_lost_frames_only_delay_it)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        start_older(&c, seed);
+        start_without_missed(&c, seed);
         scatter(&c, 300);
         links_set(&c, true);
         c.lost_in = 10;
@@ -165,7 +163,7 @@ TEST(test_it_goes_on_while_links_and_servers_come_and_go)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        start_older(&c, seed);
+        start_without_missed(&c, seed);
         links_set(&c, true);
         for (int i = 0; i < 60; i++) {
             if (below(&c, 2) == 0)
@@ -195,7 +193,7 @@ TEST(test_writes_under_way_are_no_differences)
 {
     struct cluster c;
     char key[24];
-    start_older(&c, 3);
+    start_without_missed(&c, 3);
     for (uint64_t i = 0; i < 400; i++)
         for (uint32_t node = 0; node < NODES; node++)
             client_put(&c, node, 5, NS_LWW, name_of(key, i), i + 1, quo_slice_of("v"));
@@ -224,7 +222,7 @@ TEST(test_one_key_of_many_costs_little)
     const uint64_t keys = 100000;
     struct cluster c;
     char key[24];
-    start_older(&c, 4);
+    start_without_missed(&c, 4);
     for (uint64_t i = 0; i < keys; i++) {
         for (uint32_t node = 0; node < NODES; node++)
             client_put(&c, node, 3, NS_LWW, name_of(key, i), i + 1, quo_slice_of("value"));
@@ -255,7 +253,7 @@ TEST(test_a_namespace_of_fewer_replicas_stays_on_those)
     struct cluster c;
     char key[24];
     cluster_prepare(&c, 5);
-    c.is_older = true;
+    c.refuses_missed = true;
     c.map->namespaces[1].n = 2; /* lww */
     cluster_open(&c);
     for (uint64_t i = 0; i < 100; i++) {
@@ -277,7 +275,7 @@ TEST(test_a_namespace_of_fewer_replicas_stays_on_those)
 TEST(test_what_a_promise_forbids_is_left_to_a_proxy)
 {
     struct cluster c;
-    start_older(&c, 6);
+    start_without_missed(&c, 6);
     client_acc(&c, 0, 3, NS_CAS, "pushed", 5, quo_slice_of("v"));
     client_prep(&c, 1, 3, NS_CAS, "pushed", 9);
     cluster_run(&c, SECOND_US);
@@ -303,7 +301,7 @@ TEST(test_what_a_promise_forbids_is_left_to_a_proxy)
 TEST(test_only_an_entry_that_both_know_is_compared_under)
 {
     struct cluster c;
-    start_older(&c, 7);
+    start_without_missed(&c, 7);
     client_put(&c, 0, 3, NS_LWW, "old", 5, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
     /* The second node learns of a newer epoch, under which the first is still a member. */
@@ -335,7 +333,7 @@ TEST(test_only_an_entry_that_both_know_is_compared_under)
 TEST(test_it_asks_no_older_epoch_either)
 {
     struct cluster c;
-    start_older(&c, 8);
+    start_without_missed(&c, 8);
     c.map->entries[3] = entry_of(4, SELF, SECOND, THIRD);
     client_put(&c, 0, 3, NS_LWW, "new", 6, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
@@ -354,7 +352,7 @@ TEST(test_a_lot_takes_its_time)
     char key[24];
     const uint64_t rate = 8u << 20;
     cluster_prepare(&c, 9);
-    c.is_older = true;
+    c.refuses_missed = true;
     c.options.mend_rate = rate;
     cluster_open(&c);
     memset(value, 'x', sizeof value);
@@ -382,7 +380,7 @@ TEST(test_a_lot_takes_its_time)
 TEST(test_records_may_have_to_come_from_the_disk)
 {
     struct cluster c;
-    start_older(&c, 10);
+    start_without_missed(&c, 10);
     scatter(&c, 400);
     for (uint32_t i = 0; i < NODES; i++)
         quo_store_memory_faults(c.nodes[i].store)->get_would_block = true;
@@ -396,7 +394,7 @@ TEST(test_records_may_have_to_come_from_the_disk)
 TEST(test_a_range_that_fails_is_no_end)
 {
     struct cluster c;
-    start_older(&c, 11);
+    start_without_missed(&c, 11);
     scatter(&c, 200);
     for (uint32_t i = 0; i < NODES; i++)
         *quo_store_memory_faults(c.nodes[i].store) =
@@ -414,7 +412,7 @@ TEST(test_nonsense_ends_an_exchange_and_nothing_else)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(200); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        start_older(&c, seed);
+        start_without_missed(&c, seed);
         scatter(&c, 30);
         link_set(&c, 0, 1, true);
         for (int i = 0; i < 60; i++) {

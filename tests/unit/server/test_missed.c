@@ -380,9 +380,9 @@ static void crash_while_behind(uint32_t keys)
 TEST(many_keys_below_the_horizon_are_settled_at_the_pace_of_the_proxy)
 {
     /* Once they are fetched, and once they are found by comparisons. */
-    for (int is_older = 0; is_older < 2; is_older++) {
+    for (int refuses_missed = 0; refuses_missed < 2; refuses_missed++) {
         crash_while_behind(3 * QUO_MENDS_WAITING_MAX);
-        c.is_older = is_older != 0;
+        c.refuses_missed = refuses_missed != 0;
         links_set(&c, true);
         settle_for(5000, 7);
         assert_true(all_equal(&c) && is_proven());

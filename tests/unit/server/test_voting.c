@@ -636,26 +636,6 @@ TEST(test_a_twin_is_reported_only_when_old_connections_would_have_timed_out)
     world_free(w);
 }
 
-TEST(test_releases_without_boots_are_remembered)
-{
-    struct world *w = world_new(10);
-    stop(w, 2);
-    w->c.options.mark = NULL;
-    node_open(&w->c.nodes[2]);
-    links_set(&w->c, true);
-    run(w, S);
-    put_everywhere(w, "a", 5);
-    /* The node loses its store during the upgrade, but the others know that it has served. */
-    restart_with(w, 2, quo_store_memory_new(&w->c.nodes[2].mailbox),
-                 (struct quo_mark){.is_there = false});
-    run(w, 100000);
-    expect_silent(w, 2, QUO_LOSS_REMEMBERED);
-    expect_back(w, 2);
-    assert_int_equal(ask_version(w, 2, "a"), QUO_OK);
-    assert_int_equal(w->version.hlc, HLC(5));
-    world_free(w);
-}
-
 static void delete_everywhere(struct world *w, const char *key, uint64_t n)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX], bytes[64];
