@@ -307,7 +307,7 @@ static uint64_t find_replica_digest_or_clock(struct quo_slice entries, uint64_t 
     return 0;
 }
 
-/* Proxies of earlier releases do not say how long they wait. */
+/* A request need not say how long its proxy waits. */
 static uint32_t read_proxy_timeout_ms(struct quo_slice entries)
 {
     return entries.len % 16 == 4 ? quo_get_u32(entries.data + entries.len - 4) : QUO_TIMEOUT_MAX_MS;

@@ -11,7 +11,6 @@ static const char *comma_unless_last(uint32_t at, uint32_t count)
     return at + 1 < count ? "," : "";
 }
 
-/* Releases without zones refuse this member, so it is omitted when empty. */
 static void write_zone(const char *zone, struct quo_text *text)
 {
     if (zone[0] != '\0')
@@ -66,7 +65,6 @@ static void write_plan(const struct quo_map_plan *plan, struct quo_text *text)
     quo_text_add(
         text, ",\n  \"plan\": {\"id\": %" PRIu32 ", \"destroyed\": %s, \"accept_loss\": %s",
         plan->id, plan->destroyed ? "true" : "false", plan->accept_loss ? "true" : "false");
-    /* Older releases refuse this member too. */
     if (plan->replicas != 0)
         quo_text_add(text, ", \"replicas\": %u", (unsigned)plan->replicas);
     if (plan->ns != 0)

@@ -79,15 +79,9 @@ bool quo_repair_debt_estimate_seconds(const struct quo_node_debt *debts, uint32_
         const uint64_t hints = sum_node_hints(says).count;
         if (hints == 0 && says->differing == 0 && says->trees == 0)
             continue;
-        /* Nodes of earlier releases do not measure their progress, and their estimate omits hints.
-         */
-        const bool omits_hints = hints > 0 && says->round_ms == QUO_EXCHANGE_EVERY_MS;
-        if (says->round_ms == 0 || (omits_hints && says->drained == 0))
+        if (says->round_ms == 0)
             return false;
-        if (omits_hints)
-            seconds = QUO_MAX(seconds, QUO_MIN(hints, UINT64_MAX / 60) * 60 / says->drained + 1);
-        if (!omits_hints || says->differing > 0 || says->trees > 0)
-            seconds = QUO_MAX(seconds, says->round_ms / 1000 + 1);
+        seconds = QUO_MAX(seconds, says->round_ms / 1000 + 1);
     }
     *ret_s = seconds;
     return true;

@@ -1,8 +1,8 @@
 /* Drops the records of removed namespaces (api/protocol/deletes.md), page by page. It uses ordinary
  * writes, so that the hash trees and the cache are updated.
  *
- * Proxies of older releases may still write for a moment, settling an atomic batch writes too, and
- * a drop may be refused. So the node repeats its pass, doubling the pause each time.
+ * Settling an atomic batch may still write, and a drop may be refused. So the node repeats its
+ * pass, doubling the pause each time.
  */
 #include <stdlib.h>
 

@@ -107,17 +107,7 @@ TEST(time_to_converge_is_told_where_it_can_be)
     assert_int_equal(seconds, 61);
     quo_put_u64(hints + 8, 1000);
     says.hints = quo_slice(hints, sizeof hints);
-    says.drained = 100;
-    debts[0] = debt_of(0, &says);
-    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
-    assert_int_equal(seconds, 601);
-    quo_put_u64(hints + 8, UINT64_MAX);
-    debts[0] = debt_of(0, &says);
-    assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
-    says.drained = 0;
-    debts[0] = debt_of(0, &says);
-    assert_false(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
-    /* Nodes that measure their speed are believed, also about hints. */
+    says.differing = 0;
     says.round_ms = 1234567;
     debts[0] = debt_of(0, &says);
     assert_true(quo_repair_debt_estimate_seconds(debts, 2, &seconds));
