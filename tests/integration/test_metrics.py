@@ -233,6 +233,8 @@ class Metrics(ClusterTest):
         third.start()
 
     def test_a_proxy_passes_on_those_of_a_node_that_runs(self) -> None:
+        assert self.cluster
+
         def ask(name: str) -> Answer:
             return self.client.request("GET", f"/metrics/nodes/{name}")
         for node in self.cluster.nodes:

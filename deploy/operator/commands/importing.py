@@ -179,7 +179,7 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
         first = begin if begin.endswith(b"\n") else begin + next(lines, b"")
         return read_lines(chain(io.BytesIO(first), lines), where)
     # Reading the first line refuses files of other formats, for which the options may be right.
-    if options != Options() and next(read(), None):
+    if options != Options() and any(read()):
         raise Misuse(f"{where} has JSON lines, but one of the options is only for tables\n"
                      "  What to do: leave it out.")
     if args.check:
