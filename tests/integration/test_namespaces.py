@@ -77,6 +77,12 @@ class Namespaces(unittest.TestCase):
         self.refuse("a whole number from 1 to 60000", "set_namespace", "default", timeout_ms=0)
         self.assertEqual(self.cluster.proxies[0].get("/v1/cluster/map")[2], before[2])
 
+    def test_a_ttl_in_kind_crdt_gets_a_warning(self) -> None:
+        cluster = self.enterContext(Cluster(nodes=1))
+        for name in "social", "bank":
+            run = run_command(cluster.proxies[0], "namespace", "set", name, "--ttl", "1h")
+            self.assertEqual("never expire" in run.stderr, name == "social")
+
     def test_a_first_weight_quota_ttl_or_fallback_is_set_while_a_node_is_down(self) -> None:
         self.cluster = cluster = self.enterContext(Cluster())
         cluster.nodes[2].terminate()
