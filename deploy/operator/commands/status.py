@@ -51,7 +51,8 @@ def _await_status(client: Client, args: argparse.Namespace) -> Dict[str, Any]:
                 raise
             why = str(failure).partition("\n")[0]
         if said != (said := re.sub(r"\b\d+ ", "", why)):  # Durations change all the time.
-            print(f"Waiting: {printable(why)}", file=sys.stderr)
+            print("Stop nothing yet:" if args.may_stop else "Waiting:", printable(why),
+                  file=sys.stderr)
         time.sleep(POLL_SECONDS)
     return client.get("/v1/cluster")
 
