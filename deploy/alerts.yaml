@@ -193,6 +193,20 @@ groups:
         annotations:
           summary: "Anybody who reaches a port of {{ $labels.instance }} can read or change data"
           description: "access.open, access.readable or cluster.open in its log says what to do."
+      - alert: QuorateBackupOverdue
+        expr: min by (job, place) (quo_backup_age_seconds / ignoring (place) group_left () (quo_backup_max_age_seconds > 0)) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the newest backup ({{ $labels.place }}) is too old"
+          description: "`quorate status` says what to do."
+      - alert: QuorateBackupFailed
+        expr: max by (job) (quo_backup_failed) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: a backup or its upload has failed"
+          description: "`quorate status` names the machine and the reason."
       # node_exporter reads these two from the files that --metrics names. Their series end when that machine dies, so
       # its last values count for three more days, unless Prometheus has dropped the target and another one has taken
       # over. A time in the future comes from a wrong clock.

@@ -273,6 +273,7 @@ int main(int argc, char **argv)
     common.sources.loops = choose_loops();
     common.sources.clocks = &common.node_clocks;
     common.shared.bodies_max = settings->bodies_max << 20;
+    pthread_mutex_init(&common.shared.backups.lock, NULL);
     raise_descriptors();
     ports = quo_proxy_listen(&common);
     prepare_traffic(ports);

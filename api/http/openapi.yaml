@@ -3244,6 +3244,69 @@ paths:
         '204': {$ref: '#/components/responses/Options'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
 
+  /v1/cluster/backups:
+    parameters:
+      - $ref: '#/components/parameters/RequestId'
+    post:
+      tags: [operation]
+      operationId: reportBackup
+      summary: Reports a backup, so that the status knows its age
+      description: |
+        `quorate backup --max-age` sends this. From the first report on, the cluster expects backups. It needs the
+        right to read all namespaces. What a report leaves out stays as it is, and repeating one is harmless.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [machine]
+              properties:
+                machine: {type: string, pattern: '^[ -~]{1,64}$'}
+                failure: {type: string, pattern: '^[ -~]{1,480}$', description: 'What has failed, and what to do.'}
+                age_seconds: {type: integer, minimum: 0, description: The age of a whole backup.}
+                destination_age_seconds: {type: integer, minimum: 0, description: The age of one at the destination.}
+                has_destination: {type: boolean, description: Whether backups are expected at a destination.}
+                max_age_seconds:
+                  description: A greater age is a trouble; at first three hours. With 0, no age or failure is one.
+                  type: integer
+                  minimum: 0
+      responses:
+        '200':
+          description: The nodes have stored it.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: false
+                required: [stored]
+                properties:
+                  stored: {type: boolean}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/BodyTypeUnsupported'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
+    options:
+      tags: [operation]
+      operationId: optionsBackups
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
   /v1/cluster/tokens:
     parameters:
       - $ref: '#/components/parameters/RequestId'
@@ -3279,6 +3342,7 @@ paths:
                         sha256: {type: string, pattern: '^[0-9a-f]{64}$'}
                         revoked: {type: boolean}
                         rights: {type: string, description: 'In words, and cut at 2 KiB; only for a valid token.'}
+                        settings: {type: string, description: 'Its exact rights and rates, as an access file has them.'}
                         rate: {type: integer, description: Requests per second at each proxy.}
                         rate_bytes: {type: integer, description: Written bytes per second at each proxy.}
                   unconfirmed:
@@ -5060,6 +5124,17 @@ components:
         promises:
           description: The same for people, and how far eventual reads are behind; null if nothing was checked.
           type: [string, 'null']
+        backups:
+          description: Only once backups have been reported. An age is missing until there is such a backup.
+          type: object
+          additionalProperties: false
+          required: [well, summary, max_age_seconds]
+          properties:
+            well: {type: boolean, description: 'If false, one of the troubles is about backups.'}
+            summary: {type: string}
+            max_age_seconds: {type: integer}
+            age_seconds: {type: integer}
+            destination_age_seconds: {type: integer}
         nodes:
           type: array
           items: {$ref: '#/components/schemas/NodeState'}

@@ -12,6 +12,7 @@ enum quo_state_key {
     QUO_STATE_MOVER,   /* the proxy that carries out the current plan */
     QUO_STATE_ID,      /* only in an external service: its id, chosen by its first user */
     QUO_STATE_TOKENS,  /* only in the nodes: the list of the cluster's tokens */
+    QUO_STATE_BACKUPS, /* only in the nodes: what the jobs that make backups have reported */
 };
 
 enum quo_state_result {

@@ -134,6 +134,8 @@ def who_may(method, template, guarded):
         return set(TOKENS) - {"gone"}
     if template.startswith("/v1/snapshots"):
         return set(TOKENS) - {"gone", "watcher", "granter"}
+    if template == "/v1/cluster/backups":  # None of them may read everything.
+        return set()
     if template.startswith("/v1/cluster/tokens"):
         return {"granter"}
     if template.startswith(("/metrics", "/v1/cluster")):

@@ -107,8 +107,9 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
                      *describe_process(proxy), "", "", ""])
     shown, count = table(rows), len(cluster["nodes"])
     lines += shown[:count] + ["proxies:"] * (len(shown) > count) + shown[count:]
-    return lines + [printable(text)
-                    for text in (cluster.get("repair"), cluster.get("promises")) if text]
+    return lines + [printable(text) for text in (
+        cluster.get("repair"), cluster.get("promises"), cluster.get("backups", {}).get("summary"))
+        if text]
 
 
 def describe_process(process: Dict[str, Any]) -> List[str]:

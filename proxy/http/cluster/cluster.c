@@ -123,6 +123,7 @@ static void fill_overview(const struct quo_http *http, struct quo_overview *ret)
     for (uint32_t i = 0; i < map->namespace_count; i++)
         ret->bytes[i] = quo_usages_get_namespace_size(&shared->usages, map, &map->namespaces[i]);
     ret->wall_s = quo_wall_ms(http->env) / 1000;
+    ret->backups = quo_backups_cache_get(&http->options.shared->backups);
     ret->due_epoch = shared->monitor.due_epoch;
     ret->stalled_s =
         progress_us != 0 && now_us > progress_us ? (now_us - progress_us) / 1000000 : 0;
@@ -346,6 +347,8 @@ static void begin_status_or_repair_debt_request(struct quo_http_exchange *exchan
         ask_nodes_for_repair_debts(exchange, timeout_ms);
         return;
     }
+    /* The status takes several round trips, so it need not wait for this one. */
+    quo_backups_cache_refresh(&http->options.shared->backups, http->options.nodes_updates->state);
     exchange->work = calloc(1, sizeof(struct status_work));
     if (exchange->work != NULL)
         status = quo_trial_begin_read_probes(http->options.service, timeout_ms / 2,

@@ -8,6 +8,7 @@
 #include "api/map/zone_loss.h"
 #include "proxy/cluster/rules/advice.h"
 #include "proxy/http/common/parsed.h"
+#include "proxy/http/health/backups.h"
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/shortage.h"
 #include "quorate/cluster_state.h"
@@ -161,6 +162,7 @@ struct quo_overview {
     bool is_elsewhere; /* Other proxies keep that state in a service that this one does not use. */
     struct quo_state_trouble state_trouble;
     struct quo_audit_report promises;
+    struct quo_backups backups;
     const struct quo_traffic_sum *traffic; /* The reports of all proxies, this one's first. */
     bool has_all_reports;                  /* All nodes that were asked for them have answered. */
     struct quo_listed_proxy listed[QUO_PROXIES_MAX]; /* By index in the map. */

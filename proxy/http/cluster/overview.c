@@ -374,6 +374,7 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
     write_zone_loss_risk_json(w, overview);
     write_repair_debt_json(w, overview);
     write_consistency_audit_json(w, overview);
+    quo_overview_write_backups_json(w, overview);
     write_node_list_json(w, overview);
     write_proxy_addresses_json(w, map);
     quo_overview_write_proxies_json(w, overview);

@@ -451,6 +451,7 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
     /* The summary shows only the first trouble, so symptoms come after their possible causes. */
     quo_troubles_add_failed_trial_requests(troubles, overview);
     add_traffic_troubles(troubles, overview->traffic);
+    quo_troubles_add_for_backups(troubles, overview);
     troubles->fails |= may_lack_write_quorum(overview);
     if (overview->fragile > 0 && troubles->why_not_stop[0] == '\0')
         snprintf(

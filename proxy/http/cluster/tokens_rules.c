@@ -111,6 +111,8 @@ static void write_token_json(struct quo_json_writer *w, const struct quo_issued_
     quo_json_bool(w, "revoked", token->is_revoked);
     if (who != NULL)
         quo_json_string(w, "rights", quo_identity_describe_rights(who, rights, sizeof rights));
+    if (!token->is_revoked)
+        quo_json_utf8_string(w, "settings", token->rights);
     if (who != NULL && who->rate != 0)
         quo_json_number(w, "rate", who->rate);
     if (who != NULL && who->rate_bytes != 0)

@@ -42,6 +42,13 @@ void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
 void quo_troubles_add_for_security(struct quo_troubles *troubles,
                                    const struct quo_overview *overview);
 
+/* Adds a backup that has failed or is overdue. */
+void quo_troubles_add_for_backups(struct quo_troubles *troubles,
+                                  const struct quo_overview *overview);
+/* Writes the member `backups`, if any were ever reported. */
+void quo_overview_write_backups_json(struct quo_json_writer *w,
+                                     const struct quo_overview *overview);
+
 /* Says why a proxy with these facts cannot be relied on for the cluster's tokens, in a static text
  * that follows its name. Returns NULL if it can. */
 const char *quo_proxy_describe_token_trouble(const uint64_t values[QUO_FACTS]);

@@ -35,6 +35,7 @@ enum quo_route_access {
     QUO_ROUTE_IS_DATA,
     QUO_ROUTE_IS_CLUSTER,
     QUO_ROUTE_IS_TOKENS,
+    QUO_ROUTE_IS_BACKUPS,
 };
 
 #define QUO_CAPTURES_MAX 3u

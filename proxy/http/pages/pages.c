@@ -179,6 +179,8 @@ static void serve_metrics(struct quo_http_exchange *exchange)
     quo_traffic_render_metrics(http->options.sources, http->options.map, &http->text);
     quo_node_gauges_render_metrics(&http->options.shared->gauges, http->options.map, &http->text);
     quo_usages_render_metrics(&http->options.shared->usages, http->options.map, &http->text);
+    quo_backups_render_metrics(&http->options.shared->backups, quo_wall_ms(http->env) / 1000,
+                               &http->text);
     add_etcd_outage_metric(http->options.updates->state, &http->text);
     if (http->access != NULL)
         quo_http_render_access_metrics(http->options.sources, http->access, &http->text);

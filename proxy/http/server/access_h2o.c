@@ -181,6 +181,8 @@ static enum quo_right required_right(enum quo_route_access access, enum quo_meth
 
     if (access == QUO_ROUTE_IS_TOKENS)
         return QUO_RIGHT_GRANT;
+    if (access == QUO_ROUTE_IS_BACKUPS)
+        return QUO_RIGHT_READ;
     if (access == QUO_ROUTE_IS_CLUSTER)
         return reads ? QUO_RIGHT_WATCH : QUO_RIGHT_OPERATE;
     return reads || access == QUO_ROUTE_IS_READER ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
@@ -281,6 +283,8 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
     case QUO_ROUTE_IS_DATA:
         return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key) ||
                (want->merge != NULL && may_read_merged_page(who, want));
+    case QUO_ROUTE_IS_BACKUPS:
+        return quo_identity_may_access(who, want->right, quo_slice_of("*"), true, want->key);
     case QUO_ROUTE_IS_CLUSTER:
     case QUO_ROUTE_IS_TOKENS:
         return quo_identity_has_right(who, want->right);
@@ -310,7 +314,9 @@ static const char *describe_resource(const struct want *want, char out[WHAT_MAX]
     char ns[QUO_PROBLEM_QUOTE_MAX], key[QUO_PROBLEM_QUOTE_MAX];
 
     quo_problem_quote(want->ns, ns);
-    if (want->access != QUO_ROUTE_IS_DATA)
+    if (want->access == QUO_ROUTE_IS_BACKUPS)
+        snprintf(out, WHAT_MAX, "all namespaces");
+    else if (want->access != QUO_ROUTE_IS_DATA)
         snprintf(out, WHAT_MAX,
                  want->access == QUO_ROUTE_IS_READER ? "any namespace" : "the cluster");
     else if (!want->has_key)

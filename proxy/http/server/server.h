@@ -8,6 +8,7 @@
 
 #include "proxy/access/access.h"
 #include "proxy/cluster/update.h"
+#include "proxy/http/health/backups.h"
 #include "proxy/http/health/monitor.h"
 #include "proxy/http/health/usage.h"
 #include "proxy/session/token.h"
@@ -39,6 +40,7 @@ struct quo_http_shared {
     /* The monotonic time from which a namespace's troubles may be logged again. */
     _Atomic uint64_t traffic_log_us[QUO_NAMESPACES_MAX];
     struct quo_usages usages;
+    struct quo_backups_cache backups;
     struct quo_monitor monitor;
     struct quo_history history;
     uint64_t history_us; /* When the first loop adds the next point. */

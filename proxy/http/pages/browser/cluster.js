@@ -111,6 +111,8 @@ function showCluster(cluster) {
   showWorstFirst('nodes', cluster.nodes, ails, nodeRow, 'nodes');
   showWorstFirst('proxies', cluster.all_proxies ?? [], ails, proxyRow, 'proxies');
   $('repair').textContent = cluster.repair || 'Nothing: all replicas are equal.';
+  $('backups').hidden = !cluster.backups;
+  $('backup-ages').textContent = cluster.backups?.summary;
   $('audit').hidden = !cluster.promises;
   $('promises').textContent = cluster.promises;
   nodeNames = cluster.nodes.map(node => node.name);
