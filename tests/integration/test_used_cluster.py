@@ -96,7 +96,7 @@ class Commands(UsedTest):
         self.manage_tokens()
 
         wanted = {name for name in documented_commands() if not name.startswith("try ")}
-        wanted -= {"new", "join", "run", "renew", "rotate"}  # See test_five_commands.py.
+        wanted -= {"new", "edit", "join", "run", "renew", "rotate"}  # See test_five_commands.py.
         for program in ("quorate-node", "quorate-proxy"):
             page = self.run_program(program, "--help").stdout
             wanted |= {f"{program} {option}"

@@ -1,12 +1,20 @@
-"""Lists and chooses namespaces, and names the command that adds one."""
+"""Lists, chooses and changes namespaces, and names the command that adds one."""
 import argparse
 import shlex
+import time
+import urllib.parse
 from typing import Any, Dict, List, Optional
 
-from cluster.client import Misuse
+from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections
+from cluster.plans import PLANS
 
 LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")
+FIXED = ("rs", "ws", "idempotency_retention")  # These settings can never change.
+# After this time every proxy has the map that most nodes have, or knows that its own may be out of
+# date (QUO_MAP_LEASE_US).
+KNOWN_SECONDS = 2.0
+PATIENCE_SECONDS = 30.0
 
 
 def option_of(member: str) -> str:
@@ -45,3 +53,24 @@ def choose(all_of_them: List[Dict[str, Any]], names: Optional[List[str]], where:
             raise Misuse(f"there is no namespace {name} in {where}; there are: "
                          + ", ".join(sorted(known)))
     return [one for one in all_of_them if not names or one["name"] in names]
+
+
+def carry_out(client: Client, plan: Any) -> Any:
+    """Returns the proxy's answer, once the other proxies have had time to learn of the change."""
+    try:
+        done = client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")
+    except Refused:
+        raise
+    except Failure as failure:
+        raise Failure(f"{failure}\n"
+                      "  It may have been done. Run the command again to do it, or to confirm that "
+                      "it was done.") from None
+    until = time.monotonic() + PATIENCE_SECONDS
+    while client.get("/v1/cluster/map")["epoch"] < done["id"]:
+        if time.monotonic() > until:
+            raise Failure(f"the cluster has been changed, and the proxy at {client.url} does not "
+                          "know it yet\n"
+                          "  What to do: check that it can reach the nodes: quorate status")
+        time.sleep(0.1)
+    time.sleep(KNOWN_SECONDS)
+    return done

@@ -16,17 +16,21 @@ from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections, SnapshotLost, connect
 from cluster.namespaces import add_choice, choose, list_namespaces
 from cluster.wire import Document
-from copies import gauges, rotation
+from copies import gauges, reporting, rotation
 from copies.archive import Archive, Damaged, NewArchive
+from copies.downloading import FORGOTTEN, downloading
 from copies.drafts import Drafts
 from copies.history import read_time
 from copies.increments import OPEN, ChainBroken, Tracker, read_tail, settle_all
 from copies.index import Index, temporary_database
 from copies.losses import find_loss
+from copies.rclone import is_remote, read_destination
 from copies.records import Reader, in_pieces
 from copies.skipping import find_missing
 from copies.taking import (check_rights, copy_all, counted, one_moment, tell, warn_of_clocks,
                            with_attempts)
+from copies.tokens import save_tokens
+from copies.uploading import Upload
 from copies.verdict import conclude, judge_entries
 from terminal.progress import Progress, amount, warn
 
@@ -39,7 +43,8 @@ def register(subparsers) -> None:
         "backup", help="back up the cluster into a directory",
         description="Copies all namespaces as of one moment, while the cluster keeps serving. "
                     "Needs the right to read them all. Exit status: 0 if the backup is complete, "
-                    "3 if --skip-unavailable has left something out, else 1.")
+                    "3 if --skip-unavailable has left something out or --copy-to has failed, "
+                    "else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="a new or empty directory; with --keep, always the same one")
     add_choice(parser)
@@ -48,6 +53,11 @@ def register(subparsers) -> None:
     parser.add_argument("--since", metavar="EARLIER",
                         help="copy only what has changed since this backup of a chain")
     rotation.add_options(parser)
+    parser.add_argument("--copy-to", type=read_destination, metavar="REMOTE:PATH",
+                        default=os.environ.get("QUORATE_BACKUP_COPY_TO") or None,
+                        help="with --keep, have rclone copy the backups there; none tells the "
+                             "cluster to expect no more copies (QUORATE_BACKUP_COPY_TO)")
+    reporting.add_option(parser)
     gauges.add_option(parser)
     add_no_snapshot(parser)
     parser.add_argument("--skip-unavailable", action="store_true",
@@ -70,12 +80,23 @@ def add_no_snapshot(parser: argparse.ArgumentParser) -> None:
                              "node's restart does not interrupt it")
 
 
+def forget(directory: str, names: List[str]) -> None:
+    if not is_remote(directory):
+        rotation.forget(pathlib.Path(directory), names)
+        return
+    with downloading(directory, is_restore=True) as (shelf, download):
+        rotation.forget(pathlib.Path(shelf), names)
+        download.remote.upload(download.folder, (
+            str(mark.relative_to(download.folder))
+            for mark in download.folder.rglob(f"*{FORGOTTEN}")))
+
+
 def run_backup(client: Client, args: argparse.Namespace) -> int:
     if args.forget:
         if any((args.keep, args.base_every, args.chain, args.since, args.namespace, args.metrics,
                 args.no_snapshot, args.skip_unavailable)):
             raise Misuse("--forget makes no backup; give it only the directory")
-        rotation.forget(pathlib.Path(args.directory), args.forget)
+        forget(args.directory, args.forget)
         return 0
     if args.no_snapshot and (args.chain or args.keep or args.since is not None):
         raise Misuse("a chain needs snapshots; leave out --no-snapshot")
@@ -85,6 +106,18 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
         raise Misuse("--keep finds the earlier backup by itself; leave out --since")
     if args.base_every and not args.keep:
         raise Misuse("--base-every is for a directory of backups; add --keep")
+    if args.copy_to and not args.keep:
+        raise Misuse("--copy-to is for a directory of backups; add --keep")
+    if is_remote(args.directory) and not re.search(r"\d:\d", args.directory):  # not a time of day
+        warn(f"{args.directory} is a local directory here; --copy-to names a destination")
+    try:
+        return run_job(client, args)
+    except (Failure, OSError) as failure:
+        reporting.report(client, args, failure)
+        raise
+
+
+def run_job(client: Client, args: argparse.Namespace) -> int:
     # A timer that names a new directory each time must not start a new series each time.
     label = os.path.abspath(args.directory if args.keep else os.path.join(args.directory, ".."))
     if args.metrics and not args.metrics.exists():
@@ -100,6 +133,7 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
             read_time(Tracker(source, one, Progress(False)).probe()) for one in
             choose(listed["namespaces"], args.namespace, "the cluster")[:1]), default=0))
         kept.delete_old()  # this may make the room that the backup needs
+        kept.advise_on_earlier_jobs()
         earlier, is_base = kept.find_earlier()
         args.chain, args.directory = True, kept.folder / kept.name
     manifest, progress = back_up(source, args, earlier, is_base, kept)
@@ -118,9 +152,22 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
               if "since" in manifest else "It is a full backup, and needs no earlier one.")
     if kept:
         kept.finish()
-    if args.metrics and not status:
-        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: manifest["contains_writes_before"]})
-    return status
+    if status:
+        return status
+    made = manifest["contains_writes_before"]
+    if args.metrics:
+        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: made})
+    if not kept or args.copy_to in (None, "none"):
+        reporting.report(client, args, age_seconds=made)
+        return 0
+    try:
+        Upload(kept, args.copy_to).run()
+    except Failure as failure:
+        print(f"quorate: the backup is only on this machine: {failure}", file=sys.stderr)
+        reporting.report(client, args, failure, age_seconds=made)
+        return 3
+    reporting.report(client, args, age_seconds=made, destination_age_seconds=made)
+    return 0
 
 
 def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Archive],
@@ -158,6 +205,7 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
                 drafts.begin(namespaces, trackers)
             manifest = copy_all(connections, namespaces, trackers, archive, progress,
                                 not args.namespace, not args.no_snapshot, drafts)
+        manifest.update(save_tokens(connections, listed.get("cluster", ""), not args.namespace))
         if is_chain:
             manifest["cluster"] = listed["cluster"]
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):

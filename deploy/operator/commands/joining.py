@@ -1,9 +1,11 @@
-"""quorate new, join, run, renew and rotate: set machines up. The work is in joining/."""
+"""quorate new, edit, join, run, renew and rotate: set machines up. The work is in joining/."""
 import argparse
 import ipaddress
 import pathlib
 import re
 import ssl
+
+from copies.rclone import read_destination
 
 
 def _host(text: str) -> str:
@@ -49,12 +51,24 @@ def register(subparsers) -> None:
     new.add_argument("file", metavar="FILE", help="such as cluster.secret; it must not exist")
     new.add_argument("addresses", metavar="ADDRESS", nargs="+", type=_host,
                      help="the first machines, usually three")
-    new.add_argument("--name", action="append", default=[], type=_host, metavar="HOST",
-                     help="another name that clients use, such as a load balancer's; can be "
-                          "repeated")
-    new.add_argument("--adopt", type=pathlib.Path, metavar="DIRECTORY",
-                     help="for a cluster that was set up by hand: the directory with its "
-                          "authority.pem and authority.key")
+    origin = new.add_mutually_exclusive_group()
+    origin.add_argument("--adopt", type=pathlib.Path, metavar="DIRECTORY",
+                        help="for a cluster that was set up by hand: the directory with its "
+                             "authority.pem and authority.key")
+    origin.add_argument("--from", dest="lost", metavar="OLD",
+                        help="the file of a cluster whose machines are all lost; the new one keeps "
+                             "its clients' authority, its names and its destination")
+    edit = command("edit", "add names to a cluster file, or change where backups go",
+                   "Changes a cluster file, and shows its names and its destination. Machines get "
+                   "the change when they join again, without a restart.")
+    edit.add_argument("file", metavar="FILE")
+    for parser in new, edit:
+        parser.add_argument("--name", action="append", default=[], type=_host, metavar="HOST",
+                            help="another name that clients use, such as a load balancer's; can be "
+                                 "repeated")
+        parser.add_argument("--backup-to", type=read_destination, metavar="REMOTE:PATH",
+                            help="where rclone copies the hourly backups, or none; the remote's "
+                                 "credentials go into the file")
     join = command("join", "set this machine up, and take it into the cluster",
                    "Sets up and starts this machine's node and proxy. It can be interrupted and "
                    "repeated, and remembers its options. Exit status: 0 if the machine has joined "
@@ -71,8 +85,8 @@ def register(subparsers) -> None:
     for parser in join, foreground:
         _add_machine_options(parser)
     command("renew", "renew this machine's certificates if they are due",
-            "Renews certificates with under 120 days left, and has them reloaded. A timer does "
-            "this every day on a machine that has joined.")
+            "Renews certificates with under 120 days left, and has them reloaded. It also turns "
+            "backups on if it is now this machine's turn. A timer runs it every hour.")
     rotate = command("rotate", "replace the keys in a cluster file, in three steps",
                      "Writes the next of three steps into a cluster file, provided that every "
                      "machine has joined with the last one and the cluster is healthy.")

@@ -14,8 +14,8 @@ from cluster.wire import now, parse_moment
 from copies import gauges
 from copies.archive import Damaged
 from copies.files import explain
-from copies.fitting import tell_settings
 from copies.increments import ChainBroken
+from copies.settings import tell_settings
 from copies.taking import tell, warn_of_clocks
 from copies.verdict import Evidence, Finding, conclude
 from mirror import second_cluster

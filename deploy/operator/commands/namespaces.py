@@ -4,20 +4,14 @@ import fractions
 import math
 import re
 import sys
-import time
-import urllib.parse
 from typing import Any, Callable, Dict, Tuple
 
-from cluster.client import Client, Failure, Misuse, Refused, add_options, printable
-from cluster.namespaces import LEVELS, option_of
+from cluster.client import Client, Failure, Misuse, add_options, printable
+from cluster.namespaces import FIXED, LEVELS, carry_out, option_of
 from cluster.plans import PLANS, follow_plan
 from terminal.formats import duration, size, table
 
 SWITCH = {"yes": True, "no": False}
-# After this time every proxy has the map that most nodes have, or knows that its own may be out of
-# date (QUO_MAP_LEASE_US).
-KNOWN_SECONDS = 2.0
-PATIENCE_SECONDS = 30.0
 # These are the numeric members of a namespace in the map, each with its help text.
 NUMBERS = {
     "n": "replicas of each key; at first, by default, the cluster's number; it can only grow",
@@ -31,8 +25,6 @@ NUMBERS = {
     "idempotency_retention": "seconds for which an Idempotency-Key is remembered",
     "weight": "its share of the cluster under overload, from 1 (the default) to 1000",
 }
-# `set` still takes these, because the proxy's refusal explains why they cannot change.
-FIXED = ("rs", "ws", "idempotency_retention")
 BYTES = {"b": 1, **{prefix + ending: base ** power for power, prefix in enumerate("kmgt", 1)
                     for ending, base in (("b", 1000), ("ib", 1024))}}
 SECONDS = {"s": 1, "m": 60, "minutes": 60, "h": 3600, "hours": 3600, "d": 86400, "days": 86400}
@@ -78,6 +70,7 @@ def register(subparsers) -> None:
     remove.add_argument("--yes", "-y", action="store_true", help="do not ask")
     remove.set_defaults(run=run_remove)
     _add_members(add, hidden=())
+    # `set` still takes these, because the proxy's refusal explains why they cannot change.
     _add_members(change, hidden=FIXED)
     for command in (every, add, change, remove):
         add_options(command, default=argparse.SUPPRESS)
@@ -156,7 +149,7 @@ def _warn_about_ttl(client: Client, args: argparse.Namespace) -> None:
 
 def run_add(client: Client, args: argparse.Namespace) -> int:
     was_there = any(one["name"] == args.name for one in _namespaces(client))
-    done = _carry_out(client, _draft(client, add_namespace=_spec(args)))
+    done = carry_out(client, _draft(client, add_namespace=_spec(args)))
     _warn_about_ttl(client, args)
     if was_there:  # its settings are as requested, or the proxy would have refused
         print(f"There is a namespace {args.name} like this: this was done before.")
@@ -170,7 +163,7 @@ def run_set(client: Client, args: argparse.Namespace) -> int:
     _warn_about_ttl(client, args)
     if plan["moving"] > 0:
         return follow_plan(client, args, plan, f"namespace {args.name} has {args.n} replicas")
-    done = _carry_out(client, plan)
+    done = carry_out(client, plan)
     print(f"Namespace {args.name} is changed.{_describe_unreached(done)}")
     return 0
 
@@ -186,7 +179,7 @@ def run_remove(client: Client, args: argparse.Namespace) -> int:
         if sys.stdin.readline().strip() != args.name:
             print("Nothing was changed.")
             return 1
-    done = _carry_out(client, plan)
+    done = carry_out(client, plan)
     if done.get("still_served"):
         raise Failure(f"namespace {args.name} is removed from the cluster map, but the nodes that "
                       f"were not reached may still serve it: {_name_unreached(done)}\n"
@@ -218,24 +211,3 @@ def _spec(args: argparse.Namespace) -> Dict[str, Any]:
 
 def _draft(client: Client, **spec: Dict[str, Any]) -> Any:
     return client.send("POST", PLANS, spec)
-
-
-def _carry_out(client: Client, plan: Any) -> Any:
-    """Returns the proxy's answer, once the other proxies have had time to learn of the change."""
-    try:
-        done = client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")
-    except Refused:
-        raise
-    except Failure as failure:
-        raise Failure(f"{failure}\n"
-                      "  It may have been done. Run the command again to do it, or to confirm that "
-                      "it was done.") from None
-    until = time.monotonic() + PATIENCE_SECONDS
-    while client.get("/v1/cluster/map")["epoch"] < done["id"]:
-        if time.monotonic() > until:
-            raise Failure(f"the cluster has been changed, and the proxy at {client.url} does not "
-                          "know it yet\n"
-                          "  What to do: check that it can reach the nodes: quorate status")
-        time.sleep(0.1)
-    time.sleep(KNOWN_SECONDS)
-    return done

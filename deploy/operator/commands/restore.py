@@ -12,15 +12,17 @@ from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, list_namespaces
 from cluster.wire import moment, now
 from copies.archive import Archive, Chain
-from copies.choosing import choose_backups
+from copies.choosing import Choice, open_backups
 from copies.contents import Contents
 from copies.fence import own_fence
-from copies.fitting import check_fit, check_quota, stored_size, tell_settings
+from copies.fitting import check_fit, check_quota, stored_size
 from copies.index import Subject, temporary_database
 from copies.present import Present, find_other_collection, find_other_keys, read_missing
 from copies.records import Reader
 from copies.sending import CONDITIONAL, Sender
+from copies.settings import prepare_namespaces, restore_settings, tell_settings
 from copies.taking import tell
+from copies.tokens import SavedTokens
 from copies.verdict import Finding, conclude, judge_entries
 from tables.lines import Item, is_over, read_lines
 from terminal.progress import Progress, amount, quantity
@@ -41,7 +43,8 @@ def register(subparsers) -> None:
                     "else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="a backup, or the directory of --keep for each namespace's newest "
-                             "whole one; an increment is restored with the backups that it needs")
+                             "whole one; an increment is restored with the backups that it needs. "
+                             "REMOTE:PATH reads from a destination")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "
@@ -54,6 +57,12 @@ def register(subparsers) -> None:
                         help="only keys, timelines, sets and counters that begin with this; may "
                              "be repeated")
     parser.add_argument("--into", metavar="NAMESPACE", help="restore into another namespace")
+    parser.add_argument("--settings", action="store_true",
+                        help="add the namespaces that the cluster lacks, and give all the settings "
+                             "of their originals; needs the right operate")
+    parser.add_argument("--tokens", action="store_true",
+                        help="add the tokens that were valid when the backup was made; needs the "
+                             "right grant, and all of theirs")
     parser.set_defaults(run=run_restore, outlasts_proxies=True)
 
 
@@ -134,12 +143,25 @@ def plan_restore(connections: Connections, there: List[Dict[str, Any]], chains: 
     return plan
 
 
+def find_proxy(connections: Connections) -> Client:
+    """Returns a client for a proxy that answers."""
+    def ask(client: Client) -> Client:
+        client.get("/v1/namespaces")
+        return client.again()
+    return connections.call(ask)
+
+
 def run_restore(client: Client, args: argparse.Namespace) -> int:
     if "" in (args.prefix or []):
         raise Misuse("--prefix is empty; to restore everything, leave it out")
     if args.into == "":
         raise Misuse("--into is empty; it should be the name of a namespace")
-    chains, damaged, passed_over = choose_backups(args.directory, args.namespace, True)
+    with open_backups(args.directory, args.namespace, True) as choice:
+        return restore(client, args, choice)
+
+
+def restore(client: Client, args: argparse.Namespace, choice: Choice) -> int:
+    chains, damaged, passed_over = choice
     entries, expired = [files[-1][1] for files in chains], 0
     sources: Dict[Archive, List[str]] = {}
     for archive, entry in (files[-1] for files in chains):
@@ -150,8 +172,16 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
     again = "Restore again from " + ", and from ".join(
         str(archive.folder) + "".join(f" --namespace {name}" for name in names if len(sources) > 1)
         for archive, names in sources.items()) + ": it continues where it stopped."
+    tokens = SavedTokens(sources)
+    targets = [{**entry, "name": args.into or entry["name"],
+                "largest_value": max(one["largest_value"] for _, one in files)}
+               for entry, files in zip(entries, chains)]
     with Progress() as progress, connect(client, args) as connections, \
             temporary_database() as database:
+        if args.tokens:
+            tokens.check(find_proxy(connections))
+        if args.settings:
+            prepare_namespaces(find_proxy(connections), targets)
         listed = list_namespaces(connections)
         plan = plan_restore(connections, listed["namespaces"], chains, args, database)
         try:
@@ -169,6 +199,7 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
         except KeyboardInterrupt:
             print(f"\nquorate: {again}", file=sys.stderr)
             raise
+        client = find_proxy(connections)
     print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
           f"as JSON lines, in {progress.seconds():.1f} s")
     if moments := [archive.manifest["contains_writes_before"] for archive in sources]:
@@ -177,8 +208,15 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
         print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
     if expired:
         print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
-    for (namespace, _, _), entry in zip(plan, entries) if not args.prefix else []:
-        tell_settings(client, namespace, entry)
+    there = restore_settings(client, targets) if args.settings else \
+        {one["name"]: one for one in listed["namespaces"]}
+    for target in targets if not args.prefix else []:
+        tell_settings(client, there[target["name"]], target)
+    # The tokens come last, so that no application sees half of the data.
+    if args.tokens:
+        tokens.restore(client)
+    elif not (args.prefix or args.namespace):
+        tokens.tell_missing(client)
     if len({files[-1][0] for files in chains if files[-1][1]["kind"] == "cas"}) > 1:
         passed_over["the copy"] = (Finding.NOT_CHECKED, "its namespaces of kind cas are of several "
                                    "moments, so it may have half of an atomic batch between them")

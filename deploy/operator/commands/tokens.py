@@ -7,20 +7,16 @@ import os
 import re
 import secrets
 import sys
-import time
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List
 
-from cluster.client import (Client, Failure, Misuse, Refused, add_options, read_headers,
-                            until_refused)
+from cluster.client import Client, Failure, Misuse, Refused, add_options, read_headers
+from cluster.tokens import ID_DIGITS, TOKENS, ask_for_tokens, await_proxies, send
 from joining.own_settings import without_machine_tokens
 from terminal.formats import printable, table
 from terminal.progress import warn
 
-TOKENS = "/v1/cluster/tokens"
 TOKEN = r"([\w.~+/=-]{32,256})"
 LIST_MAX = 512 * 1024  # The proxies add no token to a list of more bytes.
-ID_DIGITS = 12
-ATTEMPTS, PAUSE_SECONDS = 8, 0.5
 FILE_MAX = 1024 * 1024
 SWITCHES = {"watch": "see the cluster's status and metrics", "operate": "change the cluster",
             "grant": "list, add and revoke tokens, within its own rights"}
@@ -76,43 +72,8 @@ def register(subparsers) -> None:
         add_options(command, default=argparse.SUPPRESS)
 
 
-def _send(client: Client, method: str, path: str, body: Optional[bytes] = None) -> Any:
-    """Outlasts a short outage, since all these requests can be repeated."""
-    def attempt() -> Any:
-        answer = client.open(method, path, body, is_safe=True)
-        return client.document(path, answer).require("tokens")
-
-    for _ in range(ATTEMPTS - 1):
-        with until_refused("quorum-unavailable"):
-            return attempt()
-        time.sleep(PAUSE_SECONDS)
-    return attempt()
-
-
-def _ask(client: Client, body: Optional[bytes] = None) -> Any:
-    """Reads the list, or adds the tokens of an access file to it."""
-    too_old = Failure(f"{client.url} is of a release that keeps no tokens; upgrade all proxies")
-    with until_refused("not-found", then=too_old):
-        return _send(client, "GET" if body is None else "POST", TOKENS, body)
-
-
-def _await_proxies(client: Client, seconds: int) -> List[str]:
-    """Returns a line for each proxy that has not confirmed the list in that time."""
-    end = time.monotonic() + seconds
-    while True:
-        try:
-            missing = _ask(client)["unconfirmed"]
-        except Failure as failure:
-            if isinstance(failure, Refused) and failure.status == 401:
-                return ["  Your own token no longer works, so ask with another one."]
-            missing = str(failure).splitlines()[:1]
-        if not missing or time.monotonic() >= end:
-            return [f"  {printable(line)}" for line in missing]
-        time.sleep(PAUSE_SECONDS)
-
-
 def _report_added(client: Client, args: argparse.Namespace, what: str) -> None:
-    missing = _await_proxies(client, args.wait)
+    missing = await_proxies(client, args.wait)
     print(f"Added {what}, but not all proxies have confirmed it:" if missing else
           f"Added {what}. All known proxies have confirmed it.", *missing, sep="\n",
           file=sys.stderr)
@@ -174,8 +135,8 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
         token = _read_token_file(path)
     sha256 = hashlib.sha256(token.encode()).hexdigest()
     try:
-        _ask(client, f'identities = ({{ name = {_quoted(args.name)}; tokens = "{sha256}"; '
-                     f"{rights} }});".encode())
+        ask_for_tokens(client, f'identities = ({{ name = {_quoted(args.name)}; '
+                               f'tokens = "{sha256}"; {rights} }});'.encode())
     except Refused as refused:
         if is_file_new and not refused.is_in_doubt:
             os.remove(path)
@@ -193,7 +154,7 @@ def run_import(client: Client, args: argparse.Namespace) -> int:
     if len(text) > FILE_MAX:
         raise Failure(f"{printable(args.file)} is no access file: it is larger than 1 MiB")
     own = without_machine_tokens(text.decode("latin-1")).encode("latin-1")
-    _report_added(client, args, _count(_ask(client, own)["tokens"]))
+    _report_added(client, args, _count(ask_for_tokens(client, own)["tokens"]))
     staying = "one administrator" if own == text else "the identities of quorate join"
     print("Once all proxies have confirmed it, you can take them out of the access files. Keep "
           f"certificates, anyone, and {staying} there.", file=sys.stderr)
@@ -211,7 +172,7 @@ def _describe(token: Dict[str, Any]) -> List[str]:
 
 
 def run_list(client: Client, args: argparse.Namespace) -> int:
-    listed = _ask(client)
+    listed = ask_for_tokens(client)
     if args.json:
         print(json.dumps(listed, indent=2))
         return 0
@@ -230,7 +191,7 @@ def _warn_of_full_list(tokens: List[Dict[str, Any]]) -> None:
 
 
 def run_revoke(client: Client, args: argparse.Namespace) -> int:
-    tokens = _ask(client)["tokens"]
+    tokens = ask_for_tokens(client)["tokens"]
     _warn_of_full_list(tokens)
     hashes = [token["sha256"] for token in tokens if token["name"] == args.name
               and args.id in (None, token["sha256"], token["sha256"][:ID_DIGITS])]
@@ -240,9 +201,9 @@ def run_revoke(client: Client, args: argparse.Namespace) -> int:
                       "  What to do: see quorate token list. If the token stands in the access "
                       "file, remove it there on every proxy, and reload them.")
     for sha256 in hashes:
-        _send(client, "DELETE", f"{TOKENS}/{sha256}")
+        send(client, "DELETE", f"{TOKENS}/{sha256}")
     what = f"{_count(len(hashes))} of {args.name}"
-    if missing := _await_proxies(client, args.wait):
+    if missing := await_proxies(client, args.wait):
         raise Failure("\n".join([
             f"the revocation of {what} is stored, but not all proxies have confirmed it", *missing,
             "  What to do: correct that, and repeat this command until it succeeds."]))

@@ -15,7 +15,7 @@ from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, choose, list_namespaces
 from cluster.wire import Document
 from copies.archive import Chain
-from copies.choosing import choose_backups
+from copies.choosing import Choice, open_backups
 from copies.contents import Contents
 from copies.differing import find_differences
 from copies.history import find_replicas, is_repeat
@@ -49,7 +49,8 @@ def register(subparsers) -> None:
                     "--cluster or --to, it compares every record with the cluster, while that "
                     "serves clients. Exit status: 0 if nothing is damaged or differs, 3 if "
                     "something is incomplete, passed over or not checked, else 1.")
-    parser.add_argument("directory", metavar="DIRECTORY", help="of backups, or of a mirror")
+    parser.add_argument("directory", metavar="DIRECTORY",
+                        help="of backups, or of a mirror; or a destination, as REMOTE:PATH")
     parser.add_argument("--cluster", action="store_true", help="compare a backup with the cluster")
     second_cluster.add_options(parser, is_required=False)
     add_choice(parser)
@@ -147,8 +148,8 @@ def check_lines(chains: List[Chain]) -> None:
              if earlier else "."))
 
 
-def verify_backup(client: Client, args: argparse.Namespace) -> int:
-    chains, damaged, passed_over = choose_backups(args.directory, args.namespace)
+def verify_backup(client: Client, args: argparse.Namespace, choice: Choice) -> int:
+    chains, damaged, passed_over = choice
     ends = [files[-1] for files in chains]
     for archive, entry in ends:
         archive.check([entry["tail"]] if "tail" in entry else [])
@@ -218,4 +219,5 @@ def run_verify(client: Client, args: argparse.Namespace) -> int:
         return verify_mirror(client, args)
     if args.to:
         raise Misuse(f"--to is for the directory of a mirror, and {args.directory} is none")
-    return verify_backup(client, args)
+    with open_backups(args.directory, args.namespace) as choice:
+        return verify_backup(client, args, choice)

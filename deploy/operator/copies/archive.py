@@ -29,6 +29,7 @@ from cluster.client import Failure, Misuse
 from cluster.wire import Document
 from copies.files import (Claim, create_file, explain, lock_folder, replace_file, sync_folder,
                           take_lock)
+from copies.reserve import Reserve
 from terminal.progress import warn
 
 MANIFEST = "manifest.json"
@@ -102,9 +103,10 @@ def writing_to(folder: pathlib.Path) -> Iterator[None]:
 
 def write_file(path: pathlib.Path, members: Iterable[bytes]) -> Document:
     """Writes blocks from pack(). Returns the file's members for a manifest once it is on disk."""
-    sha = hashlib.sha256()
+    sha, reserve = hashlib.sha256(), Reserve(path.parent)
     with writing_to(path.parent), create_file(path) as file:
         for packed in chain(members, [pack(b"")]):  # an empty file is not valid gzip
+            reserve.check(len(packed))
             file.write(packed)
             sha.update(packed)
         file.flush()
@@ -290,14 +292,14 @@ class Archive:
             try:
                 for age, (archive, entry) in enumerate(reversed(files)):
                     part = age % parts if age else random.randrange(parts)
-                    archive._check_link(entry, part, parts)
+                    archive.check_link(entry, part, parts)
             except Damaged as found:
                 damage = damage or found  # the other namespaces may need their marks too
         if damage:
             raise damage
         return chains
 
-    def _check_link(self, entry: Document, part: int, parts: int) -> None:
+    def check_link(self, entry: Document, part: int = 0, parts: int = 1) -> None:
         """Marks a damaged file, so that quick checks read all of it until it has been mended."""
         mark = self.folder / f"{entry['name']}.damaged"
         is_marked = mark.exists()

@@ -1,14 +1,21 @@
 """Chooses the backup that restore and verify read for each namespace, and checks its files."""
+import contextlib
 import pathlib
 import shlex
-from typing import Dict, List, NamedTuple, Optional
+from typing import Callable, Dict, Iterator, List, NamedTuple, Optional
 
 from cluster.client import Failure
 from cluster.namespaces import choose
-from copies.archive import Archive, Chain, Damaged
+from cluster.wire import Document
+from copies.archive import MANIFEST, Archive, Chain, Damaged
+from copies.downloading import downloading
+from copies.rclone import is_remote
 from copies.shelf import LATEST, History, Shelf, is_shelf, tell_chain
 from copies.verdict import Evidence, Finding
 from terminal.progress import warn
+
+# This is called before the files of these entries are read.
+Fetch = Callable[[Archive, List[Document]], None]
 
 
 class Choice(NamedTuple):
@@ -20,11 +27,25 @@ class Choice(NamedTuple):
     passed_over: Evidence
 
 
-def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool = False) -> Choice:
+@contextlib.contextmanager
+def open_backups(place: str, names: Optional[List[str]], is_restore: bool = False) \
+        -> Iterator[Choice]:
+    """The `place` is a local directory, or one that rclone reaches."""
+    if is_remote(place):
+        with downloading(place, is_restore) as (directory, download):
+            yield choose_backups(directory, names, is_restore, download.fetch_chains)
+    else:
+        yield choose_backups(place, names, is_restore)
+
+
+def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool = False,
+                   fetch: Fetch = lambda *_: None) -> Choice:
     given = pathlib.Path(directory)
+    if is_shelf(given / "chains") and not is_shelf(given) and not (given / MANIFEST).exists():
+        given /= "chains"  # The hourly job keeps its backups there.
     folder = given.parent if given.name == LATEST else given
     if not is_shelf(folder):
-        return open_one(directory, names)
+        return open_one(directory, names, fetch)
     shelf = Shelf(folder)
     histories = [one for one in shelf.histories if not names or one.namespace in names]
     if missing := set(names or []) - {one.namespace for one in histories}:
@@ -38,13 +59,13 @@ def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool 
     if is_restore:
         refuse_rivals(shelf, wanted, others)
     if given != folder and given.is_dir():
-        choice = open_one(directory, names)
+        choice = open_one(directory, names, fetch)
         if not is_restore:
             return choice
         found = {files[-1][1]["name"] for files in choice.chains}
         others += [one for one in wanted.values() if one.namespace not in found and one.matters()]
     else:
-        choice = open_newest(shelf, wanted)
+        choice = open_newest(shelf, wanted, fetch)
     for one in others:
         print(f"Passed over: {one.describe()}. To restore it: quorate restore "
               f"{shlex.quote(str(one.last.folder))} --namespace {one.namespace}")
@@ -55,9 +76,10 @@ def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool 
     return choice
 
 
-def open_one(directory: str, names: Optional[List[str]]) -> Choice:
+def open_one(directory: str, names: Optional[List[str]], fetch: Fetch) -> Choice:
     archive = Archive(directory).hold()
-    return Choice(archive.chains(choose(archive.namespaces, names, directory)), [], dict.fromkeys(
+    fetch(archive, entries := choose(archive.namespaces, names, directory))
+    return Choice(archive.chains(entries), [], dict.fromkeys(
         [] if names else archive.manifest.get("trimmed", []),
         (Finding.INCOMPLETE, "--keep has deleted it from this backup")))
 
@@ -83,7 +105,7 @@ def refuse_rivals(shelf: Shelf, wanted: Dict[str, History], others: List[History
                 if one.namespace == name) + f"\n  {shelf.advise_forgetting(rivals)}")
 
 
-def open_newest(shelf: Shelf, wanted: Dict[str, History]) -> Choice:
+def open_newest(shelf: Shelf, wanted: Dict[str, History], fetch: Fetch) -> Choice:
     """Takes the newest whole backup of each history."""
     chains: Dict[str, Chain] = {}
     damaged, oldest = list[str](), ""
@@ -96,6 +118,7 @@ def open_newest(shelf: Shelf, wanted: Dict[str, History]) -> Choice:
             try:
                 if not damaged:  # a long, damaged chain would use up the file descriptors
                     archive.hold()
+                fetch(archive, group)
                 chains.update(zip((one["name"] for one in group), archive.chains(group)))
                 archive.hold()
                 oldest = name

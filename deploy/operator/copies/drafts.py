@@ -21,6 +21,7 @@ from copies.increments import SETTLED, ChainBroken, ChangeReader, Tracker
 from copies.index import NOUNS, Index, subjects_of
 from copies.ranges import Piece
 from copies.records import Reader, in_pieces
+from copies.reserve import Reserve
 from terminal.progress import Progress
 
 
@@ -40,9 +41,12 @@ class Draft:
         self.changes.unlink(missing_ok=True)
 
     def _extend(self, reader: Reader, file: BinaryIO, progress: Progress) -> None:
+        reserve = Reserve(self.full.parent)
+
         def write(pieces: Iterable[Piece]) -> None:
             for piece in pieces:
                 progress.add(0, piece.lines)
+                reserve.check(len(piece.data))
                 file.write(piece.data)
                 self.largest = max(self.largest, reader.largest)
 

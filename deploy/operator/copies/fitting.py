@@ -2,9 +2,9 @@
 from typing import List
 
 from cluster.client import Client, Failure
-from cluster.namespaces import adding_command, as_options, format_setting
+from cluster.namespaces import adding_command
 from cluster.wire import Document
-from copies.taking import SETTINGS
+from copies.settings import first_settings
 from tables.lines import body_of, key_of
 from terminal.formats import size
 from terminal.progress import warn
@@ -20,10 +20,8 @@ def check_fit(client: Client, there: List[Document], entries: List[Document]) ->
     """Returns the namespace for each entry of a manifest. Raises Failure unless they all fit."""
     known = {one["name"]: one for one in there}
     if missing := [entry for entry in entries if entry["name"] not in known]:
-        # A quota would stop the copy if the original had grown beyond it.
-        commands = [adding_command(entry["name"], entry["kind"], {
-            name: value for name, value in entry["settings"].items() if name != "bytes_max"
-        }).replace("quorate", client.command, 1) for entry in missing]
+        commands = [adding_command(entry["name"], entry["kind"], first_settings(client, entry))
+                    .replace("quorate", client.command, 1) for entry in missing]
         raise Failure(f"the cluster at {client.url} lacks namespaces that the copy needs (or the "
                       "token has no right to them)\n  What to do: add them, and try again:\n    "
                       + "\n    ".join(commands))
@@ -61,30 +59,3 @@ def refuse_for_quota(client: Client, namespace: Document, needs: str) -> Failure
 def check_quota(client: Client, namespace: Document, needed: int) -> None:
     if needed > (namespace.get("bytes_max") or needed):
         raise refuse_for_quota(client, namespace, f"about {size(needed)}")
-
-
-def tell_settings(client: Client, namespace: Document, entry: Document) -> None:
-    """Says how a namespace differs from its original, and how to change what can be changed."""
-    name, original = namespace["name"], {**SETTINGS, **entry["settings"]}
-    here, quorums = {**SETTINGS, **namespace}, entry.get("quorums", {})
-    original.update(quorums if quorums.get("n") == here["n"] else
-                    {"n": quorums.get("n", here["n"])})
-    # check_fit() has left the quota out of its advice.
-    if "bytes_max" in entry["settings"] and not namespace.get("bytes_max"):
-        print(f"The original of {name} had a quota. To set it here: {client.command} "
-              f"namespace set {name} --bytes-max {original.pop('bytes_max')}")
-    if not (other := {member: value for member, value in original.items()
-                      if value != here[member]}):
-        return
-    print(f"The original of {name} had other settings: " + ", ".join(
-        f"{member} {format_setting(value)} (here {format_setting(here[member])})"
-        for member, value in other.items()) + ".")
-    # A fallback is turned off by naming the default level.
-    other.update({f"{side}_else": original[side] for side in ("read", "write")
-                  if other.get(f"{side}_else", "") is None})
-    settable = {member: value for member, value in other.items()
-                if member not in ("n", "rs", "ws", "idempotency_retention")
-                and (value is not None or member in ("ttl", "bytes_max"))}
-    if settable and entry["kind"] == namespace["kind"]:
-        print(f"  To set {'them' if settable == other else 'some of them'} here: {client.command} "
-              f"namespace set {name} {' '.join(as_options(settable))}")

@@ -10,6 +10,7 @@ import os
 import pathlib
 import re
 import secrets
+import shlex
 import shutil
 import time
 from itertools import takewhile
@@ -35,6 +36,11 @@ def read_duration(text: str) -> float:
         raise argparse.ArgumentTypeError("it should be a duration such as 12h, 14d or 2w; write "
                                          "months and years as days")
     return int(match[1]) * UNITS[match[2]]
+
+
+def format_duration(seconds: float) -> str:
+    unit = next((one for one in ("d", "h", "min", "s") if seconds % UNITS[one] == 0), "ms")
+    return f"{round(seconds / UNITS[unit])}{unit}"
 
 
 def read_keep(text: str) -> float:
@@ -89,8 +95,8 @@ class Rotation:
 
     def __init__(self, args: argparse.Namespace, cluster: str, clock_error: float,
                  nodes_time: float) -> None:
-        self.args, self.folder, self._cluster = args, pathlib.Path(args.directory), cluster
-        self._clock_error = max(abs(clock_error), time.time() - nodes_time)
+        self.args, self.folder, self.cluster = args, pathlib.Path(args.directory), cluster
+        self.clock_error = max(abs(clock_error), time.time() - nodes_time)
         self.job = {"namespaces": sorted(set(args.namespace or [])), "keep": args.keep}
         claim = Claim(self.folder, "another backup is being written to")
         if MANIFEST in claim.names:
@@ -101,23 +107,23 @@ class Rotation:
             if NAME.fullmatch(name.removesuffix(".part")) and \
                     (name.endswith(".part") or is_unfinished(self.folder / name)):
                 shutil.rmtree(self.folder / name, ignore_errors=True)
-        self._now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
-        self.shelf = Shelf(self.folder, self._now)
-        if self._clock_error > CLOCK_ERROR_MAX:
+        self.now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
+        self.shelf = Shelf(self.folder, self.now)
+        if self.clock_error > CLOCK_ERROR_MAX:
             warn("no old backup is deleted until the clocks agree; check them with quorate status")
         self._past = [name for name in sorted([*self.archives, *self.shelf.unreadable])
-                      if time_of(name) < self._now + CLOCK_ERROR_MAX]
+                      if time_of(name) < self.now + CLOCK_ERROR_MAX]
         # The name sorts last even if the clock was set back a little.
-        self.name = name_of(max([self._now, *(time_of(name) + 0.002 for name in self._past)]))
+        self.name = name_of(max([self.now, *(time_of(name) + 0.002 for name in self._past)]))
 
     @property
     def archives(self) -> Dict[str, Archive]:
         return self.shelf.archives
 
-    def _is_own(self, archive: Archive) -> bool:
+    def is_own(self, archive: Archive) -> bool:
         """Releases up to 0.3.0 recorded no job."""
         own = self.job["namespaces"]
-        if archive.manifest.get("cluster") != self._cluster:
+        if archive.manifest.get("cluster") != self.cluster:
             return False
         return bool(archive.manifest["job"]["namespaces"] == own) if "job" in archive.manifest \
             else not own or all(entry["name"] in own for entry in archive.namespaces)
@@ -131,16 +137,16 @@ class Rotation:
         newest_keep = {owners[name]: job.get("keep", 0) for name, job in jobs.items()}
         backups = {name: Backup(
             name, time_of(name),
-            self.args.keep if self._is_own(one) else jobs[name].get("keep", 1e99), set(), set(),
+            self.args.keep if self.is_own(one) else jobs[name].get("keep", 1e99), set(), set(),
             os.path.basename(one.manifest.get("since", {}).get("directory", "")),
-            0 if self._is_own(one) else max(self.args.keep, newest_keep[owners[name]]))
+            0 if self.is_own(one) else max(self.args.keep, newest_keep[owners[name]]))
             for name, one in self.archives.items()}
         for history in self.shelf.histories:
             for name, archive in history.backups.items():
                 backup, entry = backups[name], archive.entries[history.namespace]
                 keep = max(backup.spared, jobs[name].get("keep", 0)) if backup.spared else \
                     backup.keep
-                if history not in left_out or backup.time > self._now - keep:
+                if history not in left_out or backup.time > self.now - keep:
                     backup.namespaces.add(history.name)
                 if entry.keys().isdisjoint(("changes", "missing_partitions")):
                     backup.full.add(history.name)
@@ -149,16 +155,16 @@ class Rotation:
     def find_earlier(self) -> Tuple[Optional[Archive], bool]:
         """Returns the backup to continue from, and whether a new chain is due."""
         own = [name for name in self._past
-               if name in self.archives and self._is_own(self.archives[name])]
+               if name in self.archives and self.is_own(self.archives[name])]
         base = max(["", *(name for name in own if "since" not in self.archives[name].manifest)])
         return (self.archives[own[-1]] if own else None,
-                base <= name_of(self._now - (self.args.base_every or 7 * DAY)))
+                base <= name_of(self.now - (self.args.base_every or 7 * DAY)))
 
     def note_histories(self, manifest: Document, find_loss: Callable[[str, Archive], str]) -> None:
         """Lets each namespace of the new backup continue the history of its newest one, whichever
         job made that, unless `find_loss` gives a reason."""
         newest = {one.namespace: one for one in self.shelf.histories
-                  if one.cluster == self._cluster}
+                  if one.cluster == self.cluster}
         # Releases up to 0.4.1 tell histories apart by this count alone.
         losses = max([0, *(one.last.manifest.get("losses", 0) for one in newest.values())])
         for entry in manifest["namespaces"]:
@@ -188,11 +194,11 @@ class Rotation:
             latest.symlink_to(self.name)
         if latest.exists() and latest.resolve().name != self.name:
             warn(f"{latest} is out of date, and cannot be replaced by a link; move it away")
-        self._now = max(time.time(), time_of(self.name))
+        self.now = max(time.time(), time_of(self.name))
         self.delete_old()
         # Another cluster that has made a backup since this one's first may still be in use.
         first = min(name for name, one in self.archives.items()
-                    if one.manifest.get("cluster") == self._cluster)
+                    if one.manifest.get("cluster") == self.cluster)
         ended = [one for one in self.shelf.find_ended()
                  if (one.is_over or max(one.backups) < first) and one.matters()]
         for history in ended:
@@ -212,12 +218,29 @@ class Rotation:
             self._trim_all(self._find_old(spent + kept), kept)
             self.shelf.find_histories()
 
+    def advise_on_earlier_jobs(self) -> None:
+        """A job whose --namespace options were edited is a new one, so its lower --keep does not
+        apply to the backups from before."""
+        first = min([self.name, *(name for name, one in self.archives.items() if self.is_own(one))])
+        jobs: Dict[Tuple[str, ...], List[str]] = {}
+        for name, one in self.archives.items():
+            if one.manifest.get("cluster") == self.cluster and "job" in one.manifest:
+                jobs.setdefault(tuple(one.manifest["job"]["namespaces"]), []).append(name)
+        for namespaces, names in jobs.items():
+            if len(names) > 1 and names[-1] < first and \
+                    self.archives[names[-1]].manifest["job"]["keep"] > self.args.keep:
+                print(f"{len(names)} backups, up to {names[-1]}, are kept longer for a job with "
+                      "other --namespace options. If it has ended, lower its --keep too: "
+                      + shlex.join(["quorate", "backup", str(self.folder), "--keep",
+                                    format_duration(self.args.keep),
+                                    *(f"--namespace={one}" for one in namespaces)]))
+
     def _find_old(self, left_out: List[History]) -> List[str]:
         backups = self._describe(left_out)
-        old = find_unneeded(list(backups.values()), self._now, self._clock_error)
+        old = find_unneeded(list(backups.values()), self.now, self.clock_error)
         while damaged := [name for name in set().union(*old.values()) if not self._is_whole(name)]:
             backups.update({name: backups[name]._replace(full=set()) for name in damaged})
-            old = find_unneeded(list(backups.values()), self._now, self._clock_error)
+            old = find_unneeded(list(backups.values()), self.now, self.clock_error)
         return [name for name in old if name != self.name]
 
     def _is_whole(self, name: str) -> bool:

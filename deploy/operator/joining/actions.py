@@ -1,4 +1,4 @@
-"""What quorate new, join, run, renew and rotate do."""
+"""What quorate new, edit, join, run, renew and rotate do."""
 import argparse
 import os
 import pathlib
@@ -10,9 +10,10 @@ import time
 
 from cluster.client import Failure, Misuse
 from copies.files import replace_file
-from joining import certificates, cluster_file, own_settings, peers, steps
+from joining import backups, certificates, cluster_file, own_settings, peers, steps
 from joining.admission import admit, is_founder
 from joining.cluster_file import ROTATION_STEPS, ClusterFile, Keys
+from joining.editing import apply_options
 from joining.machine import Machine, read_text
 from joining.places import ETC, JOINED
 from joining.runners import Children, Runner, Services, systemctl
@@ -61,8 +62,10 @@ def new(args: argparse.Namespace) -> int:
                      f"{len(args.addresses)}")
     if os.path.lexists(args.file):
         raise Failure(f"{args.file} exists, and may be the key to a cluster: choose another name")
-    file = ClusterFile(secrets.token_hex(8), 0, True, args.addresses, args.name,
-                       secrets.token_hex(32), [Keys.make()])
+    file = apply_options(
+        cluster_file.read(args.lost).successor(args.addresses) if args.lost else ClusterFile(
+            secrets.token_hex(8), 0, True, args.addresses, [], secrets.token_hex(32),
+            [Keys.make()]), args)
     authority = _save(pathlib.Path(args.file), _adopted(file, args.adopt) if args.adopt else file)
     print(f"Wrote {args.file}. Keep it secret: it allows everything in the cluster.\n"
           f"Wrote {authority}, which clients have to trust.")
@@ -70,6 +73,22 @@ def new(args: argparse.Namespace) -> int:
         print("With fewer than three machines, the cluster stops when one of them fails.")
     print("Next:", *(f"  ssh root@{host} quorate join <{shlex.quote(args.file)}"
                      for host in args.addresses), sep="\n")
+    if args.lost:
+        source = shlex.quote(shlex.quote(file.backup_to)) if file.remotes else "DIRECTORY"
+        print(f"  ssh root@{args.addresses[0]} quorate restore {source} --settings --tokens")
+    return 0
+
+
+def edit(args: argparse.Namespace) -> int:
+    path = pathlib.Path(args.file)
+    if args.file == "-" or path.resolve().parent.name == JOINED:
+        raise Misuse("edit rewrites the file, so name a copy of your own")
+    before = cluster_file.read(args.file)
+    file = apply_options(before, args)
+    print(f"names: {' '.join(file.names) or 'none'}\ndestination: {file.backup_to or 'none'}")
+    if file != before:
+        replace_file(path.resolve(), file._replace(edits=file.edits + 1).text())
+        print(f"Wrote {path}. Run quorate join with it on every machine.")
     return 0
 
 
@@ -168,6 +187,7 @@ def renew(_: argparse.Namespace) -> int:
                       "as deploy/docs/by-hand.md says")
     steps.renew(services, file)
     print(f"{machine.notes.name}: {'renewed' if machine.has_changed else 'unchanged'}")
+    backups.keep_going(machine, file)
     return 0
 
 
@@ -185,7 +205,9 @@ def _why_not_rotate(file: ClusterFile, found: peers.Search) -> str:
                           if peer.replica or peer.distrust else
                           f"{node['name']} does not answer on port {node['port']}")
     status = found.client.get("/v1/cluster")
-    return "; ".join(behind) or ("" if status["well"] else status["summary"])
+    # A trouble with backups must not delay the rotation of a leaked file.
+    harmless = 0 if status.get("backups", {}).get("well", True) else 1
+    return "; ".join(behind) or (status["summary"] if len(status["troubles"]) > harmless else "")
 
 
 def rotate(args: argparse.Namespace) -> int:

@@ -16,6 +16,8 @@ from cluster.client import Failure, Misuse
 from joining.certificates import Authority, make_authority
 
 TITLE = "Quorate cluster file, format 1. Keep it secret."
+# Only a file that uses one of the later members gets this, so that others work with any release.
+LATER_TITLE = TITLE.replace("format 1", "format 2")
 BYTES_MAX = 1 << 18
 ROTATION_STEPS = 3
 
@@ -41,6 +43,9 @@ class ClusterFile(NamedTuple):
     names: List[str]
     session_key: str
     keys: List[Keys]  # Machines accept all of them, and use the first.
+    edits: int = 0  # Each quorate edit raises it.
+    backup_to: str = ""  # This is "none" once the destination has been taken out.
+    remotes: str = ""  # This is rclone's configuration for the destination.
 
     def stamp(self) -> str:
         """Certificates carry this, so that a handshake shows which file a process has loaded."""
@@ -50,9 +55,12 @@ class ClusterFile(NamedTuple):
         return "".join(getattr(keys, purpose).certificate for keys in self.keys)
 
     def text(self) -> str:
-        body = json.dumps(self._asdict()).encode()
+        members = {name: value for name, value in self._asdict().items()
+                   if value or name not in self._field_defaults}
+        title = LATER_TITLE if members.keys() & self._field_defaults else TITLE
+        body = json.dumps(members).encode()
         encoded = base64.b64encode(hashlib.sha256(body).digest() + body).decode()
-        return "\n".join([TITLE, *textwrap.wrap(encoded, 76), ""])
+        return "\n".join([title, *textwrap.wrap(encoded, 76), ""])
 
     def rotated(self) -> "ClusterFile":
         """Returns the next step: accept new keys, then use them, then drop the old ones. Machines
@@ -64,6 +72,13 @@ class ClusterFile(NamedTuple):
             return after._replace(keys=self.keys[::-1])
         return after._replace(keys=self.keys[:1], session_key=secrets.token_hex(32))
 
+    def successor(self, addresses: List[str]) -> "ClusterFile":
+        """Returns the file of a new cluster that this one's clients trust. All other keys are new,
+        so neither cluster's machines can reach the other's."""
+        return self._replace(family=secrets.token_hex(8), revision=0, edits=0, may_found=True,
+                             addresses=addresses, session_key=secrets.token_hex(32),
+                             keys=[Keys.make()._replace(https=self.keys[0].https)])
+
     def check_follows(self, kept: "ClusterFile") -> None:
         """Fails unless a machine that has `kept` can take this file."""
         if self.family != kept.family:
@@ -71,6 +86,9 @@ class ClusterFile(NamedTuple):
                           "  What to do: check that this is the right machine and the right file.")
         if self.revision < kept.revision:
             raise outdated("this machine")
+        if self.edits < kept.edits:
+            raise Failure("this machine has a cluster file that was edited later\n  What to do: "
+                          "use that one. The machine has it in joined/cluster.secret.")
 
 
 def outdated(who: str) -> Failure:
@@ -82,11 +100,12 @@ def read(path: str) -> ClusterFile:
     """Reads a file, or the standard input for "-". No message quotes from it."""
     if path == "-" and sys.stdin.isatty():
         raise Misuse("name the file that quorate new made, or send it to the standard input")
-    if path.startswith(TITLE):
+    if path.startswith((TITLE, LATER_TITLE)):
         raise Misuse("give the name of the cluster file, and not its contents")
     where = "the standard input" if path == "-" else path
     with open(0 if path == "-" else path, "rb", closefd=path != "-") as file:
-        _, title, encoded = file.read(BYTES_MAX).partition(TITLE.encode())
+        text = file.read(BYTES_MAX).replace(LATER_TITLE.encode(), TITLE.encode())
+    _, title, encoded = text.partition(TITLE.encode())
     if not title:
         raise Failure(f"{where} is not a cluster file that this release can read\n"
                       "  What to do: give the file that quorate new made.")

@@ -183,7 +183,8 @@ class Search(NamedTuple):
             "no machine of the cluster accepts this file",
             *(str(failure).partition("\n")[0] for failure in self.failures),
             "What to do: check that the file is this cluster's, and was not rotated out. If these "
-            "machines are gone, name a running one with --via."]))
+            "machines are gone, name a running one with --via. If all are lost, use quorate new "
+            "--from, as deploy/docs/recovery.md says."]))
 
 
 def search(file: ClusterFile, hosts: List[str], trusted: str, cluster_id: str = "") -> Search:

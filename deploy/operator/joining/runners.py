@@ -64,9 +64,6 @@ class Services:
             systemctl("disable", "--now", "quorate-node")
         systemctl("enable", "--now", "quorate-renew.timer")
 
-    def enable_backups(self) -> None:
-        systemctl("enable", "--now", "quorate-backup.timer")
-
 
 class Children:
     # The node has to keep running, because quorate recover may need it.
@@ -110,9 +107,6 @@ class Children:
 
     def enable(self) -> None:
         """Whatever runs the container also starts it again."""
-
-    def enable_backups(self) -> None:
-        """A container has no timers, and no place for backups."""
 
     def stop(self) -> None:
         """The proxy stops first, so that it can finish its requests."""

@@ -10,7 +10,7 @@ from typing import Any, Callable, Dict, List
 
 from cluster.client import Failure, Refused, until_refused
 from cluster.plans import PLANS, begin_plan, follow_plan
-from joining import peers
+from joining import backups, peers
 from joining.admission import is_founder
 from joining.cluster_file import ClusterFile
 from joining.machine import new_id, variable_of
@@ -18,7 +18,6 @@ from joining.runners import Runner
 from local.processes import wait_until
 
 REPLICAS = 3
-BACKUP_MACHINES = 3
 POLL_SECONDS = 1
 QUIET_SECONDS = 5  # Shorter waits are normal, and are not mentioned.
 CONNECT_SECONDS = 30
@@ -139,6 +138,7 @@ class Joining:
             self._await(self._why_not_ready)
         if notes.retired:
             self._insist(self._revoke_retired_tokens)
+        backups.set_up(self._runner, self._file, is_new)
         if is_new or is_unlisted:
             # The next command may go to another machine, which needs a moment to connect.
             wait_until(self._is_well, CONNECT_SECONDS)
@@ -203,9 +203,6 @@ class Joining:
         if all(node["replica"] != self._replica for node in cluster["nodes"]):
             raise Failure("the plan was cancelled before this machine's node got any data")
         self._machine.save_map(cluster)
-        if notes.replace or any(node["replica"] == self._replica
-                                for node in cluster["nodes"][:BACKUP_MACHINES]):
-            self._runner.enable_backups()
         notes.member, notes.replace, notes.replaced_host = self._replica, "", ""
         self._machine.save_notes()
 

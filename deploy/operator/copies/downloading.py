@@ -1,0 +1,124 @@
+"""Lets restore and verify read from a destination (uploading.py). The manifests are downloaded
+first, and then only the files of the backups that are chosen."""
+import contextlib
+import io
+import os
+import pathlib
+import posixpath
+import sys
+import tempfile
+from typing import Dict, Iterable, Iterator, List, TextIO
+
+from cluster.client import Failure
+from cluster.wire import Document
+from copies.archive import MANIFEST, Archive
+from copies.rclone import Remote
+from copies.reserve import Reserve
+from copies.shelf import is_backup_name, read_shelf
+
+FORGOTTEN = ".forgotten"
+DEPTH = 4  # The levels are the cluster, the machine, the backup and the file.
+
+
+class Download:
+    """A local `folder` that stands for a remote directory with these `files`."""
+
+    def __init__(self, remote: Remote, folder: pathlib.Path, files: Dict[str, int]) -> None:
+        self.remote, self.folder, self.files = remote, folder, files
+
+    def _fetch(self, paths: Iterable[str]) -> None:
+        """A file that is not there is reported when it is read."""
+        paths = {one for one in paths if one in self.files and not (self.folder / one).exists()}
+        Reserve(self.folder, "set TMPDIR to a directory on another disk").check(
+            sum(self.files[one] for one in paths))
+        self.remote.download(self.folder, paths)
+
+    def fetch_manifests(self, shelf: str = "") -> None:
+        self._fetch(path for path, size in self.files.items() if _shelf_of(path) == shelf
+                    and (path.endswith(MANIFEST) and size or path.endswith(FORGOTTEN)))
+
+    def fetch_chains(self, archive: Archive, entries: List[Document]) -> None:
+        needed = [link for files in archive.find_chains(entries) for link in files] + \
+            [(archive, entry["tail"]) for entry in entries if "tail" in entry]
+        self._fetch(os.path.relpath(one.folder / file["file"], self.folder) for one, file in needed)
+
+    def find_shelves(self) -> Dict[str, str]:
+        """Returns the name of the newest backup in each directory, newest first."""
+        newest = {_shelf_of(path): name for path, size in sorted(self.files.items())
+                  if size and path.endswith(f"/{MANIFEST}")
+                  and is_backup_name(name := path.split("/")[-2])}
+        return dict(sorted(newest.items(), key=lambda pair: pair[1], reverse=True))
+
+    def has_records(self, shelf: str) -> bool:
+        self.fetch_manifests(shelf)
+        return any(entry["lines"] for archive in read_shelf(self.folder / shelf)[0].values()
+                   for entry in archive.namespaces)
+
+    def choose_shelf(self, is_restore: bool) -> str:
+        """Returns the directory with the newest backup. After a disaster the timer may have reached
+        the new cluster before the operator, so directories without any record are passed over."""
+        shelves, clusters = self.find_shelves(), dict[str, str]()
+        if not shelves:
+            raise Failure(f"{self.remote.path} has no whole backup\n  What to do: check the path. "
+                          "If the destination is encrypted, a wrong password also hides its files.")
+        for shelf in shelves:
+            if posixpath.dirname(shelf) not in clusters and self.has_records(shelf):
+                clusters[posixpath.dirname(shelf)] = shelf
+        if is_restore and len(clusters) > 1:
+            raise Failure(f"{self.remote.path} has the backups of several clusters\n  What to do: "
+                          "name the one that you want:" + "".join(
+                              f"\n    {self.remote.below(cluster).path}, up to {shelves[shelf]}"
+                              for cluster, shelf in clusters.items()))
+        chosen = [*clusters.values(), *shelves][0]
+        for shelf in (one for one in shelves if one != chosen):
+            print(f"Not read: {self.remote.below(shelf).path}, up to {shelves[shelf]}.")
+        return chosen
+
+
+def _shelf_of(path: str) -> str:
+    return posixpath.dirname(posixpath.dirname(path))
+
+
+class _Renaming(io.StringIO):
+    """Names the destination wherever a message has the temporary directory, so that its advice can
+    be followed after that is gone."""
+
+    def __init__(self, stream: TextIO, download: Download) -> None:
+        super().__init__()
+        self._stream, self._folder = stream, str(download.folder)
+        self._path, self._prefix = download.remote.path, download.remote.below("x").path[:-1]
+
+    def rename(self, text: str) -> str:
+        return text.replace(f"{self._folder}/", self._prefix).replace(self._folder, self._path)
+
+    def write(self, text: str) -> int:
+        return self._stream.write(self.rename(text))
+
+    def flush(self) -> None:
+        self._stream.flush()
+
+    def isatty(self) -> bool:
+        return self._stream.isatty()
+
+    def fileno(self) -> int:
+        return self._stream.fileno()
+
+
+@contextlib.contextmanager
+def downloading(path: str, is_restore: bool) -> Iterator[tuple[str, Download]]:
+    """Yields the local directory for a destination, or for one of its clusters, machines or
+    backups."""
+    parent, name = posixpath.split(path.rstrip("/"))
+    remote = Remote(parent if is_backup_name(name) else path)
+    # On many systems /tmp is kept in memory.
+    with tempfile.TemporaryDirectory(prefix="quorate-",
+                                     dir=os.environ.get("TMPDIR") or "/var/tmp") as folder:
+        download = Download(remote, pathlib.Path(folder).resolve(), remote.list_files(DEPTH))
+        output, errors = _Renaming(sys.stdout, download), _Renaming(sys.stderr, download)
+        try:
+            with contextlib.redirect_stdout(output), contextlib.redirect_stderr(errors):
+                shelf = download.folder / download.choose_shelf(is_restore)
+                yield str(shelf / name if is_backup_name(name) else shelf), download
+        except Failure as failure:
+            failure.args = (output.rename(str(failure)),)
+            raise

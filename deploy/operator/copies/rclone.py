@@ -1,0 +1,110 @@
+"""Runs rclone. Credentials reach it only through its configuration, and never as arguments."""
+import argparse
+import contextlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+from typing import Dict, Iterable
+
+from cluster.client import Failure, printable
+from joining.places import ETC, JOINED, volume
+
+CONFIG = "rclone.conf"
+REMOTE = re.compile(r"(\w[\w.+@ -]*):[^\x00-\x1f]*")
+SECRET = re.compile("pass|secret|key|token|sas_url|credentials")
+NO_DIRECTORY = 3  # This is one of rclone's exit statuses.
+# With rclone's own defaults, a silent destination would hold up the next local backup.
+DEFAULTS = {"RCLONE_CONTIMEOUT": "15s", "RCLONE_TIMEOUT": "2m", "RCLONE_RETRIES": "1",
+            "RCLONE_LOW_LEVEL_RETRIES": "3", "RCLONE_ASK_PASSWORD": "false"}
+
+
+def read_destination(text: str) -> str:
+    """The message does not quote the text, because a connection string may hold a password."""
+    if text != "none" and (not REMOTE.fullmatch(text) or "://" in text):
+        raise argparse.ArgumentTypeError("write REMOTE:PATH, with a remote that you have set up "
+                                         "with rclone config; see deploy/docs/destination.md")
+    return text
+
+
+def is_remote(text: str) -> bool:
+    return bool(REMOTE.fullmatch(text)) and "://" not in text and \
+        not os.path.lexists(text.partition("/")[0])
+
+
+class Remote:
+    """A directory that rclone reaches. On a machine that has joined, the remotes of the cluster
+    file come first, unless `is_own` asks for the user's."""
+
+    def __init__(self, path: str, is_own: bool = False) -> None:
+        self.path, self.name = re.sub(r"(?<=[^:/])/+\Z", "", path), path.partition(":")[0]
+        self._environment = {**DEFAULTS, **os.environ}
+        for config in [] if is_own else [home / JOINED / CONFIG for home in (ETC, volume())]:
+            # A configuration can name programs to run, so root takes none from the service's user.
+            with contextlib.suppress(OSError):
+                if config.parent.lstat().st_uid in (0, os.geteuid()) and \
+                        f"[{self.name}]" in config.read_text("utf-8").splitlines():
+                    self._environment.setdefault("RCLONE_CONFIG", str(config))
+
+    def below(self, name: str) -> "Remote":
+        return Remote(self.path + "/" * (self.path[-1] not in ":/") + name)
+
+    def _run(self, *words: str, lines: Iterable[str] = ()) -> "subprocess.CompletedProcess[str]":
+        try:
+            return subprocess.run(["rclone", *words], input="".join(f"{one}\n" for one in lines),
+                                  env=self._environment, capture_output=True, encoding="utf-8",
+                                  errors="replace", check=False)
+        except FileNotFoundError:
+            raise Failure(f"{self.path} is no local directory, and rclone is missing\n"
+                          "  What to do: apt-get install rclone") from None
+
+    def read_remotes(self) -> Dict[str, Dict[str, str]]:
+        """Returns the options of every remote in the configuration."""
+        run = self._run("config", "dump")
+        if run.returncode != 0:  # Its message may quote the file.
+            raise Failure("rclone cannot read its configuration\n  What to do: see what rclone "
+                          "listremotes says. If it is encrypted, set RCLONE_CONFIG_PASS.")
+        return dict(json.loads(run.stdout))
+
+    def _check(self, run: "subprocess.CompletedProcess[str]", action: str) -> None:
+        if run.returncode == 0:
+            return
+        last = re.split(r"(?m)^(?:<\d>|\d{4}/\d\d/\d\d [\d:]+ )", run.stderr)[-1]
+        for options in self.read_remotes().values():
+            for name, value in options.items():
+                if SECRET.search(name) and len(value) > len("false"):
+                    last = last.replace(value, "...")
+        why = re.sub("^.*last error was: ", "", " ".join(last.split())) \
+            if run.returncode > 0 else f"rclone was ended by signal {-run.returncode}"
+        raise Failure(f"cannot {action} {self.path}: {printable(why)}\n  What to do: check the "
+                      "destination's address, credentials and free space.")
+
+    def list_files(self, depth: int) -> Dict[str, int]:
+        """Returns the size of each file by its relative path."""
+        run = self._run("lsjson", "--recursive", f"--max-depth={depth}", "--files-only",
+                        "--no-modtime", "--no-mimetype", self.path)
+        if run.returncode == NO_DIRECTORY:
+            return {}
+        self._check(run, "list")
+        return {one["Path"]: one["Size"] for one in json.loads(run.stdout)}
+
+    def _copy(self, action: str, files: Iterable[str], *words: str) -> None:
+        if files := list(files):
+            self._check(self._run("copy", "--files-from-raw=-", "--no-traverse", *words,
+                                  lines=files), action)
+
+    def upload(self, folder: pathlib.Path, files: Iterable[str]) -> None:
+        """Sends one file at a time, in the order of their paths."""
+        self._copy("write to", files, "--check-first", "--order-by=name", "--transfers=1",
+                   str(folder.resolve()), self.path)
+
+    def download(self, folder: pathlib.Path, files: Iterable[str]) -> None:
+        self._copy("download from", files, self.path, str(folder))
+
+    def delete(self, files: Iterable[str]) -> None:
+        self._check(self._run("delete", "--files-from-raw=-", self.path, lines=files),
+                    "delete from")
+
+    def delete_empty_folders(self) -> None:
+        self._check(self._run("rmdirs", "--leave-root", self.path), "delete from")

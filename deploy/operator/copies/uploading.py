@@ -1,0 +1,138 @@
+"""quorate backup --copy-to: copies a directory of backups (shelf.py) to a destination.
+
+    CLUSTER/MACHINE-TAG/    the backups of that cluster from one local directory
+
+A directory draws its own tag, and changes nothing under another one. A backup counts once its
+manifest is there, which is sent last and deleted first.
+"""
+import pathlib
+import re
+import secrets
+import tempfile
+from typing import Dict, List, Set
+
+from cluster.client import Failure
+from copies.archive import MANIFEST, Archive, Damaged
+from copies.downloading import FORGOTTEN, Download
+from copies.files import replace_file
+from copies.rclone import Remote
+from copies.reporting import machine_name
+from copies.retention import Backup, find_unneeded
+from copies.rotation import Rotation
+from copies.shelf import Shelf, is_backup_name, time_of
+from terminal.progress import quantity, warn
+
+OWN_NAME = "name-at-destination"
+
+
+def _own_name(folder: pathlib.Path) -> str:
+    path = folder / OWN_NAME
+    if not path.exists() or not re.fullmatch(rb"[\w-]+\n", path.read_bytes()):
+        replace_file(path, f"{machine_name()}-{secrets.token_hex(4)}\n", owner=folder.stat().st_uid)
+    return path.read_text().strip()
+
+
+class Upload:
+    def __init__(self, kept: Rotation, destination: str) -> None:
+        self._kept = kept
+        self._remote = Remote(destination).below(f"{kept.cluster}/{_own_name(kept.folder)}")
+        self._local = {name: one for name, one in kept.archives.items()
+                       if one.manifest.get("cluster") == kept.cluster}
+        self._there: Dict[str, int] = {}
+        self._damaged: Set[str] = set()
+
+    def run(self) -> None:
+        """Raises Failure unless the newest backup can be restored from there afterwards."""
+        self._list()
+        try:
+            self._delete_old()  # This may make the room that the upload needs.
+        except Failure as failure:  # The credentials may forbid it on purpose.
+            warn(str(failure))
+        try:
+            self._send([path for one in self._local.values() for path in self._find_sound(one)])
+        finally:  # If the destination has filled up, the backups that have arrived still count.
+            self._list()
+            self._send([path for one in self._local.values() for path in self._find_manifest(one)])
+        self._list()
+        newest = self._local[self._kept.name]
+        for files in newest.find_chains(newest.namespaces):
+            for archive, entry in files:
+                if not self._has(archive, entry["name"]):
+                    raise Failure(f"{self._remote.path} lacks {entry['name']} of "
+                                  f"{archive.folder.name}\n  What to do: make another backup.")
+        print(f"Copied to {self._remote.path}.")
+
+    def _list(self) -> None:
+        self._there = self._remote.list_files(2)
+
+    def _send(self, paths: List[str]) -> None:
+        self._remote.upload(self._kept.folder, paths)
+
+    def _find_lacking(self, archive: Archive, namespace: str) -> List[str]:
+        entry, name = archive.entries[namespace], archive.folder.name
+        return [path for one in filter(None, [entry, entry.get("tail")])
+                if self._there.get(path := f"{name}/{one['file']}") != one["bytes"]]
+
+    def _has_manifest(self, archive: Archive) -> bool:
+        """It is longer there if --keep has since deleted namespaces from the local backup."""
+        return self._there.get(f"{archive.folder.name}/{MANIFEST}", 0) >= \
+            (archive.folder / MANIFEST).stat().st_size
+
+    def _has(self, archive: Archive, namespace: str) -> bool:
+        return self._has_manifest(archive) and not self._find_lacking(archive, namespace)
+
+    def _find_sound(self, archive: Archive) -> List[str]:
+        """Returns the files that the destination lacks, without the damaged ones."""
+        paths = []
+        for name, entry in archive.entries.items():
+            if lacking := self._find_lacking(archive, name):
+                try:
+                    archive.check_link(entry)
+                    paths += lacking
+                except Damaged as damage:
+                    warn(f"{str(damage).splitlines()[0]}. So it is not copied.")
+                    self._damaged.update(lacking)
+        return paths
+
+    def _find_manifest(self, archive: Archive) -> List[str]:
+        """Returns the manifest and the marks that are due. A damaged file does not hold them back,
+        because the other namespaces' chains lead through this backup."""
+        if any(set(self._find_lacking(archive, name)) - self._damaged for name in archive.entries):
+            return []
+        name = archive.folder.name
+        marks = {f"{name}/{mark.name}" for mark in archive.folder.glob(f"*{FORGOTTEN}")}
+        return [*marks - self._there.keys(),
+                *[f"{name}/{MANIFEST}"] * (not self._has_manifest(archive))]
+
+    def _delete_old(self) -> None:
+        """A backup that is gone here may have been lost, so it also needs stand-ins there."""
+        gone = {name for path in self._there if is_backup_name(name := path.partition("/")[0])
+                and not (self._kept.folder / name).exists()}
+        if not gone:
+            return
+        with tempfile.TemporaryDirectory() as folder:
+            Download(self._remote, pathlib.Path(folder), self._there).fetch_manifests()
+            backups = self._describe(Shelf(pathlib.Path(folder)), gone)
+        old = list(find_unneeded(backups, self._kept.now, self._kept.clock_error))
+        unfinished = {name for name in gone if not self._there.get(f"{name}/{MANIFEST}")}
+        if old:
+            self._remote.delete(f"{name}/{MANIFEST}" for name in old)
+            print(f"Deleted {quantity(len(old), 'backups')} at the destination, up to {old[0]}.")
+        if names := unfinished.union(old):
+            self._remote.delete(path for path in self._there if path.partition("/")[0] in names)
+            self._remote.delete_empty_folders()
+
+    def _describe(self, shelf: Shelf, gone: Set[str]) -> List[Backup]:
+        spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
+        for name, archive in shelf.archives.items():
+            histories = [one for one in shelf.histories if name in one.backups and one not in spent]
+            keep = self._kept.args.keep if self._kept.is_own(archive) else \
+                archive.manifest.get("job", {}).get("keep", self._kept.args.keep)
+            may_go = name in gone and time_of(name) <= self._kept.now - keep
+            backups.append(Backup(
+                name, time_of(name), keep,
+                {one.name for one in histories} if may_go else {"nothing stands in for this"},
+                {one.name for one in histories if self._has(archive, one.namespace)
+                 and "changes" not in archive.entries[one.namespace]},
+                pathlib.Path(archive.manifest.get("since", {}).get("directory", "")).name))
+        return backups

@@ -1,0 +1,78 @@
+"""Sets up a machine's hourly backup. The machines of the map's first three nodes make one each, so
+the duty passes on as machines come and go."""
+import contextlib
+import os
+import pathlib
+import pwd
+import re
+from http.client import HTTPException
+from typing import Dict
+
+from cluster.client import Failure
+from copies.files import replace_file
+from copies.rclone import CONFIG, Remote
+from copies.reporting import send_report
+from joining import peers
+from joining.cluster_file import ClusterFile
+from joining.machine import Machine, read_text
+from joining.runners import Runner, Services, systemctl
+from terminal.progress import warn
+
+MACHINES = 3
+TIMER = "quorate-backup.timer"
+# systemd leaves this once the timer has been on. If it is off now, the operator wants that.
+STAMP = pathlib.Path(f"/var/lib/systemd/timers/stamp-{TIMER}")
+
+
+def _write_job(machine: Machine, file: ClusterFile) -> None:
+    """An adopted machine may back up less often, so it reports only once there is a destination."""
+    variables: Dict[str, str] = {"TOKENS": "/var/lib/quorate-proxy"}
+    if file.backup_to or not machine.notes.is_adopted:
+        variables.update(MAX_AGE="3h", COPY_TO=re.sub(r'["\\$`]', r"\\\g<0>", file.backup_to))
+    text = "".join(f'QUORATE_BACKUP_{name}="{value}"\n' for name, value in variables.items())
+    if read_text(path := machine.folder / "backup-job.env") != text:
+        replace_file(path, text)
+
+
+def _take_duty(machine: Machine, file: ClusterFile, is_new: bool) -> bool:
+    """Returns whether it has turned the timer on."""
+    if machine.notes.is_adopted or machine.notes.proxy_only or STAMP.exists() and not is_new:
+        return False
+    client = peers.client_for(file, machine.url())
+    staying = [one["replica"] for one in client.get(peers.MAP)["nodes"] if not one.get("leaving")]
+    if machine.identity("replica") not in staying[:MACHINES]:
+        return False
+    systemctl("enable", "--now", TIMER)
+    # The cluster should also notice if not even the first backup is made.
+    send_report(client, **({"has_destination": True} if file.remotes else {}))
+    return True
+
+
+def set_up(runner: Runner, file: ClusterFile, is_new: bool) -> None:
+    """This is the last step of joining. The machine serves already, so a failure only warns."""
+    machine, config = runner.machine, runner.machine.folder / CONFIG
+    if is_changed := read_text(config) != file.remotes:
+        replace_file(config, file.remotes, 0o640)
+    if not isinstance(runner, Services):
+        if file.remotes:
+            warn("the cluster file names a destination, but a container makes no backups: run "
+                 "quorate backup --copy-to elsewhere")
+        return
+    if config.exists():
+        os.chown(config, -1, pwd.getpwnam("quorate").pw_gid)
+    _write_job(machine, file)
+    try:
+        _take_duty(machine, file, is_new)
+        if file.remotes and is_changed:
+            Remote(file.backup_to).list_files(1)
+    except (Failure, OSError, HTTPException) as failure:
+        warn(f"backups may not work: {failure}")
+
+
+def keep_going(machine: Machine, file: ClusterFile) -> None:
+    """This runs every hour. If the proxy does not answer, the next run tries again."""
+    _write_job(machine, file)
+    with contextlib.suppress(Failure, OSError, HTTPException):
+        if _take_duty(machine, file, is_new=False):
+            print(f"{machine.notes.name}: makes hourly backups from now on")
+            systemctl("start", "--no-block", "quorate-backup")

@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+# labels: integration clock
+"""Backups go to a real server, whatever fails on the way, and leave a node its disk space."""
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+from typing import Any
+from unittest import mock
+
+import destinations
+from cluster import Cluster, die_with_parent, nightly, wait_until
+from command import begin_command, run_unattended
+from own_network import INSIDE, run_inside
+
+THERE = "offsite:backups"
+IS_S3 = "QUORATE_TEST_S3" in os.environ
+remote = destinations.s3_remote if IS_S3 else destinations.sftp_remote
+
+
+@unittest.skipIf(INSIDE, "this is that network")
+class Outside(unittest.TestCase):
+    def test_with_sftp(self) -> None:
+        run_inside(self, __file__, "ip link set lo up\n")
+
+    @nightly
+    def test_with_s3(self) -> None:
+        destinations.fetch_s3_server()
+        run_inside(self, __file__, "ip link set lo up; unset AWS_CA_BUNDLE\n", QUORATE_TEST_S3="1")
+
+
+@unittest.skipUnless(INSIDE, "only in a network of its own")
+class Destination(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.local, self.config = self.folder / "chains", self.folder / "rclone.conf"
+        self.disk = self.mount("disk")
+        self.config.write_text(remote())
+        self.enterContext(mock.patch.dict(os.environ, RCLONE_CONFIG=str(self.config),
+                                          RCLONE_CACHE_DIR=str(self.folder / "cache")))
+        server = self.enterContext(subprocess.Popen(
+            [*(destinations.S3_SERVER if IS_S3 else destinations.SFTP_SERVER), self.disk],
+            stderr=subprocess.DEVNULL, preexec_fn=die_with_parent))
+        self.addCleanup(server.kill)
+        self.cluster = self.enterContext(Cluster(nodes=1))
+        wait_until(lambda: subprocess.check_output(["ss", "-Hltn", "src", destinations.ADDRESS]),
+                   60, "the server listens")
+        self.job = ["backup", self.local, "--namespace=default", "--copy-to", THERE, "--max-age=3h"]
+        self.quorate("put", "default/colour", "blue")
+
+    def mount(self, name: str) -> pathlib.Path:
+        (path := self.folder / name).mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", path], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", path], check=True)
+        return path
+
+    def quorate(self, *words: Any, status: int = 0) -> str:
+        found, said = run_unattended(self.cluster.proxies[0], *words, timeout=300)
+        self.assertEqual(found, status, said)
+        self.assertNotIn(destinations.PASSWORD, said)
+        return said
+
+    def back_up(self, keep: str = "1d", status: int = 0) -> str:
+        return self.quorate(*self.job, "--keep", keep, "--base-every", keep, status=status)
+
+    def whole(self) -> list[str]:
+        return sorted(path.parent.name for path in self.disk.rglob("manifest.json"))
+
+    def put_large(self) -> None:
+        self.assertEqual(self.cluster.client().put("large", os.urandom(1 << 20),
+                                                   "timeout=30s").status, 204)
+
+    def await_status(self, words: str) -> None:
+        wait_until(lambda: words in run_unattended(self.cluster.proxies[0], "status")[1], 30, words)
+
+    def assert_restores(self, place: str, colour: str) -> None:
+        self.quorate("del", "default/colour")
+        self.quorate("restore", place, "--merge")
+        self.assertEqual(self.quorate("get", "default/colour"), colour)
+
+    def test_four_failures_lose_no_backup(self) -> None:
+        self.back_up()
+        first, = self.whole()
+        self.put_large()
+        (filler := self.disk / "filler").write_bytes(bytes(7 << 19))
+        for config, why in (
+                (remote(address="127.0.0.1:9001"), "connection refused"),
+                (remote("wrong-password"), "SignatureDoesNotMatch" if IS_S3 else "authenticate"),
+                (remote(), "cannot write to")):
+            self.config.write_text(config)
+            self.assertRegex(self.back_up("1ms", 3), f"only on this machine.*{why}.*\n  What to do")
+            self.await_status(why)
+            self.assertEqual(self.whole(), [first])
+        self.assertFalse((self.local / first).exists())
+        filler.unlink()
+
+        with begin_command(self.cluster.proxies[0], *self.job, "--keep=1ms",
+                           env={**os.environ, "RCLONE_BWLIMIT": "20k"}) as job:
+            wait_until(lambda: shutil.disk_usage(self.disk).used > 60000, 120, "it uploads")
+            rclone = pathlib.Path(f"/proc/{job.pid}/task/{job.pid}/children").read_text()
+            os.kill(int(rclone), signal.SIGKILL)
+            self.assertIn("rclone was ended by signal 9", job.communicate()[0])
+        self.assertEqual((job.returncode, self.whole()), (3, [first]))
+        self.assertRegex(self.quorate("verify", THERE), f"{THERE}/.*/{first}: .* undamaged")
+
+        self.quorate("put", "default/colour", "green")
+        self.back_up()
+        self.await_status("All is well")
+        self.assertIn("0 differences", self.quorate("verify", THERE, "--cluster"))
+        self.assert_restores(THERE, "green")
+        self.assertIn("at the destination", self.back_up("1ms"))
+        self.assertNotIn(first, self.whole())
+
+    @nightly
+    def test_lost_local_backups_and_other_clusters_delete_nothing(self) -> None:
+        self.back_up()
+        first, = self.disk.glob("*/*/*/*Z")
+        shutil.rmtree(self.local / first.name)
+        self.quorate("put", "default/colour", "green")
+        for _ in range(2):
+            self.back_up("1ms")
+        shutil.rmtree(self.local)
+        before = self.whole()
+        self.back_up("1ms")
+        self.assertEqual(self.whole()[:-1], before)
+        self.assert_restores(f"offsite:{first.relative_to(self.disk)}", "blue")
+
+        self.cluster = self.enterContext(Cluster(nodes=1))
+        self.back_up()
+        self.assert_restores(THERE, "green")
+        self.back_up()
+        self.assertRegex(self.quorate("restore", THERE, status=1),
+                         f"(?s)several clusters.*{THERE}/{first.parts[-3]}, up to")
+
+    @nightly
+    def test_damage_is_found_there_and_never_sent(self) -> None:
+        self.back_up()
+        copy, = self.disk.rglob("default.ndjson.gz")
+        copy.write_bytes(bytes(copy.stat().st_size))
+        self.assertRegex(self.quorate("verify", THERE, status=1), f"{THERE}/.* is damaged")
+        shutil.move(copy, self.local / copy.parent.name / copy.name)
+        self.assertIn("it is not copied", self.back_up())
+        self.assertFalse(copy.exists())
+        self.assert_restores(THERE, "blue")
+        self.assertIn("has no whole backup", self.quorate("verify", "offsite:other", status=1))
+
+    def test_a_backup_stops_before_the_reserve_of_a_node(self) -> None:
+        (disk := self.mount("shared")).joinpath("node").mkdir()
+        os.environ.update(QUORATE_DATA=str(disk), QUORATE_NODE_DISK_RESERVE_BYTES=str(1 << 20))
+        self.job = ["backup", disk / "chains", "--max-age=3h"]
+        self.put_large()
+        self.back_up()
+        self.assertIn("mount another disk", self.back_up("1ms", 1))
+        self.await_status("a disk that a node needs too")
+        self.assertEqual(len(list(disk.glob("chains/*Z"))), 1)
+        self.assert_restores(str(disk), "blue")
+
+
+if __name__ == "__main__":
+    unittest.main()
