@@ -112,7 +112,7 @@ class Command(unittest.TestCase):
             "token list", "token add shop --watch", "address node-9=127.0.0.1:{port}",
             "verify {}/backup --cluster", "mirror {}/mirror --once --to http://127.0.0.1:{port}")]
         listed = re.findall(r"(?m)^    ([a-z]+)  ", self.run_it("--help").stdout)
-        self.assertEqual(set(listed) - {"try", "new", "join", "run", "renew", "rotate"},
+        self.assertEqual(set(listed) - {"try", "new", "edit", "join", "run", "renew", "rotate"},
                          {words[0] for words in commands})
         quickstart = Quickstart(self)
         self.assertEqual(quickstart.begin("start")[0], 0)

@@ -54,7 +54,7 @@ class Destination(unittest.TestCase):
     def mount(self, name: str) -> pathlib.Path:
         (path := self.folder / name).mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", path], check=True)
-        self.addCleanup(subprocess.run, ["umount", "--lazy", path], check=True)
+        self.addCleanup(subprocess.check_call, ["umount", "--lazy", path])
         return path
 
     def quorate(self, *words: Any, status: int = 0) -> str:
