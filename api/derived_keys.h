@@ -9,4 +9,8 @@
 #define QUO_JOURNAL_PREFIX "journal"
 #define QUO_EXPIRY_PREFIX "\xff\xffgone"
 
+/* This prefix and a storage key lead to a displaced write. Those cannot be derived, but a node can
+ * vote without them, so the engine drops their damaged blocks too. */
+#define QUO_DISPLACED_PREFIX "displaced"
+
 #endif

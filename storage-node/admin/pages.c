@@ -140,6 +140,10 @@ static void add_repair_gauges(struct quo_text *text, const struct quo_server *se
     add_gauge(text, "quorate_node_partitions_deferring",
               "Partitions in which additions to counters wait for their replica.",
               quo_server_count_deferring_partitions(server));
+    add_gauge(text, "quorate_node_displaced_writes",
+              "Eventual writes that are kept until their keys are settled. Near 30,000, requests "
+              "that would add one wait.",
+              quo_server_count_displaced(server));
     add_gauge(text, "quorate_node_tombstones",
               "Tombstones, and values with an expiry time, on this node.",
               quo_server_count_tombstones(server));

@@ -1,7 +1,9 @@
 /* Has proxies settle the keys of displaced writes, and drops those that are no longer needed [S11].
  * It also notes when this node last lacked earlier promises [S13]. */
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/own_namespace.h"
 #include "storage-node/background/internal.h"
 
@@ -48,6 +50,7 @@ static void free_writes(struct quo_server *server)
 {
     while (server->displaced.first != NULL)
         quo_displaced_remove(server, server->displaced.first);
+    QUO_CHAIN_FREE(server->displaced.waiting.first);
     quo_overlay_free(&server->displaced.table);
 }
 
@@ -144,6 +147,7 @@ static void settle_or_drop(struct quo_server *server, struct quo_displaced *writ
 
 static void settle_due_writes(struct quo_server *server)
 {
+    quo_displaced_resume_waiting(server);
     if (server->displaced.first == NULL)
         return;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -154,6 +158,11 @@ static void settle_due_writes(struct quo_server *server)
         quo_displaced_schedule(server, write, false);
         settle_or_drop(server, write);
     }
+}
+
+static uint64_t next_turn_us(const struct quo_server *server)
+{
+    return QUO_MIN(next_request_us(server), quo_displaced_resume_us(server));
 }
 
 /* The release takes the path of a write, because it depends on the key's newest record. */
@@ -192,5 +201,5 @@ const struct quo_node_task quo_displaced_task = {
     .on_disk = on_group_stored,
     .lost = on_group_lost,
     .turn = settle_due_writes,
-    .deadline = next_request_us,
+    .deadline = next_turn_us,
 };

@@ -1,12 +1,25 @@
 /* QUERY: shows the durable record of a key. */
 #include "storage-node/server/internal.h"
 
+/* If the table still has the write, its row was dropped with a damaged block. Nobody can adopt it
+ * any more, so reads of its key must stop trying. */
+static void forget_lost_write(const struct quo_reading *reading)
+{
+    struct quo_displaced *write =
+        quo_displaced_find(reading->server, quo_slice(reading->key + QUO_DISPLACED_PREFIX_LEN,
+                                                      reading->key_len - QUO_DISPLACED_PREFIX_LEN));
+    if (write != NULL && write->record.len == 0 && write->stored_by == reading->displaced_by)
+        quo_displaced_release(reading->server, write);
+}
+
 /* The row may have been replaced or deleted meanwhile, which the proxy notices [S9]. */
 static void on_displaced_loaded(struct quo_load *load)
 {
     struct quo_reading *reading = load->context;
     struct quo_waiter *reply = &reading->reply;
     reply->record.bytes = load->value.bytes;
+    if (load->status == QUO_NOT_FOUND)
+        forget_lost_write(reading);
     if (load->status == QUO_OK || load->status == QUO_NOT_FOUND)
         quo_reply_waiter(reading->server, reply);
     else
@@ -25,6 +38,7 @@ static void load_displaced(struct quo_server *server, const struct quo_displaced
         return;
     }
     reading->reply = *reply;
+    reading->displaced_by = write->stored_by;
     reading->promise.value = (struct quo_pinned){.handle = NULL};
     reading->record = (struct quo_load){.family = QUO_FAMILY_META,
                                         .key = quo_slice(reading->key, reading->key_len),

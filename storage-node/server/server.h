@@ -174,4 +174,7 @@ struct quo_server_stats {
 };
 const struct quo_server_stats *quo_server_stats(const struct quo_server *server);
 
+/* Returns how many displaced writes the node keeps now. */
+uint32_t quo_server_count_displaced(const struct quo_server *server);
+
 #endif

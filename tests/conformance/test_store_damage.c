@@ -636,6 +636,53 @@ TEST(a_block_of_the_journal_is_dropped_with_the_mark_that_makes_it_valid)
     expect_missing(&w->pump, w->store, QUO_FAMILY_META, quo_slice_of(QUO_TREES_MARK));
 }
 
+static void put_displaced_writes(struct world *w, uint32_t first_value)
+{
+    uint8_t value[VALUE];
+    char key[32];
+
+    open_store(w);
+    for (uint32_t i = 0; i <= 200; i++) {
+        value_of(first_value + i, value);
+        snprintf(key, sizeof key, QUO_DISPLACED_PREFIX "%03u", i);
+        assert_int_equal(put_wait(&w->pump, w->store, QUO_FAMILY_META, quo_slice_of(key),
+                                  quo_slice(value, VALUE - (first_value == 0)), i == 200),
+                         QUO_OK);
+    }
+    close_store(w);
+    open_store(w);
+    close_store(w);
+}
+
+/* The older rows are one byte shorter. */
+static bool count_newer_row(void *context, struct quo_slice key, struct quo_slice value)
+{
+    (void)key;
+    assert_int_equal(value.len, VALUE);
+    ++*(uint32_t *)context;
+    return true;
+}
+
+TEST(a_block_of_displaced_writes_is_dropped_and_uncovers_no_older_ones)
+{
+    struct world *w = *state;
+    char tables[TABLES_MAX][512];
+    uint32_t left = 0;
+
+    put_displaced_writes(w, 0);
+    put_displaced_writes(w, 1);
+    const char *table = tables[list_tables(w, tables) - 1];
+    for (off_t at = 0; at < 4; at++)
+        flip(table, size_of(table) / 2 + at);
+    open_and_watch(w);
+    assert_false(w->store->ops->is_unrepairable(w->store));
+    assert_int_equal(w->store->ops->scan(w->store, QUO_FAMILY_META,
+                                         quo_slice_of(QUO_DISPLACED_PREFIX), quo_slice_of("e"),
+                                         count_newer_row, &left),
+                     QUO_OK);
+    assert_in_range(left, 100, 200);
+}
+
 /* As when memory was wrong and the disk is right. */
 TEST(a_sound_block_stays)
 {

@@ -282,10 +282,17 @@ static bool has_only_derived_keys(const struct quo_hole *hole)
     return starts_with(hole->lo, QUO_EXPIRY_PREFIX); /* No other key sorts after the index. */
 }
 
+static bool has_only_displaced_writes(const struct quo_hole *hole)
+{
+    return hole->family == QUO_FAMILY_META && starts_with(hole->lo, QUO_DISPLACED_PREFIX) &&
+           starts_with(hole->hi, QUO_DISPLACED_PREFIX);
+}
+
 static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *hole,
                             const struct quo_table_block *block)
 {
-    if (hole->family == QUO_FAMILY_META && !has_only_derived_keys(hole))
+    if (hole->family == QUO_FAMILY_META && !has_only_derived_keys(hole) &&
+        !has_only_displaced_writes(hole))
         return report_unrepairable(damage, block->file, "no other node has what it held");
     struct quo_hole_entry *entry = quo_holes_add(&damage->holes, hole, block);
     if (entry == NULL)
@@ -299,7 +306,9 @@ static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *ho
         log_event(damage, "storage.damaged",
                   "a block of the table %s/%s at byte %" PRIu64 " cannot be read: %s", damage->path,
                   block->file, block->offset,
-                  hole->family == QUO_FAMILY_META
+                  has_only_displaced_writes(hole)
+                      ? "it is dropped, and eventual writes that only this node had may be lost"
+                  : hole->family == QUO_FAMILY_META
                       ? "the node rebuilds it from its records, and nothing is lost"
                       : "it is a part of the list of changes, and followers who have not passed it "
                         "must start again");
@@ -541,6 +550,18 @@ uint64_t quo_damage_find_derived_hole(struct quo_damage *damage, bool is_emptied
             id = at->id;
     pthread_mutex_unlock(&damage->mutex);
     return id;
+}
+
+const struct quo_hole *quo_damage_displaced_range(struct quo_damage *damage, uint64_t id)
+{
+    const struct quo_hole *found = NULL;
+
+    pthread_mutex_lock(&damage->mutex);
+    for (const struct quo_hole_entry *at = damage->holes.first; at != NULL; at = at->next)
+        if (at->id == id && has_only_displaced_writes(&at->hole))
+            found = &at->hole;
+    pthread_mutex_unlock(&damage->mutex);
+    return found;
 }
 
 /* Opening and freeing */

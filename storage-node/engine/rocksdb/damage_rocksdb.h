@@ -72,5 +72,7 @@ uint32_t quo_damage_count_holes(struct quo_damage *damage);
 /* Returns the id of a hole among the keys of derived_keys.h whose block has been removed, or has
  * not been yet. Returns 0 if there is none. */
 uint64_t quo_damage_find_derived_hole(struct quo_damage *damage, bool is_emptied);
+/* Returns that hole, until it is forgotten, if it is among the displaced writes; otherwise NULL. */
+const struct quo_hole *quo_damage_displaced_range(struct quo_damage *damage, uint64_t id);
 
 #endif

@@ -95,27 +95,59 @@ enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s)
     return status;
 }
 
-/* The holes stay listed until the mark is gone, so that no start trusts what is left around them.
- */
+/* A dropped block can uncover writes that were released long ago, and whose keys may have been
+ * deleted and collected since. So the rest of its range goes too. */
+static void delete_displaced_range(struct rocks_store *s, const struct quo_hole *hole,
+                                   rocksdb_writebatch_t *batch, char **message)
+{
+    rocksdb_column_family_handle_t *meta = s->database.families[QUO_FAMILY_META];
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    size_t len;
+
+    rocksdb_readoptions_set_iterate_upper_bound(options, (const char *)hole->hi.data, hole->hi.len);
+    rocksdb_iterator_t *rows = rocksdb_create_iterator_cf(s->database.db, options, meta);
+    for (rocksdb_iter_seek(rows, (const char *)hole->lo.data, hole->lo.len);
+         rocksdb_iter_valid(rows); rocksdb_iter_next(rows)) {
+        const char *key = rocksdb_iter_key(rows, &len);
+        rocksdb_writebatch_delete_cf(batch, meta, key, len);
+    }
+    rocksdb_iter_get_error(rows, message);
+    rocksdb_iter_destroy(rows);
+    rocksdb_readoptions_destroy(options);
+}
+
+static void invalidate_hole(struct rocks_store *s, uint64_t id, char **message)
+{
+    const struct quo_hole *displaced = quo_damage_displaced_range(&s->damage, id);
+    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+
+    if (displaced != NULL)
+        delete_displaced_range(s, displaced, batch, message);
+    else
+        rocksdb_writebatch_delete_cf(batch, s->database.families[QUO_FAMILY_META], QUO_TREES_MARK,
+                                     strlen(QUO_TREES_MARK));
+    rocksdb_writeoptions_set_sync(options, 1);
+    if (*message == NULL)
+        rocksdb_write(s->database.db, options, batch, message);
+    rocksdb_writebatch_destroy(batch);
+    rocksdb_writeoptions_destroy(options);
+}
+
+/* A hole stays listed until this is on disk, so that no start trusts what is left around it. */
 bool quo_rocks_invalidate_derived_keys(struct rocks_store *s)
 {
-    uint64_t id = quo_damage_find_derived_hole(&s->damage, true);
     char *message = NULL;
 
-    if (id == 0)
-        return true;
-    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
-    rocksdb_writeoptions_set_sync(options, 1);
-    rocksdb_delete_cf(s->database.db, options, s->database.families[QUO_FAMILY_META],
-                      QUO_TREES_MARK, strlen(QUO_TREES_MARK), &message);
-    rocksdb_writeoptions_destroy(options);
-    if (message != NULL) {
-        snprintf(s->failure, MESSAGE_MAX, "%s", message);
-        rocksdb_free(message);
-        return false;
-    }
-    for (; id != 0; id = quo_damage_find_derived_hole(&s->damage, true))
+    for (uint64_t id; (id = quo_damage_find_derived_hole(&s->damage, true)) != 0;) {
+        invalidate_hole(s, id, &message);
+        if (message != NULL) {
+            snprintf(s->failure, MESSAGE_MAX, "%s", message);
+            rocksdb_free(message);
+            return false;
+        }
         quo_damage_forget_healed_hole(&s->damage, id);
+    }
     return true;
 }
 

@@ -10,12 +10,18 @@
 /* Each write counts this much more than its key, which also limits the length of the list. */
 #define OVERHEAD 1024u
 #define SHORT_RECORD_MAX 768u
+#define ROOM_WAIT_US (2 * PAUSE_US)
 
 struct quo_displaced *quo_displaced_find(const struct quo_server *server, struct quo_slice key)
 {
     struct quo_overlay_entry *entry =
         server->displaced.first != NULL ? quo_overlay_find(&server->displaced.table, key) : NULL;
     return entry != NULL ? QUO_CONTAINER_OF(entry, struct quo_displaced, entry) : NULL;
+}
+
+uint32_t quo_server_count_displaced(const struct quo_server *server)
+{
+    return server->displaced.count;
 }
 
 struct quo_version quo_displaced_version(const struct quo_server *server, struct quo_slice key)
@@ -51,6 +57,7 @@ void quo_displaced_remove(struct quo_server *server, struct quo_displaced *write
     quo_overlay_remove(&all->table, &write->entry);
     QUO_QUEUE_REMOVE(all->first, all->last, write);
     all->memory -= OVERHEAD + write->entry.key.len;
+    all->count--;
     replace_record(server, write, quo_slice(NULL, 0));
     free(write);
 }
@@ -86,6 +93,7 @@ struct quo_displaced *quo_displaced_add(struct quo_server *server, struct quo_sl
         quo_overlay_insert(&all->table, &write->entry);
         QUO_QUEUE_APPEND(all->first, all->last, write);
         all->memory += OVERHEAD + key.len;
+        all->count++;
     }
     if (copy == NULL || write == NULL) {
         free(copy);
@@ -104,13 +112,63 @@ struct quo_slice quo_displaced_row_key(const struct quo_displaced *write, uint8_
     return quo_slice(out, QUO_DISPLACED_PREFIX_LEN + write->entry.key.len);
 }
 
+/* Repair can come back later, so it leaves half of the room to clients. */
+static bool has_room(const struct quo_server *server, bool is_repair)
+{
+    return server->displaced.memory < QUO_DISPLACED_MEMORY_MAX / (is_repair ? 2 : 1) &&
+           server->displaced.record_bytes < QUO_NODE_MEMORY_MAX;
+}
+
+bool quo_displaced_await_room(struct quo_server *server, const struct quo_data_request *request)
+{
+    struct quo_displaced_writes *all = &server->displaced;
+    struct quo_parked *parked;
+    if (quo_request_is_from_node(server, request->peer) || has_room(server, false) ||
+        all->waiting.memory >= QUO_NODE_MEMORY_MAX || (parked = quo_request_park(request)) == NULL)
+        return false;
+    if (all->waiting.first == NULL) {
+        all->waiting.end = &all->waiting.first;
+        all->waiting.until_us = quo_mono_us(server->env) + ROOM_WAIT_US;
+    }
+    *all->waiting.end = parked;
+    all->waiting.end = &parked->next;
+    all->waiting.memory += parked->memory;
+    return true;
+}
+
+uint64_t quo_displaced_resume_us(const struct quo_server *server)
+{
+    if (server->displaced.waiting.first == NULL)
+        return UINT64_MAX;
+    return has_room(server, false) || server->draining ? 0 : server->displaced.waiting.until_us;
+}
+
+void quo_displaced_resume_waiting(struct quo_server *server)
+{
+    struct quo_displaced_writes *all = &server->displaced;
+    while (all->waiting.first != NULL &&
+           quo_displaced_resume_us(server) <= quo_mono_us(server->env)) {
+        struct quo_parked *parked = all->waiting.first;
+        const enum quo_status status =
+            has_room(server, false) ? quo_request_may_write(server, parked->memory) : QUO_BUSY;
+        all->waiting.first = parked->next;
+        all->waiting.memory -= parked->memory;
+        if (status == QUO_OK) {
+            all->waiting.until_us = quo_mono_us(server->env) + ROOM_WAIT_US;
+            quo_request_resume(server, &parked->request);
+        } else {
+            quo_reply_status(server, parked->request.peer, parked->request.id, status);
+        }
+        free(parked);
+    }
+}
+
 bool quo_displaced_keep(struct quo_server *server, const struct quo_data_request *request,
                         struct quo_slice record, struct quo_group **ret)
 {
     const bool is_repair = quo_request_is_from_node(server, request->peer);
     uint8_t key[QUO_DISPLACED_ROW_KEY_MAX];
-    if (server->displaced.memory >= QUO_DISPLACED_MEMORY_MAX / (is_repair ? 2 : 1) ||
-        server->displaced.record_bytes >= QUO_NODE_MEMORY_MAX)
+    if (!has_room(server, is_repair))
         return false;
     struct quo_displaced *write = quo_displaced_add(server, request->key, record);
     if (write != NULL && write->record.len == 0) {

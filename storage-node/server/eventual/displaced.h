@@ -3,11 +3,10 @@
 #ifndef QUORATE_NODE_SERVER_EVENTUAL_DISPLACED_H
 #define QUORATE_NODE_SERVER_EVENTUAL_DISPLACED_H
 
+#include "api/derived_keys.h"
 #include "quorate/version.h"
 #include "storage-node/server/overlay.h"
 
-/* Under META, this prefix and a storage key lead to the blind record. */
-#define QUO_DISPLACED_PREFIX "displaced"
 #define QUO_DISPLACED_PREFIX_LEN (sizeof QUO_DISPLACED_PREFIX - 1)
 #define QUO_DISPLACED_ROW_KEY_MAX (QUO_DISPLACED_PREFIX_LEN + QUO_STORAGE_KEY_MAX)
 
@@ -35,9 +34,16 @@ struct quo_displaced {
 struct quo_displaced_writes {
     struct quo_overlay table;
     struct quo_displaced *first, *last; /* They are in the order of `ask_us`. */
+    uint32_t count;
     size_t memory;                 /* The entries count this much, which covers short records. */
     size_t record_bytes;           /* The records that are in memory take this much. */
     struct quo_hidden_keys *pages; /* These are being read, and mark hidden writes. */
+    /* These requests of proxies wait for room. They are refused if none gets any by `until_us`. */
+    struct {
+        struct quo_parked *first, **end;
+        size_t memory;
+        uint64_t until_us;
+    } waiting;
 };
 
 /* Returns NULL if the key has no displaced write. */
@@ -61,6 +67,13 @@ void quo_displaced_schedule(struct quo_server *server, struct quo_displaced *wri
  * group that stores it, or NULL if the disk already has this write or a newer one. */
 bool quo_displaced_keep(struct quo_server *server, const struct quo_data_request *request,
                         struct quo_slice record, struct quo_group **ret);
+/* Sets a proxy's request aside until the table has room. Returns false if that is not what it
+ * lacks, or if too many wait. */
+bool quo_displaced_await_room(struct quo_server *server, const struct quo_data_request *request);
+/* Runs the waiting requests for which there is room, or refuses them if their time is over. */
+void quo_displaced_resume_waiting(struct quo_server *server);
+/* Returns when that is next due, or UINT64_MAX. */
+uint64_t quo_displaced_resume_us(const struct quo_server *server);
 /* Deletes the write with the next group, if that is possible now. Reads see it until then. */
 void quo_displaced_release(struct quo_server *server, struct quo_displaced *write);
 

@@ -31,17 +31,34 @@ static enum quo_status keep_replaced(struct quo_server *server,
     return status;
 }
 
+/* [S8] Another node passes on only what it has accepted. Where two replicas are a write quorum,
+ * such a record is chosen as soon as this one accepts it, provided that it has a vote. */
+static bool completes_quorum(const struct quo_server *server,
+                             const struct quo_data_request *request)
+{
+    const struct quo_namespace *ns = request->ns;
+    if (request->op != QUO_OP_ACC || !quo_request_is_from_node(server, request->peer))
+        return false;
+    const bool has_vote = !server->partitions[request->partition].has_forgotten &&
+                          !server->doubts.asks && !server->doubts.has_twin &&
+                          !quo_holes_has_any_in_partition(server, request->partition);
+    return (ns->ws <= 2 && has_vote && request->entry.state == QUO_ENTRY_NORMAL &&
+            quo_entry_count_holders(&request->entry, ns) == ns->n) ||
+           QUO_MUTANT(ANY_COPY_IS_CHOSEN);
+}
+
 /* Returns the version up to which replaced blind records need not be kept. A damaged block can
  * uncover an old record, whose key the other replicas may have collected since. */
 static struct quo_version firm_upto(const struct quo_server *server,
                                     const struct quo_data_request *request)
 {
     const struct quo_floors *floors = quo_request_gc_floors(server, request);
-    if (QUO_MUTANT(DISPLACED_ONLY_IF_HIDDEN))
-        return last_change_of(request->record);
-    return quo_version_max(request->firm, quo_holes_has_any_in_partition(server, request->partition)
-                                              ? floors->gate
-                                              : floors->sealed);
+    const bool is_chosen =
+        completes_quorum(server, request) || QUO_MUTANT(DISPLACED_ONLY_IF_HIDDEN);
+    const struct quo_version firm = is_chosen ? last_change_of(request->record) : request->firm;
+    return quo_version_max(firm, quo_holes_has_any_in_partition(server, request->partition)
+                                     ? floors->gate
+                                     : floors->sealed);
 }
 
 /* Compares the key's displaced write with its newest record. An empty one counts as older. */
@@ -71,6 +88,8 @@ static bool keep_eventual_write(struct quo_server *server, const struct quo_data
                                 const struct quo_replica_verdict *verdict,
                                 const struct quo_held *held)
 {
+    if (request->op != QUO_OP_STORE && !held->view->blind)
+        return true;
     const bool is_hint = request->op == QUO_OP_STORE && !request->copy &&
                          quo_replica_keeps_hint(held->view, verdict, request->version) &&
                          quo_request_is_from_node(server, request->peer);
@@ -90,6 +109,8 @@ static bool keep_eventual_write(struct quo_server *server, const struct quo_data
     const enum quo_status status = keep_replaced(server, request, held);
     if (status == QUO_WOULD_BLOCK && held->older != NULL &&
         quo_group_hold(held->older->group, request))
+        return false;
+    if (status == QUO_BUSY && quo_displaced_await_room(server, request))
         return false;
     if (status != QUO_OK)
         quo_reply_refusal(server, request, status == QUO_WOULD_BLOCK ? QUO_BUSY : status);

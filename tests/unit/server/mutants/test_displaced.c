@@ -278,17 +278,65 @@ SERVING_TEST(a_write_is_marked_and_counts_as_a_difference_only_while_it_is_hidde
     assert_true(reports_difference() && is_marked("k"));
 }
 
-SERVING_TEST(without_room_the_write_stays_and_repair_is_refused_first)
+SERVING_TEST(without_room_repair_is_refused_and_a_proxy_waits_for_a_release)
 {
-    write_blind("a", 5, QUO_OK);
-    write_blind("b", 5, QUO_OK);
+    for (char key[] = "a"; key[0] <= 'c'; key[0]++)
+        write_blind(key, 5, QUO_OK);
     h.server->displaced.memory = QUO_DISPLACED_MEMORY_MAX - 1;
     h.server->is_node = always_a_node;
     await_reply(rewrite_key("a", 6, 0), QUO_BUSY);
     h.server->is_node = NULL;
     await_reply(rewrite_key("a", 6, 0), QUO_OK);
-    await_reply(rewrite_key("b", 6, 0), QUO_BUSY);
-    assert_true(quo_version_equal(query_displaced("b", QUO_OK)->version, version_of(5)));
+    const uint64_t second = rewrite_key("b", 6, 0), third = rewrite_key("c", 6, 0);
+    run_for_ms(500);
+    assert_int_equal(quo_server_count_displaced(h.server), 1);
+    send_release("a", 6, 5);
+    await_reply(second, QUO_OK);
+    assert_true(is_kept("b"));
+    run_for_ms(2200);
+    await_reply(third, QUO_BUSY);
+    assert_true(quo_version_equal(query_displaced("c", QUO_OK)->version, version_of(5)));
+}
+
+static bool is_kept_under_copy(const char *key, uint64_t changed)
+{
+    const struct quo_record record = {.version = version_of(7), .changed = version_of(changed)};
+    uint8_t bytes[256];
+    quo_record_encode(&record, bytes);
+    h.server->is_node = always_a_node;
+    write_blind(key, 5, QUO_OK);
+    await_reply(TELL(acc, ROUTED, .ns = NS_MIXED, .kind = QUO_KIND_MIXED, .key = quo_slice_of(key),
+                     .record = quo_slice(bytes, quo_record_size(&record))),
+                QUO_OK);
+    return is_kept(key);
+}
+
+SERVING_TEST(nothing_is_kept_under_a_later_change_whose_quorum_the_copy_completes)
+{
+    assert_false(is_kept_under_copy("outdated", 7));
+    assert_true(is_kept_under_copy("hidden", 4));
+    h.server->partitions[h.partition].has_forgotten = true;
+    assert_true(is_kept_under_copy("voteless", 7));
+    h.server->partitions[h.partition].has_forgotten = false;
+    begin_leaving();
+    assert_true(is_kept_under_copy("moving", 7));
+    quo_mutant_planted = QUO_MUTANT_ANY_COPY_IS_CHOSEN;
+    assert_false(is_kept_under_copy("lost", 7));
+}
+
+SERVING_TEST(a_long_write_whose_row_is_gone_is_forgotten)
+{
+    static const uint8_t bytes[5000];
+    uint8_t row[QUO_DISPLACED_ROW_KEY_MAX];
+    await_reply(put_value(&h, NS_MIXED, "k", 5, QUO_STORE_SYNC, quo_slice(bytes, sizeof bytes)),
+                QUO_OK);
+    await_reply(rewrite_key("k", 6, 0), QUO_OK);
+    quo_group_delete(quo_group_gather(h.server, sizeof row), QUO_FAMILY_META,
+                     quo_displaced_row_key(h.server->displaced.first, row));
+    run_for_ms(0);
+    assert_int_equal(query_displaced("k", QUO_OK)->record.len, 0);
+    run_for_ms(0);
+    assert_false(is_kept("k"));
 }
 
 SERVING_TEST(a_write_that_is_not_hidden_is_settled_at_once_only_if_room_is_short)
