@@ -50,9 +50,9 @@ info:
 
     If the replicas that answer may lack something that the session has seen, a read, or a write that
     reads, is answered with 503 (`session-unsatisfied`) rather than with older data. The token lists the
-    seven newest versions with their keys, and one upper limit for all other keys. If the session has seen
-    data that may be on one replica only, those other keys need all replicas, or the one in the proxy's
-    zone if that has it all. This ends once the replicas have been compared.
+    few newest versions with their keys, and one upper limit for all other keys. If the session has seen
+    data that may be on one replica only, those other keys need a quorum and that replica, or the one in
+    the proxy's zone if that has it all. This ends once the replicas have been compared.
 
     ## Kinds
 
@@ -2334,9 +2334,9 @@ paths:
       summary: Many requests in one
       description: |
         Each line is a JSON object that represents a request of its own, and is answered like that request.
-        The answers come in the order of the lines, as soon as they are known. Up to 16 lines are processed
-        at once, and each succeeds or fails by itself. Lines for one key run in their order; only reads, and
-        additions, appends or removals of one sort without a condition, overlap. If the client disconnects, lines that
+        The answers come in the order of the lines, as soon as they are known. Up to 32 lines are processed
+        at once, and each succeeds or fails by itself. Lines for one key or collection take effect in their
+        order, and see the earlier ones that have the same `session-token`. If the client disconnects, lines that
         were not begun are left out.
 
         With `atomic=1` the lines are one operation on 2 to 16 different keys of kind `cas`. If they write

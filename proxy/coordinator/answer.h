@@ -3,6 +3,7 @@
 #ifndef QUORATE_COORDINATOR_ANSWER_H
 #define QUORATE_COORDINATOR_ANSWER_H
 
+#include "api/holders.h"
 #include "quorate/cluster.h"
 #include "quorate/status.h"
 #include "quorate/version.h"
@@ -80,7 +81,8 @@ struct quo_receipt {
     uint16_t peer[QUO_MEMBERS_MAX]; /* whose they are, as the plan says; nothing if another
                                        proxy ran the operation */
     uint64_t placement; /* Under this placement the key's home is among `disk`; 0: it is not. */
-    uint64_t took_us;   /* until then */
+    struct quo_holders holders; /* Unless the version is stable, these nodes will keep it. */
+    uint64_t took_us;           /* until then */
     /* Of a failure, and of what was found before one: the nodes of the replicas that have not
      * answered, as peer[] has them. */
     uint8_t missing_count;

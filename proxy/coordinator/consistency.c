@@ -422,3 +422,15 @@ struct quo_consistency quo_consistency_fitted(struct quo_consistency want,
     want.n = ns->n;
     return want;
 }
+
+void quo_consistency_try_strong(struct quo_consistency *want, uint8_t rs, uint8_t ws)
+{
+    if (want->fallback == 0) {
+        want->fallback = want->level;
+        want->within_ms = (want->timeout_ms + 1) / 2;
+    }
+    want->level = QUO_LEVEL_STRONG;
+    want->strong = true;
+    want->r = QUO_MAX(want->r, rs);
+    want->w = want->dw = ws;
+}

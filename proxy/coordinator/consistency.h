@@ -5,6 +5,7 @@
 #ifndef QUORATE_COORDINATOR_CONSISTENCY_H
 #define QUORATE_COORDINATOR_CONSISTENCY_H
 
+#include "api/holders.h"
 #include "api/period.h"
 #include "quorate/cluster.h"
 #include "quorate/version.h"
@@ -43,7 +44,11 @@ struct quo_session_needs {
     /* Unless this is 0, so many replies are enough for a scan if they include that of the home
      * under `placement`. If that is 0, any replicas will do. */
     uint8_t r_with_home;
+    /* Unless this is 0, a scan of all replicas can do without those that are down and are no
+     * `holders`, as long as so many are left. */
+    uint8_t r_with_holders;
     uint64_t placement;
+    struct quo_holders holders;
 };
 
 /* What that means in a namespace. */
@@ -85,13 +90,24 @@ struct quo_consistency quo_consistency_fitted(struct quo_consistency want,
 struct quo_freshness {
     struct quo_version least; /* the version seen; none: only the watermarks are known */
     /* Of a key without `least`: something up to here was seen. What is not above it proves to be as
-     * new only by Rs replies, if that was firm: on a write quorum; or else by everybody's. */
+     * new only by Rs replies, if that was firm: on a write quorum; or else by the holders' too. */
     uint64_t low_firm, low_weak;
     /* Under this placement, the key's home has all of that which is above `low_away`. */
     uint64_t placement, low_away;
-    bool is_firm;      /* `least` is on a write quorum. */
-    bool is_away_weak; /* Something that the home may lack is not firm. */
+    bool is_firm;               /* `least` is on a write quorum. */
+    bool is_away_weak;          /* Something that the home may lack is not firm. */
+    bool is_recorded;           /* At any level, a token will record what this read shows. */
+    struct quo_holders holders; /* These have whatever is not firm. */
 };
+
+/* Returns whether a quorum could miss what the session has seen of the key. */
+static inline bool quo_freshness_is_weak(const struct quo_freshness *fresh)
+{
+    return quo_version_is_none(fresh->least) ? fresh->low_weak != 0 : !fresh->is_firm;
+}
+
+/* Turns a weaker read into a strong one, which falls back to what was asked for. */
+void quo_consistency_try_strong(struct quo_consistency *want, uint8_t rs, uint8_t ws);
 
 /* The arithmetic of levels and numbers, see api/protocol/records.md "Levels".
  * Requires a namespace that passes quo_namespace_check and a level of enum quo_level.

@@ -112,6 +112,8 @@ static void fill_receipt(struct quo_get *get)
     receipt->disk = QUO_MUTANT(RECEIPT_OVERCLAIMS) ? get->plan.n : quo_members_count(disk);
     receipt->stable = quo_tally_would_win(get->plan.sets, disk, get->plan.ws) == QUO_VOTE_WON;
     quo_plan_note_home(&get->plan, disk, receipt);
+    if (!receipt->stable)
+        receipt->holders = quo_plan_choose_holder(&get->plan, quo_get_lasting_holders(get));
 }
 
 /* Whole milliseconds, none of them left out. */
@@ -271,6 +273,7 @@ void quo_get_pass_on(const struct quo_get *get, struct quo_effects *effects)
             quo_effects_add(effects, is_blind ? QUO_EFFECT_STORE : QUO_EFFECT_ACC);
         effect->member = member;
         effect->flags = is_blind ? QUO_STORE_SYNC | QUO_STORE_WRITEBACK : 0;
+        effect->of_blind = quo_get_firm_once_accepted(get, member);
     }
 }
 
@@ -423,6 +426,15 @@ static void decide_on_first_reply(struct quo_get *get, uint64_t now_us, struct q
     decide(get, now_us, effects);
 }
 
+/* A version without a holder would make its session depend on every node. So a quorum read brings
+ * it onto a write quorum first. */
+static bool must_make_firm(const struct quo_get *get)
+{
+    return get->options.fresh.is_recorded && get->options.want.level == QUO_LEVEL_QUORUM &&
+           quo_plan_has_near_quorum(&get->plan) && !quo_get_has_durable_quorum(get, get->plan.ws) &&
+           quo_get_lasting_holders(get) == 0;
+}
+
 /* Enough replies are in: what do they say? */
 static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
 {
@@ -481,6 +493,10 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
         return;
     if (!has_bytes(get, now_us, effects))
         return;
+    if (must_make_firm(get)) {
+        quo_consistency_try_strong(&get->options.want, get->plan.rs, get->plan.ws);
+        done = false;
+    }
     /* Where Ws < Rs, what a write-back aims at may be there already. */
     if (done || quo_get_has_durable_quorum(get, get->options.want.w))
         answer_kept(get, effects);

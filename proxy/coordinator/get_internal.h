@@ -45,4 +45,10 @@ void quo_get_listen_step(struct quo_get *get, const struct quo_event *event,
 /* [S10] Returns whether the replies name a hidden write that this read must not miss. */
 bool quo_get_must_adopt(const struct quo_get *get);
 
+/* Returns the members that will keep the newest change for as long as it can take effect. */
+quo_members quo_get_lasting_holders(const struct quo_get *get);
+/* [S8] Returns the version up to which this member need not keep a blind record when it accepts the
+ * newest one, or none. */
+struct quo_version quo_get_firm_once_accepted(const struct quo_get *get, uint8_t member);
+
 #endif

@@ -54,6 +54,41 @@ bool quo_get_has_durable_quorum(const struct quo_get *get, uint8_t need)
            QUO_VOTE_WON;
 }
 
+/* The writes of a bundle have versions just below its ballot [Z4]. */
+static bool is_made_by_ballot(struct quo_version changed, struct quo_version ballot)
+{
+    return changed.hlc == ballot.hlc && ballot.node - changed.node <= QUO_BUNDLE_MAX;
+}
+
+/* In kind mixed, a record of consensus may repeat an eventual write. If that record is never
+ * chosen, the write survives only where it was stored itself. */
+quo_members quo_get_lasting_holders(const struct quo_get *get)
+{
+    const struct quo_version changed = get->fetch.kept_changed;
+
+    if (get->plan.kind != QUO_KIND_MIXED || is_made_by_ballot(changed, get->query.newest) ||
+        QUO_MUTANT(REWRITE_HAS_HOLDER))
+        return quo_get_durable_holders_of_newest(get);
+    return !quo_version_is_none(changed) && quo_version_equal(get->query.eventual, changed)
+               ? QUO_MEMBER(get->query.eventual_at)
+               : 0;
+}
+
+struct quo_version quo_get_firm_once_accepted(const struct quo_get *get, uint8_t member)
+{
+    const quo_members then = quo_get_durable_holders_of_newest(get) | QUO_MEMBER(member);
+    struct quo_version firm = get->fetch.kept_changed;
+
+    if (get->plan.kind != QUO_KIND_MIXED ||
+        (quo_tally_would_win(get->plan.sets, then, get->plan.ws) != QUO_VOTE_WON &&
+         !QUO_MUTANT(ANY_WRITE_BACK_IS_CHOSEN)))
+        return QUO_VERSION_NONE;
+    /* An ACC can name only a version below its own. */
+    if (quo_version_equal(firm, get->query.newest))
+        firm = (struct quo_version){firm.hlc - 1, UINT64_MAX};
+    return firm;
+}
+
 /* Returns how many replies must have the same version to make a write-back unnecessary. Rs are not
  * enough: with Rs < Ws they prove no write quorum [T3]. Level all needs every replica. */
 static uint8_t agreeing_replies_needed(const struct quo_get *get)
@@ -96,9 +131,17 @@ static bool home_replica_covers_session(const struct quo_get *get)
     return (!fresh->is_away_weak || QUO_MUTANT(AWAY_IS_FIRM)) && has_read_quorum(get);
 }
 
-static bool have_all_replied(const struct quo_get *get)
+/* Returns whether the replies include every weak version of the session. Other replicas that are up
+ * are awaited too while there is time, in case a holder has lost data. */
+static bool have_holders_replied(const struct quo_get *get)
 {
-    return (quo_plan_all(&get->plan) & (quo_members)~get->query.replies.yes) == 0;
+    const struct quo_tally *replies = &get->query.replies;
+    const quo_members unheard = quo_plan_all(&get->plan) & (quo_members)~replies->yes;
+    const quo_members awaited = get->plan.up & (quo_members)~quo_tally_voted(replies);
+
+    return unheard == 0 ||
+           ((unheard & quo_plan_find_holders(&get->plan, get->options.fresh.holders)) == 0 &&
+            has_read_quorum(get) && (awaited == 0 || get->hurried));
 }
 
 /* Returns whether the version that the session has seen has ended in a delete that was collected.
@@ -109,7 +152,7 @@ static bool was_seen_version_removed_by_gc(const struct quo_get *get)
 
     return quo_version_is_none(newest_change_version(get)) &&
            quo_version_compare(get->query.floor, fresh->least) >= 0 &&
-           (fresh->is_firm ? has_read_quorum(get) : have_all_replied(get));
+           (fresh->is_firm ? has_read_quorum(get) : have_holders_replied(get));
 }
 
 /* Returns whether a write quorum has a newer record than the one that the session has seen, and no
@@ -118,8 +161,8 @@ static bool was_seen_version_removed_by_gc(const struct quo_get *get)
 static bool is_seen_version_superseded(const struct quo_get *get)
 {
     /* In kind mixed, the version may be an acknowledged write that a silent replica still has. */
-    if (get->plan.kind == QUO_KIND_MIXED && !get->options.fresh.is_firm && !have_all_replied(get) &&
-        !QUO_MUTANT(SESSION_GIVES_UP_EARLY))
+    if (get->plan.kind == QUO_KIND_MIXED && !get->options.fresh.is_firm &&
+        !have_holders_replied(get) && !QUO_MUTANT(SESSION_GIVES_UP_EARLY))
         return false;
     return quo_version_compare(get->query.newest, get->options.fresh.least) > 0 &&
            (get->plan.up & (quo_members)~quo_tally_voted(&get->query.replies)) == 0 &&
@@ -165,9 +208,9 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
                was_seen_version_removed_by_gc(get);
     if (low == 0 || newest.hlc > low || home_replica_covers_session(get))
         return true;
-    /* A version that is not on a write quorum may be on any single replica. */
+    /* A version that is not on a write quorum may be on a single replica. */
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)
-        return have_all_replied(get);
+        return have_holders_replied(get);
     return has_read_quorum(get);
 }
 

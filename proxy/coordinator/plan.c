@@ -73,6 +73,7 @@ void quo_plan_init(struct quo_plan *plan, const struct quo_entry *entry,
     plan->behind = plan->near = plan->probed = plan->early = plan->home = 0;
     plan->far_us = 0;
     plan->placement = 0;
+    plan->layout = 0;
     for (uint8_t i = 0; i < plan->count; i++)
         plan->order[i] = i;
 }
@@ -170,4 +171,24 @@ void quo_plan_prefer(struct quo_plan *plan, uint8_t member)
 void quo_plan_note_home(const struct quo_plan *plan, quo_members disk, struct quo_receipt *receipt)
 {
     receipt->placement = (disk & plan->home) != 0 || QUO_MUTANT(HOME_ASSUMED) ? plan->placement : 0;
+}
+
+struct quo_holders quo_plan_choose_holder(const struct quo_plan *plan, quo_members disk)
+{
+    if (disk == 0 || plan->layout == 0 || quo_plan_is_moving(plan))
+        return QUO_HOLDERS_UNKNOWN;
+    const uint8_t member = quo_members_at((disk & plan->home) != 0 ? plan->home : disk, 0);
+    return (struct quo_holders){plan->layout, UINT64_C(1) << plan->holder_bit[member]};
+}
+
+quo_members quo_plan_find_holders(const struct quo_plan *plan, struct quo_holders holders)
+{
+    quo_members found = 0;
+
+    if (holders.layout == 0 || quo_plan_is_moving(plan) || QUO_MUTANT(SESSION_NEEDS_ALL) ||
+        (holders.layout != plan->layout && !QUO_MUTANT(HOLDERS_OF_ANY_LAYOUT)))
+        return quo_plan_all(plan);
+    for (uint8_t i = 0; i < plan->count && !QUO_MUTANT(SESSION_SPARES_HOLDER); i++)
+        found |= (holders.nodes >> plan->holder_bit[i] & 1) != 0 ? QUO_MEMBER(i) : 0;
+    return found;
 }

@@ -29,9 +29,11 @@ struct quo_plan {
     uint32_t far_us;      /* If every quorum is far away, the longest round trip; otherwise 0. */
     quo_members home;     /* The member that sessions rely on (api/protocol/tokens.md), if any, */
     uint64_t placement;   /* and the placement under which it is the home; 0 without one. */
-    uint64_t replica[QUO_MEMBERS_MAX]; /* [count] */
-    uint8_t order[QUO_MEMBERS_MAX];    /* [count] members in order of contact */
-    uint16_t peer[QUO_MEMBERS_MAX];    /* [count] what the driver's transport calls them */
+    uint32_t layout; /* This is as in struct quo_holders; 0 if the partition has moved since. */
+    uint8_t holder_bit[QUO_MEMBERS_MAX]; /* [count] */
+    uint64_t replica[QUO_MEMBERS_MAX];   /* [count] */
+    uint8_t order[QUO_MEMBERS_MAX];      /* [count] members in order of contact */
+    uint16_t peer[QUO_MEMBERS_MAX];      /* [count] what the driver's transport calls them */
 };
 
 /* What the driver knows of a member. */
@@ -84,6 +86,11 @@ void quo_plan_prefer(struct quo_plan *plan, uint8_t member);
 
 /* Notes in a receipt whether the home is among these members, which have its version on disk. */
 void quo_plan_note_home(const struct quo_plan *plan, quo_members disk, struct quo_receipt *receipt);
+
+/* Returns one of these members as the holder of a version that they all have on disk. */
+struct quo_holders quo_plan_choose_holder(const struct quo_plan *plan, quo_members disk);
+/* Returns the members that may be among these holders. */
+quo_members quo_plan_find_holders(const struct quo_plan *plan, struct quo_holders holders);
 
 /* Notes in a receipt that a member has answered. */
 static inline void quo_plan_answered(const struct quo_plan *plan, uint8_t member,

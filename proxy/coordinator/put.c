@@ -215,13 +215,18 @@ static void start(struct quo_put *put, uint64_t now_us, struct quo_effects *effe
         ask_for_tag(put, effects);
 }
 
+static bool may_change_version(const struct quo_put *put)
+{
+    return quo_version_is_none(put->options.version) && !put->options.keeps_order;
+}
+
 /* Every replica refused the version as too far ahead of its clock, or never got it: nothing took
  * effect, and another version may be tried. Returns whether it did so. */
 bool quo_put_try_other_clock(struct quo_put *put, struct quo_effects *effects)
 {
     uint64_t clock_ms;
 
-    if (!quo_version_is_none(put->options.version) ||
+    if (!may_change_version(put) ||
         (quo_put_may_have_effect(put) && !QUO_MUTANT(RETAG_AFTER_SKEW)) ||
         !quo_clocks_choose(&put->clocks, put->options.want.w, put->seen, &clock_ms))
         return false;
@@ -247,7 +252,7 @@ static bool may_yet_be_certain(const struct quo_put *put)
  * promise that was in its way. Returns whether it does. */
 static bool try_above_promise(struct quo_put *put, struct quo_effects *effects)
 {
-    if ((put->options.want.strong && !put->hurried) || !quo_version_is_none(put->options.version) ||
+    if ((put->options.want.strong && !put->hurried) || !may_change_version(put) ||
         quo_version_compare(put->obstacle, put->tag) <= 0 || quo_put_may_have_effect(put) ||
         put->outcome.restarts >= QUO_ATTEMPTS_MAX || QUO_MUTANT(PROMISE_REFUSES_WEAK))
         return false;

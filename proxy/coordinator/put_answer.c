@@ -53,6 +53,7 @@ static void fill_receipt(struct quo_put *put)
     receipt->stable =
         quo_tally_would_win(put->plan.sets, put->disk.yes, put->plan.ws) == QUO_VOTE_WON;
     quo_plan_note_home(&put->plan, put->disk.yes, receipt);
+    receipt->holders = quo_plan_choose_holder(&put->plan, put->disk.yes);
     if (QUO_MUTANT(RECEIPT_OVERCLAIMS))
         receipt->replies = receipt->acks = receipt->disk = put->plan.n;
 }

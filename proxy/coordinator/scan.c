@@ -81,7 +81,7 @@ enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct qu
     return QUO_OK;
 }
 
-uint8_t quo_scan_narrow_to_home(struct quo_plan *plan, const struct quo_consistency *want)
+static uint8_t narrow_to_home(struct quo_plan *plan, const struct quo_consistency *want)
 {
     const struct quo_session_needs *session = &want->session;
 
@@ -98,6 +98,31 @@ uint8_t quo_scan_narrow_to_home(struct quo_plan *plan, const struct quo_consiste
     for (uint8_t i = 0; i < session->r_with_home; i++)
         plan->sets.of[0] |= QUO_MEMBER(plan->order[i]);
     return session->r_with_home;
+}
+
+static uint8_t narrow_to_holders(struct quo_plan *plan, const struct quo_consistency *want)
+{
+    const struct quo_session_needs *session = &want->session;
+    const uint8_t up = quo_members_count(plan->up);
+
+    if (session->r_with_holders == 0 || want->r != plan->count || up == plan->count ||
+        up < QUO_MAX(session->r_with_holders, plan->rs) ||
+        (quo_plan_find_holders(plan, session->holders) & ~plan->up) != 0)
+        return want->r;
+    plan->sets.of[0] = plan->up;
+    return up;
+}
+
+uint8_t quo_scan_narrow_for_session(struct quo_plan *plan, const struct quo_consistency *want,
+                                    enum quo_collection collection)
+{
+    /* A counter's deferred additions, and the keys of a listing, are judged by a quorum. */
+    const bool may_stay_home =
+        want->level == QUO_LEVEL_SESSION &&
+        (collection == QUO_COLLECTION_TIMELINE || collection == QUO_COLLECTION_SET);
+    const uint8_t need = may_stay_home ? narrow_to_home(plan, want) : want->r;
+
+    return need < want->r ? need : narrow_to_holders(plan, want);
 }
 
 /* Those whose word is still awaited, and could be of use. */

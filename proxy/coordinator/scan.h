@@ -14,6 +14,7 @@
 
 #include "proxy/coordinator/consistency.h"
 #include "proxy/coordinator/plan.h"
+#include "quorate/collection.h"
 #include "quorate/scan.h"
 
 /* As quo_consistency_resolve, for a scan: r is 1, rs or n, or what the numbers say; w and dw are 0,
@@ -30,9 +31,11 @@ bool quo_scan_may_hide(const struct quo_scan_item *newest, const struct quo_scan
 
 /* Whom to ask */
 
-/* Returns how many replies a page needs. If a session can do with fewer than want->r because its
- * home is among them, the plan is narrowed to those replicas. */
-uint8_t quo_scan_narrow_to_home(struct quo_plan *plan, const struct quo_consistency *want);
+/* Returns how many replies a page of this collection needs. If a session can do with fewer than
+ * want->r because its home or its holders are among them, the plan is narrowed to those replicas.
+ */
+uint8_t quo_scan_narrow_for_session(struct quo_plan *plan, const struct quo_consistency *want,
+                                    enum quo_collection collection);
 
 struct quo_scan {
     struct quo_plan plan;

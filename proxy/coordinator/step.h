@@ -111,8 +111,8 @@ struct quo_effect {
     uint64_t clock_ms; /* With TAG, the version must be this far ahead of the clock. */
     struct quo_version version;
     struct quo_version first, floor; /* APPLY; FORWARD: `first` */
-    /* Over a blind base, APPLY has its `keyed_from` [S13], and ACC its version if it is firm [S8].
-     */
+    /* Over a blind base, APPLY has its `keyed_from` [S13]. An ACC spares the blind records up to
+     * this version [S8]. */
     struct quo_version of_blind;
     bool sent, nothing;            /* APPLY; FORWARD: `sent` */
     const struct quo_notes *notes; /* APPLY, of a write; borrowed from the coordinator */

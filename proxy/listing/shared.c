@@ -115,6 +115,12 @@ static enum quo_status create_shared_list(struct quo_service *service,
     return QUO_OK;
 }
 
+static bool spare_same_nodes(const struct quo_session_needs *a, const struct quo_session_needs *b)
+{
+    return a->r_with_holders == b->r_with_holders && a->holders.layout == b->holders.layout &&
+           a->holders.nodes == b->holders.nodes;
+}
+
 static bool matches_request(const struct quo_shared_list *s, const struct quo_list_request *request,
                             uint32_t value_max)
 {
@@ -124,6 +130,7 @@ static bool matches_request(const struct quo_shared_list *s, const struct quo_li
            own->limit == request->limit && s->value_max == value_max &&
            own->consistency.level == request->consistency.level &&
            own->consistency.r == request->consistency.r &&
+           spare_same_nodes(&own->consistency.session, &request->consistency.session) &&
            own->consistency.fallback == request->consistency.fallback &&
            own->consistency.timeout_ms == request->consistency.timeout_ms &&
            quo_slice_equal(own->prefix, request->prefix) &&

@@ -147,11 +147,14 @@ static enum quo_status choose_read_set_nodes(struct quo_sorted_list *l, bool *no
     return QUO_OK;
 }
 
-/* Begins a round. The job may be over afterwards, but not if this fails. */
-static bool choose_cover(const struct quo_sorted_list *l, bool *is_asked)
+static bool choose_cover(struct quo_sorted_list *l, bool *is_asked)
 {
-    return quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_replicas_needed(l), l->is_wide,
-                                  is_asked);
+    struct quo_service *service = l->job.service;
+    const bool has_cover =
+        quo_cover_choose_nodes(service, l->ns, quo_sorted_replicas_needed(l), l->is_wide, is_asked);
+
+    l->spares_down_nodes = !has_cover && quo_cover_can_spare_down_nodes(service, l->ns, &l->want);
+    return has_cover || l->spares_down_nodes;
 }
 
 /* The first round has to be refused at once if the loop is busy, but must not answer. So if it
@@ -253,14 +256,20 @@ static bool tally_round_answers(struct quo_sorted_list *l, const struct quo_surv
 
     for (uint32_t i = 0; i < l->job.map->node_count; i++)
         there += nodes[i] = l->pages[i].is_there;
+    const uint8_t need =
+        l->spares_down_nodes && there == count ? l->ns->rs : quo_sorted_replicas_needed(l);
     const uint8_t least = !quo_sorted_is_snapshot_read(l)
-                              ? quo_cover_min_partition_replicas(
-                                    l->job.service, l->ns, quo_sorted_replicas_needed(l), nodes)
+                              ? quo_cover_min_partition_replicas(l->job.service, l->ns, need, nodes)
                           : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
                                            : 0;
     quo_receipt_count(&receipt->round_trips, 1);
     if (least > 0)
         receipt->replies = least;
+    if (least > 0 && l->spares_down_nodes) {
+        receipt->need = QUO_MIN(receipt->need, least);
+        receipt->acks = receipt->disk = QUO_MIN(receipt->acks, least);
+        receipt->stable &= least >= l->ns->ws;
+    }
     list_nodes_in_receipt(l, answers, count);
     return least > 0;
 }

@@ -60,6 +60,7 @@ struct quo_sorted_list {
     struct quo_sorted_look looks[QUO_LIST_READS_MAX];
     uint32_t look_count, looks_pending;
     bool looks_failed;
+    bool spares_down_nodes; /* This round needs all nodes that are up, and no others. */
     uint8_t look_trips;
     size_t prefix_len;
     uint8_t prefix[QUO_KEY_MAX];

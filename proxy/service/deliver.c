@@ -235,11 +235,14 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     response.refusal = outcome->refusal;
     response.receipt = outcome->receipt;
     response.receipt.missing_count = 0;
-    /* A session's read may have run as a strong one, but it treats intents as level session does.
+    /* A session's read may have run as a strong one, but it treats intents as its own level does.
      */
-    if (op->want.level == QUO_LEVEL_SESSION && quo_op_is_read(op)) {
-        response.receipt.level = QUO_MIN(response.receipt.level, QUO_LEVEL_SESSION);
-        response.receipt.need = op->want.r;
+    if ((op->want.level == QUO_LEVEL_SESSION || op->want.level == QUO_LEVEL_QUORUM) &&
+        quo_op_is_read(op)) {
+        response.receipt.level = QUO_MIN(response.receipt.level, op->want.level);
+        /* A step of a page may have needed fewer replies than the page asks for. */
+        if (op->want.session.r == 0)
+            response.receipt.need = op->want.r;
     }
     if (is_failure(outcome->verdict) && op->is_started)
         quo_liveness_note_missing(&service->liveness, quo_coordinator_plan(&op->coordinator),

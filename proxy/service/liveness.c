@@ -50,6 +50,33 @@ static uint64_t digest_placement(const struct quo_liveness *liveness)
     return has_near ? digest | 1 : 0;
 }
 
+/* All proxies must agree on the bits, but each has its own order of nodes, and may still know some
+ * that have left. So the nodes that have replicas are numbered by their ids. */
+static void number_holders(struct quo_liveness *liveness)
+{
+    const struct quo_map *map = liveness->map;
+    bool has_replicas[QUO_NODES_MAX] = {false};
+    uint64_t digest = map->entries_digest;
+
+    for (uint32_t p = 0; p < map->partition_count; p++) {
+        struct quo_entry entry = map->entries[p];
+        entry.epoch = 0;
+        digest = quo_entry_add_to_digest(digest, (uint16_t)p, &entry);
+        for (uint8_t i = 0; i < entry.n; i++) {
+            const int node = quo_liveness_find(liveness, entry.replicas[i]);
+            if (node >= 0)
+                has_replicas[node] = true;
+        }
+    }
+    liveness->layout = (uint32_t)(digest >> 32) | 1;
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        uint32_t rank = 0;
+        for (uint32_t other = 0; other < map->node_count; other++)
+            rank += has_replicas[other] && map->nodes[other].replica < map->nodes[i].replica;
+        liveness->holder_bit[i] = (uint8_t)(rank % QUO_HOLDER_BITS);
+    }
+}
+
 void quo_liveness_follow_map(struct quo_liveness *liveness)
 {
     const struct quo_map *map = liveness->map;
@@ -64,6 +91,7 @@ void quo_liveness_follow_map(struct quo_liveness *liveness)
         liveness->table[at] = (uint16_t)(i + 1);
     }
     liveness->placement = digest_placement(liveness);
+    number_holders(liveness);
 }
 
 int quo_liveness_find(const struct quo_liveness *liveness, uint64_t replica)
@@ -106,6 +134,15 @@ static bool has_answered(const struct quo_receipt *receipt, uint64_t replica)
             return true;
     }
     return false;
+}
+
+uint32_t quo_liveness_layout(const struct quo_liveness *liveness, uint16_t partition,
+                             const struct quo_entry *entry)
+{
+    const bool is_as_mapped = entry->state == QUO_ENTRY_NORMAL &&
+                              quo_entry_same_replicas(entry, &liveness->map->entries[partition]);
+
+    return is_as_mapped ? liveness->layout : 0;
 }
 
 uint64_t quo_liveness_home(const struct quo_liveness *liveness, uint16_t partition,

@@ -20,6 +20,8 @@ struct quo_liveness {
     struct quo_peer peers[QUO_NODES_MAX]; /* by index in the map */
     bool near[QUO_NODES_MAX];             /* likewise: in the same zone */
     uint64_t placement; /* This digest determines the home of every key; 0: no node is near. */
+    uint32_t layout;    /* This is as in struct quo_holders. */
+    uint8_t holder_bit[QUO_NODES_MAX];  /* by index in the map */
     uint16_t table[QUO_LIVENESS_TABLE]; /* index + 1 by replica id; 0: empty */
 };
 
@@ -37,6 +39,10 @@ void quo_liveness_follow_map(struct quo_liveness *liveness);
 int quo_liveness_find(const struct quo_liveness *liveness, uint64_t replica);
 /* Whether this replica can be reached. False for an unknown one. */
 bool quo_liveness_is_up(const struct quo_liveness *liveness, uint64_t replica);
+
+/* Returns the map's layout, or 0 if the partition's newest entry is moving or has moved since. */
+uint32_t quo_liveness_layout(const struct quo_liveness *liveness, uint16_t partition,
+                             const struct quo_entry *entry);
 
 /* Returns the home of a key that has the first `n` replicas of its partition's newest entry, or 0
  * if it has none (api/protocol/tokens.md). */

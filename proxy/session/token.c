@@ -150,23 +150,32 @@ void quo_token_make_room(struct quo_token *token, uint8_t spare)
     list(token, &pool, spare);
 }
 
-void quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
+static void note_weak_version(struct quo_token *token)
+{
+    token->weak_minute = 0;
+    token->holders = QUO_HOLDERS_UNKNOWN;
+}
+
+bool quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
                    bool is_firm, uint64_t placement)
 {
     const struct quo_token_entry entry = {
         key, {version.hlc, version.node & NODE_BITS}, is_firm, placement != 0};
 
     if (version.hlc == 0)
-        return;
+        return false;
     if (placement != 0)
         adopt_placement(token, placement);
     struct pool pool = pool_of(token);
     quo_token_raise(token, version.hlc);
     const struct quo_token_entry *listed = quo_token_find(token, key);
-    if (!is_firm && (listed == NULL || !quo_version_equal(listed->seen, entry.seen)))
-        token->weak_minute = 0;
+    const bool is_weak =
+        !is_firm && (listed == NULL || !quo_version_equal(listed->seen, entry.seen));
+    if (is_weak)
+        note_weak_version(token);
     put(&pool, &entry);
     list(token, &pool, 0);
+    return is_weak;
 }
 
 void quo_token_cover(struct quo_token *token, uint64_t hlc, bool is_firm, uint64_t placement)
@@ -174,7 +183,7 @@ void quo_token_cover(struct quo_token *token, uint64_t hlc, bool is_firm, uint64
     if (placement != 0)
         adopt_placement(token, placement);
     if (!is_firm)
-        token->weak_minute = 0;
+        note_weak_version(token);
     quo_token_raise(token, hlc);
     evict(token, &(struct quo_token_entry){
                      .seen.hlc = hlc, .is_firm = is_firm, .is_home = placement != 0});
@@ -188,6 +197,11 @@ bool quo_token_is_weak(const struct quo_token *token)
     for (uint8_t i = 0; i < token->count; i++)
         is_weak |= !token->entries[i].is_firm;
     return is_weak;
+}
+
+struct quo_holders quo_token_holders_with(const struct quo_token *token, struct quo_holders more)
+{
+    return quo_token_is_weak(token) ? quo_holders_join(token->holders, more) : more;
 }
 
 void quo_token_stamp(struct quo_token *token, uint64_t now_ms)
@@ -217,6 +231,8 @@ void quo_token_merge(struct quo_token *token, const struct quo_token *other)
 {
     struct quo_token theirs = *other;
 
+    if (quo_token_is_weak(other))
+        token->holders = quo_token_holders_with(token, other->holders);
     /* Which of two minutes is the later one takes a clock to tell, so they count as now. */
     if (!quo_token_is_weak(token))
         token->weak_minute = other->weak_minute;

@@ -20,6 +20,8 @@
  *   u8  a bit for each entry: firm
  *   then, if needed, in the shape of an entry with hlc 0, which older releases skip:
  *       the u8 space of the entry in each of eight places, u64 0, u16 weak_minute
+ *   then, if the holders are known, in the same shape: u32 layout, u32 low bits of their nodes,
+ *       u64 0, u16 high bits
  *   then for each entry, newest first: u64 hash of the key, u64 hlc, u16 top bits of node
  *   then, with a placement, in the shape of one more firm entry: u64 placement, u64 low_away,
  *       u16 a bit for each entry: at home, and the top bit: is_away_weak. Its hlc is not above both
@@ -31,6 +33,7 @@
 #ifndef QUORATE_SESSION_TOKEN_H
 #define QUORATE_SESSION_TOKEN_H
 
+#include "api/holders.h"
 #include "quorate/base.h"
 #include "quorate/status.h"
 #include "quorate/version.h"
@@ -69,6 +72,7 @@ struct quo_token {
     /* The minute in which the session last met a weak version, modulo 65,535, plus one. It is 0
      * until quo_token_stamp has been called, which means now. */
     uint16_t weak_minute;
+    struct quo_holders holders; /* These have the weak versions, if there are any. */
     uint8_t count;
     struct quo_token_entry entries[QUO_TOKEN_ENTRIES_MAX]; /* newest first, all above both lows */
 };
@@ -107,16 +111,20 @@ const struct quo_token_entry *quo_token_find(const struct quo_token *token,
                                              struct quo_token_key key);
 
 /* The session met this version of the key, by a read or a write; none: nothing. `placement` is
- * that under which the key's home has the version, or 0 if it is away. The token adopts it. */
-void quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
+ * that under which the key's home has the version, or 0 if it is away. The token adopts it. Returns
+ * whether this is a new weak version, whose holders the token then takes to be unknown. */
+bool quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
                    bool is_firm, uint64_t placement);
 
 /* The session has written records that the token cannot list, at up to this hlc. The other
- * arguments are as in quo_token_add. */
+ * arguments, and the effect on the holders, are as in quo_token_add. */
 void quo_token_cover(struct quo_token *token, uint64_t hlc, bool is_firm, uint64_t placement);
 
 /* Returns whether the session has met a version that is not firm. */
 bool quo_token_is_weak(const struct quo_token *token);
+
+/* Returns the holders that the token has once it has met a weak version of these. */
+struct quo_holders quo_token_holders_with(const struct quo_token *token, struct quo_holders more);
 
 /* Notes the time, if the session has met a weak version since the last call. */
 void quo_token_stamp(struct quo_token *token, uint64_t now_ms);

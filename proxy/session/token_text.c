@@ -108,14 +108,41 @@ static bool needs_extra_entry(const struct quo_token *token)
     return token->weak_minute != 0;
 }
 
+static bool has_holders(const struct quo_token *token)
+{
+    return token->holders.layout != 0 && quo_token_is_weak(token);
+}
+
+/* Returns how many places come before the first listed key. */
+static uint8_t count_extra_entries(const struct quo_token *token)
+{
+    return has_holders(token) ? 2 : needs_extra_entry(token);
+}
+
+static void write_holders(struct quo_holders holders, uint8_t *out)
+{
+    quo_put_u32(out, holders.layout);
+    quo_put_u32(out + 4, (uint32_t)holders.nodes);
+    quo_put_u64(out + 8, 0);
+    quo_put_u16(out + 16, (uint16_t)(holders.nodes >> 32));
+}
+
+static struct quo_holders read_holders(const uint8_t *at)
+{
+    return (struct quo_holders){quo_get_u32(at),
+                                quo_get_u32(at + 4) | (uint64_t)quo_get_u16(at + 16) << 32};
+}
+
 static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t *out)
 {
     uint8_t *spaces = memset(out + QUO_TOKEN_HEAD, 0, QUO_TOKEN_ENTRY);
-    unsigned place = needs_extra_entry(token);
+    unsigned place = count_extra_entries(token);
     uint8_t *at = spaces + place * QUO_TOKEN_ENTRY;
     unsigned homes = token->is_away_weak ? AWAY_WEAK : 0;
 
     quo_put_u16(spaces + 16, token->weak_minute);
+    if (has_holders(token))
+        write_holders(token->holders, spaces + QUO_TOKEN_ENTRY);
     out[0] = FORMAT;
     quo_put_u32(out + 1, cluster);
     quo_put_u64(out + 5, token->max_hlc);
@@ -133,13 +160,14 @@ static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t
         quo_put_u16(at + 16, (uint16_t)(entry->seen.node >> 48));
         homes |= (unsigned)entry->is_home << place;
     }
-    if (token->placement == 0)
+    /* In the last place, the holders would be read as a placement. */
+    if (token->placement == 0 && (token->count > 0 || !has_holders(token)))
         return (size_t)(at - out);
     QUO_INVARIANT(place < QUO_TOKEN_ENTRIES_MAX);
     out[FIRM_AT] |= (uint8_t)(1u << place);
     quo_put_u64(at, token->placement);
-    quo_put_u64(at + 8, token->low_away);
-    quo_put_u16(at + 16, (uint16_t)homes);
+    quo_put_u64(at + 8, token->placement != 0 ? token->low_away : 0);
+    quo_put_u16(at + 16, token->placement != 0 ? (uint16_t)homes : 0);
     return (size_t)(at - out) + QUO_TOKEN_ENTRY;
 }
 
@@ -150,7 +178,7 @@ enum quo_status quo_token_encode(const struct quo_token *token,
     uint8_t raw[QUO_TOKEN_RAW_MAX];
     struct quo_token fitted = *token;
 
-    quo_token_make_room(&fitted, needs_extra_entry(token));
+    quo_token_make_room(&fitted, count_extra_entries(token));
     size_t size = write_raw(&fitted, secret->cluster, raw);
     enum quo_status status = sign(raw, size, secret, raw + size);
 
@@ -191,6 +219,8 @@ static void read_raw(const uint8_t *raw, size_t size, struct quo_token *ret)
     }
     quo_token_raise(ret, QUO_MAX(lows.low_firm, lows.low_weak));
     quo_token_merge(ret, &lows);
+    if (is_spaced && count > 1 && quo_get_u64(spaces + QUO_TOKEN_ENTRY + 8) == 0)
+        ret->holders = read_holders(spaces + QUO_TOKEN_ENTRY);
     /* A placement may have hlc 0 too, but it is marked as firm. */
     if (size > QUO_TOKEN_HEAD && quo_get_u64(spaces + 8) == 0 && (raw[FIRM_AT] & 1) == 0 &&
         quo_token_is_weak(ret))

@@ -271,6 +271,26 @@ class Outages(ClusterTest):
         self.assertEqual(len(self.list_keys().json["keys"]), len(keys))
         self.assert_collections_are_seen()
 
+    def test_a_stall_does_not_tie_a_session_to_a_node_that_was_down(self):
+        keys = [f"{self.prefix}{number}" for number in range(10)]
+        self.run_only(0)
+        self.write_collections()
+        self.ask("PUT", "kv/default", "", 100)
+        for key in keys:
+            self.assertFalse(self.session.put(key, "x").receipt["stable"])
+        self.run_only(0, 1)
+        self.assertEqual({self.session.get(key).body for key in keys}, {b"x"})
+        self.assertEqual(self.session.get("absent").status, 404)
+        self.assertEqual(len(self.list_keys().json["keys"]), len(keys))
+        self.assert_collections_are_seen()
+        self.assertEqual(self.ask("POST", "counters/default", ":add", {"by": 1}).json["value"], 101)
+        self.assertEqual(self.ask("POST", "sets/social", ":remove", {"elements": ["ada"]}).status,
+                         200)
+        self.assertEqual(self.ask("DELETE", "timelines/social").json["deleted"], 1)
+        deleted = self.session.request(
+            "DELETE", f"/v1/kv/{NAMESPACE}?prefix={self.prefix}&level=session")[0]
+        self.assertEqual(deleted.json["deleted"], len(keys))
+
     def test_nothing_builds_on_less_than_the_session_wrote(self):
         self.run_only(0)
         self.write_collections()

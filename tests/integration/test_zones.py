@@ -6,6 +6,7 @@ import subprocess
 import time
 import unittest
 
+from client import new_key
 from cluster import Cluster, Threads, delaying_relay, die_with_parent, wait_until
 from command import run_unattended
 
@@ -113,10 +114,10 @@ class Sessions(ZonesTest):
     def ask(self, method, key, client=None, body=None):
         return self.send(method, f"/v1/kv/default/{key}", body, client)
 
-    def send(self, method, path, body=None, client=None):
+    def send(self, method, path, body=None, client=None, more=None):
         headers = {"Session-Token": self.token} if self.token else {}
         answer = (client or self.client).request(
-            method, path + "?level=session&timeout=60s", body=body, headers=headers)
+            method, path + "?level=session&timeout=60s", body=body, headers=headers | (more or {}))
         self.token = answer.headers["Session-Token"]
         return answer
 
@@ -156,6 +157,16 @@ class Sessions(ZonesTest):
             self.send("POST", f"/v1/sets/social/s:{verb}", json.dumps({"elements": elements}))
         page = self.send("GET", "/v1/sets/social/s")
         self.assertEqual((page.json["elements"], page.receipt["replies"]), (["ada"], 1), page)
+
+        timeline = "/v1/timelines/social/t"
+        entry = self.send("POST", timeline, "post", more=new_key()).json["id"]
+        self.zones["b"][0].kill()
+        merged = self.send("POST", "/v1/timelines/social:merge", json.dumps({"names": ["t"]}))
+        for page in (self.send("GET", timeline), merged):
+            self.assertEqual([one["id"] for one in page.json["entries"]], [entry], page)
+        self.assertEqual(self.send("GET", f"{timeline}/entries/{entry}").body, b"post")
+        self.zones["b"][0].start()
+        wait_until(lambda: self.client.get("absent", "r=2").status == 404, 30, "zone b is back")
 
         # What the session has seen may be on the node of its own zone alone.
         self.zones["a"][0].kill()

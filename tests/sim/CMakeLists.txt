@@ -28,7 +28,7 @@ endif()
 
 # The world, with the rules of the code under test switchable.
 set(map_io ${CMAKE_SOURCE_DIR}/api/map/io)
-add_library(quo_sim STATIC acknowledged.c again.c choose.c claims.c client.c collections.c collections_verdict.c converge.c deletions.c disk.c finish.c heal.c heap.c idle.c keys.c lineage.c statements.c
+add_library(quo_sim STATIC absence.c acknowledged.c again.c choose.c claims.c client.c collections.c collections_verdict.c converge.c deletions.c disk.c finish.c heal.c heap.c idle.c keys.c lineage.c statements.c
     maps.c move.c namespaces.c nemesis.c network.c oracle.c order.c process.c run.c seats.c sessions.c share.c state.c swarm.c transfers.c verdict.c
     views.c waits.c zones.c
     listings.c features.c shops.c shop_likes.c shop_reads.c shop_writes.c repeats.c repeat_writes.c

@@ -460,6 +460,8 @@ void sim_finish(struct sim *sim)
         demand_books(sim);
     sim_progress_demand(sim);
     sim_splits_play(sim);
+    if (sim_absence_play(sim))
+        await_restarted_nodes(sim);
     demand_on_full_disks(sim);
     demand_convergence(sim);
     await_quiet(sim);

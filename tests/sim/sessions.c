@@ -39,11 +39,13 @@ static bool may_forget(const struct sim *sim)
 static void visit(struct sim *sim, struct quo_token *token)
 {
     struct quo_version version = {.hlc = token->max_hlc, .node = UINT64_C(1) << 48};
+    const struct quo_holders holders = token->holders;
     for (uint32_t i = 0; i < VISIT_KEYS; i++) {
         const bool is_firm = sim_chance(&sim->rng, 500);
         quo_token_add(token, (struct quo_token_key){.hash = sim_random(&sim->rng)}, version,
                       is_firm, token->placement);
     }
+    token->holders = holders;
 }
 
 static struct quo_version newest_on_disks(const struct sim *sim, uint32_t key)

@@ -1275,6 +1275,8 @@ void sim_fill_disks(struct sim *sim, int spared);
 /* ---- acknowledged.c, splits.c ---- */
 
 void sim_splits_play(struct sim *sim);
+/* absence.c: a session goes on while one node is down. Returns whether it has restarted a node. */
+bool sim_absence_play(struct sim *sim);
 void sim_acknowledged_note(struct sim *sim, struct sim_op *op, const struct quo_response *response);
 void sim_acknowledged_judge_read(struct sim *sim, const struct sim_op *read,
                                  const struct quo_response *response);

@@ -189,5 +189,8 @@ bool quo_rmw_is_contended(const struct quo_rmw *rmw);
 bool quo_rmw_finished(const struct quo_rmw *rmw);
 /* Members whose reply in the current round is awaited. */
 quo_members quo_rmw_waiting(const struct quo_rmw *rmw);
+/* [S11] Returns whether its record is chosen, and has probably displaced an eventual write. Whoever
+ * asks for a SETTLE sends the release. */
+bool quo_rmw_may_release(const struct quo_rmw *rmw);
 
 #endif

@@ -9,9 +9,19 @@ static bool is_base_blind(const struct quo_rmw *rmw)
 
 struct quo_version quo_rmw_firm_base(const struct quo_rmw *rmw)
 {
-    return is_base_blind(rmw) && (quo_rmw_is_chosen(rmw) || QUO_MUTANT(ANY_BASE_IS_FIRM))
-               ? rmw->promises.newest
+    const bool knows_last_change = !quo_version_is_none(rmw->promises.newest) && !rmw->has_adopted;
+
+    return rmw->plan.kind == QUO_KIND_MIXED && knows_last_change &&
+                   (quo_rmw_is_chosen(rmw) || QUO_MUTANT(ANY_BASE_IS_FIRM))
+               ? rmw->fetch.kept_changed
                : QUO_VERSION_NONE;
+}
+
+bool quo_rmw_may_release(const struct quo_rmw *rmw)
+{
+    return rmw->phase == QUO_RMW_ACC && rmw->options.purpose != QUO_RMW_SETTLE &&
+           (quo_tally_vote(&rmw->acks) == QUO_VOTE_WON || QUO_MUTANT(RELEASED_UNCHOSEN)) &&
+           quo_version_compare(rmw->promises.eventual, quo_rmw_firm_base(rmw)) > 0;
 }
 
 struct quo_version quo_rmw_erased_upto(struct quo_rmw *rmw)

@@ -120,7 +120,7 @@ bool quo_rmw_handle_early_accept_reply(struct quo_rmw *rmw, const struct quo_eve
 
 /* rmw_adopt.c */
 
-/* [S8] Returns the version of the base if it is blind and on a write quorum, and otherwise none. */
+/* [S8] Returns the base's last change if that record is on a write quorum, and otherwise none. */
 struct quo_version quo_rmw_firm_base(const struct quo_rmw *rmw);
 /* [S13] Returns the version up to which a blind base may have erased operations. */
 struct quo_version quo_rmw_erased_upto(struct quo_rmw *rmw);

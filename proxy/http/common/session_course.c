@@ -39,8 +39,10 @@ void quo_session_apply_to_request(const struct quo_token *token, struct quo_toke
         operation->above = token->max_hlc;
         require_durable_write(&operation->consistency);
     }
+    operation->fresh.is_recorded = true;
     if (!is_held_to_session(operation))
         return;
+    operation->fresh.holders = token->holders;
     const struct quo_token_entry *listed = quo_token_find(token, key);
     if (listed != NULL) {
         operation->fresh.least = listed->seen;
@@ -70,6 +72,10 @@ void quo_session_apply_to_job(const struct quo_token *token, const struct quo_na
 
     needs->r = all.low_weak != 0 && !QUO_MUTANT(SESSION_SCANS_TOO_FEW) ? ns->n : quorum;
     needs->placement = all.placement;
+    if (needs->r > quorum) {
+        needs->r_with_holders = quorum;
+        needs->holders = all.holders;
+    }
     if (all.placement != 0 ? !all.is_away_weak : all.low_firm == 0 && all.low_weak == 0)
         needs->r_with_home = all.low_away == 0 ? asked : quorum;
     if (is_page)
@@ -80,8 +86,12 @@ void quo_session_record_collection(struct quo_token *token, const struct quo_res
 {
     const struct quo_receipt *receipt = &response->receipt;
 
-    if (response->verdict == QUO_VERDICT_WRITTEN && !quo_version_is_none(receipt->version))
-        quo_token_cover(token, COLLECTIONS_HLC, receipt->stable, receipt->placement);
+    if (response->verdict != QUO_VERDICT_WRITTEN || quo_version_is_none(receipt->version))
+        return;
+    const struct quo_holders holders = quo_token_holders_with(token, receipt->holders);
+    quo_token_cover(token, COLLECTIONS_HLC, receipt->stable, receipt->placement);
+    if (!receipt->stable)
+        token->holders = holders;
 }
 
 /* The key is not listed, since its replicas may have only an intent yet. No earlier entry of it may
@@ -90,6 +100,15 @@ void quo_session_record_batch_line(struct quo_token *token, const struct quo_res
 {
     quo_token_raise(token, QUO_MAX(response->receipt.version.hlc, response->change.changed.hlc));
     quo_token_cover(token, token->max_hlc, true, 0);
+}
+
+static void record_version(struct quo_token *token, struct quo_token_key key,
+                           struct quo_version version, const struct quo_receipt *receipt)
+{
+    const struct quo_holders holders = quo_token_holders_with(token, receipt->holders);
+
+    if (quo_token_add(token, key, version, receipt->stable, receipt->placement))
+        token->holders = holders;
 }
 
 void quo_session_record_response(struct quo_token *token, struct quo_token_key key,
@@ -102,15 +121,15 @@ void quo_session_record_response(struct quo_token *token, struct quo_token_key k
     case QUO_VERDICT_WRITTEN:
         if (response->is_consensus)
             shown = response->change.changed;
-        quo_token_add(token, key, shown, receipt->stable, receipt->placement);
+        record_version(token, key, shown, receipt);
         break;
     case QUO_VERDICT_DECLINED:
         /* A write that its condition forbids has read the key. */
-        quo_token_add(token, key, response->record.changed, receipt->stable, receipt->placement);
+        record_version(token, key, response->record.changed, receipt);
         break;
     case QUO_VERDICT_FOUND:
     case QUO_VERDICT_ABSENT:
-        quo_token_add(token, key, shown, receipt->stable, receipt->placement);
+        record_version(token, key, shown, receipt);
         break;
     case QUO_VERDICT_TIMEOUT:
         /* It may be there, so what comes later must be above it. */

@@ -160,6 +160,22 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
     return true;
 }
 
+bool quo_cover_can_spare_down_nodes(struct quo_service *service, const struct quo_namespace *ns,
+                                    const struct quo_consistency *want)
+{
+    struct quo_plan plan;
+
+    if (want->session.r_with_holders == 0)
+        return false;
+    for (uint32_t p = 0; p < service->map->partition_count; p++) {
+        quo_drive_plan(service, (uint16_t)p, ns, &plan);
+        if (plan.up != quo_plan_all(&plan) &&
+            quo_scan_narrow_for_session(&plan, want, QUO_COLLECTION_NONE) == want->r)
+            return false;
+    }
+    return true;
+}
+
 uint32_t quo_cover_max_keys_per_node(const struct quo_service *service,
                                      const struct quo_namespace *ns, uint32_t count)
 {

@@ -8,9 +8,13 @@
 
 /* Marks in `nodes`, by index in the map, a small set of nodes that includes a quorum of r for every
  * partition, preferring near and fast ones. If `is_wide`, it marks all reachable nodes. Returns
- * false if the reachable nodes are not enough. */
+ * false, with all of those marked, if they are not enough. */
 bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_namespace *ns,
                             uint8_t r, bool is_wide, bool *nodes);
+
+/* Returns whether a session's listing of all replicas can do without the nodes that are down. */
+bool quo_cover_can_spare_down_nodes(struct quo_service *service, const struct quo_namespace *ns,
+                                    const struct quo_consistency *want);
 
 /* Returns the smallest number of replicas that any partition has among the nodes, or 0 if some
  * partition has no quorum of r. */

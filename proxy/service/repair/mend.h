@@ -32,4 +32,8 @@ struct quo_mends {
 void quo_mend_on_request(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
 void quo_mends_free(struct quo_mends *mends);
 
+struct quo_op;
+/* [S11] Tells the replicas that this operation's record is chosen, so that none has to ask. */
+void quo_mend_release_after_accept(struct quo_service *service, const struct quo_op *op);
+
 #endif

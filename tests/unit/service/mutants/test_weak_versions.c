@@ -64,8 +64,7 @@ TEST(one_reply_is_enough_only_if_it_shows_the_firm_version_of_the_token)
     assert_int_equal(a.response.receipt.level, QUO_LEVEL_SESSION);
 }
 
-/* Two replicas have the old value under a newer ballot, and the third is busy. */
-static enum quo_verdict read_rewritten_value(void)
+static void reply_with_rewritten_value(const struct fake_frame *query)
 {
     const struct quo_record record = {.version = {SEEN + 1, 9}, .changed = {OLD, 9}};
     uint8_t bytes[QUO_RECORD_OVERHEAD_MAX];
@@ -75,11 +74,19 @@ static enum quo_verdict read_rewritten_value(void)
                                         .record = quo_slice(bytes, quo_record_size(&record))};
 
     quo_record_encode(&record, bytes);
+    fake_deliver(&f, query->peer, query->id, &reply);
+}
+
+/* Two replicas have the old value under a newer ballot, and the third is busy. */
+static enum quo_verdict read_rewritten_value(void)
+{
     submit_in_session(QUO_REQUEST_GET);
     while (f.first < f.count) {
         const struct fake_frame query = fake_next(&f, QUO_MESSAGE_QUERY);
-        fake_deliver(&f, query.peer, query.id,
-                     query.peer == 2 ? &(struct quo_msg_reply){.status = QUO_BUSY} : &reply);
+        if (query.peer == 2)
+            fake_deliver(&f, query.peer, query.id, &(struct quo_msg_reply){.status = QUO_BUSY});
+        else
+            reply_with_rewritten_value(&query);
     }
     return a.response.verdict;
 }
@@ -92,6 +99,31 @@ TEST(a_session_insists_on_a_version_that_an_absent_replica_may_have)
     /* A watermark protects a key that is no longer listed. */
     quo_token_make_room(&token, QUO_TOKEN_ENTRIES_MAX);
     assert_int_equal(read_rewritten_value(), QUO_VERDICT_UNSATISFIED);
+}
+
+/* Returns up to which hlc a read spares blind records, when it passes on what one replica has. */
+static uint64_t spared_by_write_back(void)
+{
+    struct quo_request read = fake_request(&f, QUO_REQUEST_GET, "k", QUO_LEVEL_ALL);
+    struct quo_msg_acc acc;
+
+    f.first = f.count;
+    fake_submit(&f, &read, &a);
+    struct fake_frame frame = fake_next(&f, QUO_MESSAGE_QUERY);
+    reply_with_rewritten_value(&frame);
+    answer_queries(2, OLD - 1);
+    frame = fake_next(&f, QUO_MESSAGE_ACC);
+    assert_int_equal(quo_msg_acc_decode(quo_slice(frame.body, frame.body_len), &acc), QUO_OK);
+    return acc.next.hlc;
+}
+
+TEST(a_write_back_spares_older_eventual_writes_only_if_it_completes_a_quorum)
+{
+    assert_int_equal(spared_by_write_back(), OLD);
+    f.map.namespaces[0].ws = 3;
+    assert_int_equal(spared_by_write_back(), 0);
+    quo_mutant_planted = QUO_MUTANT_ANY_WRITE_BACK_IS_CHOSEN;
+    assert_int_equal(spared_by_write_back(), OLD);
 }
 
 TEST(a_write_waits_for_a_quorum_for_half_of_its_time)
@@ -140,11 +172,12 @@ TEST(without_that_rule_it_begins_at_once)
 }
 
 /* Returns the promise for which all replicas refuse an eventual write. */
-static struct quo_version refuse_eventual_write(void)
+static struct quo_version refuse_eventual_write(bool keeps_order)
 {
-    const struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_EVENTUAL);
+    struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_EVENTUAL);
     struct quo_msg_reply nack = {.status = QUO_NACK};
 
+    put.keeps_order = keeps_order;
     fake_submit(&f, &put, &a);
     for (int i = 0; i < 3; i++) {
         const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
@@ -158,14 +191,21 @@ static struct quo_version refuse_eventual_write(void)
 TEST(an_eventual_write_that_all_refuse_is_sent_above_their_promise)
 {
     quo_mutant_planted = QUO_MUTANT_PROMISE_REFUSES_WEAK;
-    refuse_eventual_write();
+    refuse_eventual_write(false);
     assert_int_equal(a.response.verdict, QUO_VERDICT_REFUSED);
     quo_mutant_planted = QUO_MUTANT_NONE;
-    const struct quo_version promise = refuse_eventual_write();
+    const struct quo_version promise = refuse_eventual_write(false);
     const struct fake_frame again = fake_next(&f, QUO_MESSAGE_STORE);
     assert_true(quo_version_compare(fake_stored_version(&again), promise) > 0);
     fake_reply_store(&f, &again, QUO_OK);
     assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+}
+
+TEST(in_a_sequence_it_fails_instead)
+{
+    refuse_eventual_write(true);
+    assert_int_equal(a.response.outcome, QUO_NOT_APPLIED);
+    fake_expect_nothing(&f);
 }
 
 static struct quo_consistency needs_of_page(void)
