@@ -105,6 +105,14 @@ void quo_batch_write_line_answer_json(const struct quo_answer *answer, bool is_w
     }
 }
 
+void quo_batch_sum_add(struct quo_batch_sum *sum, const struct quo_batch_sum *more)
+{
+    sum->lines += more->lines;
+    sum->succeeded += more->succeeded;
+    sum->failed += more->failed;
+    sum->unknown += more->unknown;
+}
+
 void quo_batch_write_summary_json(const struct quo_batch_sum *sum, struct quo_text *out)
 {
     quo_text_add(out,

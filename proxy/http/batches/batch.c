@@ -1,36 +1,41 @@
 #include <stdlib.h>
 
 #include "proxy/http/batches/batches.h"
+#include "proxy/http/batches/sessions.h"
 #include "proxy/http/server/exchange.h"
 
 /* No further line begins while this many bytes of answers wait for the client. */
 #define HELD_HIGH (256u * 1024)
-/* The size assumed for the first answers, so that only a few begin until real sizes are known. */
+/* The first answers are assumed to be at most this large, and smaller if recent ones were. */
 #define FIRST_EXPECTED (HELD_HIGH / 4)
 /* A refused line does not wait in admission control. So after this many in one turn of the loop,
  * the batches that cause them let other work go first. */
 #define REFUSED_PER_TURN 64u
-
-enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
+/* A write that takes more round trips has rivals. Only a write that runs alone can be handed to
+ * their proxy. */
+#define CONTENDED_ROUND_TRIPS 12u
 
 struct quo_batch_slot {
     struct quo_http_batch *batch;
-    enum line_state state;
-    struct quo_batch_order order;
-    bool is_followed;                   /* It may be the `earlier_line` of another one. */
-    struct quo_http_exchange *exchange; /* Set while it is RUNNING. */
-    struct quo_text text;               /* Its answer, once it is DONE. */
+    struct quo_line_turn turn;
+    struct quo_slice source;            /* Its text, in the body. */
+    struct quo_http_exchange *exchange; /* Set while it is running. */
+    struct quo_text text;               /* Its answer, once it has one. */
+    struct quo_batch_sum sum;           /* What that answer adds to the summary. */
+    bool is_parsed;                     /* `parsed` is valid. */
+    struct quo_batch_line parsed;
 };
 
 /* A batch lives as long as its request. Line i is in slot i % QUO_HTTP_BATCH_WINDOW until its
  * answer is in `out`. */
 struct quo_http_batch {
     struct quo_http_exchange *exchange;
-    struct quo_slice rest;    /* The lines of the body that have not begun. */
+    struct quo_slice rest;    /* The lines of the body that have no slot yet. */
     struct quo_period period; /* It holds for every line that writes. */
-    uint32_t begun, told;     /* The lines begun, and those whose answer went to `out`. */
+    uint32_t taken, told;     /* The lines that got a slot, and those whose answer went to `out`. */
     uint32_t running;
-    const struct quo_batch_slot *awaited; /* The next line waits for this one, which has its key. */
+    bool writes_singly; /* A sequence has met trouble, so this batch begins no more of them. */
+    struct quo_batch_sessions sessions;
     struct quo_batch_slot lines[QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_sum sum;
     struct quo_text out;
@@ -43,14 +48,28 @@ struct quo_http_batch {
     char body[];       /* A copy, because the connection's buffer moves as it reads on. */
 };
 
-static void unlink_line(struct quo_http_batch *batch, const struct quo_http_exchange *ended)
+static struct quo_batch_slot *slot_at(struct quo_http_batch *batch, uint32_t index)
 {
-    for (size_t i = 0; i < QUO_HTTP_BATCH_WINDOW; i++) {
-        struct quo_http_exchange *other = batch->lines[i].exchange;
+    return &batch->lines[index % QUO_HTTP_BATCH_WINDOW];
+}
 
-        if (other != NULL && other->earlier_line == ended)
-            other->earlier_line = ended->earlier_line;
+static struct quo_http_exchange *exchange_of(struct quo_line_turn *turn)
+{
+    return turn != NULL ? QUO_CONTAINER_OF(turn, struct quo_batch_slot, turn)->exchange : NULL;
+}
+
+/* Hands on to the later lines for its record what they need of a line that has ended. */
+static void pass_on_line(struct quo_batch_slot *line, const struct quo_http_exchange *ended)
+{
+    struct quo_http_batch *batch = line->batch;
+
+    for (struct quo_line_turn *at = line->turn.next; at != NULL; at = at->next) {
+        if (at->state == QUO_LINE_RUNNING && exchange_of(at)->earlier_line == ended)
+            exchange_of(at)->earlier_line = ended->earlier_line;
     }
+    if (ended->in_session && (line->turn.next != NULL || batch->rest.len > 0) &&
+        !quo_batch_sessions_add(&batch->sessions, line->turn.order.session_hash, &ended->token))
+        batch->out.failed = true;
 }
 
 /* A line has its answer, in http->answer. */
@@ -59,105 +78,175 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     struct quo_batch_slot *line = exchange->line;
     struct quo_http_batch *batch = line->batch;
     struct quo_http *http = batch->exchange->http;
-    bool is_write = quo_method_is_write(exchange->operation.method);
+    const bool is_write = quo_method_is_write(exchange->operation.method);
+    const bool has_failed = exchange->keeps_order && http->answer.status >= 500;
 
-    quo_batch_write_line_answer_json(&http->answer, is_write, &line->text, &batch->sum);
-    line->state = LINE_DONE;
+    line->sum = (struct quo_batch_sum){0};
+    quo_batch_write_line_answer_json(&http->answer, is_write, &line->text, &line->sum);
+    line->turn.state =
+        has_failed && http->answer.outcome == QUO_NOT_APPLIED ? QUO_LINE_BOUNCED : QUO_LINE_DONE;
     line->exchange = NULL;
+    batch->writes_singly |=
+        has_failed || (exchange->keeps_order && exchange->round_trips > CONTENDED_ROUND_TRIPS);
     batch->held += line->text.size;
     batch->expected = QUO_MAX(batch->expected - batch->expected / 4, line->text.size);
+    http->line_bytes = QUO_MAX(http->line_bytes - http->line_bytes / 64, line->text.size);
     batch->running--;
-    if (line->is_followed)
-        unlink_line(batch, exchange);
-    if (batch->awaited == line)
-        batch->awaited = NULL;
+    pass_on_line(line, exchange);
     /* Continuing in the next turn sends answers together, and keeps new lines out of this callback.
      */
     quo_pieces_wake_producer(batch->exchange);
 }
 
-/* Returns the last running line with this key, or NULL. Any others are its peers. */
-static struct quo_batch_slot *find_running_line(struct quo_http_batch *batch, uint64_t key_hash)
+static struct quo_http_exchange *open_line(struct quo_batch_slot *line)
 {
-    for (uint32_t i = batch->begun; i > batch->told; i--) {
-        struct quo_batch_slot *line = &batch->lines[(i - 1) % QUO_HTTP_BATCH_WINDOW];
-
-        if (line->state == LINE_RUNNING && line->order.key_hash == key_hash)
-            return line;
-    }
-    return NULL;
+    line->turn.state = QUO_LINE_RUNNING;
+    line->batch->running++;
+    return line->exchange = quo_pieces_new_batch_line_exchange(line->batch->exchange, line);
 }
 
-/* Returns false if the line has to wait for an earlier one. */
-static bool begin_batch_line_request(struct quo_http_batch *batch, struct quo_slice text)
+static void note_whether_refused(const struct quo_batch_slot *line)
 {
-    struct quo_batch_slot *line = &batch->lines[batch->begun % QUO_HTTP_BATCH_WINDOW];
-    struct quo_batch_line parsed;
+    line->batch->was_refused = line->turn.state != QUO_LINE_RUNNING;
+    line->batch->exchange->http->lines_refused += line->batch->was_refused;
+}
+
+static void refuse_line(struct quo_batch_slot *line, const struct quo_problem *problem)
+{
+    open_line(line)->operation.method = QUO_METHOD_POST; /* Only writes say "not applied". */
+    quo_http_refuse(line->exchange, problem);
+    note_whether_refused(line);
+}
+
+/* Gives a line the next slot, behind the earlier lines for its record. */
+static void take_line(struct quo_http_batch *batch, struct quo_slice text)
+{
+    struct quo_http *http = batch->exchange->http;
+    struct quo_batch_slot *line = slot_at(batch, batch->taken++);
     struct quo_problem problem;
 
-    QUO_INVARIANT(line->state == LINE_FREE);
-    const bool is_parsed = quo_batch_line_parse(text, &parsed, &problem);
-    struct quo_batch_slot *earlier =
-        is_parsed ? find_running_line(batch, parsed.order.key_hash) : NULL;
-    if (earlier != NULL &&
-        (parsed.order.peers == NULL || parsed.order.peers != earlier->order.peers)) {
-        batch->awaited = earlier;
-        quo_batch_line_free(&parsed);
-        return false;
+    quo_count(&http->stats.lines, 1);
+    line->batch = batch;
+    line->source = text;
+    line->turn = (struct quo_line_turn){.state = QUO_LINE_WAITING};
+    line->is_parsed = quo_batch_line_parse(text, &line->parsed, &problem);
+    if (!line->is_parsed) {
+        refuse_line(line, &problem);
+        return;
     }
-    batch->begun++;
-    quo_count(&batch->exchange->http->stats.lines, 1);
-    *line = (struct quo_batch_slot){.batch = batch, .order = parsed.order};
-    line->exchange = quo_pieces_new_batch_line_exchange(batch->exchange, line);
-    if (earlier != NULL) {
-        earlier->is_followed = true;
-        line->exchange->earlier_line = earlier->exchange;
+    line->turn.order = quo_batch_line_order(&line->parsed, http->options.map);
+    for (uint32_t i = batch->taken - 1; i > batch->told && line->turn.previous == NULL; i--) {
+        struct quo_line_turn *earlier = &slot_at(batch, i - 1)->turn;
+
+        if (earlier->order.record_hash == line->turn.order.record_hash) {
+            line->turn.previous = earlier;
+            earlier->next = &line->turn;
+        }
     }
-    line->state = LINE_RUNNING;
-    batch->running++;
-    if (is_parsed &&
-        (!parsed.is_check ||
+}
+
+/* `earlier` is the last earlier line for its record that is still running, or NULL. */
+static void serve_line(struct quo_batch_slot *line, const struct quo_http_exchange *earlier)
+{
+    struct quo_http_batch *batch = line->batch;
+    struct quo_http_exchange *exchange = open_line(line);
+
+    exchange->earlier_line = earlier;
+    exchange->earlier_token =
+        quo_batch_sessions_find(&batch->sessions, line->turn.order.session_hash);
+    exchange->wants_order = line->turn.order.needs_sequence && !batch->writes_singly &&
+                            (earlier != NULL || quo_line_has_follower(&line->turn));
+    line->parsed.request.period = batch->period;
+    exchange->http->ops->serve(exchange, &line->parsed.request);
+    note_whether_refused(line);
+}
+
+static void begin_line_if_due(struct quo_batch_slot *line)
+{
+    struct quo_line_turn *running;
+    struct quo_problem problem;
+
+    if (line->turn.state != QUO_LINE_WAITING || !quo_line_may_begin(&line->turn, &running))
+        return;
+    if (running != NULL && running->order.needs_sequence &&
+        (line->batch->writes_singly || !exchange_of(running)->keeps_order))
+        return;
+    if ((line->is_parsed || quo_batch_line_parse(line->source, &line->parsed, &problem)) &&
+        (!line->parsed.is_check ||
          QUO_FAIL(&problem, QUO_PROBLEM_BAD_BODY,
-                  "A check guards the other lines only in an atomic batch: add atomic=1."))) {
-        parsed.request.period = batch->period;
-        batch->exchange->http->ops->serve(line->exchange, &parsed.request);
-    } else {
-        line->exchange->operation.method = QUO_METHOD_POST; /* Only writes say "not applied". */
-        quo_http_refuse(line->exchange, &problem);
-    }
-    quo_batch_line_free(&parsed);
-    batch->was_refused = line->state == LINE_DONE;
-    batch->exchange->http->lines_refused += batch->was_refused;
-    return true;
+                  "A check guards the other lines only in an atomic batch: add atomic=1.")))
+        serve_line(line, exchange_of(running));
+    else
+        refuse_line(line, &problem);
+    quo_batch_line_free(&line->parsed);
+    line->is_parsed = false;
+}
+
+static void judge_bounced_line(struct quo_batch_slot *line)
+{
+    line->turn.state = quo_line_judge_bounced(&line->turn);
+    if (line->turn.state != QUO_LINE_WAITING)
+        return;
+    line->batch->held -= line->text.size;
+    quo_text_free(&line->text);
 }
 
 /* Answers leave in the order of the lines. */
 static void collect_answers_in_order(struct quo_http_batch *batch)
 {
-    for (; batch->told < batch->begun; batch->told++) {
-        struct quo_batch_slot *line = &batch->lines[batch->told % QUO_HTTP_BATCH_WINDOW];
+    for (; batch->told < batch->taken; batch->told++) {
+        struct quo_batch_slot *line = slot_at(batch, batch->told);
 
-        if (line->state != LINE_DONE || batch->out.size >= HELD_HIGH)
+        if (line->turn.state == QUO_LINE_BOUNCED)
+            judge_bounced_line(line);
+        if (line->turn.state != QUO_LINE_DONE || batch->out.size >= HELD_HIGH)
             return;
         if (line->text.failed)
             batch->out.failed = true;
         else
             quo_text_append(&batch->out, line->text.data, line->text.size);
         quo_text_free(&line->text);
-        line->state = LINE_FREE;
+        quo_batch_sum_add(&batch->sum, &line->sum);
+        if (line->turn.next != NULL)
+            line->turn.next->previous = NULL;
     }
 }
 
 /* Other requests on this connection count towards its limit, but one line may always run. Expected
  * answers count like those already held: many large ones at once would starve other clients. */
-static bool may_begin_next_line(const struct quo_http_batch *batch)
+static bool has_room_for_line(const struct quo_http_batch *batch, uint32_t index)
 {
-    bool is_full = quo_http_is_at_operation_limit(batch->exchange);
-    uint64_t coming = batch->running * batch->expected;
+    const bool is_full = quo_http_is_at_operation_limit(batch->exchange);
+    const uint64_t coming = batch->running * batch->expected;
+    /* The answers of later lines cannot leave before this one's, so it must not wait for that. */
+    const bool blocks_answers = index == batch->told && batch->out.size == 0 && !batch->is_sending;
 
-    return !batch->exchange->admission.has_queued_line && batch->awaited == NULL &&
-           batch->begun - batch->told < QUO_HTTP_BATCH_WINDOW && batch->held < HELD_HIGH &&
-           (batch->running == 0 || (!is_full && batch->held + coming < HELD_HIGH));
+    if (batch->exchange->admission.has_queued_line || batch->out.failed)
+        return false;
+    return batch->running == 0 ? batch->held < HELD_HIGH || blocks_answers
+                               : !is_full && batch->held + coming < HELD_HIGH;
+}
+
+/* Goes through the lines that have a slot, and then through new ones while there are slots. */
+static void begin_lines(struct quo_http_batch *batch)
+{
+    struct quo_slice text;
+
+    for (uint32_t i = batch->told; has_room_for_line(batch, i); i = QUO_MAX(i + 1, batch->told)) {
+        if (i - batch->told == QUO_HTTP_BATCH_WINDOW || (i == batch->taken && batch->rest.len == 0))
+            return;
+        if (batch->was_refused && batch->exchange->http->lines_refused >= REFUSED_PER_TURN) {
+            quo_pieces_yield_to_event_loop(batch->exchange);
+            return;
+        }
+        if (i == batch->taken) {
+            if (!quo_batch_next_line(&batch->rest, &text))
+                return;
+            take_line(batch, text);
+        }
+        begin_line_if_due(slot_at(batch, i));
+        collect_answers_in_order(batch);
+    }
 }
 
 /* Requires that the client has taken `sending`. */
@@ -176,24 +265,14 @@ static void send_collected_answers(struct quo_http_batch *batch)
 static void run_lines_and_send_answers(struct quo_http_exchange *exchange, bool was_taken)
 {
     struct quo_http_batch *batch = exchange->work;
-    struct quo_slice text;
 
     if (was_taken) {
         batch->is_sending = false;
         batch->held -= QUO_MIN(batch->held, batch->sending.size);
     }
     collect_answers_in_order(batch);
-    while (batch->rest.len > 0 && may_begin_next_line(batch)) {
-        if (batch->was_refused && exchange->http->lines_refused >= REFUSED_PER_TURN) {
-            quo_pieces_yield_to_event_loop(exchange);
-            break;
-        }
-        struct quo_slice rest = batch->rest;
-        if (!quo_batch_next_line(&rest, &text) || begin_batch_line_request(batch, text))
-            batch->rest = rest;
-        collect_answers_in_order(batch);
-    }
-    if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {
+    begin_lines(batch);
+    if (batch->rest.len == 0 && batch->told == batch->taken && !batch->is_complete) {
         quo_batch_write_summary_json(&batch->sum, &batch->out);
         batch->is_complete = true;
     }
@@ -210,16 +289,19 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
     struct quo_http_batch *batch = exchange->work;
     bool is_open = !batch->is_complete;
 
-    for (size_t i = 0; i < QUO_HTTP_BATCH_WINDOW; i++) {
-        struct quo_batch_slot *line = &batch->lines[i];
+    for (uint32_t i = batch->told; i < batch->taken; i++) {
+        struct quo_batch_slot *line = slot_at(batch, i);
 
-        if (line->state == LINE_RUNNING) {
+        if (line->turn.state == QUO_LINE_RUNNING) {
             line->exchange->request = NULL;
             line->exchange->line = NULL;
             line->exchange->earlier_line = NULL;
+            line->exchange->earlier_token = NULL;
         }
+        quo_batch_line_free(&line->parsed);
         quo_text_free(&line->text);
     }
+    quo_batch_sessions_free(&batch->sessions);
     quo_text_free(&batch->out);
     quo_text_free(&batch->sending);
     return is_open;
@@ -281,6 +363,8 @@ static void begin_batch(struct quo_http_exchange *exchange)
                                      .rest = quo_slice(batch->body, lines.len),
                                      .period = parsed->ask.period,
                                      .expected = FIRST_EXPECTED};
+    if (exchange->http->line_bytes != 0)
+        batch->expected = QUO_MIN(batch->expected, 4 * exchange->http->line_bytes);
     quo_slice_copy(batch->body, lines);
     exchange->admission.is_long_batch = has_more_lines_than_window(lines);
     quo_pieces_begin_streamed_answer(exchange, QUO_HTTP_BATCH_TYPE, &ops);

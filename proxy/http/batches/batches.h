@@ -1,8 +1,9 @@
-/* Batches: body.c and line.c make a request of each line, batch.c serves them side by side or
- * atomic.c as one operation, and answer.c writes the lines of the answer. */
+/* Batches: body.c and line.c make a request of each line, batch.c serves them side by side, as
+ * order.c allows, or atomic.c as one operation, and answer.c writes the lines of the answer. */
 #ifndef QUORATE_HTTP_BATCHES_BATCHES_H
 #define QUORATE_HTTP_BATCHES_BATCHES_H
 
+#include "proxy/http/batches/order.h"
 #include "proxy/http/common/answer.h"
 #include "quorate/metrics.h"
 
@@ -43,14 +44,9 @@ bool quo_batch_next_line(struct quo_slice *rest, struct quo_slice *ret);
 
 #define QUO_BATCH_HEADERS_MAX 8u
 
-/* This says which earlier lines of its batch a line has to wait for. */
-struct quo_batch_order {
-    uint64_t key_hash; /* It covers the namespace too. */
-    const char *peers; /* Lines that have the same pointer here may overlap, unless it is NULL. */
-};
-
 struct quo_batch_line {
     struct quo_batch_order order;
+    struct quo_slice counter_ns;     /* This is the namespace if the line names a counter. */
     struct quo_http_request request; /* It borrows from the members below. */
     struct quo_http_header headers[QUO_BATCH_HEADERS_MAX];
     bool is_check; /* `request` is a DELETE, but only its condition is meant. */
@@ -62,6 +58,9 @@ struct quo_batch_line {
  * member, VALUE_TOO_LARGE, or OVERLOADED when out of memory. */
 bool quo_batch_line_parse(struct quo_slice line, struct quo_batch_line *ret,
                           struct quo_problem *problem);
+/* Returns the line's order. Only the map tells whether a counter is the key of the same name. */
+struct quo_batch_order quo_batch_line_order(const struct quo_batch_line *line,
+                                            const struct quo_map *map);
 void quo_batch_line_free(struct quo_batch_line *line);
 
 /* Each line of a batch's response is the response to one request, as JSON:
@@ -87,6 +86,7 @@ struct quo_batch_sum {
 /* Appends the line and counts it. `out` is marked failed when out of memory. */
 void quo_batch_write_line_answer_json(const struct quo_answer *answer, bool is_write,
                                       struct quo_text *out, struct quo_batch_sum *sum);
+void quo_batch_sum_add(struct quo_batch_sum *sum, const struct quo_batch_sum *more);
 void quo_batch_write_summary_json(const struct quo_batch_sum *sum, struct quo_text *out);
 
 /* These pure functions check the lines of an atomic batch. They are either writes to keys of kind

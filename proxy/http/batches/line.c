@@ -220,22 +220,62 @@ static void make_query(struct maker *m)
     }
 }
 
-/* Reads may overlap, and so may additions or removals of one sort that have no condition. Appends
- * and additions come in hundreds for one key, and a sync for each would outlast a client's timeout.
- * They queue up in the service instead, in the order in which they begin. */
-static const char *find_peers(const struct maker *m)
+static bool has_member(const struct maker *m, const char *name)
 {
-    static const char *const guards[] = {"if-match", "if-none-match"};
+    return quo_batch_json_find_member(m->object, name) != NULL;
+}
 
-    if (strcmp(m->op->method, "GET") == 0)
-        return ops[0].name;
-    if (strcmp(m->op->method, "POST") != 0)
-        return NULL;
-    for (size_t i = 0; i < QUO_COUNT(guards); i++) {
-        if (quo_batch_json_find_member(m->object, guards[i]) != NULL)
-            return NULL;
+static bool has_condition(const struct maker *m)
+{
+    return has_member(m, "if-match") || has_member(m, "if-none-match");
+}
+
+static uint64_t hash_bytes(struct quo_slice bytes, uint64_t seed)
+{
+    return XXH64(bytes.data, bytes.len, seed);
+}
+
+/* Returns a hash of all that decides whether a write of a key uses consensus, and which quorums. */
+static uint64_t hash_write_path(const struct maker *m)
+{
+    static const char *const lifetimes[] = {"ttl", "expires"};
+    uint64_t hash =
+        m->line->order.session_hash + (strcmp(m->op->method, "PATCH") == 0 || has_condition(m) ||
+                                       has_member(m, "idempotency-key"));
+
+    for (size_t i = 0; i < m->object->count; i++) {
+        const struct quo_batch_member *member = &m->object->members[i];
+
+        if (!IS_ONE_OF(member->name, places) && !IS_ONE_OF(member->name, bodies) &&
+            !IS_ONE_OF(member->name, headers) && !IS_ONE_OF(member->name, lifetimes))
+            hash += hash_bytes(member->value, hash_bytes(member->name, 0));
     }
-    return m->op->name;
+    return hash;
+}
+
+/* Writes come in hundreds for one key, and a sync for each would outlast a client's timeout. So
+ * similar ones overlap, and queue up in the service. `place` is the namespace and the key. */
+static void make_order(const struct maker *m, struct quo_slice place)
+{
+    const struct quo_batch_member *token = quo_batch_json_find_member(m->object, "session-token");
+    const bool is_key = strcmp(m->op->before, "/v1/kv/") == 0;
+    const bool is_counter = strcmp(m->op->before, "/v1/counters/") == 0;
+    struct quo_batch_order *order = &m->line->order;
+
+    order->record_hash =
+        hash_bytes(place, is_key || is_counter ? 0 : hash_bytes(quo_slice_of(m->op->before), 0));
+    order->session_hash =
+        token != NULL ? hash_bytes(token->value, order->record_hash) : order->record_hash;
+    if (is_counter)
+        m->line->counter_ns = quo_batch_json_find_member(m->object, "ns")->value;
+    if (strcmp(m->op->method, "GET") == 0) {
+        order->peers = UINT64_MAX;
+    } else if (is_key) {
+        order->peers = hash_write_path(m);
+        order->needs_sequence = true;
+    } else if (strcmp(m->op->method, "POST") == 0 && !has_condition(m)) {
+        order->peers = 1 + (uint64_t)(m->op - ops);
+    }
 }
 
 static bool make_target(struct maker *m)
@@ -250,8 +290,7 @@ static bool make_target(struct maker *m)
     put_percent(m, quo_batch_json_find_member(m->object, "ns")->value);
     put(m, "/");
     put_percent(m, key);
-    m->line->order =
-        (struct quo_batch_order){XXH64(place, (size_t)(m->out - place), 0), find_peers(m)};
+    make_order(m, quo_slice(place, (size_t)(m->out - place)));
     put(m, m->op->after);
     if (m->op->content == ID)
         put_percent(m, quo_batch_json_find_member(m->object, "id")->value);
@@ -388,6 +427,17 @@ bool quo_batch_line_parse(struct quo_slice line, struct quo_batch_line *ret,
         return true;
     quo_batch_line_free(ret);
     return false;
+}
+
+struct quo_batch_order quo_batch_line_order(const struct quo_batch_line *line,
+                                            const struct quo_map *map)
+{
+    const struct quo_namespace *ns =
+        line->counter_ns.len > 0 ? quo_map_namespace(map, line->counter_ns) : NULL;
+    struct quo_batch_order order = line->order;
+
+    order.record_hash += ns != NULL && ns->kind == QUO_KIND_CRDT;
+    return order;
 }
 
 void quo_batch_line_free(struct quo_batch_line *line)

@@ -15,6 +15,7 @@ static void send_key_answer(struct quo_http_exchange *exchange, const struct quo
 
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
+    exchange->round_trips = response->receipt.round_trips;
     const bool has_slots = quo_route_is_crdt_counter(operation->ns, operation->route);
     quo_answer_for_key_operation(operation, response, http->options.map,
                                  quo_http_get_answer_facts(exchange), &http->answer);
@@ -125,6 +126,13 @@ static enum quo_status submit_key_request(struct quo_http_exchange *exchange,
     if (exchange->in_session) {
         quo_session_apply_to_request(&exchange->token, exchange->session_key, &request);
         exchange->operation.consistency = request.consistency;
+    }
+    if (exchange->wants_order) {
+        request.keeps_order = quo_service_can_keep_order(service, &request);
+        exchange->keeps_order = request.keeps_order || exchange->earlier_line != NULL;
+        /* It could overtake the earlier line. Its batch will run it again, alone. */
+        if (exchange->keeps_order && !request.keeps_order)
+            return QUO_BUSY;
     }
     if (quo_request_is_deferrable_addition(&request)) {
         struct quo_request *kept = exchange->kept = quo_http_exchange_alloc(exchange, sizeof *kept);

@@ -53,6 +53,7 @@ struct quo_http {
     struct quo_node_timings pace; /* Which nodes this loop finds slow. */
     struct quo_key_sampler sampler;
     uint32_t lines_refused; /* The lines of batches that were refused in this turn of the loop. */
+    uint64_t line_bytes;    /* The size of recent answers to lines; 0 before the first. */
     struct quo_http_stats stats;
     const struct quo_access *access; /* NULL if everybody may do everything. */
 
@@ -115,8 +116,14 @@ struct quo_http_exchange {
     void *work; /* The handler's data, freed with the exchange. */
     /* A pointer in longer-lived work that is set to NULL when the exchange ends. */
     struct quo_http_exchange **holder;
-    /* This is the last earlier line with the same key that is still running, or NULL. */
+    /* This is the last earlier line for the same record that is still running, or NULL. */
     const struct quo_http_exchange *earlier_line;
+    const struct quo_token
+        *earlier_token; /* Its session's earlier lines have left this, or NULL. */
+    /* A batch asks for a write to be part of a sequence [Z7], and the handler says whether it is.
+     */
+    bool wants_order, keeps_order;
+    uint8_t round_trips; /* The operation on its key has taken so many. */
     void *line;          /* The line of the batch in `request`; NULL if this is no line. */
     bool reads_lines;    /* An atomic batch is parsing one of its lines. */
     bool takes_its_time; /* The request asked to wait for a change. */

@@ -256,6 +256,8 @@ bool quo_http_exchange_read_token(struct quo_http_exchange *exchange, struct quo
         !quo_session_parse(parsed->request, secret, &exchange->has_token, &exchange->token,
                            problem))
         return false;
+    if (!exchange->is_token_read && exchange->earlier_token != NULL)
+        quo_token_merge(&exchange->token, exchange->earlier_token);
     exchange->is_token_read = true;
     if (exchange->has_token && secret->is_derived)
         parsed->consistency.awaited_hlc = exchange->token.max_hlc;

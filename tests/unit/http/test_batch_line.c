@@ -343,23 +343,58 @@ TEST(the_longest_of_everything_fits)
     free(slashes);
 }
 
-static const char *peers_of(const char *text)
+static struct quo_batch_order order_of(const char *op, const char *more)
 {
     struct quo_batch_line one;
     struct quo_problem refusal;
+    char text[200];
 
+    snprintf(text, sizeof text, "{\"op\":\"%s\",\"ns\":\"n\",\"key\":\"k\"%s}", op, more);
     assert_true(quo_batch_line_parse(quo_slice_of(text), &one, &refusal));
-    const char *peers = one.order.peers;
     quo_batch_line_free(&one);
-    return peers;
+    return one.order;
 }
 
 TEST(additions_overlap_even_with_a_bound)
 {
-    const char *plain = peers_of("{\"op\":\"add\",\"ns\":\"n\",\"key\":\"k\",\"by\":1}");
+    const uint64_t plain = order_of("add", ",\"by\":1").peers;
 
-    assert_non_null(plain);
-    assert_ptr_equal(peers_of("{\"op\":\"add\",\"ns\":\"n\",\"key\":\"k\",\"by\":-1,\"min\":0}"),
-                     plain);
-    assert_null(peers_of("{\"op\":\"delete\",\"ns\":\"n\",\"key\":\"k\"}"));
+    assert_int_not_equal(plain, 0);
+    assert_int_equal(order_of("add", ",\"by\":-1,\"min\":0").peers, plain);
+    assert_int_equal(order_of("add", ",\"by\":1,\"if-match\":\"*\"").peers, 0);
+}
+
+TEST(writes_form_a_sequence_only_if_they_take_the_same_path)
+{
+    const struct quo_batch_order put = order_of("put", ",\"value\":\"1\",\"ttl\":5");
+
+    assert_true(put.needs_sequence);
+    assert_int_equal(order_of("delete", "").peers, put.peers);
+    assert_int_not_equal(order_of("patch", "").peers, put.peers);
+    assert_int_not_equal(order_of("put", ",\"w\":1").peers, put.peers);
+    assert_int_not_equal(order_of("put", ",\"idempotency-key\":\"a\"").peers, put.peers);
+}
+
+TEST(a_counter_may_be_a_key_but_no_other_collection_is)
+{
+    const uint64_t key = order_of("get", "").record_hash;
+
+    assert_int_equal(order_of("add", "").record_hash, key);
+    assert_int_not_equal(order_of("append", "").record_hash, key);
+    assert_int_not_equal(order_of("append", "").record_hash, order_of("elements", "").record_hash);
+    assert_int_equal(order_of("append", "").record_hash, order_of("entries", "").record_hash);
+}
+
+TEST(a_bounced_line_runs_again_only_if_no_later_one_can_overtake_it)
+{
+    struct quo_line_turn third = {.state = QUO_LINE_RUNNING}, *running;
+    struct quo_line_turn second = {.state = QUO_LINE_BOUNCED, .next = &third};
+    const struct quo_line_turn first = {.state = QUO_LINE_BOUNCED, .next = &second};
+
+    assert_int_equal(quo_line_judge_bounced(&first), QUO_LINE_BOUNCED);
+    third.state = QUO_LINE_DONE;
+    assert_int_equal(quo_line_judge_bounced(&first), QUO_LINE_DONE);
+    third = (struct quo_line_turn){.state = QUO_LINE_WAITING, .previous = &second};
+    assert_int_equal(quo_line_judge_bounced(&first), QUO_LINE_WAITING);
+    assert_false(quo_line_may_begin(&third, &running));
 }

@@ -1,0 +1,23 @@
+/* All lines of a batch carry tokens from before the batch. This table passes what a line has
+ * written or read on to the later lines for its record. It has at most one entry for each line. */
+#ifndef QUORATE_HTTP_BATCHES_SESSIONS_H
+#define QUORATE_HTTP_BATCHES_SESSIONS_H
+
+#include "proxy/session/token.h"
+
+struct quo_batch_session;
+
+/* It is empty when zeroed. */
+struct quo_batch_sessions {
+    struct quo_batch_session **buckets;
+};
+
+/* `id` is a line's `session_hash`. Returns NULL, or a token that lasts as long as the table. */
+const struct quo_token *quo_batch_sessions_find(const struct quo_batch_sessions *sessions,
+                                                uint64_t id);
+/* Merges in the token of an answered line. Returns false when out of memory. */
+bool quo_batch_sessions_add(struct quo_batch_sessions *sessions, uint64_t id,
+                            const struct quo_token *token);
+void quo_batch_sessions_free(struct quo_batch_sessions *sessions);
+
+#endif

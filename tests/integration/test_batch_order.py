@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+# labels: integration
+"""The lines of a batch keep their order for each record, and wait no more than that takes."""
+import json
+import unittest
+from typing import Any
+
+from cluster import in_threads
+from test_batch import BatchTest
+from test_http import parse_metrics
+
+WINDOW = 32
+
+
+class Order(BatchTest):
+    options = {"proxies": 2, "proxy_settings": "loops = 2;"}
+
+    def count(self, metric: str, processes: list[Any]) -> float:
+        return sum(sum(parse_metrics(one.get("/metrics")[2].decode())[metric].values())
+                   for one in processes)
+
+    def assert_versions_rise(self, answers: list[dict[str, Any]]) -> None:
+        tags = [one["etag"] for one in answers if one["status"] < 300]
+        self.assertGreater(len(tags), len(answers) / 2)
+        self.assertEqual(tags, sorted(set(tags)))
+
+    def test_writes_of_one_key_share_ballots_in_their_order(self) -> None:
+        for ns, op in (("default", "put"), ("bank", "patch")):
+            before = self.count("quorate_node_accepts_total", self.cluster.nodes)
+            answers, summary = self.lines(
+                *(self.line(op, ns=ns, value=json.dumps({"step": step})) for step in range(500)),
+                self.line("get", ns=ns))
+            self.assertEqual(summary["failed"], 0)
+            self.assertEqual(json.loads(answers.pop()["value"]), {"step": 499})
+            self.assert_versions_rise(answers)
+            ballots = (self.count("quorate_node_accepts_total", self.cluster.nodes) - before) / 3
+            self.assertLess(ballots, 81)
+
+    def test_eventual_writes_of_one_key_keep_their_order(self) -> None:
+        answers, summary = self.lines(
+            *(self.line("put", ns="cache", value="1", level="eventual") for _ in range(200)))
+        self.assertEqual(summary["failed"], 0)
+        self.assert_versions_rise(answers)
+
+    def test_the_order_holds_among_rivals(self) -> None:
+        def write(number: int) -> None:
+            client = self.cluster.client(number % 2)
+            level = ("strong", "strong", "session", "eventual")[number]
+            self.assert_versions_rise(self.lines(
+                *(self.line("put", ns="default", value=str(step), level=level)
+                  for step in range(200)), client=client)[0])
+
+        in_threads(write, 4)
+
+    def test_a_line_sees_the_earlier_lines_of_its_session(self) -> None:
+        token = self.client.put(self.prefix, b"before", "level=session").headers["Session-Token"]
+        session = {"level": "session", "session_token": token}
+        others = [self.line("get", f"{self.prefix}{number}") for number in range(WINDOW)]
+        for between in ([], others):
+            answers, _ = self.lines(
+                self.line("put", value="after", **session), *between, self.line("get", **session))
+            self.assertEqual(answers[-1]["etag"], answers[0]["etag"])
+        answers, _ = self.lines(*(line for step in range(100) for line in (
+            self.line("put", value=str(step), **session), self.line("get", **session))))
+        self.assertEqual([one["value"] for one in answers[1::2]], list(map(str, range(100))))
+        # One reply is enough only for the very version that the line's token names.
+        self.assertTrue(any("replies=1" in one["consistency-receipt"] for one in answers[1::2]))
+
+    def test_a_line_waits_only_for_its_own_record(self) -> None:
+        """An eventual write gets its version when it begins."""
+        weak = {"ns": "social", "level": "eventual"}
+        chain = [self.line("put", value="1", **weak), self.line("get", **weak)] * 6
+        answers, _ = self.lines(*chain, self.line("append", value="post", **weak),
+                                self.line("add-elements", elements=["a"], **weak),
+                                self.line("put", self.prefix + "other", value="1", **weak))
+        last_put, *others = (one["consistency-receipt"].split('version="')[1]
+                             for one in (answers[len(chain) - 2], *answers[len(chain):]))
+        self.assertLess(max(others), last_put)
+
+    def test_large_answers_behind_a_waiting_line_do_not_stop_the_batch(self) -> None:
+        self.client.put(self.prefix + "large", b"x" * 300_000)
+        chain = [self.line("put", value="1"), self.line("get")] * 8
+        _, summary = self.lines(*chain, *[self.line("get", self.prefix + "large")] * 3)
+        self.assertEqual((summary["lines"], summary["failed"]), (19, 0))
+
+
+if __name__ == "__main__":
+    unittest.main()
