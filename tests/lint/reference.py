@@ -102,7 +102,8 @@ def _command(tree, words, common, explained):
                    " ".join(usage.split()[1:]))
     # Without a description, the heading of the options follows the usage.
     description = "" if description.split("\n")[0].endswith(":") else ": " + _plain(description)
-    return f"\n**`{usage}`**{description}\n" + ("\n" + _list(new) if new else "")
+    return (f"\n### {' '.join(words)}\n\n**`{usage}`**{description}\n"
+            + ("\n" + _list(new) if new else ""))
 
 
 def _help(tree, words):
