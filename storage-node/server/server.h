@@ -72,6 +72,8 @@ struct quo_server_options {
     /* Without that list, it remembers at least so many bytes of the keys written last, for replicas
      * that catch up. This takes up to twice as much memory. */
     uint32_t recent_key_bytes;
+    /* Missed writes are fetched even if their partition is small enough to be read. For tests. */
+    bool always_fetches_first;
     /* Returns whether a connection was opened by a node. If this is NULL, none was. */
     bool (*is_node)(struct quo_transport *transport, uint64_t peer);
     /* The newest QUO_PROTOCOL_... that all connected proxies and nodes know (net.h). NULL: they

@@ -197,6 +197,7 @@ static void start_node(struct sim_process *p)
                                          .any_proxy = sim_network_any_proxy,
                                          .exchange_every_ms = s->exchange_every_ms,
                                          .exchange_pause_ms = s->exchange_pause_ms,
+                                         .always_fetches_first = sim_world->seed % 4 == 3,
                                          .delete_grace_ms = s->grace_ms,
                                          .collect_every_ms = s->collect_every_ms,
                                          .tasks = &quo_background_tasks,

@@ -400,7 +400,12 @@ static void act(struct quo_server *server, struct quo_comparison *c,
         ask_hashes(server, c, effect);
         break;
     case QUO_EXCHANGE_ASK_KEYS:
-        c->wants_keys = true;
+        c->wants_keys = !quo_missed_try_fetch_first(server, c->partition);
+        if (!c->wants_keys) {
+            quo_pairs_differ(server, c->partition, &c->entry,
+                             server->background->exchanges->peers[c->peer].replica);
+            quo_exchanges_give_up(server, c);
+        }
         break;
     case QUO_EXCHANGE_EQUAL:
         quo_count(&server->stats.exchanges_equal, 1);

@@ -247,6 +247,15 @@ static bool is_proper(const struct quo_msg_leaf *asked)
            quo_key_is_valid_cursor(asked->partition, asked->after);
 }
 
+/* A replica that heals a hole asks for all leaves. It would gain nothing if this one fetched. */
+static bool wants_all_leaves(const struct quo_msg_leaf *asked)
+{
+    for (size_t i = 0; i < asked->leaves.len; i++)
+        if (asked->leaves.data[i] != UINT8_MAX)
+            return false;
+    return true;
+}
+
 void quo_handle_leaf(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
     struct quo_msg_leaf asked;
@@ -264,6 +273,7 @@ void quo_handle_leaf(struct quo_server *server, uint64_t peer, uint64_t id, stru
         return;
     }
     if (status == QUO_OK && !server->draining &&
+        (wants_all_leaves(&asked) || !quo_missed_try_fetch_first(server, asked.partition)) &&
         server->background->listing_count < QUO_LEAF_LISTINGS_MAX)
         listing = malloc(sizeof *listing);
     if (listing == NULL) {

@@ -62,8 +62,11 @@ struct quo_missed_lane {
 struct quo_missed_answer;
 
 struct quo_missed {
-    bool *wanted;  /* by partition; NULL: there is no mesh */
-    uint32_t next; /* Earlier partitions need no fetching, or cannot be fetched now. */
+    bool *wanted; /* by partition; NULL: there is no mesh */
+    bool always_fetches_first;
+    bool is_urgent;     /* A comparison has given up for a fetch that has not begun yet. */
+    uint64_t *tried_us; /* by partition: when a difference last led to a fetch */
+    uint32_t next;      /* Earlier partitions need no fetching, or cannot be fetched now. */
     struct quo_missed_lane lanes[QUO_MISSED_LANES];
     uint64_t fill_us; /* When the partition that was last given to quo_missed_try_start_filling may
                          begin. */
@@ -80,6 +83,11 @@ struct quo_missed {
 extern const struct quo_node_task quo_missed_task;
 /* This node may have missed writes of the partition. */
 void quo_missed_schedule_fetch(struct quo_server *server, uint32_t partition);
+/* A comparison is about to read the partition. Returns true if it should give up instead, because
+ * a fetch has been scheduled. That happens only in a large partition, and only once until all
+ * replicas are found equal again, so a difference that fetching cannot mend still leads to reading.
+ */
+bool quo_missed_try_fetch_first(struct quo_server *server, uint32_t partition);
 /* Starts fetching a partition in which this node is a new replica, if that is possible now. The
  * caller keeps trying until quo_arrivals_mark_filled is called. */
 void quo_missed_try_start_filling(struct quo_server *server, uint32_t partition);

@@ -3,7 +3,8 @@
  *   "trees"                ->  be64 life | be64 digest of what trees depend on besides records
  *   "tree" be16 partition  ->  be64 life | be64 gone, gone_ms, merging, of struct quo_forest
  *                              | be64 the first entry of the journal that they do not include,
- *                                with the top bit set if the expiry index is complete
+ *                                with the top bit set if the expiry index is complete, and the
+ *                                next one if the trees omit no records
  *                              | for each tree: u8 replicas | be64 bit per page | pages
  *
  * Only trees with the life in the mark "trees" are valid. After every commit, they and the journal
@@ -29,6 +30,7 @@
 #define TREE_LEN_MAX (1u + 8u + QUO_TREE_BRANCHES * PAGE_LEN)
 #define HEAD_LEN 40u /* the bytes before a partition's trees */
 #define INDEX_COMPLETE (UINT64_C(1) << 63)
+#define OMITS_NOTHING (UINT64_C(1) << 62)
 #define FORMAT 5u
 #define UNINDEXED_FORMAT 4u
 #define EARLIER_HEAD_LEN 32u
@@ -95,7 +97,7 @@ static size_t save_partition_trees(struct quo_group *group, uint32_t partition)
     quo_put_u64(scratch + 16, quo_sweep_gone_ms(group->server, partition));
     quo_put_u64(scratch + 24, forest->merging);
     quo_put_u64(scratch + 32,
-                trees->saved.coming.next |
+                trees->saved.coming.next | (forest->may_omit_records ? 0 : OMITS_NOTHING) |
                     (forest->index == QUO_EXPIRY_INDEX_COMPLETE ? INDEX_COMPLETE : 0));
     for (uint8_t i = 0; i < QUO_REPLICAS_MAX; i++)
         if (forest->trees[i] != NULL)
@@ -325,7 +327,10 @@ static bool load_partition_trees(void *context, struct quo_slice key, struct quo
     forest->merging = quo_get_u64(value.data + 24);
     forest->is_saved = finding->head_len == HEAD_LEN;
     const uint64_t since = forest->is_saved ? quo_get_u64(value.data + 32) : 0;
-    forest->since = since & ~INDEX_COMPLETE;
+    forest->since = since & ~(INDEX_COMPLETE | OMITS_NOTHING);
+    forest->may_omit_records = (since & OMITS_NOTHING) == 0;
+    if (forest->may_omit_records)
+        trees->coverage.partitions_left = partition + 1;
     if ((since & INDEX_COMPLETE) != 0)
         forest->index = QUO_EXPIRY_INDEX_COMPLETE;
     return true;

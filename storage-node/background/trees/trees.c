@@ -21,6 +21,7 @@ void quo_trees_free_partition(struct quo_trees *trees, struct quo_forest *forest
     }
     forest->gone = forest->merging = 0;
     forest->gone_ms = UINT64_MAX;
+    forest->may_omit_records = false;
 }
 
 /* A growth moves its namespace's records to another tree, and so does taking it back. */
@@ -80,6 +81,7 @@ static void free_trees(struct quo_server *server)
     for (uint32_t i = 0; trees->partitions != NULL && i < server->partition_count; i++)
         quo_trees_free_partition(trees, &trees->partitions[i]);
     server->store->ops->range_release(server->store, &trees->rebuild.range);
+    server->store->ops->range_release(server->store, &trees->coverage.range);
     quo_rebuild_forget(&trees->rebuild);
     quo_overlay_free(&trees->rebuild.table);
     free(trees->saved.changed);
@@ -196,6 +198,8 @@ void quo_trees_update_key(struct quo_server *server, struct quo_slice key, struc
     struct quo_tree_step step;
     if (quo_trees_compute_change(server, key, before, after, &step))
         quo_trees_apply_change(server, &step);
+    else if (before.hash != after.hash)
+        server->background->trees->partitions[quo_get_u16(key.data)].may_omit_records = true;
 }
 
 static void apply_write_to_trees(struct quo_server *server, const struct quo_group *group,
@@ -261,7 +265,7 @@ static void invalidate_on_failed_commit(struct quo_group *group)
 }
 
 /* If an earlier map had a new namespace, the store may hold its records, and these are in no tree.
- * So the trees are rebuilt, unless the store was fresh when this server started. */
+ * So the trees that have left records out are rebuilt. */
 static void invalidate_on_new_namespaces(struct quo_server *server,
                                          const struct quo_map_change *change)
 {
@@ -269,8 +273,9 @@ static void invalidate_on_new_namespaces(struct quo_server *server,
         return;
     server->background->trees->saved.is_marked = false;
     server->background->trees->saved.lags = true;
-    if (!server->fresh)
-        invalidate_all_trees(server);
+    for (uint32_t i = 0; i < server->partition_count; i++)
+        if (server->background->trees->partitions[i].may_omit_records)
+            quo_trees_invalidate(server, i);
 }
 
 /* Work */
@@ -282,13 +287,15 @@ static void advance_rebuild_and_save(struct quo_server *server)
         return;
     if (!server->draining)
         quo_rebuild_end_turn(server);
+    quo_coverage_check_end_turn(server);
     quo_saved_trees_end_turn(server);
 }
 
 static bool has_no_read_or_save_pending(const struct quo_server *server)
 {
     const struct quo_trees *trees = server->background->trees;
-    return trees == NULL || (!trees->rebuild.reading && quo_saved_trees_deadline(server) > 0);
+    return trees == NULL || (!trees->rebuild.reading && !trees->coverage.is_reading &&
+                             quo_saved_trees_deadline(server) > 0);
 }
 
 static uint64_t next_rebuild_or_save_us(const struct quo_server *server)
@@ -296,6 +303,8 @@ static uint64_t next_rebuild_or_save_us(const struct quo_server *server)
     const struct quo_trees *trees = server->background->trees;
     if (trees == NULL)
         return UINT64_MAX;
+    if (quo_coverage_check_is_due(server))
+        return 0;
     const bool scans = trees->wanted && !trees->rebuild.reading && !quo_tasks_must_stop(server);
     return QUO_MIN(quo_saved_trees_deadline(server), scans ? trees->wake_us : UINT64_MAX);
 }

@@ -35,6 +35,7 @@ struct quo_forest {
     uint64_t gone_ms; /* none is deleted or expired before this time; UINT64_MAX if none exist */
     uint64_t merging; /* records of kind crdt */
     enum quo_expiry_index_state index;
+    bool may_omit_records;                    /* of namespaces that are not in the map */
     struct quo_tree *trees[QUO_REPLICAS_MAX]; /* indexed by number of replicas - 1; NULL if empty */
     /* The state in the store, including the group being committed: */
     bool is_saved;    /* the trees are saved, and the journal has their changes */
@@ -99,6 +100,14 @@ struct quo_rebuild {
     uint32_t touched_count;
 };
 
+struct quo_coverage_check {
+    uint32_t partitions_left; /* the last of them is being checked */
+    uint32_t next_ns;         /* its records with lower ids are covered */
+    bool is_reading;
+    struct quo_range range;
+    uint8_t lo[QUO_STORAGE_KEY_PREFIX], hi[QUO_STORAGE_KEY_MAX + 1];
+};
+
 struct quo_trees {
     struct quo_forest *partitions;
     struct quo_expiry_page *open_pages; /* by partition */
@@ -106,6 +115,7 @@ struct quo_trees {
     bool wanted;      /* some partition may have to be scanned */
     uint64_t wake_us; /* the earliest time for the next scan */
     struct quo_rebuild rebuild;
+    struct quo_coverage_check coverage;
     struct quo_saved saved;
 };
 
@@ -150,6 +160,11 @@ void quo_rebuild_touch(struct quo_server *server, struct quo_slice key, uint64_t
                        struct quo_share before, struct quo_share after);
 /* Frees the list of touched keys. */
 void quo_rebuild_forget(struct quo_rebuild *rebuild);
+
+/* coverage.c */
+
+bool quo_coverage_check_is_due(const struct quo_server *server);
+void quo_coverage_check_end_turn(struct quo_server *server);
 
 /* saved.c */
 

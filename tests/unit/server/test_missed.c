@@ -101,6 +101,24 @@ static void isolate_node(uint32_t node)
         }
 }
 
+TEST(writes_that_were_missed_while_connected_read_no_partition)
+{
+    start_filled(2000, 0);
+    for (uint32_t node = 0; node < NODES; node++) {
+        memset(records_read, 0, sizeof records_read);
+        write_keys(7 & ~(1u << node), 1980, 2020);
+        /* The difference counts as debt from when it is found. */
+        for (uint32_t ms = 0; is_proven(); ms += 10) {
+            assert_true(ms < 130000);
+            cluster_run(&c, 10000);
+        }
+        cluster_run(&c, 130 * SECOND_US);
+        assert_true(is_proven() && all_equal(&c));
+        assert_int_equal(records_read[0] + records_read[1] + records_read[2], 0);
+    }
+    cluster_stop(&c);
+}
+
 TEST(a_short_outage_reads_no_partition)
 {
     start_filled(STORED, 0);

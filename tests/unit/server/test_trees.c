@@ -376,6 +376,52 @@ TEST(test_trees_left_under_other_namespaces_are_not_taken)
     harness_stop(&h);
 }
 
+/* Returns how many partitions the server rebuilds when the map's next namespace appears. */
+static uint64_t count_rebuilt_for_next_namespace(struct harness *h)
+{
+    rest(h);
+    const uint64_t before = STAT(h, trees_rebuilt);
+    h->map->namespace_count++;
+    quo_server_follow_map(h->server, h->map, 1000000);
+    rest(h);
+    assert_int_equal(ready_count(h), PARTITIONS);
+    return STAT(h, trees_rebuilt) - before;
+}
+
+TEST(test_a_namespace_that_returns_rebuilds_only_the_trees_that_omitted_its_records)
+{
+    for (int restarts = 0; restarts < 3; restarts++) {
+        struct harness h;
+        start(&h);
+        fill(&h, 100);
+        h.map->namespaces[h.map->namespace_count] = (struct quo_namespace){
+            .id = 9, .name = "new", .kind = QUO_KIND_LWW, .n = 3, .value_max = 100};
+        crash(&h);
+        harness_open(&h);
+        assert_int_equal(count_rebuilt_for_next_namespace(&h), 0);
+        put_value(&h, 9, "k", 1, QUO_STORE_SYNC, quo_slice_of("value"));
+        settle(&h);
+        const uint64_t whole = root(&h);
+        stop(&h);
+        h.map->namespace_count--;
+        harness_open(&h);
+        rest(&h);
+        assert_int_not_equal(root(&h), whole);
+        /* Earlier releases do not save whether trees omit anything. */
+        for (uint32_t i = 0; restarts == 2 && i < PARTITIONS; i++) {
+            h.server->background->trees->partitions[i].may_omit_records = true;
+            quo_saved_trees_save_soon(h.server, i);
+        }
+        for (int i = 0; i < restarts; i++) {
+            stop(&h);
+            harness_open(&h);
+        }
+        assert_int_equal(count_rebuilt_for_next_namespace(&h), 1);
+        assert_int_equal(root(&h), whole);
+        harness_stop(&h);
+    }
+}
+
 TEST(test_a_full_disk_at_the_end_loses_no_trees)
 {
     struct harness h;

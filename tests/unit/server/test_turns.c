@@ -4,22 +4,39 @@
 #include "tests/unit/server/cluster.h"
 
 /* The first node is ahead of the others in most partitions, however often they are mended. */
-TEST(partitions_that_always_differ_leave_the_others_their_turn)
+static void expect_all_mended_within(uint32_t steps, bool fetches_first)
 {
     static struct cluster c;
     cluster_prepare(&c, 1);
     c.options.exchange_every_ms = 500;
+    c.options.always_fetches_first = fetches_first;
     cluster_open(&c);
     links_set(&c, true);
     cluster_run(&c, 1000000);
-    for (uint32_t step = 1; step <= 12000; step++) {
+    for (uint32_t step = 1; step <= steps; step++) {
         for (uint16_t partition = 0; partition < PARTITIONS - 1; partition++)
             client_put(&c, 0, partition, NS_LWW, "busy", step, quo_slice_of("v"));
         if (step == 2000)
             client_put(&c, 0, PARTITIONS - 1, NS_LWW, "quiet", 1, quo_slice_of("v"));
         cluster_run(&c, 1000);
+        if (step % 500 == 0 &&
+            contents_of(&c.nodes[1]).records + contents_of(&c.nodes[2]).records ==
+                2 * (uint64_t)PARTITIONS)
+            break;
     }
     for (uint32_t node = 1; node < NODES; node++)
         assert_int_equal(contents_of(&c.nodes[node]).records, PARTITIONS);
     cluster_stop(&c);
+}
+
+TEST(partitions_that_always_differ_leave_the_others_their_turn)
+{
+    expect_all_mended_within(12000, false);
+}
+
+/* These versions are too old to be fetched, so a pair needs three turns: each side gives up once.
+ */
+TEST(fetching_in_vain_only_delays_their_turns)
+{
+    expect_all_mended_within(3 * 12000, true);
 }
