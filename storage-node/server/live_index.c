@@ -8,8 +8,9 @@
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 
-#define SPANS_MAX 256u
-#define BYTES_MAX (8u << 20)      /* the memory for the keys of all spans */
+#define SPANS_MAX 65535u
+#define EVICTION_SAMPLE 256u      /* the spans among which one is chosen for eviction */
+#define BYTES_MAX (16u << 20)     /* the memory for all spans and their keys */
 #define SPAN_BYTES_MAX (2u << 20) /* the memory for the keys of one span */
 #define PLACE_HASHES 1021u
 #define LOG_MAX 4096u       /* a read learns nothing if more writes than this overtake it */
@@ -25,7 +26,7 @@ struct key {
 
 struct bound {
     size_t len;
-    uint8_t bytes[QUO_KEY_MAX + 1];
+    uint8_t *bytes; /* owned; never NULL once it is set */
 };
 
 struct span {
@@ -42,8 +43,9 @@ struct span {
 struct quo_live_index {
     struct span *spans[SPANS_MAX + 1]; /* sorted by place, then by bounds; they never overlap */
     uint32_t count;
+    uint32_t hand; /* where the next sample for an eviction begins */
     size_t bytes;
-    uint16_t by_place[PLACE_HASHES]; /* counts spans, so that most writes need no search */
+    uint32_t by_place[PLACE_HASHES]; /* counts spans, so that most writes need no search */
     /* A ring of the latest writes into ranges that were being read. */
     struct key *log[LOG_MAX];
     uint64_t logged;
@@ -61,9 +63,26 @@ static bool sorts_before(struct quo_slice a, struct quo_slice b)
     return quo_scan_key_compare(a, b) < 0;
 }
 
-static void set_bound(struct bound *bound, struct quo_slice name)
+/* Returns false when out of memory. The bound is then empty. */
+static bool set_bound(struct quo_live_index *index, struct bound *bound, struct quo_slice name)
 {
-    bound->len = quo_slice_copy(bound->bytes, name).len;
+    uint8_t *bytes = realloc(bound->bytes, name.len + 1);
+
+    index->bytes -= bound->len;
+    bound->len = 0;
+    if (bytes == NULL)
+        return false;
+    *bound = (struct bound){quo_slice_copy(bytes, name).len, bytes};
+    index->bytes += bound->len;
+    return true;
+}
+
+static void swap_bounds(struct bound *a, struct bound *b)
+{
+    const struct bound kept = *a;
+
+    *a = *b;
+    *b = kept;
 }
 
 static struct key *new_key_from_write(const struct quo_live_write *write)
@@ -131,12 +150,12 @@ static void remove_long_expired_keys(struct quo_live_index *index, struct span *
 
 static void truncate_span_at(struct quo_live_index *index, struct span *span, struct quo_slice name)
 {
-    set_bound(&span->hi, name);
+    (void)set_bound(index, &span->hi, name);
     remove_keys_expired_by(index, span, find_key(span, SLICE(&span->hi), 0), span->count,
                            UINT64_MAX);
 }
 
-static bool reserve_key_capacity(struct span *span, uint32_t more)
+static bool reserve_key_capacity(struct quo_live_index *index, struct span *span, uint32_t more)
 {
     const uint32_t room = 2 * (span->count + more);
 
@@ -145,6 +164,7 @@ static bool reserve_key_capacity(struct span *span, uint32_t more)
     struct key **keys = realloc(span->keys, room * sizeof(struct key *));
     if (keys == NULL)
         return false;
+    index->bytes += (room - span->room) * sizeof(struct key *);
     span->keys = keys;
     span->room = room;
     return true;
@@ -167,7 +187,7 @@ static void apply_write_to_span(struct quo_live_index *index, struct span *span,
     }
     if (write->gone_ms == 0)
         return;
-    struct key *key = reserve_key_capacity(span, 1) ? new_key_from_write(write) : NULL;
+    struct key *key = reserve_key_capacity(index, span, 1) ? new_key_from_write(write) : NULL;
     if (key == NULL) {
         truncate_span_at(index, span, name);
         return;
@@ -202,14 +222,20 @@ static struct span *span_at(const struct quo_live_index *index, uint32_t at, uin
     return at < index->count && index->spans[at]->place == place ? index->spans[at] : NULL;
 }
 
-static void drop_span(struct quo_live_index *index, uint32_t at)
+static void free_span(struct quo_live_index *index, struct span *span)
 {
-    struct span *span = index->spans[at];
-
     remove_keys_expired_by(index, span, 0, span->count, UINT64_MAX);
-    index->by_place[span->place % PLACE_HASHES]--;
+    index->bytes -= sizeof *span + span->lo.len + span->hi.len + span->room * sizeof(struct key *);
+    free(span->lo.bytes);
+    free(span->hi.bytes);
     free(span->keys);
     free(span);
+}
+
+static void drop_span(struct quo_live_index *index, uint32_t at)
+{
+    index->by_place[index->spans[at]->place % PLACE_HASHES]--;
+    free_span(index, index->spans[at]);
     memmove(index->spans + at, index->spans + at + 1,
             (--index->count - at) * sizeof(struct span *));
 }
@@ -218,13 +244,16 @@ static void drop_span(struct quo_live_index *index, uint32_t at)
  * displace a span that took long to read. */
 static void evict_span(struct quo_live_index *index)
 {
-    uint32_t least = 0;
+    const uint32_t size = QUO_MIN(index->count, EVICTION_SAMPLE);
+    const uint32_t first = QUO_MIN(index->hand, index->count - size), end = first + size;
+    uint32_t least = first;
 
-    for (uint32_t i = 1; i < index->count; i++)
+    index->hand = end < index->count ? end : 0;
+    for (uint32_t i = first; i < end; i++)
         if (index->spans[i]->credit < index->spans[least]->credit)
             least = i;
     const uint64_t credit = index->spans[least]->credit;
-    for (uint32_t i = 0; i < index->count; i++)
+    for (uint32_t i = first; i < end; i++)
         index->spans[i]->credit -= credit;
     drop_span(index, least);
 }
@@ -254,9 +283,9 @@ static void enforce_size_limits(struct quo_live_index *index, uint32_t at, uint6
 }
 
 /* Moves the keys of `old` behind those of `span`, which is widened to include it. */
-static void merge_span_into(struct span *span, struct span *old)
+static void merge_span_into(struct quo_live_index *index, struct span *span, struct span *old)
 {
-    if (old->heads != span->heads || !reserve_key_capacity(span, old->count + 1))
+    if (old->heads != span->heads || !reserve_key_capacity(index, span, old->count + 1))
         return;
     QUO_INVARIANT(span->keys != NULL);
     for (uint32_t i = 0; i < old->count; i++)
@@ -266,9 +295,9 @@ static void merge_span_into(struct span *span, struct span *old)
     span->saved += old->saved;
     span->since_ms = QUO_MAX(span->since_ms, old->since_ms);
     if (sorts_before(SLICE(&old->lo), SLICE(&span->lo)))
-        span->lo = old->lo;
+        swap_bounds(&span->lo, &old->lo);
     if (sorts_before(SLICE(&span->hi), SLICE(&old->hi)))
-        span->hi = old->hi;
+        swap_bounds(&span->hi, &old->hi);
 }
 
 /* Makes a span for a read that ended at `hi`, in place of all that overlap or touch it. The first
@@ -286,12 +315,15 @@ static struct span *add_span(struct quo_live_index *index, const struct quo_pass
                           .head_count = passing->range->head_count,
                           .since_ms = passing->since_ms,
                           .saved = passing->skipped};
-    set_bound(&span->lo, passing->lo);
-    set_bound(&span->hi, hi);
+    index->bytes += sizeof *span;
+    if (!set_bound(index, &span->lo, passing->lo) || !set_bound(index, &span->hi, hi)) {
+        free_span(index, span);
+        return NULL;
+    }
     old = *at > 0 ? span_at(index, *at - 1, place) : NULL;
     *at -= old != NULL && quo_slice_equal(SLICE(&old->hi), passing->lo);
     while ((old = span_at(index, *at, place)) != NULL && !sorts_before(hi, SLICE(&old->lo))) {
-        merge_span_into(span, old);
+        merge_span_into(index, span, old);
         drop_span(index, *at);
     }
     memmove(index->spans + *at + 1, index->spans + *at,
@@ -337,7 +369,7 @@ void quo_live_index_plan_read(struct quo_live_index *index, struct quo_passing *
     struct span *span = span_at(index, find_span(index, place, passing->lo), place);
     struct quo_range_filter *filter = &passing->filter;
     uint32_t count = 0;
-    size_t bytes = 2 * sizeof span->lo.bytes;
+    size_t bytes = (size_t)2 * (QUO_KEY_MAX + 1);
 
     passing->log_start = index->logged;
     if (span == NULL || span->heads != passing->heads || span->since_ms > filter->now_ms ||
@@ -419,34 +451,33 @@ void quo_live_index_add_read_result(struct quo_live_index *index, const struct q
     const uint64_t place = pack_ns_and_partition(passing->place);
     const uint64_t now_ms = QUO_MIN(wall_ms, passing->filter.now_ms);
     struct quo_range_entry entry;
-    struct bound end;
+    uint8_t end_bytes[QUO_KEY_MAX + 1];
+    struct quo_slice end = range->more ? passing->lo : passing->hi;
 
-    set_bound(&end, range->more ? passing->lo : passing->hi);
     for (size_t at = 0; range->more && quo_range_next(range, &at, &entry);) {
-        set_bound(&end, quo_user_key(entry.key));
-        end.bytes[end.len++] = 0;
+        end = quo_slice_copy(end_bytes, quo_user_key(entry.key));
+        end_bytes[end.len++] = 0;
     }
     /* A reader whose clock is far ahead would make the span useless for all others. */
-    if (index->logged - passing->log_start > LOG_MAX || !sorts_before(passing->lo, SLICE(&end)) ||
+    if (index->logged - passing->log_start > LOG_MAX || !sorts_before(passing->lo, end) ||
         passing->since_ms > wall_ms + QUO_SKEW_MAX_MS)
         return;
     uint32_t at = find_span(index, place, passing->lo);
     struct span *span = span_at(index, at, place);
     if (span == NULL || span->heads != passing->heads ||
-        sorts_before(passing->lo, SLICE(&span->lo)) ||
-        sorts_before(SLICE(&span->hi), SLICE(&end))) {
+        sorts_before(passing->lo, SLICE(&span->lo)) || sorts_before(SLICE(&span->hi), end)) {
         /* A full page without tombstones is not kept, or paging would fill the index. But a first
          * page is often read again, and a short one takes fewer lookups than there are runs. */
         const uint32_t if_full = passing->is_first_page ? range->head_count / 2 : 0;
         const uint64_t useful =
             passing->skipped / SKIPS_PER_LOOKUP + (range->more ? if_full : range->head_count);
         if (range->count > useful + passing->filter.key_count ||
-            (span = add_span(index, passing, SLICE(&end), &at)) == NULL)
+            (span = add_span(index, passing, end, &at)) == NULL)
             return;
     }
-    refill_span_from_read(index, span, passing, SLICE(&end));
-    remove_long_expired_keys(index, span, find_key(span, passing->lo, 0),
-                             find_key(span, SLICE(&end), 0), now_ms);
+    refill_span_from_read(index, span, passing, end);
+    remove_long_expired_keys(index, span, find_key(span, passing->lo, 0), find_key(span, end, 0),
+                             now_ms);
     span->credit = span->head_count + span->saved;
     enforce_size_limits(index, at, now_ms);
 }

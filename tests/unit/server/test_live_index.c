@@ -26,7 +26,7 @@ AROUND_EACH_TEST(make_index, free_index);
 
 /* Plans a read of the first partitions between two letters. `plan` is the gap, followed by the name
  * and the partition of each key. */
-static void expect_plan(uint8_t ns, uint32_t partitions, const char *bounds, uint64_t now_ms,
+static void expect_plan(uint32_t ns, uint32_t partitions, const char *bounds, uint64_t now_ms,
                         const char *plan)
 {
     static uint8_t heads[2][QUO_STORAGE_KEY_PREFIX] = {{0, 0}, {0, 1}};
@@ -34,7 +34,8 @@ static void expect_plan(uint8_t ns, uint32_t partitions, const char *bounds, uin
     const struct quo_range_filter *filter = &reader.filter;
     char text[64] = "";
 
-    heads[0][5] = heads[1][5] = ns;
+    quo_put_u32(heads[0] + 2, ns);
+    quo_put_u32(heads[1] + 2, ns);
     range.head_count = partitions;
     reader = (struct quo_passing){.place = {ns, QUO_PASSING_EVERYWHERE},
                                   .range = &range,
@@ -112,4 +113,15 @@ TEST(a_read_teaches_nothing_if_too_many_writes_overtake_it_or_its_clock_is_far_a
         find_nothing(100);
         expect_plan(ns, 2, "cm", reader.since_ms, ns == 3 ? "cm" : "");
     }
+}
+
+TEST(tens_of_thousands_of_spans_are_kept_and_the_cheapest_make_room)
+{
+    for (uint32_t ns = 1; ns <= 66000; ns++) {
+        expect_plan(ns, 1, "cm", NOW_MS, "");
+        find_nothing(ns % 2 == 0 ? 100 : 1);
+    }
+    for (uint32_t ns = 2; ns <= 66000; ns += 2)
+        expect_plan(ns, 1, "cm", NOW_MS, "cm");
+    expect_plan(1, 1, "cm", NOW_MS, "");
 }
