@@ -205,7 +205,7 @@ quo_pure_layer(quo_catch_up storage-node/catch_up DEPENDS quo_map)
 quo_pure_layer(quo_server storage-node/server FOLDERS eventual
     DEPENDS quo_replica quo_antientropy quo_gc quo_catch_up)
 quo_pure_layer(quo_background storage-node/background FOLDERS antientropy catch_up changes gc handoff intents moves trees DEPENDS quo_server quo_handoff)
-quo_pure_layer(quo_engine storage-node/engine FOLDERS cache rocksdb DEPENDS quo_catch_up PkgConfig::ROCKSDB PkgConfig::ISAL Threads::Threads)
+quo_pure_layer(quo_engine storage-node/engine FOLDERS cache rocksdb DEPENDS quo_catch_up quo_version PkgConfig::ROCKSDB PkgConfig::ISAL Threads::Threads)
 quo_layer(quo_admin storage-node/admin DEPENDS quo_background quo_runtime)
 quo_layer(quo_node storage-node DEPENDS quo_admin quo_engine quo_map_io)
 quo_program(quorate-node storage-node/main.c quo_node)

@@ -189,6 +189,7 @@ static void fill_program_gauges(uint64_t *gauges)
     gauges[QUO_GAUGE_IGNORES_FILE] = quo_program_ignores_map_file();
     gauges[QUO_GAUGE_NOT_RELOADED] = quo_reload_failures();
     gauges[QUO_GAUGE_REFUSED_PROTOCOL] = quo_acceptor_refused_protocol(node.acceptor);
+    gauges[QUO_GAUGE_UNINDEXED] = quo_node_count_unindexed_partitions();
     if (node.links != NULL) {
         gauges[QUO_GAUGE_LINKS_END_S] = (uint64_t)quo_member_tls_earliest_expiry(node.links);
         gauges[QUO_GAUGE_LINKS_LIFE_S] = (uint64_t)quo_member_tls_lifetime(node.links);
@@ -783,7 +784,8 @@ static void start(struct quo_node_arguments *arguments)
     if (node.loop == NULL)
         quo_fail("out of memory or descriptors");
     read_mark();
-    node.store = quo_node_open_store(quo_loop_mailbox(node.loop), &node.sizes, open_tables_max);
+    node.store = quo_node_open_store(quo_loop_mailbox(node.loop), &node.sizes, open_tables_max,
+                                     node.map->partition_count);
     /* Connections wait to be accepted until the loop runs, and then the server is there. */
     make_acceptor();
     make_peers();

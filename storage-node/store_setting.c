@@ -48,6 +48,11 @@ void quo_node_write_engine_advice(void *context, struct quo_text *text)
         quo_text_add(text, "but %s\n", advice);
 }
 
+uint32_t quo_node_count_unindexed_partitions(void)
+{
+    return quo_node_uses_rocksdb() ? quo_store_rocksdb_count_unindexed(engine) : 0;
+}
+
 #define QUO_FIGURE(field, type, metric, help)                                                      \
     quo_metric_head(text, metric, type, help);                                                     \
     quo_metric_value(text, metric, "", figures.field);
@@ -81,7 +86,8 @@ static void log_engine_warning(const char *event, const char *sentence)
 }
 
 struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
-                                      const struct quo_node_sizes *sizes, uint32_t open_tables_max)
+                                      const struct quo_node_sizes *sizes, uint32_t open_tables_max,
+                                      uint32_t partition_count)
 {
     char path[QUO_NODE_STORE_PATH_MAX], why[WHY_MAX] = "out of memory";
     struct quo_engine_options options = {
@@ -95,6 +101,7 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
         .compaction_threads = sizes->compaction_threads,
         .open_tables_max = open_tables_max,
         .reclaim_every_ms = RECLAIM_EVERY_MS,
+        .partition_count = partition_count,
         .saves_space = strcmp(settings->compression, "small") == 0,
         .has_turns = true,
         .tell = log_engine_warning,

@@ -16,7 +16,10 @@ const char *quo_node_store_path(char out[QUO_NODE_STORE_PATH_MAX]);
 
 /* Fails the program if the store cannot be opened. */
 struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
-                                      const struct quo_node_sizes *sizes, uint32_t open_tables_max);
+                                      const struct quo_node_sizes *sizes, uint32_t open_tables_max,
+                                      uint32_t partition_count);
+/* Returns how many partitions the open store has yet to add to its key index. */
+uint32_t quo_node_count_unindexed_partitions(void);
 
 /* Callbacks for the admin pages, valid once the store is open. They ignore `context`. */
 const char *quo_node_engine_last_error(void *context); /* "" if the engine works */

@@ -5373,6 +5373,7 @@ components:
                     node: {type: string}
                     answered: {type: boolean}
                     steady: {type: boolean, description: Nothing was written there meanwhile.}
+                    index_wrong: {type: boolean, description: 'Present if its key index disagreed with a record. The node rebuilds the index.'}
                     records: {type: integer, description: 'Deleted keys too, until they are to be collected.'}
                     bytes: {type: integer}
                     digest: {type: string, pattern: '^[0-9a-f]{32}$'}

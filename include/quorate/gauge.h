@@ -39,6 +39,7 @@ enum quo_gauge {
     QUO_GAUGE_LINKS_LIFE_S, /* This is that certificate's whole lifetime. */
     QUO_GAUGE_RECOVERING,   /* 1 while a replica that it reaches may have what it forgot. */
     QUO_GAUGE_REFUSED_PROTOCOL, /* The result of quo_acceptor_refused_protocol. */
+    QUO_GAUGE_UNINDEXED,        /* The partitions that it has yet to add to its key index. */
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_BUILD_MAX 32u

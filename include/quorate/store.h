@@ -105,11 +105,21 @@ struct quo_range {
     /* With heads; not NULL: entries that are not wanted are passed over. Where those of a run come
      * to passed_max the last of them is taken all the same, and the range ends with it. */
     const struct quo_range_filter *filter;
+    /* The heads are those of one namespace, and each key belongs in one partition. So the engine
+     * may find the keys in an index, which changes only the cost and where a filter ends the range.
+     */
+    bool may_use_index;
+    /* Without heads: the engine checks that this index has each entry. If not, it sets
+     * `is_index_wrong` and rebuilds the index. */
+    bool checks_index;
     uint32_t count_max; /* entries, at least 1 */
     uint32_t bytes_max; /* of keys and values; the first entry is taken whatever its size */
-    uint32_t value_max; /* bytes of each value; of longer ones the beginning */
+    /* Bytes of each value. Longer ones are cut there, but a record may be cut as early as where its
+     * own value begins, or after QUO_RECORD_EXPIRY_HEAD bytes if that is later. */
+    uint32_t value_max;
     /* Filled by the engine; range_release gives them back. */
     bool more; /* it stopped at one of the maxima, or at passed_max */
+    bool is_index_wrong;
     uint32_t count;
     uint8_t *bytes; /* entries, for quo_range_next */
     size_t len, room;
@@ -157,6 +167,13 @@ struct quo_hole_watcher {
 
 /* A group of writes, applied as one. Made by `batch_new`, reused after its completion. */
 struct quo_batch;
+
+/* The record that a write replaces or deletes. */
+struct quo_replaced {
+    uint32_t size;     /* 0: there is none */
+    bool is_permanent; /* it is known to be neither a tombstone nor expiring */
+    bool has_intent;
+};
 
 struct quo_commit {
     struct quo_batch *batch;
@@ -209,6 +226,10 @@ struct quo_store_ops {
     struct quo_batch *(*batch_new)(struct quo_store *s);
     void (*batch_free)(struct quo_store *s, struct quo_batch *batch);
     void (*batch_clear)(struct quo_store *s, struct quo_batch *batch);
+    /* Describes what the batch's next put or delete in DATA replaces. Without this, that write may
+     * cost more, and may not free the old record's space. NULL: the engine need not be told. */
+    void (*batch_note_replaced)(struct quo_store *s, struct quo_batch *batch,
+                                struct quo_replaced replaced);
     /* Copies key and value. */
     void (*batch_put)(struct quo_store *s, struct quo_batch *batch, enum quo_family family,
                       struct quo_slice key, struct quo_slice value);
@@ -238,7 +259,7 @@ struct quo_store_ops {
      * to it. NULL: it need not be told. */
     void (*outdate)(struct quo_store *s, struct quo_slice key, uint64_t bytes);
     /* To be called at the end of each turn of the loop: loads may wait for it, so that they start
-     * together. NULL: they never do. */
+     * together. It may announce holes. NULL: there is nothing to do. */
     void (*end_turn)(struct quo_store *s);
     /* Waits for what is under way, syncs, closes and frees the store. */
     void (*close)(struct quo_store *s);
@@ -252,6 +273,13 @@ static inline bool quo_store_lacks(struct quo_store *store, enum quo_family fami
                                    struct quo_slice key)
 {
     return store->ops->lacks != NULL && store->ops->lacks(store, family, key);
+}
+
+static inline void quo_store_note_replaced(struct quo_store *store, struct quo_batch *batch,
+                                           struct quo_replaced replaced)
+{
+    if (store->ops->batch_note_replaced != NULL)
+        store->ops->batch_note_replaced(store, batch, replaced);
 }
 
 static inline void quo_store_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)

@@ -7,6 +7,12 @@
 
 #define QUO_ENGINE_OPEN_TABLES 512
 
+/* The RocksDB engine has two more families, which its users never see. */
+#define QUO_FAMILY_ORDER ((enum quo_family)5) /* rocksdb/order_rocksdb.h */
+#define QUO_FAMILY_LARGE ((enum quo_family)6) /* rocksdb/large_rocksdb.h */
+#define QUO_DATABASE_FAMILIES 7
+_Static_assert(QUO_FAMILY_COUNT == QUO_FAMILY_ORDER, "they follow the families of store.h");
+
 struct quo_engine_options {
     const char *path;            /* data directory; made if missing (parent must exist) */
     struct quo_mailbox *mailbox; /* where completions are posted */
@@ -18,6 +24,7 @@ struct quo_engine_options {
     uint32_t compaction_threads; /* 0: one */
     uint32_t open_tables_max;    /* 0: QUO_ENGINE_OPEN_TABLES */
     uint32_t reclaim_every_ms;   /* between two looks for space to get back; 0: there are none */
+    uint32_t partition_count;    /* used only to report progress */
     bool saves_space;            /* the last level is compressed with zstd, not LZ4 */
     bool has_turns;              /* the owner calls end_turn; else each load starts at once */
     /* Entries and deletion marks after which a range gives way if another one waits for a reader.
@@ -54,11 +61,14 @@ const char *quo_store_rocksdb_last_error(const struct quo_store *store);
  * there is none. Likewise. */
 void quo_store_rocksdb_get_advice(struct quo_store *store, char *out, size_t size);
 
+/* Returns how many partitions are still to be added to the key index. Likewise. */
+uint32_t quo_store_rocksdb_count_unindexed(struct quo_store *store);
+
 struct quo_store_figures {
     uint64_t memtable_bytes, cache_bytes, cache_pinned_bytes, table_bytes, live_bytes, keys;
     uint64_t compactions_running, flushes_running, compaction_pending_bytes, background_errors,
         write_stopped, commits, syncs, loads, reopened, damaged_blocks, holes, damaged_tables;
-    uint64_t outdated_bytes, old_tables, ranges_stopped;
+    uint64_t outdated_bytes, old_tables, unindexed_partitions, ranges_stopped;
     uint64_t disk_free_bytes, disk_bytes; /* 0: not known */
 };
 /* Likewise. Takes microseconds. */

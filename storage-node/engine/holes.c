@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "storage-node/engine/crc32c.h"
+#include "storage-node/engine/engine.h"
 
 #define FILE_NAME "HOLES"
 #define NEW_NAME "HOLES.new"
@@ -161,7 +162,7 @@ static enum quo_status parse_hole_line(struct quo_hole_list *list, const char *l
     lo_len = parse_hex_key(lo_text, lo);
     hi_len = parse_hex_key(hi_text, hi);
     if (lo_len == SIZE_MAX || hi_len == SIZE_MAX || hi_len == 0 || family < 0 ||
-        family >= QUO_FAMILY_COUNT)
+        family >= QUO_DATABASE_FAMILIES)
         return QUO_CORRUPT;
     entry = quo_holes_add(list,
                           &(struct quo_hole){.family = (enum quo_family)family,

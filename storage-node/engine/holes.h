@@ -14,9 +14,9 @@
 struct quo_hole_entry {
     struct quo_hole_entry *next;
     uint64_t id;
-    struct quo_hole hole; /* its bounds point into `keys` */
-    struct quo_table_block block;
-    bool emptied; /* the block was taken out of its table */
+    struct quo_hole hole;         /* its bounds point into `keys` */
+    struct quo_table_block block; /* Its size is 0 if the hole is one lost large record. */
+    bool emptied; /* the block was taken out of its table, or the record's stub deleted */
     bool told;    /* the hole has been announced since this process started */
     uint8_t keys[];
 };

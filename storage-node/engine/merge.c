@@ -7,12 +7,14 @@
 
 struct quo_merge_entry {
     size_t key_len, value_len, here; /* `here`: bytes of the value that are kept */
+    bool needs_rest;                 /* those are a stub, and the range takes the whole record */
     uint8_t bytes[];                 /* key and value */
 };
 
 bool quo_merge_begin(struct quo_merge *merge, struct quo_range *range)
 {
-    *merge = (struct quo_merge){.range = range};
+    *merge = (struct quo_merge){
+        .range = range, .passed_max = range->filter != NULL ? range->filter->passed_max : 0};
     merge->heap = malloc((range->count_max + (size_t)1) * sizeof(struct quo_merge_entry *));
     if (merge->heap == NULL)
         range->load.status = QUO_NO_MEMORY;
@@ -112,7 +114,8 @@ static struct quo_merge_entry *pop_greatest_entry(struct quo_merge *merge)
 
 static size_t entry_size(const struct quo_merge_entry *entry)
 {
-    return QUO_RANGE_ENTRY_HEADER + entry->key_len + entry->here;
+    return QUO_RANGE_ENTRY_HEADER + entry->key_len +
+           (entry->needs_rest ? entry->value_len : entry->here);
 }
 
 /* Taking */
@@ -150,18 +153,19 @@ static bool is_key_above_all_entries(const struct quo_merge *merge, struct quo_s
 }
 
 /* Returns false when out of memory. */
-static bool copy_to_heap(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
+static bool copy_to_heap(struct quo_merge *merge, struct quo_slice key, struct quo_stored value)
 {
-    const size_t here = QUO_MIN(value.len, (size_t)merge->range->value_max);
+    const size_t here = QUO_MIN(value.bytes.len, (size_t)merge->range->value_max);
     struct quo_merge_entry *entry = malloc(sizeof *entry + key.len + here);
     if (entry == NULL) {
         merge->range->load.status = QUO_NO_MEMORY;
         return false;
     }
-    *entry = (struct quo_merge_entry){key.len, value.len, here};
+    *entry = (struct quo_merge_entry){key.len, value.size, here,
+                                      quo_stored_needs_rest(value, merge->range->value_max)};
     memcpy(entry->bytes, key.data, key.len);
     if (here > 0)
-        memcpy(entry->bytes + key.len, value.data, here);
+        memcpy(entry->bytes + key.len, value.bytes.data, here);
     merge->bytes += entry_size(entry);
     merge->taken++;
     push_onto_heap(merge, entry);
@@ -186,19 +190,32 @@ bool quo_merge_refuse_key_if_full(struct quo_merge *merge, struct quo_slice key)
     return true;
 }
 
+bool quo_merge_try_pass_entry(struct quo_merge *merge, struct quo_slice key,
+                              struct quo_slice beginning)
+{
+    const struct quo_range_filter *filter = merge->range->filter;
+    const size_t passed = merge->passed + key.len + beginning.len;
+
+    if (filter == NULL || passed >= merge->passed_max || filter->is_wanted(filter, beginning))
+        return false;
+    merge->passed = passed;
+    return true;
+}
+
 bool quo_merge_offer_entry(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
 {
     const struct quo_range_filter *filter = merge->range->filter;
 
     if (quo_merge_refuse_key_if_full(merge, key))
         return false;
-    const bool is_wanted = filter == NULL || filter->is_wanted(filter, value);
+    const struct quo_stored stored = quo_stored_parse(value);
+    const bool is_wanted = filter == NULL || filter->is_wanted(filter, stored.bytes);
     if (!is_wanted) {
         merge->passed += key.len + value.len;
-        if (merge->passed < filter->passed_max)
+        if (merge->passed < merge->passed_max)
             return true;
     }
-    if (!copy_to_heap(merge, key, value))
+    if (!copy_to_heap(merge, key, stored))
         return false;
     if (!is_wanted)
         truncate_result_at(merge, key);
@@ -242,7 +259,7 @@ bool quo_merge_set_cutoff_if_full(struct quo_merge *merge)
 void quo_merge_end_run_with_placeholder(struct quo_merge *merge, struct quo_slice key)
 {
     if (quo_merge_refuse_key_if_full(merge, key) ||
-        !copy_to_heap(merge, key, merge->range->filter->stand_in))
+        !copy_to_heap(merge, key, quo_stored_parse(merge->range->filter->stand_in)))
         return;
     truncate_result_at(merge, key);
     trim_heap_to_limits(merge);
@@ -260,9 +277,10 @@ void quo_merge_end(struct quo_merge *merge)
     }
     for (uint32_t i = 0; i < count; i++) {
         struct quo_merge_entry *entry = merge->heap[i];
-        fits = fits && quo_range_add_cut(merge->range, quo_slice(entry->bytes, entry->key_len),
-                                         quo_slice(entry->bytes + entry->key_len, entry->here),
-                                         entry->value_len);
+        const struct quo_stored value = {quo_slice(entry->bytes + entry->key_len, entry->here),
+                                         entry->value_len};
+        fits = fits && quo_range_add_stored(merge->range, quo_slice(entry->bytes, entry->key_len),
+                                            value, merge->read_rest, merge->context);
         free(entry);
     }
     merge->range->more = merge->range->more || merge->more;

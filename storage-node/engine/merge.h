@@ -6,6 +6,7 @@
 
 #include "quorate/limits.h"
 #include "quorate/store.h"
+#include "storage-node/engine/stub.h"
 
 struct quo_merge_entry;
 
@@ -16,8 +17,11 @@ struct quo_merge {
     size_t bytes;   /* the size of those entries in the range */
     uint32_t taken; /* entries taken from the current run */
     size_t passed;  /* bytes of unwanted entries in the current run */
-    bool more;      /* some entries were left out */
-    bool is_cut;    /* keys above the greatest in the heap are unknown */
+    size_t passed_max;
+    bool more;                   /* some entries were left out */
+    bool is_cut;                 /* keys above the greatest in the heap are unknown */
+    quo_read_rest_fn *read_rest; /* set by an engine that offers stubs */
+    void *context;
 };
 
 /* Returns false when out of memory, with the range's status set. */
@@ -41,6 +45,10 @@ bool quo_merge_is_key_in_run(const struct quo_merge *merge, struct quo_slice hea
 size_t quo_merge_key_after_skip_range(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
 /* Returns whether the range has no room for this key or any greater one, and if so sets `more`. */
 bool quo_merge_refuse_key_if_full(struct quo_merge *merge, struct quo_slice key);
+/* Passes over an entry if the record's beginning shows that the filter does not want it. Returns
+ * false if it has to be offered. */
+bool quo_merge_try_pass_entry(struct quo_merge *merge, struct quo_slice key,
+                              struct quo_slice beginning);
 /* Offers an entry of the run. Returns false if the rest of the run is not needed. */
 bool quo_merge_offer_entry(struct quo_merge *merge, struct quo_slice key, struct quo_slice value);
 /* Returns the key, without its head, at which the range was cut; empty if it was not. */

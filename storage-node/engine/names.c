@@ -53,6 +53,7 @@ static bool parse_collection_key_at_cursor(const struct name_reader *r, struct n
         memcmp(ret->key.data, head.data, head.len) != 0)
         return false;
     ret->key = quo_slice(ret->key.data + head.len, ret->key.len - head.len);
+    ret->value = quo_stored_parse(ret->value).bytes;
     ret->name = quo_collection_name(ret->key);
     const size_t at = QUO_MIN(2 + ret->name.len, ret->key.len);
     ret->tail = quo_slice(ret->key.data + at, ret->key.len - at);

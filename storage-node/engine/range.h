@@ -3,6 +3,7 @@
 #define QUORATE_NODE_ENGINE_RANGE_H
 
 #include "quorate/store.h"
+#include "storage-node/engine/stub.h"
 
 /* Empties it before a read. */
 void quo_range_begin(struct quo_range *range);
@@ -12,6 +13,9 @@ bool quo_range_add(struct quo_range *range, struct quo_slice key, struct quo_sli
 /* Likewise, of a value of `value_len` bytes of which only the first are there. */
 bool quo_range_add_cut(struct quo_range *range, struct quo_slice key, struct quo_slice value,
                        size_t value_len);
+/* Likewise, of what may be a stub. Its record is read only if the range wants it and has room. */
+bool quo_range_add_stored(struct quo_range *range, struct quo_slice key, struct quo_stored stored,
+                          quo_read_rest_fn *read_rest, void *context);
 void quo_range_free(struct quo_range *range);
 
 #endif

@@ -136,6 +136,16 @@ static void note_hashes(const struct quo_server *server, const struct quo_data_r
         unsynced->before = QUO_SHARE_NONE;
 }
 
+static struct quo_replaced describe_replaced(const struct quo_held *held, struct quo_share share)
+{
+    return (struct quo_replaced){
+        .size = held->view->record_size,
+        .is_permanent = share.hash != 0 && share.gone_ms == UINT64_MAX,
+        .has_intent = held->older != NULL ? held->older->has_intent
+                                          : has_flag(held->found->record.bytes, QUO_RECORD_INTENT),
+    };
+}
+
 struct quo_unsynced *quo_apply_append(struct quo_server *server,
                                       const struct quo_data_request *request,
                                       const struct quo_replica_verdict *verdict,
@@ -174,6 +184,9 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
     }
     note_hashes(server, request, held, unsynced);
     group->unsynced = unsynced;
+    if (unsynced->brings_record)
+        quo_store_note_replaced(server->store, group->commit.batch,
+                                describe_replaced(held, unsynced->before));
     put(group, request, verdict);
     if (quo_collection_of(request->ns_id) == QUO_COLLECTION_COUNTER && verdict->write &&
         quo_deferred_add_is_pending(request->ns_id, quo_user_key(request->key), request->record))

@@ -272,6 +272,7 @@ static void start_range_read(struct quo_key_list *list, const struct quo_msg_lis
         .heads = list->heads,
         .head_count = heads,
         .head_len = QUO_STORAGE_KEY_PREFIX,
+        .may_use_index = true,
         .count_max = message->count_max,
         .bytes_max = message->value_max > 0 ? QUO_SCAN_BYTES_MAX : QUO_SCAN_READ_MAX,
         /* Where the value begins depends on the length of the ring. */

@@ -13,6 +13,12 @@
 
 #define PATIENCE_S 60
 
+/* For polling what the engine's background threads do, of which they send no word. */
+static inline void pause_ms(long ms)
+{
+    nanosleep(&(struct timespec){.tv_nsec = ms * 1000000}, NULL);
+}
+
 /* A mailbox whose messages the test's own thread takes out. */
 struct pump {
     struct quo_mailbox mailbox;

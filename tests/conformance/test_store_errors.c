@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 
 #include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
+#include "storage-node/engine/unindexed.h"
 
 #define FULL_LOG "IO error: While appending to file: /s/7.log: " QUO_NO_SPACE
 #define FULL_TABLE "IO error: While appending to file: /s/7.sst: " QUO_NO_SPACE
@@ -14,7 +15,7 @@ static struct pump loop;
 static struct quo_store *engine;
 static struct quo_batch *writes;
 static const char *write_error, *open_error, *level0_tables;
-static atomic_bool is_paused;
+static _Atomic int paused_families, failed_writes;
 
 /* These four take the place of RocksDB's own. */
 void rocksdb_write(rocksdb_t *db, const rocksdb_writeoptions_t *options,
@@ -24,6 +25,7 @@ void rocksdb_write(rocksdb_t *db, const rocksdb_writeoptions_t *options,
         *errptr = strdup(write_error);
     else
         REAL(rocksdb_write)(db, options, batch, errptr);
+    failed_writes += *errptr != NULL;
 }
 
 rocksdb_t *rocksdb_open_column_families(const rocksdb_options_t *options, const char *name, int num,
@@ -54,10 +56,12 @@ void rocksdb_set_options_cf(rocksdb_t *db, rocksdb_column_family_handle_t *handl
                             const char *const keys[], const char *const values[], char **errptr)
 {
     static struct quo_task task = {.run = wake_test};
+    static size_t calls;
 
     REAL(rocksdb_set_options_cf)(db, handle, count, keys, values, errptr);
-    is_paused = *errptr == NULL && strcmp(values[0], "true") == 0;
-    pump_post(&loop.mailbox, &task);
+    paused_families += *errptr == NULL && strcmp(values[0], "true") == 0 ? 1 : -1;
+    if (++calls % QUO_COUNT(quo_database_record_families) == 0)
+        pump_post(&loop.mailbox, &task);
 }
 
 static int setup(void **state)
@@ -67,6 +71,7 @@ static int setup(void **state)
     database_setup();
     write_table(QUO_FAMILY_DATA, 0, 8);
     quo_database_close(&database);
+    quo_unindexed_write_file(directory, (struct quo_unindexed){0, 0});
     pump_init(&loop);
     wanted.mailbox = &loop.mailbox;
     wanted.reader_threads = 1;
@@ -207,6 +212,25 @@ TEST(a_store_that_could_not_be_reopened_fails_reads_and_acknowledges_no_dropped_
     assert_string_equal(quo_store_rocksdb_last_error(engine), open_error);
 }
 
+TEST(a_log_that_the_reindexer_has_broken_is_reopened_before_the_next_write)
+{
+    engine->ops->batch_free(engine, writes);
+    engine->ops->close(engine);
+    assert_true(quo_unindexed_remove_file(directory));
+    write_error = FULL_LOG;
+    failed_writes = 0;
+    assert_int_equal(quo_store_rocksdb_open(&wanted, &engine, why, sizeof why), QUO_OK);
+    writes = engine->ops->batch_new(engine);
+    for (int ms = 0; failed_writes == 0; pause_ms(1))
+        assert_true(++ms < PATIENCE_S * 1000);
+    write_error = NULL;
+    assert_int_equal(put_bytes(1).status, QUO_DISK_FULL);
+    assert_int_equal(put_bytes(1).status, QUO_OK);
+    assert_int_equal(get_figures().reopened, 1);
+    for (int ms = 0; get_figures().unindexed_partitions > 0; pause_ms(1))
+        assert_true(++ms < PATIENCE_S * 1000);
+}
+
 TEST(a_backlog_is_noticed_within_a_megabyte_and_its_end_at_once)
 {
     level0_tables = "14";
@@ -233,7 +257,7 @@ TEST(room_is_kept_for_a_compaction_and_compactions_pause_without_it)
         assert_true(engine->ops->space(engine, &space));
         assert_int_equal(space.room + space.spare, 0);
         pump_one(&loop);
-        assert_int_equal(is_paused, disk_free < all.table_bytes);
+        assert_int_equal(paused_families, disk_free < all.table_bytes ? 3 : 0);
     }
     assert_int_equal(put_bytes(1).status, QUO_DISK_FULL);
     assert_non_null(strstr(quo_store_rocksdb_last_error(engine), "kept in reserve"));

@@ -108,6 +108,7 @@ static struct quo_slice value_of(uint32_t number, uint8_t out[VALUE_MAX])
         random = random * 1664525 + 1013904223;
         out[i] = (uint8_t)(random >> (24 + w.unused_bits));
     }
+    out[0] = 0; /* What begins like a record would get an entry in the key index. */
     return quo_slice(out, w.value_len);
 }
 
@@ -488,7 +489,7 @@ static bool read_page(uint8_t *lo, size_t *lo_len, uint64_t *numbers, size_t *co
         .filter = &listing.filter,
         .count_max = 20,
         .bytes_max = UINT32_MAX,
-        .value_max = UINT32_MAX,
+        .value_max = VALUE_MAX, /* More would take a snapshot, whose end has the marks compacted. */
     };
     w.store->ops->range(w.store, range);
     while (!listing.is_done)

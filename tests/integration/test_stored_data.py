@@ -212,6 +212,8 @@ class Basics(unittest.TestCase):
             client = cluster.client()
             # All three are asked, and each may be away for a moment.
             wait_until(lambda: lists_in_order(client), 60, "all nodes list in order")
+            wait_until(lambda: not any(metric(node, "unindexed_partitions")
+                                       for node in cluster.nodes), 60, "the keys are indexed")
             found = wait_until(lambda: self.read_all(client), 60, "all nodes answer")
             self.assertEqual(set(found), set(self.answers))
             for path, stored in self.answers.items():

@@ -9,6 +9,7 @@
 
 struct quo_batch {
     struct sim_writes writes;
+    struct quo_replaced replaced; /* by the next write */
 };
 
 struct quo_store_snapshot {
@@ -102,10 +103,24 @@ static struct sim_cell *make(struct sim_disk *disk, const struct sim_write *writ
     return cell;
 }
 
+/* If the server were wrong about this, RocksDB would keep garbage, or leave keys out of its index.
+ */
+static void check_replaced(const struct sim_cell *cell, struct quo_replaced said)
+{
+    const struct quo_slice old =
+        cell->visible != NULL ? blob_slice(cell->visible) : quo_slice("", 0);
+    QUO_INVARIANT(said.size == old.len || (old.len == 0 && !said.is_permanent));
+    QUO_INVARIANT(!said.is_permanent ||
+                  (old.data[1] & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) == 0);
+}
+
 static void apply_visible(struct sim_disk *disk, const struct sim_writes *writes)
 {
     for (uint32_t i = 0; i < writes->count; i++) {
         struct sim_cell *cell = make(disk, &writes->list[i]);
+        if (cell->family == QUO_FAMILY_DATA && disk->hole_count == 0 &&
+            quo_mutant_planted == QUO_MUTANT_NONE)
+            check_replaced(cell, writes->list[i].replaced);
         blob_drop(cell->visible);
         cell->visible = blob_ref(writes->list[i].value);
     }
@@ -462,18 +477,33 @@ static void batch_clear(struct quo_store *s, struct quo_batch *batch)
     writes_clear(&batch->writes);
 }
 
+static void batch_note_replaced(struct quo_store *s, struct quo_batch *batch,
+                                struct quo_replaced replaced)
+{
+    (void)s;
+    batch->replaced = replaced;
+}
+
+static void batch_add(struct quo_batch *batch, enum quo_family family, struct quo_slice key,
+                      struct sim_blob *value)
+{
+    writes_add(&batch->writes, family, key, value);
+    batch->writes.list[batch->writes.count - 1].replaced = batch->replaced;
+    batch->replaced = (struct quo_replaced){0};
+}
+
 static void batch_put(struct quo_store *s, struct quo_batch *batch, enum quo_family family,
                       struct quo_slice key, struct quo_slice value)
 {
     QUO_REQUIRE(disk_of(s)->commit == NULL || disk_of(s)->commit->batch != batch);
-    writes_add(&batch->writes, family, key, blob_new(value));
+    batch_add(batch, family, key, blob_new(value));
 }
 
 static void batch_delete(struct quo_store *s, struct quo_batch *batch, enum quo_family family,
                          struct quo_slice key)
 {
     QUO_REQUIRE(disk_of(s)->commit == NULL || disk_of(s)->commit->batch != batch);
-    writes_add(&batch->writes, family, key, NULL);
+    batch_add(batch, family, key, NULL);
 }
 
 static void store_commit(struct quo_store *s, struct quo_commit *commit)
@@ -666,6 +696,7 @@ static const struct quo_store_ops store_ops = {
     .batch_new = batch_new,
     .batch_free = batch_free,
     .batch_clear = batch_clear,
+    .batch_note_replaced = batch_note_replaced,
     .batch_put = batch_put,
     .batch_delete = batch_delete,
     .commit = store_commit,
@@ -803,7 +834,9 @@ void sim_disk_copy(struct sim_disk *disk)
         const struct sim_cell *cell = &disk->cells[i];
         if (cell->durable != NULL)
             disk->copy->cells[disk->copy->count++] =
-                (struct sim_write){cell->family, blob_ref(cell->key), blob_ref(cell->durable)};
+                (struct sim_write){.family = cell->family,
+                                   .key = blob_ref(cell->key),
+                                   .value = blob_ref(cell->durable)};
     }
 }
 

@@ -170,7 +170,8 @@ struct sim_blob {
 struct sim_write {
     enum quo_family family;
     struct sim_blob *key;
-    struct sim_blob *value; /* NULL: delete */
+    struct sim_blob *value;       /* NULL: delete */
+    struct quo_replaced replaced; /* what the server has said of the record before it */
 };
 
 struct sim_writes {

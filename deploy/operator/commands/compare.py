@@ -12,6 +12,7 @@ def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "compare", help="check that replicas hold the same bytes",
         description="Compares all data on the replicas of every partition, or of the named ones. "
+                    "Also checks their key indexes. "
                     "Prints the differences and a summary. Exit status: 0 if all are equal, 1 if "
                     "some differ, 2 if it cannot tell, because a node or the proxy did not "
                     "answer, or keys were being written.")
@@ -33,7 +34,9 @@ def show(answer: Dict[str, Any]) -> None:
         for node in group["nodes"] if not group["equal"] else []:
             print("   ", printable(node["node"]), "did not answer" if not node["answered"] else
                   f"{node['records']} records, {node['bytes']} bytes, {node['digest']}"
-                  + ("" if node["steady"] else ", being written"), flush=True)
+                  + ("" if node["steady"] else ", being written")
+                  + (", key index wrong, now being rebuilt" if node.get("index_wrong") else ""),
+                  flush=True)
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
@@ -43,8 +46,9 @@ def run(client: Client, args: argparse.Namespace) -> int:
     counts = {True: 0, False: 0, None: 0}
     records = 0
     try:
-        for partition in args.partitions or range(look(client, 0)["partitions"]):
-            answer = look(client, partition)
+        first = look(client, args.partitions[0] if args.partitions else 0)
+        for at, partition in enumerate(args.partitions or range(first["partitions"])):
+            answer = look(client, partition) if at else first
             counts[answer["equal"]] += 1
             records += sum(max(node.get("records", 0) for node in group["nodes"])
                            for group in answer["groups"])

@@ -283,7 +283,8 @@ static void on_replica_digests(void *context, const struct quo_survey_answer *an
 
     for (uint32_t i = 0; i < count; i++)
         group->digests[i] = quo_equality_read(answers[i].node, answers[i].body);
-    if (++work->looks == LOOKS_MAX || quo_equality_of_group(group) == QUO_EQUAL_YES) {
+    if (++work->looks == LOOKS_MAX || quo_equality_of_group(group) == QUO_EQUAL_YES ||
+        quo_equality_has_wrong_index(group)) {
         work->group++;
         work->looks = 0;
     }

@@ -91,6 +91,8 @@ struct quo_replica_digest quo_equality_read(uint32_t node, struct quo_slice body
 enum quo_equal quo_equality_of_group(const struct quo_equality_group *group);
 /* Returns the combined result of all groups. */
 enum quo_equal quo_equality_of(const struct quo_equality *equality);
+/* Returns whether a node has found its key index wrong. Asking again would hide that. */
+bool quo_equality_has_wrong_index(const struct quo_equality_group *group);
 
 /* Writes the JSON document. `text` fails when out of memory. */
 void quo_equality_render(const struct quo_equality *equality, const struct quo_map *map,

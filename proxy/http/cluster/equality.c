@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "api/rpc/digest.h"
 #include "proxy/http/cluster/cluster.h"
 #include "proxy/http/common/write_json.h"
 
@@ -41,11 +42,21 @@ static bool is_same(const struct quo_msg_digested *a, const struct quo_msg_diges
            a->low == b->low;
 }
 
+bool quo_equality_has_wrong_index(const struct quo_equality_group *group)
+{
+    for (uint8_t i = 0; i < group->replicas; i++)
+        if (group->digests[i].says.steady == QUO_DIGESTED_INDEX_WRONG)
+            return true;
+    return false;
+}
+
 enum quo_equal quo_equality_of_group(const struct quo_equality_group *group)
 {
     const struct quo_replica_digest *first = &group->digests[0];
     bool is_equal = true, is_steady = true, is_alike = true;
 
+    if (quo_equality_has_wrong_index(group))
+        return QUO_EQUAL_NO;
     for (uint8_t i = 0; i < group->replicas; i++) {
         const struct quo_replica_digest *digest = &group->digests[i];
         if (!digest->is_known)
@@ -91,6 +102,8 @@ static void put_digest(struct quo_json_writer *w, const struct quo_map *map,
     quo_json_bool(w, "answered", digest->is_known);
     if (digest->is_known) {
         quo_json_bool(w, "steady", digest->says.steady != 0);
+        if (digest->says.steady == QUO_DIGESTED_INDEX_WRONG)
+            quo_json_bool(w, "index_wrong", true);
         quo_json_number(w, "records", digest->says.records);
         quo_json_number(w, "bytes", digest->says.bytes);
         quo_json_printf(w, "digest", "%016" PRIx64 "%016" PRIx64, digest->says.high,

@@ -70,6 +70,7 @@ static void write_node_remarks_json(struct quo_json_writer *w, const struct quo_
     const char *unreached = quo_overview_unreached_peer_name(overview, index);
     const uint64_t damaged = node->gauges[QUO_GAUGE_DAMAGED];
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
+    const uint64_t unindexed = node->gauges[QUO_GAUGE_UNINDEXED];
     const long long ahead_ms = node->knows_clock ? llabs(node->ahead_ms) : 0;
 
     quo_json_open_list(w, "remarks");
@@ -88,6 +89,9 @@ static void write_node_remarks_json(struct quo_json_writer *w, const struct quo_
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
         quo_json_printf(w, NULL, "catching up in %" PRIu64 " partition%s", not_voting,
                         quo_plural_ending(not_voting));
+    if (unindexed != 0 && unindexed != QUO_GAUGE_UNKNOWN)
+        quo_json_printf(w, NULL, "%" PRIu64 " partition%s left to index", unindexed,
+                        quo_plural_ending(unindexed));
     if (ahead_ms >= AHEAD_TOLD_MS)
         quo_json_printf(w, NULL, "clock %lld.%lld s %s", ahead_ms / 1000, ahead_ms % 1000 / 100,
                         node->ahead_ms > 0 ? "ahead" : "behind");

@@ -5,6 +5,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "api/rpc/digest.h"
 #include "storage-node/background/internal.h"
 #include "storage-node/gc/floors.h"
 
@@ -20,6 +21,7 @@ struct quo_digesting {
     struct quo_floors floors[QUO_FLOOR_SETS];
     uint64_t root; /* of the hash trees when it began: they change with everything */
     uint64_t records, bytes;
+    bool is_index_wrong;
     XXH3_state_t hash;
     struct quo_range range;
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1], hi[QUO_STORAGE_KEY_MAX + 1];
@@ -61,7 +63,9 @@ static void finish(struct quo_digesting *digesting)
     sealed.node += sealed.hlc - digesting->floors[QUO_FLOORS_CAS].sealed.hlc;
     const struct quo_msg_digested answer = {
         .status = QUO_OK,
-        .steady = quo_trees_root_hash(server, digesting->partition, 1) == digesting->root,
+        .steady = digesting->is_index_wrong
+                      ? QUO_DIGESTED_INDEX_WRONG
+                      : quo_trees_root_hash(server, digesting->partition, 1) == digesting->root,
         .sealed = sealed,
         .records = digesting->records,
         .bytes = digesting->bytes,
@@ -116,6 +120,11 @@ static void on_page(struct quo_load *load)
     }
     while (quo_range_next(range, &at, &entry))
         add(digesting, &entry);
+    if (range->is_index_wrong) {
+        digesting->is_index_wrong = true;
+        quo_live_index_free(server->live_index); /* It has learned from listings. */
+        server->live_index = NULL;
+    }
     if (!range->more) {
         finish(digesting);
         return;
@@ -134,6 +143,7 @@ static void read_on(struct quo_digesting *digesting, size_t lo_len)
         .load = {.family = QUO_FAMILY_DATA, .done = on_page, .context = digesting},
         .lo = quo_slice(digesting->lo, lo_len),
         .hi = quo_slice(digesting->hi, quo_partition_end_key(digesting->partition, digesting->hi)),
+        .checks_index = true,
         .count_max = PAGE_ENTRIES,
         .bytes_max = PAGE_BYTES,
         .value_max = QUO_RECORD_MAX,

@@ -62,15 +62,19 @@ static bool should_still_empty(const struct quo_server *server, uint32_t partiti
 }
 
 /* Returns false if the deletion cannot be written now. */
-static bool delete_key(struct quo_server *server, enum quo_family family, struct quo_slice key)
+static bool delete_key(struct quo_server *server, enum quo_family family,
+                       const struct quo_range_entry *entry)
 {
-    const size_t need = key.len + sizeof(struct quo_slice);
+    const size_t need = entry->key.len + sizeof(struct quo_slice);
     struct quo_group *group = NULL;
     if (quo_request_may_write(server, need) == QUO_OK)
         group = quo_group_gather(server, need);
     if (group == NULL)
         return false;
-    quo_group_delete(group, family, key);
+    if (family == QUO_FAMILY_DATA)
+        quo_store_note_replaced(server->store, group->commit.batch,
+                                (struct quo_replaced){.size = entry->value_len});
+    quo_group_delete(group, family, entry->key);
     quo_group_account(group, need);
     return true;
 }
@@ -90,7 +94,7 @@ static void delete_keys_of_page(struct quo_server *server)
         }
         if (keeps_partition(server, emptying->partition))
             QUO_PROBE(STRAY_DELETED);
-        if (!delete_key(server, families[emptying->family], entry.key)) {
+        if (!delete_key(server, families[emptying->family], &entry)) {
             emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
             return;
         }

@@ -361,6 +361,12 @@ static void note(struct cached_store *s, struct quo_batch *batch, enum quo_famil
         (struct change){name.hash, quo_cache_make(s->cache, &name, value)};
 }
 
+static void cached_batch_note_replaced(struct quo_store *store, struct quo_batch *batch,
+                                       struct quo_replaced replaced)
+{
+    quo_store_note_replaced(self(store)->below, batch->below, replaced);
+}
+
 static void cached_batch_put(struct quo_store *store, struct quo_batch *batch,
                              enum quo_family family, struct quo_slice key, struct quo_slice value)
 {
@@ -457,6 +463,7 @@ static const struct quo_store_ops cached_ops = {
     .batch_new = cached_batch_new,
     .batch_free = cached_batch_free,
     .batch_clear = cached_batch_clear,
+    .batch_note_replaced = cached_batch_note_replaced,
     .batch_put = cached_batch_put,
     .batch_delete = cached_batch_delete,
     .commit = cached_commit,

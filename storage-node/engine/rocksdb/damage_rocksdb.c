@@ -288,6 +288,14 @@ static bool has_only_displaced_writes(const struct quo_hole *hole)
            starts_with(hole->hi, QUO_DISPLACED_PREFIX);
 }
 
+static const char *const consequences[QUO_DATABASE_FAMILIES] = {
+    [QUO_FAMILY_META] = "the node rebuilds it from its records, and nothing is lost",
+    [QUO_FAMILY_CHANGES] = "it is a part of the list of changes, and followers who have not passed "
+                           "it must start again",
+    [QUO_FAMILY_ORDER] = "the node rebuilds it from its records, and nothing is lost",
+    [QUO_FAMILY_LARGE] = "any large records in it are taken from the other replicas",
+};
+
 static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *hole,
                             const struct quo_table_block *block)
 {
@@ -302,16 +310,13 @@ static bool record_new_hole(struct quo_damage *damage, const struct quo_hole *ho
         return report_unrepairable(damage, block->file, "what is missing cannot be written down");
     }
     atomic_fetch_add(&damage->blocks, 1);
-    if (hole->family == QUO_FAMILY_CHANGES || hole->family == QUO_FAMILY_META) {
+    if (consequences[hole->family] != NULL) {
         log_event(damage, "storage.damaged",
                   "a block of the table %s/%s at byte %" PRIu64 " cannot be read: %s", damage->path,
                   block->file, block->offset,
                   has_only_displaced_writes(hole)
                       ? "it is dropped, and eventual writes that only this node had may be lost"
-                  : hole->family == QUO_FAMILY_META
-                      ? "the node rebuilds it from its records, and nothing is lost"
-                      : "it is a part of the list of changes, and followers who have not passed it "
-                        "must start again");
+                      : consequences[hole->family]);
         return true;
     }
     log_event(damage, "storage.damaged",
@@ -442,12 +447,12 @@ bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_datab
     char *found = NULL;
     size_t first_len, last_len, len = 0;
     int table = quo_damage_parse_error(message, &block) ? find_table(files, block.file) : -1;
-    int family = QUO_FAMILY_COUNT;
+    int family = QUO_DATABASE_FAMILIES;
     bool news = false;
 
     if (table >= 0)
         family = quo_database_family_by_name(rocksdb_livefiles_column_family_name(files, table));
-    if (family < QUO_FAMILY_COUNT) {
+    if (family < QUO_DATABASE_FAMILIES) {
         const char *first = rocksdb_livefiles_smallestkey(files, table, &first_len);
         const char *last = rocksdb_livefiles_largestkey(files, table, &last_len);
         if (first_len < QUO_DATABASE_KEY_MAX)
@@ -462,16 +467,86 @@ bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_datab
     return news;
 }
 
-/* Repair */
+/* Lost large records */
 
-/* Hints are best effort, and readers of the list of changes notice its gaps. So holes in these
- * families are neither healed nor announced. */
-static bool needs_no_healing(const struct quo_hole *hole)
+static bool is_lost_record(const struct quo_hole_entry *entry)
 {
-    return hole->family == QUO_FAMILY_HINTS || hole->family == QUO_FAMILY_CHANGES;
+    return entry->block.size == 0;
 }
 
-static void drop_hint_and_change_list_holes(struct quo_hole_list *holes)
+/* A stub fails its reads for as long as it is there, so it is safe to record it later. Half of the
+ * list is therefore left to damaged blocks. */
+bool quo_damage_record_lost_record(struct quo_damage *damage, struct quo_slice key)
+{
+    uint8_t next[QUO_DATABASE_KEY_MAX + 1] = {0};
+    const struct quo_hole hole = {QUO_FAMILY_DATA, key, quo_slice(next, key.len + 1)};
+
+    QUO_REQUIRE(key.len <= QUO_DATABASE_KEY_MAX);
+    quo_slice_copy(next, key);
+    pthread_mutex_lock(&damage->mutex);
+    struct quo_hole_entry *at = damage->holes.first;
+    while (at != NULL && (at->emptied || !is_lost_record(at) || !quo_slice_equal(at->hole.lo, key)))
+        at = at->next;
+    if (at == NULL && damage->holes.count < QUO_HOLES_MAX / 2) {
+        at = quo_holes_add(&damage->holes, &hole, &(struct quo_table_block){.file = "-"});
+        if (at != NULL && quo_holes_write_file(&damage->holes, damage->directory) != QUO_OK) {
+            quo_holes_remove(&damage->holes, at->id);
+            at = NULL;
+        }
+    }
+    pthread_mutex_unlock(&damage->mutex);
+    return at != NULL;
+}
+
+/* Other threads add holes only at the front, so the rest of the list is stable without the mutex.
+ */
+void quo_damage_remove_lost_records(struct quo_damage *damage,
+                                    bool (*delete_stub)(void *context, struct quo_slice key),
+                                    void *context)
+{
+    pthread_mutex_lock(&damage->mutex);
+    for (struct quo_hole_entry *at = damage->holes.first; at != NULL; at = at->next) {
+        if (!is_lost_record(at) || !at->told || at->emptied)
+            continue;
+        pthread_mutex_unlock(&damage->mutex);
+        const bool is_deleted = delete_stub(context, at->hole.lo);
+        pthread_mutex_lock(&damage->mutex);
+        at->emptied = is_deleted;
+    }
+    pthread_mutex_unlock(&damage->mutex);
+}
+
+/* Repair */
+
+struct quo_unindexed quo_damage_find_partitions_to_reindex(struct quo_damage *damage)
+{
+    struct quo_unindexed all = {0, 0};
+
+    pthread_mutex_lock(&damage->mutex);
+    for (const struct quo_hole_entry *at = damage->holes.first; at != NULL; at = at->next) {
+        const struct quo_unindexed covered = {quo_database_partition_of_key(at->hole.lo),
+                                              quo_database_partition_of_key(at->hole.hi) + 1};
+        if (at->emptied || is_lost_record(at))
+            continue;
+        if (at->hole.family == QUO_FAMILY_ORDER)
+            all = QUO_UNINDEXED_ALL;
+        else if (at->hole.family == QUO_FAMILY_DATA || at->hole.family == QUO_FAMILY_LARGE)
+            all = quo_unindexed_join(all, covered);
+    }
+    pthread_mutex_unlock(&damage->mutex);
+    return all;
+}
+
+/* Hints are best effort, and readers of the list of changes notice its gaps. The reindexer rebuilds
+ * ORDER, and finds out exactly which records LARGE has lost. So holes in these families are neither
+ * healed nor announced. */
+static bool needs_no_healing(const struct quo_hole *hole)
+{
+    return hole->family == QUO_FAMILY_HINTS || hole->family == QUO_FAMILY_CHANGES ||
+           hole->family == QUO_FAMILY_ORDER || hole->family == QUO_FAMILY_LARGE;
+}
+
+static void drop_holes_that_need_no_healing(struct quo_hole_list *holes)
 {
     struct quo_hole_entry *next;
 
@@ -489,7 +564,7 @@ void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all)
 
     pthread_mutex_lock(&damage->mutex);
     for (struct quo_hole_entry *at = damage->holes.first; at != NULL; at = at->next) {
-        if (at->emptied || !(at->told || all))
+        if (at->emptied || is_lost_record(at) || !(at->told || all))
             continue;
         /* The highest key that the block covered. */
         struct quo_slice key = quo_slice(at->hole.hi.data, at->hole.hi.len - 1);
@@ -501,7 +576,7 @@ void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all)
         else
             report_unrepairable(damage, at->block.file, why);
     }
-    drop_hint_and_change_list_holes(&damage->holes);
+    drop_holes_that_need_no_healing(&damage->holes);
     if (changed)
         quo_holes_write_file(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);

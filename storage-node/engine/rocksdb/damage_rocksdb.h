@@ -1,7 +1,7 @@
 /* Handles damaged table blocks: finds which keys each one covered, records that durably, and
  * removes the block from its table so that scans and compactions can get past it.
  *
- * Threads: quo_damage_record_read_error and quo_damage_locate_by_scan run in any thread that may
+ * Threads: the `record` functions and quo_damage_locate_by_scan run in any thread that may
  * read the database, and the others in the loop thread.
  */
 #ifndef QUORATE_NODE_DAMAGE_ROCKSDB_H
@@ -12,6 +12,7 @@
 
 #include "storage-node/engine/holes.h"
 #include "storage-node/engine/rocksdb/database_rocksdb.h"
+#include "storage-node/engine/unindexed.h"
 
 #define QUO_DAMAGE_TEXT_MAX 1024
 
@@ -50,12 +51,24 @@ bool quo_damage_record_read_error(struct quo_damage *damage, const struct quo_da
 bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_database *database,
                                const char *message);
 
+/* Records that the stub of this key has no large record. Returns false if that is not possible now.
+ */
+bool quo_damage_record_lost_record(struct quo_damage *damage, struct quo_slice key);
+/* Calls `delete_stub` for each such key that the watcher has been told of, unless an earlier call
+ * for it has returned true. */
+void quo_damage_remove_lost_records(struct quo_damage *damage,
+                                    bool (*delete_stub)(void *context, struct quo_slice key),
+                                    void *context);
+
 /* Handles a failure to open the database. Returns whether the cause was a damaged index or filter
  * that has now been corrected. */
 bool quo_damage_repair_index_or_filter(struct quo_damage *damage, const char *message);
 
 /* Tells the watcher of all holes that it has not been told of. */
 void quo_damage_notify_hole_watcher(struct quo_damage *damage, struct quo_hole_watcher *watcher);
+/* Returns the partitions in which DATA, LARGE and ORDER may disagree once the damaged blocks are
+ * taken out. */
+struct quo_unindexed quo_damage_find_partitions_to_reindex(struct quo_damage *damage);
 /* Takes damaged blocks out of their tables: those whose holes were announced, or all. Requires that
  * the database is closed. */
 void quo_damage_remove_bad_blocks(struct quo_damage *damage, bool all);

@@ -18,14 +18,18 @@
 #define BACKLOG_BYTES_MAX (UINT64_C(1280) << 20) /* Then level 0 is full, and writes stall. */
 
 /* The list of changes is in the default family, which stores of all releases have. */
-const char *const quo_database_family_names[QUO_FAMILY_COUNT] = {
-    [QUO_FAMILY_DATA] = "data", [QUO_FAMILY_PROMISE] = "promise", [QUO_FAMILY_HINTS] = "hints",
-    [QUO_FAMILY_META] = "meta", [QUO_FAMILY_CHANGES] = "default",
+const char *const quo_database_family_names[QUO_DATABASE_FAMILIES] = {
+    [QUO_FAMILY_DATA] = "data",   [QUO_FAMILY_PROMISE] = "promise", [QUO_FAMILY_HINTS] = "hints",
+    [QUO_FAMILY_META] = "meta",   [QUO_FAMILY_CHANGES] = "default", [QUO_FAMILY_ORDER] = "order",
+    [QUO_FAMILY_LARGE] = "large",
 };
+const enum quo_family quo_database_record_families[3] = {QUO_FAMILY_DATA, QUO_FAMILY_LARGE,
+                                                         QUO_FAMILY_ORDER};
 /* Each family's memtable may fill the write buffer's size divided by this number. */
-static const unsigned family_share[QUO_FAMILY_COUNT] = {
-    [QUO_FAMILY_DATA] = 2, [QUO_FAMILY_PROMISE] = 8,  [QUO_FAMILY_HINTS] = 8,
-    [QUO_FAMILY_META] = 8, [QUO_FAMILY_CHANGES] = 16,
+static const unsigned family_share[QUO_DATABASE_FAMILIES] = {
+    [QUO_FAMILY_DATA] = 2,  [QUO_FAMILY_PROMISE] = 8,  [QUO_FAMILY_HINTS] = 8,
+    [QUO_FAMILY_META] = 8,  [QUO_FAMILY_CHANGES] = 16, [QUO_FAMILY_ORDER] = 8,
+    [QUO_FAMILY_LARGE] = 2,
 };
 
 /* Copies RocksDB's message to `why`, frees it, and returns the matching status. */
@@ -150,16 +154,22 @@ static void compress_last_level(rocksdb_options_t *options)
                                                        1);
 }
 
-/* Later releases of RocksDB stop all writes if a compaction finds fewer records in a table than it
- * once had, which happens after a block is removed (table_block.h). Releases without this check do
- * not know the option, and leave the options unchanged. */
-static void disable_record_count_check(rocksdb_options_t *options)
+/* A release of RocksDB that does not know the option leaves the options unchanged. */
+static void set_option_if_known(rocksdb_options_t *options, const char *setting)
 {
     char *message = NULL;
 
-    rocksdb_get_options_from_string(options, "compaction_verify_record_count=false", options,
-                                    &message);
+    rocksdb_get_options_from_string(options, setting, options, &message);
     rocksdb_free(message);
+}
+
+static void configure_change_list(rocksdb_options_t *options)
+{
+    /* Only tables below level 0 can be trimmed (trim_rocksdb.h). */
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, 1);
+    /* When a snapshot ends, as one does with each listing, later releases of RocksDB rewrite the
+     * tables that were merely moved to the last level. Here that is all of them. */
+    set_option_if_known(options, "bottommost_file_compaction_delay=1000000000");
 }
 
 enum quo_status quo_database_build_options(struct quo_database *database,
@@ -180,24 +190,26 @@ enum quo_status quo_database_build_options(struct quo_database *database,
         (void)consume_rocksdb_error(message, why, why_size);
         return QUO_IO_ERROR;
     }
-    disable_record_count_check(database->options);
+    /* Later releases of RocksDB stop all writes if a compaction finds fewer records in a table than
+     * it once had, which happens after a block is removed (table_block.h). */
+    set_option_if_known(database->options, "compaction_verify_record_count=false");
     set_db_options(database->options, wanted);
     database->cache_bytes = wanted->block_cache_bytes;
     database->cache = make_block_cache(database->cache_bytes);
     table = make_table_options(database->cache);
     rocksdb_options_set_block_based_table_factory(database->options, table);
     rocksdb_block_based_options_destroy(table);
-    for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
+    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
         database->family_options[i] = rocksdb_options_create_copy(database->options);
         rocksdb_options_set_write_buffer_size(database->family_options[i],
                                               wanted->write_buffer_bytes / family_share[i]);
     }
     filter_memtable(database->family_options[QUO_FAMILY_DATA]);
-    if (wanted->saves_space)
+    if (wanted->saves_space) {
         compress_last_level(database->family_options[QUO_FAMILY_DATA]);
-    /* Only tables below level 0 can be trimmed (trim_rocksdb.h). */
-    rocksdb_options_set_level0_file_num_compaction_trigger(
-        database->family_options[QUO_FAMILY_CHANGES], 1);
+        compress_last_level(database->family_options[QUO_FAMILY_LARGE]);
+    }
+    configure_change_list(database->family_options[QUO_FAMILY_CHANGES]);
     configure_promise_memtable(database,
                                wanted->write_buffer_bytes / family_share[QUO_FAMILY_PROMISE]);
     return QUO_OK;
@@ -205,15 +217,27 @@ enum quo_status quo_database_build_options(struct quo_database *database,
 
 /* Opening and closing. */
 
+int quo_database_count_families(const struct quo_database *database, const char *path)
+{
+    char *message = NULL;
+    size_t count = 0;
+    char **names = rocksdb_list_column_families(database->options, path, &count, &message);
+    const int known = message == NULL ? (int)QUO_MIN(count, (size_t)QUO_DATABASE_FAMILIES) : 0;
+
+    rocksdb_list_column_families_destroy(names, count);
+    rocksdb_free(message);
+    return known;
+}
+
 enum quo_status quo_database_open(struct quo_database *database, const char *path, bool compacts,
                                   char *why, size_t why_size)
 {
     char *message = NULL;
 
-    for (int i = 0; i < QUO_FAMILY_COUNT; i++)
+    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++)
         rocksdb_options_set_disable_auto_compactions(database->family_options[i], !compacts);
     database->db = rocksdb_open_column_families(
-        database->options, path, QUO_FAMILY_COUNT, quo_database_family_names,
+        database->options, path, QUO_DATABASE_FAMILIES, quo_database_family_names,
         (const rocksdb_options_t *const *)database->family_options, database->families, &message);
     if (message == NULL)
         return QUO_OK;
@@ -227,12 +251,13 @@ enum quo_status quo_database_open(struct quo_database *database, const char *pat
 enum quo_status quo_database_open_read_only(struct quo_database *database, const char *path,
                                             char *why, size_t why_size)
 {
+    const int count = quo_database_count_families(database, path);
     char *message = NULL;
 
     /* A normal start cuts off a batch torn by a power cut. Here, reading simply stops at it. */
     rocksdb_options_set_wal_recovery_mode(database->options, rocksdb_point_in_time_recovery);
     database->db = rocksdb_open_for_read_only_column_families(
-        database->options, path, QUO_FAMILY_COUNT, quo_database_family_names,
+        database->options, path, QUO_MAX(count, (int)QUO_FAMILY_COUNT), quo_database_family_names,
         (const rocksdb_options_t *const *)database->family_options, database->families, 0,
         &message);
     if (message == NULL)
@@ -245,7 +270,7 @@ void quo_database_close(struct quo_database *database)
 {
     if (database->db == NULL)
         return;
-    for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
+    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
         if (database->families[i] != NULL)
             rocksdb_column_family_handle_destroy(database->families[i]);
         database->families[i] = NULL;
@@ -265,7 +290,7 @@ void quo_database_free(struct quo_database *database)
     quo_database_close(database);
     if (database->options != NULL)
         rocksdb_options_destroy(database->options);
-    for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
+    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
         if (database->family_options[i] != NULL)
             rocksdb_options_destroy(database->family_options[i]);
     }
@@ -277,21 +302,30 @@ int quo_database_family_by_name(const char *name)
 {
     int family = 0;
 
-    while (family < QUO_FAMILY_COUNT && strcmp(quo_database_family_names[family], name) != 0)
+    while (family < QUO_DATABASE_FAMILIES && strcmp(quo_database_family_names[family], name) != 0)
         family++;
     return family;
 }
 
 /* Statistics. */
 
+uint64_t quo_database_family_property(const struct quo_database *database, uint32_t family,
+                                      const char *property)
+{
+    uint64_t value;
+
+    if (database->db == NULL ||
+        rocksdb_property_int_cf(database->db, database->families[family], property, &value) != 0)
+        return 0;
+    return value;
+}
+
 uint64_t quo_database_sum_property(const struct quo_database *database, const char *property)
 {
-    uint64_t sum = 0, value;
+    uint64_t sum = 0;
 
-    for (int i = 0; database->db != NULL && i < QUO_FAMILY_COUNT; i++) {
-        if (rocksdb_property_int_cf(database->db, database->families[i], property, &value) == 0)
-            sum += value;
-    }
+    for (uint32_t i = 0; i < QUO_DATABASE_FAMILIES; i++)
+        sum += quo_database_family_property(database, i, property);
     return sum;
 }
 

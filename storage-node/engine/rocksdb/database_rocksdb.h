@@ -29,17 +29,36 @@ static inline uint32_t quo_database_partition_of_key(struct quo_slice key)
 /* Zero-initialise. */
 struct quo_database {
     rocksdb_t *db; /* NULL while it is closed */
-    rocksdb_column_family_handle_t *families[QUO_FAMILY_COUNT];
+    rocksdb_column_family_handle_t *families[QUO_DATABASE_FAMILIES];
     rocksdb_cache_t *cache;
     uint64_t cache_bytes;
     rocksdb_options_t *options;
-    rocksdb_options_t *family_options[QUO_FAMILY_COUNT];
+    rocksdb_options_t *family_options[QUO_DATABASE_FAMILIES];
 };
 
-/* The names of the families, indexed by their numbers. */
-extern const char *const quo_database_family_names[QUO_FAMILY_COUNT];
+/* These add a write to a batch. They require an open database. */
+static inline void quo_database_put(const struct quo_database *database,
+                                    rocksdb_writebatch_t *batch, enum quo_family family,
+                                    struct quo_slice key, struct quo_slice value)
+{
+    rocksdb_writebatch_put_cf(batch, database->families[family], quo_database_slice_to_chars(key),
+                              key.len, quo_database_slice_to_chars(value), value.len);
+}
+static inline void quo_database_delete(const struct quo_database *database,
+                                       rocksdb_writebatch_t *batch, enum quo_family family,
+                                       struct quo_slice key)
+{
+    rocksdb_writebatch_delete_cf(batch, database->families[family],
+                                 quo_database_slice_to_chars(key), key.len);
+}
 
-/* Returns the family's number, or QUO_FAMILY_COUNT if no family has this name. */
+/* The families that grow with the records: DATA, LARGE and ORDER. */
+extern const enum quo_family quo_database_record_families[3];
+
+/* The names of the families, indexed by their numbers. */
+extern const char *const quo_database_family_names[QUO_DATABASE_FAMILIES];
+
+/* Returns the family's number, or QUO_DATABASE_FAMILIES if no family has this name. */
 int quo_database_family_by_name(const char *name);
 
 /* Builds the options for all later opens; call it once. Returns QUO_OK, or QUO_IO_ERROR with a
@@ -47,6 +66,10 @@ int quo_database_family_by_name(const char *name);
 enum quo_status quo_database_build_options(struct quo_database *database,
                                            const struct quo_engine_options *wanted, char *why,
                                            size_t why_size);
+
+/* Returns how many families the database at this path has, or 0 if that cannot be read. Opening it
+ * creates the missing ones in the order of their numbers. */
+int quo_database_count_families(const struct quo_database *database, const char *path);
 
 /* Opens the database, with background compactions if `compacts` is set. Returns QUO_OK, or
  * QUO_CORRUPT or QUO_IO_ERROR with RocksDB's message in `why`; it then stays closed. */
@@ -65,6 +88,9 @@ void quo_database_free(struct quo_database *database);
 
 /* Returns a numeric RocksDB property, summed over all families; 0 while the database is closed. */
 uint64_t quo_database_sum_property(const struct quo_database *database, const char *property);
+/* The same, for one family. */
+uint64_t quo_database_family_property(const struct quo_database *database, uint32_t family,
+                                      const char *property);
 /* The same, for a property of the whole database. */
 uint64_t quo_database_get_property(const struct quo_database *database, const char *property);
 

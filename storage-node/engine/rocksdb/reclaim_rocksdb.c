@@ -10,16 +10,21 @@
 #include "storage-node/engine/rocksdb/table_block.h"
 
 #define FILE_NAME "OUTDATED"
-#define ACCOUNTS (QUO_FAMILY_COUNT + QUO_PARTITIONS_MAX)
+/* LARGE, the last family, shares the accounts of the partitions with DATA. */
+#define FAMILY_ACCOUNTS (QUO_DATABASE_FAMILIES - 1u)
+#define ACCOUNTS (FAMILY_ACCOUNTS + QUO_PARTITIONS_MAX)
 #define URGENT (UINT64_C(1) << 63) /* a flag in an account: compact at any cost */
 #define SHARE 16u                  /* a deleted byte costs at most this many rewritten ones */
 #define SHARE_OF_ENTRIES 4u        /* the same in entries, for the other families */
 #define SHARE_OF_REST 128u         /* used for one more pass when deleting has ended */
 #define ENTRIES_LEAST 16u          /* the fewest deleted entries that are worth a compaction */
-#define SPAN_BUFFERS 4u            /* the size of a span, in write buffers */
-#define LEAST_PER_BUFFER 64u       /* `least` is the write buffer's size divided by this */
-#define PAUSES_PER_LOOK 4u         /* the pause between two spans is every_ms divided by this */
-#define FAILED_LOOKS 12u           /* the pause after a failed compaction, in units of every_ms */
+#define INDEX_MARKS_LEAST                                                                          \
+    65536u                   /* These are worth a compaction even if the index has no table.       \
+                              */
+#define SPAN_BUFFERS 4u      /* the size of a span, in write buffers */
+#define LEAST_PER_BUFFER 64u /* `least` is the write buffer's size divided by this */
+#define PAUSES_PER_LOOK 4u   /* the pause between two spans is every_ms divided by this */
+#define FAILED_LOOKS 12u     /* the pause after a failed compaction, in units of every_ms */
 /* Skipping a deletion mark takes as long as rewriting about 32 bytes. So marks are removed once
  * scans have spent as much time on them as removing them costs. */
 #define PASSED_MARK_BYTES (32u / SHARE)
@@ -29,8 +34,9 @@
 
 static uint32_t garbage_counter_index(enum quo_family family, struct quo_slice key)
 {
-    return family == QUO_FAMILY_DATA ? QUO_FAMILY_COUNT + quo_database_partition_of_key(key)
-                                     : (uint32_t)family;
+    return family == QUO_FAMILY_DATA || family == QUO_FAMILY_LARGE
+               ? FAMILY_ACCOUNTS + quo_database_partition_of_key(key)
+               : (uint32_t)family;
 }
 
 static _Atomic uint64_t *get_or_add_garbage_counter(struct quo_reclaim *reclaim, uint32_t account)
@@ -69,6 +75,16 @@ void quo_reclaim_count_skipped_deletes(struct quo_reclaim *reclaim, struct quo_s
                                        uint64_t marks)
 {
     quo_reclaim_count_deleted_bytes(reclaim, QUO_FAMILY_DATA, key, marks * PASSED_MARK_BYTES);
+}
+
+/* Skipping a mark takes about as long as rewriting an entry. */
+void quo_reclaim_count_skipped_index_deletes(struct quo_reclaim *reclaim, uint64_t marks)
+{
+    if (reclaim->accounts == NULL || marks < SHARE_OF_ENTRIES)
+        return;
+    atomic_fetch_add(get_or_add_garbage_counter(reclaim, QUO_FAMILY_ORDER),
+                     marks / SHARE_OF_ENTRIES);
+    wake_if_enough_new_garbage(reclaim, marks * PASSED_MARK_BYTES);
 }
 
 void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
@@ -111,7 +127,7 @@ static void load_garbage_counts(struct quo_reclaim *reclaim)
         const uint64_t amount =
             QUO_MIN(quo_get_u64(bytes + i * sizeof(uint64_t)), URGENT / ACCOUNTS);
         atomic_store(get_or_add_garbage_counter(reclaim, i), amount);
-        atomic_fetch_add(&reclaim->total, i >= QUO_FAMILY_COUNT ? amount : 0);
+        atomic_fetch_add(&reclaim->total, i >= FAMILY_ACCOUNTS ? amount : 0);
     }
     free(bytes);
     if (fd >= 0)
@@ -154,7 +170,7 @@ static void count_old_format_tables(struct quo_reclaim *reclaim,
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         const struct table table = get_table_file_info(files, i);
-        if (table.family >= QUO_FAMILY_COUNT ||
+        if (table.family >= QUO_DATABASE_FAMILIES ||
             !quo_table_read_metadata(reclaim->directory, table.file, &facts) || !facts.is_old)
             continue;
         count++;
@@ -165,45 +181,57 @@ static void count_old_format_tables(struct quo_reclaim *reclaim,
     atomic_store(&reclaim->old_tables, count);
 }
 
-/* Accounts that are compacted together: partitions of DATA, or one other family. */
+/* Accounts that are compacted together: partitions of DATA and LARGE, or one other family. */
 struct compacted_span {
     uint32_t first, end;
 };
 
-/* DATA, cut into spans with equally many partitions. Keys are hashed, so their sizes are
+/* The records, cut into spans with equally many partitions. Keys are hashed, so their sizes are
  * similar. */
 struct layout {
     uint32_t end, width;
     uint64_t bytes, raw_bytes; /* a span's size, on disk and before compression */
 };
 
-static struct layout compute_compaction_spans(const struct quo_reclaim *reclaim,
-                                              const struct quo_database *database)
+/* Adds the family's tables to the sizes. Its largest table shows how well they are compressed. */
+static void add_family_to_layout(const struct quo_reclaim *reclaim,
+                                 const rocksdb_livefiles_t *files, int family,
+                                 struct layout *layout)
 {
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
-    struct layout layout = {
-        .end = QUO_MAX(atomic_load(&reclaim->account_count), QUO_FAMILY_COUNT + 1u)};
     struct table largest = {.bytes = 0};
     struct quo_table_facts facts;
     uint64_t bytes = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
         const struct table table = get_table_file_info(files, i);
-        if (table.family != QUO_FAMILY_DATA)
+        if (table.family != family)
             continue;
         bytes += table.bytes;
-        layout.end = QUO_MAX(layout.end, table.last + 1);
+        layout->end = QUO_MAX(layout->end, table.last + 1);
         if (table.bytes > largest.bytes)
             largest = table;
     }
-    const uint64_t spans = bytes / reclaim->span_bytes + 1;
-    const uint32_t partitions = layout.end - QUO_FAMILY_COUNT;
-    layout.width = (uint32_t)((partitions + spans - 1) / spans);
-    layout.raw_bytes = layout.bytes = bytes / partitions * layout.width;
+    layout->bytes += bytes;
     if (largest.bytes > 0 && quo_table_read_metadata(reclaim->directory, largest.file, &facts))
-        layout.raw_bytes =
-            (uint64_t)((double)layout.bytes * (double)facts.raw_bytes / (double)largest.bytes);
+        bytes = (uint64_t)((double)bytes * (double)facts.raw_bytes / (double)largest.bytes);
+    layout->raw_bytes += bytes;
+}
+
+static struct layout compute_compaction_spans(const struct quo_reclaim *reclaim,
+                                              const struct quo_database *database)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
+    struct layout layout = {
+        .end = QUO_MAX(atomic_load(&reclaim->account_count), FAMILY_ACCOUNTS + 1u)};
+
+    add_family_to_layout(reclaim, files, QUO_FAMILY_DATA, &layout);
+    add_family_to_layout(reclaim, files, QUO_FAMILY_LARGE, &layout);
     rocksdb_livefiles_destroy(files);
+    const uint64_t spans = layout.bytes / reclaim->span_bytes + 1;
+    const uint32_t partitions = layout.end - FAMILY_ACCOUNTS;
+    layout.width = (uint32_t)((partitions + spans - 1) / spans);
+    layout.bytes = layout.bytes / partitions * layout.width;
+    layout.raw_bytes = layout.raw_bytes / partitions * layout.width;
     return layout;
 }
 
@@ -225,7 +253,7 @@ static bool choose_partitions_to_compact(const struct quo_reclaim *reclaim,
     const struct layout layout = compute_compaction_spans(reclaim, database);
     const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / reclaim->share);
 
-    for (uint32_t first = QUO_MAX(reclaim->next, (uint32_t)QUO_FAMILY_COUNT); first < layout.end;
+    for (uint32_t first = QUO_MAX(reclaim->next, FAMILY_ACCOUNTS); first < layout.end;
          first += layout.width) {
         const uint32_t end = QUO_MIN(first + layout.width, layout.end);
         uint64_t sum = 0, flags = 0;
@@ -242,29 +270,22 @@ static bool choose_partitions_to_compact(const struct quo_reclaim *reclaim,
     return false;
 }
 
-static uint64_t family_property(const struct quo_database *database, uint32_t family,
-                                const char *name)
-{
-    uint64_t value;
-
-    return rocksdb_property_int_cf(database->db, database->families[family], name, &value) == 0
-               ? value
-               : 0;
-}
-
 /* Sets *is_growing if a family may become due without further deletes. */
 static bool choose_family_to_compact(struct quo_reclaim *reclaim,
                                      const struct quo_database *database, bool *is_growing,
                                      struct compacted_span *ret)
 {
-    for (uint32_t family = QUO_MAX(reclaim->next, QUO_FAMILY_DATA + 1u); family < QUO_FAMILY_COUNT;
+    for (uint32_t family = QUO_MAX(reclaim->next, QUO_FAMILY_DATA + 1u); family < FAMILY_ACCOUNTS;
          family++) {
         const uint64_t amount = atomic_load(&reclaim->accounts[family]), count = amount & ~URGENT;
-        const uint64_t bytes = family_property(database, family, "rocksdb.total-sst-files-size");
+        const uint64_t bytes =
+            quo_database_family_property(database, family, "rocksdb.total-sst-files-size");
         const bool is_settled = check_deletes_slowed(count, &reclaim->seen[family]);
-        const bool is_due = count >= ENTRIES_LEAST && bytes >= reclaim->least &&
-                            count * SHARE_OF_ENTRIES >=
-                                family_property(database, family, "rocksdb.estimate-num-keys");
+        const bool slows_listings = family == QUO_FAMILY_ORDER && count >= INDEX_MARKS_LEAST;
+        const bool is_due =
+            count >= ENTRIES_LEAST && (bytes >= reclaim->least || slows_listings) &&
+            count * SHARE_OF_ENTRIES >=
+                quo_database_family_property(database, family, "rocksdb.estimate-num-keys");
         if (amount >= URGENT || (is_due && is_settled)) {
             *ret = (struct compacted_span){family, family + 1};
             return true;
@@ -282,7 +303,7 @@ static bool flush_all_families(const struct quo_database *database)
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     char *message = NULL;
 
-    for (int i = 0; i < QUO_FAMILY_COUNT && message == NULL; i++)
+    for (int i = 0; i < QUO_DATABASE_FAMILIES && message == NULL; i++)
         rocksdb_flush_cf(database->db, options, database->families[i], &message);
     rocksdb_flushoptions_destroy(options);
     const bool is_flushed = message == NULL;
@@ -290,21 +311,22 @@ static bool flush_all_families(const struct quo_database *database)
     return is_flushed;
 }
 
-static void run_manual_compaction(const struct quo_database *database, struct compacted_span span)
+static void run_manual_compaction(const struct quo_database *database, uint32_t family,
+                                  struct compacted_span span)
 {
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    const bool is_data = span.first >= QUO_FAMILY_COUNT;
+    const bool is_data = span.first >= FAMILY_ACCOUNTS;
     uint8_t lo[2], hi[2];
 
-    quo_put_u16(lo, (uint16_t)(span.first - QUO_FAMILY_COUNT));
-    quo_put_u16(hi, (uint16_t)(span.end - QUO_FAMILY_COUNT));
+    quo_put_u16(lo, (uint16_t)(span.first - FAMILY_ACCOUNTS));
+    quo_put_u16(hi, (uint16_t)(span.end - FAMILY_ACCOUNTS));
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
     /* Also rewrite the tables of the last level that no higher table overlaps. */
     rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
-    rocksdb_compact_range_cf_opt(
-        database->db, database->families[is_data ? QUO_FAMILY_DATA : span.first], options,
-        span.first > QUO_FAMILY_COUNT ? (const char *)lo : NULL, sizeof lo,
-        is_data && span.end < ACCOUNTS ? (const char *)hi : NULL, sizeof hi);
+    rocksdb_compact_range_cf_opt(database->db, database->families[family], options,
+                                 span.first > FAMILY_ACCOUNTS ? (const char *)lo : NULL, sizeof lo,
+                                 is_data && span.end < ACCOUNTS ? (const char *)hi : NULL,
+                                 sizeof hi);
     rocksdb_compactoptions_destroy(options);
 }
 
@@ -315,7 +337,7 @@ static bool has_disk_room_to_compact(const struct quo_reclaim *reclaim,
 {
     const struct layout layout = compute_compaction_spans(reclaim, database);
     const double raw_bytes =
-        (double)layout.raw_bytes * (layout.end - QUO_FAMILY_COUNT) / layout.width;
+        (double)layout.raw_bytes * (layout.end - FAMILY_ACCOUNTS) / layout.width;
     const double stays = 1 - (double)atomic_load(&reclaim->total) / (raw_bytes + 1);
     uint64_t disk_free, disk_size;
 
@@ -338,8 +360,12 @@ static bool compact_and_deduct_garbage(struct quo_reclaim *reclaim,
     for (uint32_t i = span.first; is_done && i < span.end; i++)
         amounts[i - span.first] = atomic_load(&reclaim->accounts[i]);
     is_done = is_done && (reclaim->next > 0 || flush_all_families(database));
-    if (is_done)
-        run_manual_compaction(database, span);
+    if (is_done && span.first < FAMILY_ACCOUNTS) {
+        run_manual_compaction(database, span.first, span);
+    } else if (is_done) {
+        run_manual_compaction(database, QUO_FAMILY_DATA, span);
+        run_manual_compaction(database, QUO_FAMILY_LARGE, span);
+    }
     is_done = is_done && !atomic_load(&reclaim->is_interrupted) &&
               quo_database_get_property(database, "rocksdb.background-errors") == errors;
     if (is_done && atomic_load(&reclaim->old_tables) > 0)
@@ -347,7 +373,7 @@ static bool compact_and_deduct_garbage(struct quo_reclaim *reclaim,
     for (uint32_t i = span.first; is_done && i < span.end; i++) {
         const uint64_t amount = amounts[i - span.first];
         atomic_fetch_sub(&reclaim->accounts[i], amount);
-        atomic_fetch_sub(&reclaim->total, i >= QUO_FAMILY_COUNT ? amount & ~URGENT : 0);
+        atomic_fetch_sub(&reclaim->total, i >= FAMILY_ACCOUNTS ? amount & ~URGENT : 0);
     }
     free(amounts);
     return is_done;
@@ -384,7 +410,7 @@ int quo_reclaim_compact_if_due(struct quo_reclaim *reclaim, const struct quo_dat
             return (int)reclaim->every_ms;
         const bool is_done = compact_and_deduct_garbage(reclaim, database, span);
         reclaim->next = is_done ? span.end : 0;
-        if (is_done && span.first >= QUO_FAMILY_COUNT)
+        if (is_done && span.first >= FAMILY_ACCOUNTS)
             reclaim->may_take_rest = reclaim->share == SHARE;
         return (int)(is_done ? reclaim->every_ms / PAUSES_PER_LOOK
                              : reclaim->every_ms * FAILED_LOOKS);

@@ -23,7 +23,7 @@ struct quo_reclaim {
     uint64_t least;      /* the fewest deleted bytes that are worth a compaction */
 
     /* How much has been deleted. The first accounts count entries, one for each column family. The
-     * records in QUO_FAMILY_DATA are counted in bytes instead, in one account per partition. */
+     * records in DATA and LARGE are counted in bytes instead, in one account per partition. */
     _Atomic uint64_t *accounts;
     _Atomic uint32_t account_count; /* all later accounts are 0 */
     _Atomic uint64_t total;         /* the sum of the partitions' accounts */
@@ -32,7 +32,7 @@ struct quo_reclaim {
     atomic_bool is_asleep, is_interrupted;
 
     /* Used only by the thread that calls quo_reclaim_compact_if_due(). */
-    uint64_t seen_total, seen[QUO_FAMILY_COUNT]; /* the amounts at the last step */
+    uint64_t seen_total, seen[QUO_DATABASE_FAMILIES]; /* the amounts at the last step */
     uint32_t next;  /* the account at which the current pass continues; 0 between passes */
     uint32_t share; /* this pass compacts spans of which 1/share is deleted */
     bool may_take_rest;
@@ -51,6 +51,8 @@ void quo_reclaim_count_deleted_bytes(struct quo_reclaim *reclaim, enum quo_famil
 /* Counts deletion marks that a scan had to skip in this key's partition. */
 void quo_reclaim_count_skipped_deletes(struct quo_reclaim *reclaim, struct quo_slice key,
                                        uint64_t marks);
+/* Counts those that a listing had to skip in the key index. */
+void quo_reclaim_count_skipped_index_deletes(struct quo_reclaim *reclaim, uint64_t marks);
 /* The partition of this key is to be compacted now, whatever it costs. */
 void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
                                     struct quo_slice key);

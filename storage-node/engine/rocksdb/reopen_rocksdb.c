@@ -3,7 +3,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 
+#include "storage-node/engine/rocksdb/large_rocksdb.h"
 #include "storage-node/engine/rocksdb/wal_check.h"
 
 #define CORRECTIONS_MAX 16u /* indexes and filters corrected during one open */
@@ -63,6 +65,7 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
            quo_damage_repair_index_or_filter(&s->damage, ret_message));
     if (status == QUO_OK && corrections > 0)
         ret_message[0] = '\0';
+    s->own_failure = QUO_ATTEMPT_OK;
     atomic_store(&s->is_paused, false);
     atomic_store(&s->takes_writes, status == QUO_OK);
     if (status != QUO_OK || rocksdb_get_latest_sequence_number(s->database.db) >= last)
@@ -153,26 +156,39 @@ bool quo_rocks_invalidate_derived_keys(struct rocks_store *s)
 
 void quo_rocks_notify_damage_watcher(struct rocks_store *s)
 {
-    if (s->watcher == NULL || !atomic_exchange(&s->damage_found, false))
+    if (s->watcher == NULL || !(s->damage_found || s->lost_record_found))
         return;
+    s->wants_mending |= atomic_exchange(&s->damage_found, false);
+    s->has_lost_stubs |= atomic_exchange(&s->lost_record_found, false);
     quo_damage_notify_hole_watcher(&s->damage, s->watcher);
-    s->wants_mending = true;
+}
+
+void quo_rocks_cut_blocks_from_tables(struct rocks_store *s, bool all)
+{
+    if (quo_reindex_add_partitions(s, quo_damage_find_partitions_to_reindex(&s->damage)))
+        quo_damage_remove_bad_blocks(&s->damage, all);
 }
 
 void quo_rocks_remove_bad_blocks(struct rocks_store *s)
 {
+    if (s->has_lost_stubs && s->commit == NULL) {
+        s->has_lost_stubs = false;
+        quo_large_delete_lost_stubs(s);
+        (void)eventfd_write(s->keeper_bell, 1);
+    }
     if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0)
         return;
     lock_database_exclusively(s);
     if (atomic_load(&s->pins) == 0) {
         s->wants_mending = false;
         close_database(s);
-        quo_damage_remove_bad_blocks(&s->damage, false);
+        quo_rocks_cut_blocks_from_tables(s, false);
         /* The cache may hold old copies of the blocks that were just replaced. */
         quo_database_clear_block_cache(&s->database);
         s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
         if (!s->log_broken)
             quo_rocks_invalidate_derived_keys(s);
+        (void)eventfd_write(s->keeper_bell, 1);
     }
     pthread_rwlock_unlock(&s->gate);
 }

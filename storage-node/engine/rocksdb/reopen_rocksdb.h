@@ -15,8 +15,12 @@ enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s);
 /* Tells the watcher of new damage, and schedules its removal. */
 void quo_rocks_notify_damage_watcher(struct rocks_store *s);
 
-/* Removes damaged blocks from the tables, closing and reopening the database for that. While a
- * commit is running or a value is pinned, it leaves the work to a later call. */
+/* Calls quo_damage_remove_bad_blocks, after saving which partitions then have to be reindexed. */
+void quo_rocks_cut_blocks_from_tables(struct rocks_store *s, bool all);
+
+/* Deletes the stubs of lost records, and removes damaged blocks from the tables, for which it
+ * closes and reopens the database. While a commit is running or a value is pinned, it leaves the
+ * work to a later call. */
 void quo_rocks_remove_bad_blocks(struct rocks_store *s);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "storage-node/engine/ordered.h"
 #include "storage-node/engine/range.h"
+#include "storage-node/engine/stub.h"
 
 /* A short range must not hold up the others of its group. */
 #define SHORT_MARKS_MAX 256u
@@ -36,7 +37,7 @@ char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
 
     rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_slice_to_chars(scan->hi),
                                                 scan->hi.len);
-    rocksdb_readoptions_set_fill_cache(options, 0);
+    rocksdb_readoptions_set_fill_cache(options, scan->fills_cache);
     if (scan->snapshot != NULL)
         rocksdb_readoptions_set_snapshot(options, scan->snapshot);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(scan->db, options, scan->family);
@@ -80,9 +81,10 @@ bool quo_short_scans_read(struct quo_short_scans *scans, const struct quo_databa
         value.data = (const uint8_t *)rocksdb_iter_value(scans->iterator, &value.len);
         if (quo_key_compare(key, range->hi) >= 0)
             break;
-        if (value.len > SHORT_VALUE_MAX)
+        const struct quo_stored stored = quo_stored_parse(value);
+        if (value.len > SHORT_VALUE_MAX || quo_stored_needs_rest(stored, range->value_max))
             return false;
-        if (!quo_range_add(range, key, value))
+        if (!quo_range_add_cut(range, key, stored.bytes, stored.size))
             break;
     }
     rocksdb_iter_get_error(scans->iterator, &message);

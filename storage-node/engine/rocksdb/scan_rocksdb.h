@@ -10,6 +10,7 @@ struct quo_rocksdb_scan {
     const rocksdb_snapshot_t *snapshot; /* or NULL */
     struct quo_slice lo, hi;            /* lo <= key < hi */
     uint64_t marks_max; /* the scan fails after this many deletion marks in a row; 0: no limit */
+    bool fills_cache;
     bool (*visit)(void *context, struct quo_slice key, struct quo_slice value);
     void *context;
     /* Output: the next key, or a lower one. It points into `lo` or `next`. */

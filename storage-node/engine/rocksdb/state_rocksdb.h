@@ -13,6 +13,7 @@
 #include "storage-node/engine/rocksdb/promised_rocksdb.h"
 #include "storage-node/engine/rocksdb/readers.h"
 #include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
+#include "storage-node/engine/rocksdb/reindex_rocksdb.h"
 #include "storage-node/engine/rocksdb/trim_rocksdb.h"
 
 #define MESSAGE_MAX 512
@@ -21,6 +22,7 @@ struct quo_store_snapshot {
     struct quo_store_snapshot *next;
     /* NULL once its database was closed; changes under the gate */
     const rocksdb_snapshot_t *native;
+    bool is_indexed; /* the key index was complete when it was taken */
 };
 
 struct rocks_store {
@@ -47,6 +49,12 @@ struct rocks_store {
     _Atomic(struct quo_store_snapshot *) snapshots;
     struct quo_promise_filter promised;
 
+    /* A thread that writes to the database holds this mutex. It also guards the failure of one of
+     * the engine's own writes, which commits report as theirs until the database is reopened. */
+    pthread_mutex_t write_mutex;
+    enum quo_attempt own_failure;
+    char own_failure_message[MESSAGE_MAX];
+
     /* The writer. */
     pthread_t writer;
     bool writer_runs;
@@ -64,6 +72,8 @@ struct rocks_store {
     struct quo_hole_watcher *watcher; /* or NULL */
     bool wants_mending;               /* the database must be reopened to remove damage */
     _Atomic bool damage_found;        /* there is new damage to announce */
+    _Atomic bool lost_record_found;   /* a read has met a stub without its record */
+    bool has_lost_stubs;              /* such stubs were announced, and must be deleted */
     bool failed;                      /* a write's outcome is unknown, so no more are accepted */
     char failure[MESSAGE_MAX];
 
@@ -80,6 +90,8 @@ struct rocks_store {
     int keeper_bell; /* an eventfd */
     struct quo_trim trim;
     struct quo_reclaim reclaim;
+    struct quo_reindex reindex;
+    uint32_t partition_count;
     _Atomic bool takes_writes; /* no write has failed since the database was opened */
     /* Whether automatic compactions would not fit on the disk, and whether they are turned off. */
     _Atomic bool is_cramped, is_paused;

@@ -1,11 +1,14 @@
 /* The RocksDB engine: opening and closing, threads, and statistics. */
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "storage-node/engine/directory.h"
+#include "storage-node/engine/rocksdb/range_rocksdb.h"
 #include "storage-node/engine/rocksdb/read_rocksdb.h"
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
 #include "storage-node/engine/rocksdb/wal_check.h"
@@ -61,21 +64,49 @@ static void pause_or_resume_compactions(struct rocks_store *s)
     const bool is_cramped = atomic_load(&s->is_cramped);
     const char *const name = "disable_auto_compactions", *const value =
                                                              is_cramped ? "true" : "false";
-    char *message = NULL;
 
     if (!may_compact(s) || atomic_exchange(&s->is_paused, is_cramped) == is_cramped)
         return;
     /* The option takes effect even if it cannot be saved, and a start sets it anew. */
-    rocksdb_set_options_cf(s->database.db, s->database.families[QUO_FAMILY_DATA], 1, &name, &value,
-                           &message);
-    rocksdb_free(message);
+    for (size_t i = 0; i < QUO_COUNT(quo_database_record_families); i++) {
+        char *message = NULL;
+        rocksdb_set_options_cf(s->database.db,
+                               s->database.families[quo_database_record_families[i]], 1, &name,
+                               &value, &message);
+        rocksdb_free(message);
+    }
+}
+
+static int64_t monotonic_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* Reindexes, or else sleeps, until the bell rings or the time is over. -1 means no limit. */
+static void reindex_until_woken(struct rocks_store *s, int wait_ms)
+{
+    struct pollfd bell = {.fd = s->keeper_bell, .events = POLLIN};
+    const int64_t end_ms = monotonic_ms() + wait_ms;
+    eventfd_t rings;
+    int pause_ms;
+
+    do {
+        pthread_rwlock_rdlock(&s->gate);
+        pause_ms = quo_reindex_step(s);
+        pthread_rwlock_unlock(&s->gate);
+        if (poll(&bell, 1, pause_ms >= 0 ? pause_ms : wait_ms) > 0) {
+            (void)eventfd_read(bell.fd, &rings);
+            return;
+        }
+    } while (pause_ms >= 0 && (wait_ms < 0 || monotonic_ms() < end_ms));
 }
 
 static void *run_maintenance_thread(void *store)
 {
     struct rocks_store *s = store;
-    struct pollfd bell = {.fd = s->keeper_bell, .events = POLLIN};
-    eventfd_t rings;
     int wait_ms = 0;
 
     disable_perf_counters();
@@ -85,8 +116,7 @@ static void *run_maintenance_thread(void *store)
                                 s->database.families[QUO_FAMILY_PROMISE]);
     pthread_rwlock_unlock(&s->gate);
     for (;;) {
-        if (poll(&bell, 1, wait_ms) > 0)
-            (void)eventfd_read(bell.fd, &rings);
+        reindex_until_woken(s, wait_ms);
         if (atomic_load(&s->stopping))
             return NULL;
         pthread_rwlock_rdlock(&s->gate);
@@ -116,11 +146,16 @@ static bool ignore_entry(void *context, struct quo_slice key, struct quo_slice v
  * blocks that can be dropped. */
 static enum quo_status open_and_repair_meta(struct rocks_store *s)
 {
+    if (!quo_reindex_open(s)) {
+        snprintf(s->failure, MESSAGE_MAX, "cannot write to %s: %s", s->path, strerror(errno));
+        return QUO_IO_ERROR;
+    }
     for (uint32_t round = 0;; round++) {
-        quo_damage_remove_bad_blocks(&s->damage, true);
+        quo_rocks_cut_blocks_from_tables(s, true);
         const enum quo_status status = quo_rocks_open_database(s, s->failure);
         if (status != QUO_OK)
             return status;
+        quo_reindex_finish_if_empty(s);
         quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2),
                        ignore_entry, NULL);
         if (quo_damage_find_derived_hole(&s->damage, false) == 0 ||
@@ -218,6 +253,7 @@ static void free_store(struct rocks_store *s)
     free(s->path);
     pthread_rwlock_destroy(&s->gate);
     pthread_mutex_destroy(&s->mutex);
+    pthread_mutex_destroy(&s->write_mutex);
     sem_destroy(&s->commit_came);
     free(s);
 }
@@ -230,8 +266,11 @@ static void rocks_close(struct quo_store *store)
     QUO_REQUIRE(s->commit == NULL && s->loads_under_way == 0 && atomic_load(&s->pins) == 0);
     /* Sync the commits that did not ask for it. If this fails they may be lost, which is
      * allowed. */
-    if (s->database.db != NULL && !s->failed && !s->log_broken)
+    pthread_mutex_lock(&s->write_mutex);
+    if (s->database.db != NULL && !s->failed && !s->log_broken && s->own_failure == QUO_ATTEMPT_OK)
         rocksdb_flush_wal(s->database.db, 1, &message);
+    atomic_store(&s->takes_writes, false);
+    pthread_mutex_unlock(&s->write_mutex);
     if (message != NULL)
         rocksdb_free(message);
     free_store(s);
@@ -249,6 +288,7 @@ static const struct quo_store_ops rocks_ops = {
     .batch_new = quo_rocks_batch_new,
     .batch_free = quo_rocks_batch_free,
     .batch_clear = quo_rocks_batch_clear,
+    .batch_note_replaced = quo_rocks_batch_note_replaced,
     .batch_put = quo_rocks_batch_put,
     .batch_delete = quo_rocks_batch_delete,
     .commit = quo_rocks_commit,
@@ -307,10 +347,12 @@ static struct rocks_store *allocate_store(const struct quo_engine_options *optio
     s->tell = options->tell;
     s->range_steps_max =
         options->range_steps_max > 0 ? options->range_steps_max : RANGE_STEPS_DEFAULT;
+    s->partition_count = options->partition_count;
     s->has_turns = options->has_turns;
     s->directory = s->keeper_bell = -1;
     pthread_rwlock_init(&s->gate, NULL);
     pthread_mutex_init(&s->mutex, NULL);
+    pthread_mutex_init(&s->write_mutex, NULL);
     sem_init(&s->commit_came, 0, 0);
     s->commit_task.run = quo_rocks_finish_commit;
     s->key_readers = (struct quo_readers){.begin = disable_perf_counters,
@@ -412,6 +454,22 @@ void quo_store_rocksdb_get_advice(struct quo_store *store, char *out, size_t siz
     quo_damage_get_advice(&rocks_of(store)->damage, out, size);
 }
 
+uint32_t quo_store_rocksdb_count_unindexed(struct quo_store *store)
+{
+    QUO_REQUIRE(store->ops == &rocks_ops);
+    return quo_reindex_count_left(&rocks_of(store)->reindex, rocks_of(store)->partition_count);
+}
+
+/* ORDER and LARGE are left out, because they only repeat keys of DATA. */
+static uint64_t estimate_key_count(const struct rocks_store *s)
+{
+    uint64_t count = 0;
+
+    for (uint32_t family = 0; family < QUO_FAMILY_COUNT; family++)
+        count += quo_database_family_property(&s->database, family, "rocksdb.estimate-num-keys");
+    return count;
+}
+
 void quo_store_rocksdb_get_metrics(struct quo_store *store, struct quo_store_figures *ret)
 {
     struct rocks_store *s = rocks_of(store);
@@ -428,7 +486,7 @@ void quo_store_rocksdb_get_metrics(struct quo_store *store, struct quo_store_fig
         .cache_pinned_bytes = rocksdb_cache_get_pinned_usage(s->database.cache),
         .table_bytes = quo_database_sum_property(&s->database, "rocksdb.total-sst-files-size"),
         .live_bytes = estimate_live_bytes(s),
-        .keys = quo_database_sum_property(&s->database, "rocksdb.estimate-num-keys"),
+        .keys = estimate_key_count(s),
         .compaction_pending_bytes =
             quo_database_sum_property(&s->database, "rocksdb.estimate-pending-compaction-bytes"),
         .compactions_running =
@@ -442,6 +500,7 @@ void quo_store_rocksdb_get_metrics(struct quo_store *store, struct quo_store_fig
         .damaged_blocks = atomic_load_explicit(&s->damage.blocks, memory_order_relaxed),
         .outdated_bytes = atomic_load(&s->reclaim.total),
         .old_tables = atomic_load(&s->reclaim.old_tables),
+        .unindexed_partitions = quo_store_rocksdb_count_unindexed(store),
         .ranges_stopped = atomic_load_explicit(&s->ranges_stopped, memory_order_relaxed),
         .holes = quo_damage_count_holes(&s->damage),
         .damaged_tables = quo_damage_is_unrepairable(&s->damage),

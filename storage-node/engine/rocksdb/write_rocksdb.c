@@ -5,12 +5,83 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
+#include "quorate/record.h"
+#include "storage-node/engine/rocksdb/order_rocksdb.h"
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
+
+/* See is_much_smaller(). */
+#define SHRINK_FACTOR 4u
+#define SHRINK_BYTES_LEAST 256u
 
 struct quo_batch {
     rocksdb_writebatch_t *native;
-    bool incomplete; /* writes were dropped because the database was closed */
+    bool incomplete;              /* writes were dropped because the database was closed */
+    bool is_trusting;             /* it counts among the reindexer's `trusting_batches` */
+    struct quo_replaced replaced; /* by the next write to DATA */
 };
+
+/* Records. */
+
+/* Returns whether the batch may leave out entries that the index should have already. While there
+ * is a hole, the server may remember a record that the store has lost. */
+static bool begin_trusting_index(struct rocks_store *s, struct quo_batch *batch)
+{
+    if (!batch->is_trusting && quo_reindex_is_done(&s->reindex) &&
+        quo_damage_count_holes(&s->damage) == 0) {
+        batch->is_trusting = true;
+        s->reindex.trusting_batches++;
+    }
+    return batch->is_trusting;
+}
+
+static void end_trusting_index(struct rocks_store *s, struct quo_batch *batch)
+{
+    if (batch->is_trusting)
+        s->reindex.trusting_batches--;
+    batch->is_trusting = false;
+}
+
+/* Writes of a similar size cause the compactions that free the old records, but much smaller ones
+ * do not. A small intent hardly ever reaches a table before it is replaced. */
+static bool is_much_smaller(size_t size, struct quo_replaced old)
+{
+    return !old.has_intent && old.size >= SHRINK_BYTES_LEAST && size <= old.size / SHRINK_FACTOR;
+}
+
+static void put_record(struct rocks_store *s, struct quo_batch *batch, struct quo_slice key,
+                       struct quo_slice record)
+{
+    const struct quo_replaced old = batch->replaced;
+    const bool is_large = quo_large_try_put(&s->database, batch->native, key, record);
+    const bool leaves_large = !is_large && old.size > QUO_SMALL_RECORD_MAX;
+    struct quo_version version;
+    uint8_t flags;
+
+    batch->replaced = (struct quo_replaced){0};
+    if (!is_large)
+        quo_database_put(&s->database, batch->native, QUO_FAMILY_DATA, key, record);
+    if (leaves_large)
+        quo_database_delete(&s->database, batch->native, QUO_FAMILY_LARGE, key);
+    if (quo_record_peek(record, &version, &flags) != QUO_OK)
+        return;
+    /* All permanent records of a key have the same entry, so most overwrites need none. */
+    if (!old.is_permanent || (flags & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) != 0 ||
+        !begin_trusting_index(s, batch))
+        quo_order_put(s, batch->native, key, record);
+    /* The server reports what a tombstone frees. */
+    if ((flags & QUO_RECORD_TOMBSTONE) == 0 && (leaves_large || is_much_smaller(record.len, old)))
+        quo_reclaim_count_deleted_bytes(&s->reclaim, QUO_FAMILY_DATA, key, old.size);
+}
+
+static void delete_record(struct rocks_store *s, struct quo_batch *batch, struct quo_slice key)
+{
+    quo_database_delete(&s->database, batch->native, QUO_FAMILY_DATA, key);
+    if (batch->replaced.size > QUO_SMALL_RECORD_MAX)
+        quo_database_delete(&s->database, batch->native, QUO_FAMILY_LARGE, key);
+    if (batch->replaced.size > 0)
+        quo_order_delete(s, batch->native, key);
+    batch->replaced = (struct quo_replaced){0};
+}
 
 /* Batches. */
 
@@ -25,18 +96,25 @@ struct quo_batch *quo_rocks_batch_new(struct quo_store *store)
 
 void quo_rocks_batch_free(struct quo_store *store, struct quo_batch *batch)
 {
-    (void)store;
     if (batch == NULL)
         return;
+    end_trusting_index(rocks_of(store), batch);
     rocksdb_writebatch_destroy(batch->native);
     free(batch);
 }
 
 void quo_rocks_batch_clear(struct quo_store *store, struct quo_batch *batch)
 {
-    (void)store;
+    end_trusting_index(rocks_of(store), batch);
     rocksdb_writebatch_clear(batch->native);
-    batch->incomplete = false;
+    *batch = (struct quo_batch){.native = batch->native};
+}
+
+void quo_rocks_batch_note_replaced(struct quo_store *store, struct quo_batch *batch,
+                                   struct quo_replaced replaced)
+{
+    (void)store;
+    batch->replaced = replaced;
 }
 
 void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum quo_family family,
@@ -48,10 +126,10 @@ void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum 
         quo_promise_filter_add(&s->promised, key);
     if (s->database.db == NULL)
         batch->incomplete = true;
+    else if (family == QUO_FAMILY_DATA)
+        put_record(s, batch, key, value);
     else
-        rocksdb_writebatch_put_cf(batch->native, s->database.families[family],
-                                  quo_database_slice_to_chars(key), key.len,
-                                  quo_database_slice_to_chars(value), value.len);
+        quo_database_put(&s->database, batch->native, family, key, value);
 }
 
 void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
@@ -62,18 +140,66 @@ void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
     quo_reclaim_count_deleted_bytes(&s->reclaim, family, key, key.len);
     if (s->database.db == NULL)
         batch->incomplete = true;
+    else if (family == QUO_FAMILY_DATA)
+        delete_record(s, batch, key);
     else
-        rocksdb_writebatch_delete_cf(batch->native, s->database.families[family],
-                                     quo_database_slice_to_chars(key), key.len);
+        quo_database_delete(&s->database, batch->native, family, key);
 }
 
 /* Commits. */
 
-static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_commit *commit)
+static enum quo_attempt write_to_database(struct rocks_store *s, rocksdb_writebatch_t *batch,
+                                          bool sync, char ret_message[MESSAGE_MAX])
 {
     char *message = NULL;
+
+    rocksdb_write(s->database.db, sync ? s->write_synced : s->write_unsynced, batch, &message);
+    if (message == NULL)
+        return QUO_ATTEMPT_OK;
+    snprintf(ret_message, MESSAGE_MAX, "%s", message);
+    rocksdb_free(message);
+    const enum quo_attempt attempt = quo_classify_write_error(ret_message);
+    if (attempt != QUO_ATTEMPT_NO_ROOM)
+        atomic_store(&s->takes_writes, false);
+    return attempt;
+}
+
+static void request_damage_search(struct rocks_store *s, const char message[MESSAGE_MAX])
+{
+    pthread_mutex_lock(&s->mutex);
+    s->survey = true;
+    memcpy(s->survey_message, message, sizeof(s->survey_message));
+    pthread_mutex_unlock(&s->mutex);
+    (void)eventfd_write(s->keeper_bell, 1);
+}
+
+/* It is synced because a start accepts only one torn batch at the end of the log (wal_check.h). */
+bool quo_rocks_write_own_batch(struct rocks_store *s, rocksdb_writebatch_t *batch)
+{
     size_t bytes;
 
+    rocksdb_writebatch_data(batch, &bytes);
+    if (!atomic_load(&s->takes_writes) ||
+        !quo_full_disk_admit_write(s->directory, s->floor, bytes, &s->allowance))
+        return false;
+    if (rocksdb_writebatch_count(batch) == 0)
+        return true;
+    const enum quo_attempt attempt = write_to_database(s, batch, true, s->own_failure_message);
+    if (attempt != QUO_ATTEMPT_NO_ROOM)
+        s->own_failure = attempt;
+    if (attempt == QUO_ATTEMPT_DAMAGED)
+        request_damage_search(s, s->own_failure_message);
+    return attempt == QUO_ATTEMPT_OK;
+}
+
+static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_commit *commit)
+{
+    size_t bytes;
+
+    if (s->own_failure != QUO_ATTEMPT_OK) {
+        memcpy(s->attempt_message, s->own_failure_message, MESSAGE_MAX);
+        return s->own_failure;
+    }
     rocksdb_writebatch_data(commit->batch->native, &bytes);
     if (commit->batch->incomplete ||
         !quo_full_disk_admit_write(s->directory, s->floor, bytes, &s->allowance)) {
@@ -83,16 +209,7 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
         return QUO_ATTEMPT_NO_ROOM;
     }
     quo_trim_change_list_if_due(&s->trim, &s->database, s->directory, bytes);
-    rocksdb_write(s->database.db, commit->sync ? s->write_synced : s->write_unsynced,
-                  commit->batch->native, &message);
-    if (message == NULL)
-        return QUO_ATTEMPT_OK;
-    snprintf(s->attempt_message, MESSAGE_MAX, "%s", message);
-    rocksdb_free(message);
-    const enum quo_attempt attempt = quo_classify_write_error(s->attempt_message);
-    if (attempt != QUO_ATTEMPT_NO_ROOM)
-        atomic_store(&s->takes_writes, false);
-    return attempt;
+    return write_to_database(s, commit->batch->native, commit->sync, s->attempt_message);
 }
 
 /* RocksDB delays all writes at three full memtables or twenty tables in level 0. The server is told
@@ -102,10 +219,25 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 #define BEHIND_TABLES 14u
 #define BEHIND_CHECK_BYTES (1u << 20)
 
+bool quo_rocks_is_behind(const struct rocks_store *s)
+{
+    bool is_behind = false;
+
+    for (size_t i = 0; i < QUO_COUNT(quo_database_record_families) && !is_behind; i++) {
+        const enum quo_family family = quo_database_record_families[i];
+        const uint64_t memtables =
+            quo_database_family_property(&s->database, family, "rocksdb.num-immutable-mem-table");
+        char *tables = rocksdb_property_value_cf(s->database.db, s->database.families[family],
+                                                 "rocksdb.num-files-at-level0");
+        is_behind = memtables >= BEHIND_MEMTABLES ||
+                    (tables != NULL && strtoul(tables, NULL, 10) >= BEHIND_TABLES);
+        rocksdb_free(tables);
+    }
+    return is_behind;
+}
+
 static void update_compaction_backlog_flag(struct rocks_store *s)
 {
-    rocksdb_column_family_handle_t *data = s->database.families[QUO_FAMILY_DATA];
-    uint64_t memtables = 0;
     size_t bytes;
 
     rocksdb_writebatch_data(s->commit->batch->native, &bytes);
@@ -113,12 +245,7 @@ static void update_compaction_backlog_flag(struct rocks_store *s)
     if (!s->is_behind && s->unchecked_bytes < BEHIND_CHECK_BYTES)
         return;
     s->unchecked_bytes = 0;
-    char *tables = rocksdb_property_value_cf(s->database.db, data, "rocksdb.num-files-at-level0");
-    (void)rocksdb_property_int_cf(s->database.db, data, "rocksdb.num-immutable-mem-table",
-                                  &memtables);
-    s->is_behind = memtables >= BEHIND_MEMTABLES ||
-                   (tables != NULL && strtoul(tables, NULL, 10) >= BEHIND_TABLES);
-    rocksdb_free(tables);
+    s->is_behind = quo_rocks_is_behind(s);
     s->commit->is_behind = s->is_behind;
 }
 
@@ -133,7 +260,9 @@ void *quo_rocks_run_writer(void *store)
         /* Only stop_threads() wakes it without a commit. */
         if (s->commit == NULL)
             return NULL;
+        pthread_mutex_lock(&s->write_mutex);
         s->attempt = write_batch(s, s->commit);
+        pthread_mutex_unlock(&s->write_mutex);
         if (s->attempt == QUO_ATTEMPT_OK)
             update_compaction_backlog_flag(s);
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
@@ -176,15 +305,6 @@ static enum quo_status write_attempt_to_status(enum quo_attempt attempt)
     QUO_UNREACHABLE();
 }
 
-static void request_damage_search(struct rocks_store *s)
-{
-    pthread_mutex_lock(&s->mutex);
-    s->survey = true;
-    memcpy(s->survey_message, s->attempt_message, sizeof(s->survey_message));
-    pthread_mutex_unlock(&s->mutex);
-    (void)eventfd_write(s->keeper_bell, 1);
-}
-
 void quo_rocks_finish_commit(struct quo_task *task)
 {
     struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, commit_task);
@@ -196,11 +316,13 @@ void quo_rocks_finish_commit(struct quo_task *task)
     if (s->attempt == QUO_ATTEMPT_LOG_BROKEN)
         s->log_broken = true;
     if (s->attempt == QUO_ATTEMPT_DAMAGED)
-        request_damage_search(s);
+        request_damage_search(s, s->attempt_message);
     if (s->attempt == QUO_ATTEMPT_UNKNOWN)
         s->failed = true;
     atomic_fetch_add_explicit(&s->commits, status == QUO_OK, memory_order_relaxed);
     atomic_fetch_add_explicit(&s->syncs, status == QUO_OK && commit->sync, memory_order_relaxed);
+    if (status == QUO_OK)
+        end_trusting_index(s, commit->batch);
     s->commit = NULL;
     quo_rocks_notify_damage_watcher(s);
     quo_rocks_remove_bad_blocks(s);
