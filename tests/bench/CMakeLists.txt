@@ -34,7 +34,7 @@ quo_add_test(bench.row COMMAND ${Python3_EXECUTABLE} ${here}/run --seconds 1 --r
     --folder ${CMAKE_BINARY_DIR}
     NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
 quo_add_test(bench.large COMMAND ${Python3_EXECUTABLE} ${here}/run --large --sizes 500 1000
-    --size small --only reads restore types trickle outage listing increment follower
+    --size small --only reads restore types trickle outage listing increment follower costs index
     --folder ${CMAKE_BINARY_DIR}
     NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
 quo_add_test(bench.feed COMMAND ${Python3_EXECUTABLE} ${here}/run --feed --seconds 1 --rounds 1

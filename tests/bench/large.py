@@ -21,6 +21,7 @@ import time
 import typing
 import urllib.parse
 
+import large_costs
 import large_mending
 import machine
 from goals import Goal, judge
@@ -34,12 +35,13 @@ TYPES = {"values": ["put"], "counters": ["add"], "timelines": 3 * ["append"]}  #
 MISSED = 300000  # writes during an outage
 # These scenarios get a store in which a fifth of the records are counters, and a fifth are entries
 # of short timelines.
-MIXED = "increment", "trickle", "outage", "listing", "follower"
+MIXED = "increment", "trickle", "outage", "listing", "follower", "costs", "etcd", "index"
 NODE_MIB = 512  # as deploy/docs/sizing.md says
 
 
 def wait_for_rest(site: Site) -> None:
     wait_for(lambda: site.metric("quorate_node_old_tables") +
+             site.metric("quorate_node_unindexed_partitions") +
              site.metric("quorate_node_compactions_running") == 0, "tables are at rest")
 
 
@@ -150,6 +152,32 @@ def measure_listing(site: Site) -> Figures:
     return {"cold sorted page, reads": file_reads(site.nodes, "syscr") - reads,
             "cold sorted page, MB read": (file_reads(site.nodes) - before) / 1e6,
             "mixed store, MB of a node": disk_bytes(site) / 1e6}
+
+
+def measure_costs(site: Site) -> Figures:
+    """Each row begins with empty caches. Repair goes before the plan, which would give the proxy
+    the cluster's map."""
+    figures: Figures = {}
+    large_costs.add_photos_and_prefixes(site)
+    compact_recent_writes(site)
+    for row, paths in large_costs.request_paths(site).items():
+        figures |= large_costs.measure_requests(site, row, paths)
+        restart_nodes(site)
+        come_to_rest(site)
+    figures |= large_costs.measure_undelivered_writes(site)
+    return figures | large_costs.measure_new_namespace(site)
+
+
+def measure_index(site: Site) -> Figures:
+    """The nodes build their key indexes again, as after an upgrade."""
+    for node in site.nodes:
+        (node.data / "store" / "UNINDEXED").unlink()
+    began = time.monotonic()
+    restart_nodes(site)
+    wait_for_rest(site)
+    return {"indexing, s": time.monotonic() - began,
+            "indexing, processor s of a node": site.usage(site.nodes).seconds / len(site.nodes),
+            "indexing, peak MiB of a node": peak_mib(site)}
 
 
 def measure_expiry(site: Site) -> Figures:
@@ -291,7 +319,8 @@ SCENARIOS: dict[str, typing.Callable[[Site], Figures]] = {
     "reads": measure_reads, "expiry": measure_expiry, "backup": measure_backup,
     "restore": measure_restore, "verify": measure_verify, "increment": measure_increment,
     "types": measure_types, "trickle": measure_trickle, "outage": measure_outage,
-    "listing": measure_listing, "follower": measure_follower, "mending": large_mending.measure}
+    "listing": measure_listing, "follower": measure_follower, "mending": large_mending.measure,
+    "costs": measure_costs, "etcd": large_costs.measure_etcd, "index": measure_index}
 
 
 def of_large(name: str) -> typing.Callable[..., float]:
@@ -326,6 +355,7 @@ GOALS = [
       for what in ("collecting deletes", "catching up", "increment")),
     Goal("100 changes after a replacement, told to a follower", "<=", 200,
          of_large("follower after replace, changes told"), ""),
+    *large_costs.GOALS,
     *large_mending.GOALS,
     *(Goal(f"first page of a listing, keys are {state}", "<=", 200,
            of_large(f"{state}, first page, ms"), " ms") for state in ("expired", "collected")),
@@ -333,7 +363,7 @@ GOALS = [
          of_large("collected, % of the space left"), " %"),
     *(Goal(f"memory of a node, during {what}", "<=", NODE_MIB,
            of_large(f"{what}, peak MiB of a node"), " MiB")
-      for what in ("reads", "writes", "collection")),
+      for what in ("reads", "writes", "collection", "indexing")),
 ]
 
 
@@ -370,7 +400,8 @@ def provide(size: int, is_mixed: bool, folder: pathlib.Path) -> pathlib.Path:
     """Returns the data of a cluster at rest with so many records, in today's tables."""
     kept = folder / f"{size}{'-mixed' * is_mixed}"
     with Site(count_values(size, is_mixed), kept if kept.exists() else None) as site:
-        if kept.exists() and site.metric("quorate_node_old_tables") == 0:
+        if kept.exists() and not (site.metric("quorate_node_old_tables") or
+                                  site.metric("quorate_node_unindexed_partitions")):
             return kept
         print(f"{size:,} keys: {'rewriting tables' if kept.exists() else 'filling'}", flush=True)
         if not kept.exists():
