@@ -10,6 +10,9 @@ enum {
     IN_RECORD = IN_RECORD_LEN + 4,
 };
 
+#define CLAIMED 0x80u
+
+_Static_assert((QUO_RECORD_FLAGS_KNOWN & CLAIMED) == 0, "no record has this flag");
 _Static_assert(2 + IN_RECORD == QUO_SCAN_ITEM_OVERHEAD, "what is no key and no record");
 
 size_t quo_scan_item_size(const struct quo_scan_item *item)
@@ -26,11 +29,16 @@ void quo_scan_item_encode(const struct quo_scan_item *item, uint8_t *out)
     out += item->key.len;
     quo_version_encode(item->version, out + IN_VERSION);
     quo_version_encode(item->changed, out + IN_CHANGED);
-    out[IN_FLAGS] = item->flags;
+    out[IN_FLAGS] = (uint8_t)(item->flags | (item->is_claimed ? CLAIMED : 0));
     quo_put_u64(out + IN_EXPIRES, item->expires_ms);
     quo_put_u32(out + IN_VALUE_LEN, item->value_len);
     quo_put_u32(out + IN_RECORD_LEN, (uint32_t)item->record.len);
     quo_slice_copy(out + IN_RECORD, item->record);
+}
+
+void quo_scan_item_mark_claimed(uint8_t *bytes)
+{
+    bytes[2 + quo_get_u16(bytes) + IN_FLAGS] |= CLAIMED;
 }
 
 bool quo_scan_item_next(struct quo_slice items, size_t *at, struct quo_scan_item *ret)
@@ -50,7 +58,8 @@ bool quo_scan_item_next(struct quo_slice items, size_t *at, struct quo_scan_item
         .key = quo_slice(bytes + 2, key_len),
         .version = quo_version_decode(rest + IN_VERSION),
         .changed = quo_version_decode(rest + IN_CHANGED),
-        .flags = rest[IN_FLAGS],
+        .flags = rest[IN_FLAGS] & (uint8_t)~CLAIMED,
+        .is_claimed = (rest[IN_FLAGS] & CLAIMED) != 0,
         .expires_ms = quo_get_u64(rest + IN_EXPIRES),
         .value_len = quo_get_u32(rest + IN_VALUE_LEN),
         .record = quo_slice(rest + IN_RECORD, record_len),

@@ -26,7 +26,10 @@ enum quo_collection {
     QUO_COLLECTIONS = 5,
 };
 
-#define QUO_CLAIM_MARK 2u              /* It follows the timeline's name in the key of a claim. */
+/* One of these follows the timeline's name, in the key of an entry and of a claim. */
+#define QUO_ENTRY_MARK 1u
+#define QUO_CLAIM_MARK 2u
+
 #define QUO_NAMESPACE_ID_MAX 0xffffffu /* the byte above is the collection's */
 
 /* The namespace id of a collection's records, on the wire and in storage keys. */

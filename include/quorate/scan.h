@@ -3,6 +3,8 @@
  * An item:  be16 key length | key | version | version: changed | u8 flags of the record |
  *           be64 expires | be32 bytes of the value | be32 bytes of the record here | the record
  *
+ * The highest bit of the flags is `is_claimed`.
+ *
  * Pure.
  */
 #ifndef QUORATE_SCAN_H
@@ -16,7 +18,8 @@ struct quo_scan_item {
     struct quo_version version;
     struct quo_version changed; /* its ETag */
     uint8_t flags;              /* enum quo_record_flag */
-    uint64_t expires_ms;        /* of quo_record_expires_ms; UINT64_MAX: never */
+    bool is_claimed;     /* It is an entry of a timeline, and the replica's claim names it. */
+    uint64_t expires_ms; /* of quo_record_expires_ms; UINT64_MAX: never */
     uint32_t value_len;
     /* The whole record; empty: it is longer than was asked for, or found no room. */
     struct quo_slice record;
@@ -27,6 +30,8 @@ struct quo_scan_item {
 size_t quo_scan_item_size(const struct quo_scan_item *item);
 /* Writes quo_scan_item_size bytes. Requires a key of at most QUO_KEY_MAX bytes. */
 void quo_scan_item_encode(const struct quo_scan_item *item, uint8_t *out);
+/* Sets `is_claimed` in the encoded item that begins at `bytes`. */
+void quo_scan_item_mark_claimed(uint8_t *bytes);
 
 /* Reads the item at *at, 0 at first, and moves on. Returns false, nothing changed, at the end and
  * where the bytes are no item: at the end *at is their length. */

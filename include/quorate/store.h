@@ -215,6 +215,9 @@ struct quo_store_ops {
     void (*load)(struct quo_store *s, struct quo_load *load);
     /* Starts a read of many entries on the pool. Always completes, through range->load.done. */
     void (*range)(struct quo_store *s, struct quo_range *range);
+    /* Fills the range from memory, without calling `done`. Returns false, and holds nothing, if
+     * that takes `range`. NULL: it always does. */
+    bool (*range_now)(struct quo_store *s, struct quo_range *range);
     /* Frees what a range holds; an empty one is fine. */
     void (*range_release)(struct quo_store *s, struct quo_range *range);
     /* Keeps what DATA shows now, for ranges. Requires that no commit is under way. Returns NULL

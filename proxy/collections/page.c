@@ -342,8 +342,10 @@ static enum quo_status ask_for(struct page *p, struct candidate *candidate)
 
 static bool must_ask(const struct page *p, const struct candidate *candidate)
 {
-    return candidate->entry.needs_claim && find_first(p, candidate) == NULL &&
-           (!p->has_claims || lacks_claimed(p, candidate));
+    const bool is_open =
+        p->has_claims ? lacks_claimed(p, candidate) : quo_version_is_none(candidate->claimed);
+
+    return candidate->entry.needs_claim && is_open && find_first(p, candidate) == NULL;
 }
 
 static void ask_all(struct page *p)
@@ -395,6 +397,8 @@ static enum quo_status take_item(struct page *p, const struct quo_scan_item *ite
     if (quo_version_compare(id->version, p->newer_than) <= 0)
         return QUO_OK;
     candidate->entry.needs_claim = id->is_keyed && quo_version_equal(id->version, item->version);
+    if (item->is_claimed) /* [O6] */
+        candidate->claimed = item->version;
     if (item->record.len > 0) {
         if (!quo_job_hold(&p->job, item->record.len))
             return QUO_BUSY;

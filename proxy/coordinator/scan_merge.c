@@ -76,6 +76,8 @@ bool quo_scan_merge_next(struct quo_scan_merge *merge, struct quo_scan_item *ret
             merge->behind |= QUO_MEMBER(i);
         else if (chosen.record.len == 0)
             chosen.record = page->item.record;
+        if (!QUO_MUTANT(ONE_MARK_SUFFICES))
+            chosen.is_claimed &= merge->behind == 0 && page->item.is_claimed;
         merge->hides |= has_key && quo_scan_may_hide(&chosen, &page->item);
         if (has_key)
             advance(page);

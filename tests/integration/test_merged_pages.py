@@ -2,6 +2,7 @@
 # labels: integration sanitized
 """Several timelines, read as one."""
 import json
+import re
 import unittest
 
 from cluster import ClusterTest, in_threads, wait_until
@@ -73,6 +74,20 @@ class MergedPages(ClusterTest):
                 answer = self.merge(names, query)
                 self.assertEqual(answer.status, 400)
                 self.assertIn(words, answer.problem["detail"])
+
+    def test_keyed_entries_come_from_memory_in_one_round_trip(self):
+        def hits():
+            return sum(int(re.search(rb"head_hits_total (\d+)", node.get("/metrics")[2])[1])
+                       for node in self.cluster.nodes)
+        names, entries, before = self.names(3), [], hits()
+        for number, ttl in enumerate(({}, {"ttl": "1h"})):
+            entries = self.append(names, **ttl, **{"idempotency-key": str(number)}) + entries
+            for level in ("all", "quorum", "eventual"):
+                answer = self.merge(names, f"level={level}")
+                self.assertEqual([(one["id"], one["timeline"]) for one in answer.json["entries"]],
+                                 entries)
+                self.assertEqual(answer.receipt["rtt"], 1)
+        self.assertGreater(hits(), before)
 
     def test_a_timeline_may_still_be_called_merge(self):
         self.client.request("POST", f"/v1/timelines/social/{self.prefix}:merge", "x")

@@ -354,6 +354,20 @@ static void store_range_release(struct quo_store *s, struct quo_range *range)
     quo_range_free(range);
 }
 
+void sim_disk_judge_cached_range(struct sim_disk *disk, const struct quo_range *cached)
+{
+    struct quo_range stored = *cached;
+
+    sim_world->blobs += cached->bytes != NULL;
+    fill(disk, &stored);
+    if (cached->load.status == QUO_OK && stored.load.status == QUO_OK &&
+        (cached->more != stored.more || !quo_slice_equal(quo_slice(cached->bytes, cached->len),
+                                                         quo_slice(stored.bytes, stored.len))))
+        sim_accuse(sim_world, SIM_KEYS_MAX, "the cache of node%u differs from its disk",
+                   disk->node);
+    store_range_release(&disk->store, &stored);
+}
+
 static struct quo_store_snapshot *snapshot_new(struct quo_store *s)
 {
     const struct sim_disk *disk = disk_of(s);

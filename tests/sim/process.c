@@ -166,14 +166,34 @@ static void join_mesh(struct sim_process *p)
     sim_network_meet(p);
 }
 
+static const struct quo_store_ops *cache_ops;
+
+static bool judged_range_now(struct quo_store *store, struct quo_range *range)
+{
+    uint32_t node = 0;
+
+    if (!cache_ops->range_now(store, range))
+        return false;
+    while (sim_node(sim_world, node)->store != store)
+        node++;
+    sim_disk_judge_cached_range(sim_node(sim_world, node)->disk, range);
+    return true;
+}
+
 /* What a node remembers is lost with it. */
 static void open_store(struct sim_process *p)
 {
     uint32_t bytes = sim_world->swarm.cache_bytes;
     p->store = &p->disk->store;
-    if (bytes > 0)
-        p->store = quo_store_cached_new(p->store, bytes);
+    if (bytes == 0)
+        return;
+    p->store = quo_store_cached_new(p->store, bytes);
     QUO_REQUIRE(p->store != NULL);
+    static struct quo_store_ops judged_ops;
+    cache_ops = p->store->ops;
+    judged_ops = *cache_ops;
+    judged_ops.range_now = judged_range_now;
+    p->store->ops = &judged_ops;
 }
 
 static void close_store(struct sim_process *p)

@@ -910,6 +910,8 @@ struct quo_version sim_disk_changed(const struct sim_disk *disk, uint32_t key);
 /* Likewise, but not what a failed commit left there to be found after a restart. */
 struct quo_slice sim_disk_settled(const struct sim_disk *disk, uint32_t key);
 void sim_disk_free(struct sim_disk *disk);
+/* Checks that the disk would have filled the range as the node's cache has. */
+void sim_disk_judge_cached_range(struct sim_disk *disk, const struct quo_range *cached);
 /* Whether both hold the same records of a partition; else *ret_key is one that differs, or
  * SIM_KEYS_MAX for what is none of our keys. */
 bool sim_disk_same(const struct sim_disk *a, const struct sim_disk *b, uint32_t partition,

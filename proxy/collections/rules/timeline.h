@@ -31,8 +31,7 @@ size_t quo_entry_id_format(const struct quo_entry_id *id, char out[QUO_ENTRY_ID_
 bool quo_entry_id_parse(struct quo_slice text, struct quo_entry_id *ret);
 bool quo_entry_id_equal(const struct quo_entry_id *a, const struct quo_entry_id *b);
 
-/* The byte after the name in an entry's key, and the length after the name if it is not keyed. */
-#define QUO_ENTRY_MARK 1u
+/* The length of an entry's key after the name, if it is not keyed. */
 #define QUO_ENTRY_TAIL (1u + QUO_VERSION_SIZE)
 
 /* The maximum length of any key below. */

@@ -29,11 +29,12 @@ struct quo_cache {
     uint64_t limit;
     uint64_t bytes; /* allocated: buckets, entries, spare chunks */
     uint64_t spare_bytes;
+    uint64_t rationed_bytes; /* The entries of rationed spaces take these in the table. */
     uint64_t entries, evicted, pins;
     size_t bucket_count; /* in use */
     size_t unsplit;      /* the greatest power of two that is not above that */
     size_t bucket_max;
-    size_t hand;
+    size_t hand, rationed_hand;
     struct bucket *buckets;
     struct quo_cached *spare[CHUNK_CLASSES]; /* of (index + 1) * CHUNK_STEP bytes */
 };
@@ -187,6 +188,11 @@ struct quo_cached *quo_cache_find(struct quo_cache *cache, const struct quo_cach
     return found;
 }
 
+static size_t rationed_bytes_of(const struct quo_cached *cached)
+{
+    return (cached->space & QUO_CACHE_SPACE_RATIONED) != 0 ? chunk_of(cached) + CHUNK_OVERHEAD : 0;
+}
+
 /* Takes out what `at` leads to; it is the caller's. */
 static struct quo_cached *take_out(struct quo_cache *cache, struct quo_cached **at)
 {
@@ -195,6 +201,7 @@ static struct quo_cached *take_out(struct quo_cache *cache, struct quo_cached **
     *at = out->next;
     out->linked = false;
     cache->entries--;
+    cache->rationed_bytes -= rationed_bytes_of(out);
     return out;
 }
 
@@ -219,6 +226,7 @@ void quo_cache_link(struct quo_cache *cache, struct quo_cached *cached)
     cached->next = *at;
     cached->linked = true;
     *at = cached;
+    cache->rationed_bytes += rationed_bytes_of(cached);
     if (++cache->entries > cache->bucket_count / 2) {
         split_bucket(cache);
         split_bucket(cache);
@@ -269,9 +277,11 @@ void quo_cache_free(struct quo_cache *cache)
 /* Making room. */
 
 /* Returns what the hand finds in this bucket, taken out of the table, or NULL. */
-static struct quo_cached *sweep(struct quo_cache *cache, struct bucket *bucket)
+static struct quo_cached *sweep(struct quo_cache *cache, struct bucket *bucket, bool only_rationed)
 {
     for (struct quo_cached **at = &bucket->first; *at != NULL; at = &(*at)->next) {
+        if (only_rationed && rationed_bytes_of(*at) == 0)
+            continue;
         if ((*at)->pins == 0 && !(*at)->used)
             return take_out(cache, at);
         (*at)->used = false;
@@ -281,10 +291,13 @@ static struct quo_cached *sweep(struct quo_cache *cache, struct bucket *bucket)
 
 static struct quo_cached *evict(struct quo_cache *cache)
 {
+    const bool only_rationed = cache->rationed_bytes > cache->limit / 4;
+    size_t *hand = only_rationed ? &cache->rationed_hand : &cache->hand;
+
     for (size_t left = QUO_MIN(2 * cache->bucket_count, (size_t)HAND_MAX); left > 0; left--) {
-        struct quo_cached *out = sweep(cache, &cache->buckets[cache->hand]);
+        struct quo_cached *out = sweep(cache, &cache->buckets[*hand], only_rationed);
         /* On in any case: what was spared here is not looked at again before the next round. */
-        cache->hand = cache->hand + 1 < cache->bucket_count ? cache->hand + 1 : 0;
+        *hand = *hand + 1 < cache->bucket_count ? *hand + 1 : 0;
         if (out != NULL) {
             cache->evicted++;
             return out;

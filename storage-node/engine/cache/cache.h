@@ -21,6 +21,9 @@
 #define QUO_CACHE_VALUE_MAX (16u * 1024)
 /* The least that quo_cache_new takes. */
 #define QUO_CACHE_BYTES_MIN 4096u
+/* Spaces with this bit may use all free room. But while they have over a quarter of the cache, only
+ * their entries are evicted, so a flood of them leaves the others alone. */
+#define QUO_CACHE_SPACE_RATIONED 0x80u
 
 struct quo_cache;
 

@@ -6,10 +6,13 @@
 #include "api/list.h"
 #include "quorate/collection.h"
 #include "quorate/testpoints.h"
+#include "storage-node/engine/cache/heads.h"
 
 /* The stamp of buckets that have keys of the batch under way. Otherwise a stamp is the number of
  * the last commit that changed keys of the bucket. */
 #define UNDER_WAY QUO_CACHE_STAMP_HELD
+/* Each family has a space in the cache, and heads have the next one. */
+#define HEADS (QUO_FAMILY_COUNT | QUO_CACHE_SPACE_RATIONED)
 
 /* One put or delete of a batch. */
 struct change {
@@ -46,7 +49,7 @@ struct cached_store {
     struct quo_hole_watcher watcher;  /* ours, of the store below */
     struct quo_hole_watcher *watched; /* whom we tell */
     uint64_t loading;                 /* under way */
-    uint64_t hits, misses, passed;
+    uint64_t hits, misses, passed, head_hits, head_misses;
 };
 
 static struct cached_store *self(const struct quo_store *store)
@@ -54,13 +57,35 @@ static struct cached_store *self(const struct quo_store *store)
     return (struct cached_store *)(uintptr_t)store;
 }
 
-/* Returns whether requests are likely to read the key again. A note is hardly ever read. */
+static uint8_t collection_of_key(struct quo_slice key)
+{
+    return key.len >= QUO_STORAGE_KEY_PREFIX ? quo_collection_of(quo_get_u32(key.data + 2))
+                                             : QUO_COLLECTION_NONE;
+}
+
+/* Returns whether requests are likely to read the key again. A note is hardly ever read, and the
+ * entries of a timeline are read as its head. */
 static bool is_kept(enum quo_family family, struct quo_slice key)
 {
-    if (key.len >= QUO_STORAGE_KEY_PREFIX &&
-        quo_collection_of(quo_get_u32(key.data + 2)) == QUO_COLLECTION_NOTES)
+    const uint8_t collection = collection_of_key(key);
+
+    if (collection == QUO_COLLECTION_NOTES ||
+        (collection == QUO_COLLECTION_TIMELINE && quo_head_name_of_key(key).len > 0))
         return false;
     return family == QUO_FAMILY_DATA || family == QUO_FAMILY_PROMISE;
+}
+
+/* One page reads many claims, so they are rationed together with the heads. */
+static struct quo_cache_name name_of_key(enum quo_family family, struct quo_slice key)
+{
+    const bool is_claim = collection_of_key(key) == QUO_COLLECTION_TIMELINE;
+
+    return quo_cache_name((uint8_t)(family | (is_claim ? QUO_CACHE_SPACE_RATIONED : 0)), key);
+}
+
+static bool is_being_written(struct cached_store *s, const struct quo_cache_name *name)
+{
+    return s->any_under_way || *quo_cache_stamp(s->cache, name->hash) == UNDER_WAY;
 }
 
 /* Pins. Handles of the store below are even. */
@@ -122,8 +147,8 @@ static enum quo_status cached_get(struct quo_store *store, enum quo_family famil
 
     if (!is_kept(family, key))
         return s->below->ops->get(s->below, family, key, ret);
-    name = quo_cache_name((uint8_t)family, key);
-    if (s->any_under_way || *quo_cache_stamp(s->cache, name.hash) == UNDER_WAY) {
+    name = name_of_key(family, key);
+    if (is_being_written(s, &name)) {
         QUO_PROBE(CACHE_PASSED);
         s->passed++;
         return s->below->ops->get(s->below, family, key, ret);
@@ -154,6 +179,16 @@ static bool is_newest(struct cached_store *s, const struct loading *loading)
     return QUO_MUTANT(STALE_LOAD_CACHED) || (!s->any_under_way && stamp <= loading->commits);
 }
 
+static void end_loading(struct loading *loading)
+{
+    struct cached_store *s = loading->store;
+
+    loading->next = s->spare;
+    s->spare = loading;
+    s->loading--;
+    loading->asked->done(loading->asked);
+}
+
 static void loaded(struct quo_load *load)
 {
     struct loading *loading = load->context;
@@ -166,10 +201,7 @@ static void loaded(struct quo_load *load)
         QUO_PROBE(LOAD_OVERTAKEN);
     asked->status = load->status;
     asked->value = load->value;
-    loading->next = s->spare;
-    s->spare = loading;
-    s->loading--;
-    asked->done(asked);
+    end_loading(loading);
 }
 
 static struct loading *take_loading(struct cached_store *s)
@@ -197,17 +229,72 @@ static void cached_load(struct quo_store *store, struct quo_load *load)
         .load = {.family = load->family, .key = load->key, .done = loaded, .context = loading},
         .store = s,
         .asked = load,
-        .name = quo_cache_name((uint8_t)load->family, load->key),
+        .name = name_of_key(load->family, load->key),
         .commits = s->commits,
     };
     s->loading++;
     s->below->ops->load(s->below, &loading->load);
 }
 
+static bool cached_range_now(struct quo_store *store, struct quo_range *range)
+{
+    struct cached_store *s = self(store);
+    const struct quo_cache_name name = quo_cache_name(HEADS, quo_head_name_of_range(range));
+
+    if (name.key.len == 0)
+        return false;
+    const struct quo_cached *head = quo_cache_find(s->cache, &name);
+    const bool is_hit = head != NULL &&
+                        (!is_being_written(s, &name) || QUO_MUTANT(HEAD_READ_IN_COMMIT)) &&
+                        quo_head_fill_range(quo_cached_value(head), range);
+    s->head_hits += is_hit;
+    s->head_misses += !is_hit;
+    return is_hit;
+}
+
+static void keep_head(struct cached_store *s, const struct quo_cache_name *name,
+                      const struct quo_range *range)
+{
+    const struct quo_cached *old = quo_cache_find(s->cache, name);
+    uint8_t bytes[QUO_CACHE_VALUE_MAX];
+    const struct quo_slice head =
+        quo_head_extend(old != NULL ? quo_cached_value(old) : quo_slice(NULL, 0), range, bytes);
+
+    if (head.len > 0)
+        keep(s, name, QUO_OK, &(struct quo_pinned){.bytes = head});
+}
+
+static void head_loaded(struct quo_load *load)
+{
+    struct loading *loading = load->context;
+    struct cached_store *s = loading->store;
+
+    if (load->status == QUO_OK && (is_newest(s, loading) || QUO_MUTANT(STALE_HEAD_CACHED)))
+        keep_head(s, &loading->name, QUO_CONTAINER_OF(load, struct quo_range, load));
+    load->done = loading->load.done;
+    load->context = loading->load.context;
+    end_loading(loading);
+}
+
+/* The caller may abandon its range at any time, so the store below gets that range and not a copy.
+ * Only its callback is exchanged meanwhile. */
 static void cached_range(struct quo_store *store, struct quo_range *range)
 {
-    struct quo_store *under = self(store)->below;
-    under->ops->range(under, range);
+    struct cached_store *s = self(store);
+    const struct quo_slice head = quo_head_name_of_range(range);
+    struct loading *loading = head.len > 0 ? take_loading(s) : NULL;
+
+    if (loading != NULL) {
+        *loading = (struct loading){.load = range->load,
+                                    .store = s,
+                                    .asked = &range->load,
+                                    .name = quo_cache_name(HEADS, head),
+                                    .commits = s->commits};
+        range->load.done = head_loaded;
+        range->load.context = loading;
+        s->loading++;
+    }
+    s->below->ops->range(s->below, range);
 }
 
 static void cached_range_release(struct quo_store *store, struct quo_range *range)
@@ -218,11 +305,14 @@ static void cached_range_release(struct quo_store *store, struct quo_range *rang
 
 static void forget_all(struct cached_store *s)
 {
-    /* A commit under way clears everything at its end. */
+    if (QUO_MUTANT(CACHE_SURVIVES_HOLE))
+        return;
+    /* A commit under way clears everything at its end. Otherwise this counts as a commit, so that
+     * the loads under way are not kept either. */
     if (s->asked != NULL)
         s->any_under_way = true;
     else
-        quo_cache_clear(s->cache, s->commits);
+        quo_cache_clear(s->cache, ++s->commits);
 }
 
 /* What is remembered of these keys may be what was lost. A replica that goes by it would take an
@@ -338,25 +428,35 @@ static void cached_batch_free(struct quo_store *store, struct quo_batch *batch)
     free(batch);
 }
 
-/* Notes what there will be for the key: `value`, or nothing when that is NULL. */
+static bool make_room_for_change(struct quo_batch *batch)
+{
+    if (batch->count < batch->capacity)
+        return true;
+    size_t capacity = QUO_MAX(64, batch->capacity * 2);
+    struct change *grown = reallocarray(batch->changes, capacity, sizeof(*grown));
+    if (grown == NULL) {
+        batch->unlisted = true;
+        return false;
+    }
+    batch->changes = grown;
+    batch->capacity = capacity;
+    return true;
+}
+
+/* Notes what there will be for the key: `value`, or nothing when that is NULL. Every write, repair,
+ * move and collection passes through here, so nothing else has to know of heads. */
 static void note(struct cached_store *s, struct quo_batch *batch, enum quo_family family,
                  struct quo_slice key, const struct quo_slice *value)
 {
-    struct quo_cache_name name;
+    const struct quo_slice head = quo_head_name_of_key(key);
 
-    if (!is_kept(family, key))
+    if (family == QUO_FAMILY_DATA && head.len > 0 &&
+        !(value != NULL && QUO_MUTANT(HEAD_SURVIVES_PUT)) &&
+        !(value == NULL && QUO_MUTANT(HEAD_SURVIVES_DELETE)) && make_room_for_change(batch))
+        batch->changes[batch->count++] = (struct change){quo_cache_name(HEADS, head).hash, NULL};
+    if (!is_kept(family, key) || !make_room_for_change(batch))
         return;
-    if (batch->count == batch->capacity) {
-        size_t capacity = QUO_MAX(64, batch->capacity * 2);
-        struct change *grown = reallocarray(batch->changes, capacity, sizeof(*grown));
-        if (grown == NULL) {
-            batch->unlisted = true;
-            return;
-        }
-        batch->changes = grown;
-        batch->capacity = capacity;
-    }
-    name = quo_cache_name((uint8_t)family, key);
+    const struct quo_cache_name name = name_of_key(family, key);
     batch->changes[batch->count++] =
         (struct change){name.hash, quo_cache_make(s->cache, &name, value)};
 }
@@ -457,6 +557,7 @@ static const struct quo_store_ops cached_ops = {
     .lacks = cached_lacks,
     .load = cached_load,
     .range = cached_range,
+    .range_now = cached_range_now,
     .range_release = cached_range_release,
     .snapshot_new = cached_snapshot_new,
     .snapshot_free = cached_snapshot_free,
@@ -504,6 +605,8 @@ struct quo_store_cached_figures quo_store_cached_figures(const struct quo_store 
         .hits = s->hits,
         .misses = s->misses,
         .passed = s->passed,
+        .head_hits = s->head_hits,
+        .head_misses = s->head_misses,
         .bytes = figures.bytes,
         .entries = figures.entries,
         .evicted = figures.evicted,

@@ -8,6 +8,8 @@
  *   a moment before it says so; then it shows the whole of it.
  * - After a commit that failed nothing is remembered of its keys.
  * - What a load brings is kept only if nothing was committed to its key since it began.
+ * - The heads of timelines and counters (heads.h) follow the same rules, for `range_now`, except
+ *   that a write to any of their keys removes them.
  * `range` and `scan` go below. So do notes, and keys and values that are too long for the table.
  *
  * Threads: as the port says; all of it runs in the loop thread.
@@ -29,6 +31,7 @@ struct quo_store *quo_store_cached_new(struct quo_store *below, uint64_t bytes);
 struct quo_store_cached_figures {
     uint64_t hits, misses;
     uint64_t passed; /* not looked for: their batch was under way */
+    uint64_t head_hits, head_misses;
     uint64_t bytes, entries, evicted;
 };
 /* Requires a store of quo_store_cached_new. Loop thread. */

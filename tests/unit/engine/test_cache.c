@@ -227,3 +227,31 @@ TEST(a_large_table_grows_with_its_entries)
     assert_true(quo_cache_figures(large).bytes > count * UINT64_C(48) + (6u << 20));
     quo_cache_free(large);
 }
+
+/* Reads each of these keys twice, and returns how many were missing at first. */
+static uint32_t count_misses(uint8_t space, uint32_t count)
+{
+    uint32_t misses = 0;
+    char key[16];
+
+    for (uint32_t i = 0; i < count; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        if (find(space, key) == NULL) {
+            misses++;
+            put(space, key, "a value that fills 64 bytes");
+        }
+        assert_non_null(find(space, key));
+    }
+    return misses;
+}
+
+TEST(rationed_entries_take_free_room_but_give_it_back)
+{
+    const uint32_t most = LIMIT * 6 / 10 / 80; /* These fill 60 % of the cache. */
+
+    count_misses(QUO_CACHE_SPACE_RATIONED, most);
+    assert_int_equal(count_misses(QUO_CACHE_SPACE_RATIONED, most), 0);
+    count_misses(D, most);
+    count_misses(QUO_CACHE_SPACE_RATIONED, 20 * most);
+    assert_int_equal(count_misses(D, most), 0);
+}
