@@ -678,6 +678,77 @@ paths:
         '204': {$ref: '#/components/responses/Options'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
 
+  /v1/kv/{ns}:get:
+    parameters:
+      - $ref: '#/components/parameters/Namespace'
+      - $ref: '#/components/parameters/Consistency'
+      - $ref: '#/components/parameters/SessionToken'
+      - $ref: '#/components/parameters/RequestId'
+    post:
+      tags: [data]
+      operationId: getManyKeys
+      summary: Read several keys
+      description: |
+        Each key is read as by GET, at its own moment unless there is a `snapshot`. It needs the right to read
+        each name, and each name counts against a rate. The receipt holds for all keys. If one cannot be read,
+        the request fails, and the problem's `detail` names it. Values of over 4 MiB together get 413.
+      parameters:
+        - $ref: '#/components/parameters/Level'
+        - $ref: '#/components/parameters/MaxStale'
+        - $ref: '#/components/parameters/Else'
+        - $ref: '#/components/parameters/Within'
+        - $ref: '#/components/parameters/R'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Snapshot'
+        - name: values
+          in: query
+          required: false
+          description: With `bytes`, JSON values come as text too, exactly as they were written.
+          schema: {type: string, enum: [bytes]}
+      requestBody:
+        required: true
+        description: The names of the keys, without percent-encoding.
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Names'}
+      responses:
+        '200':
+          description: One item for each name, in the order of the request.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ManyKeys'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '415': {$ref: '#/components/responses/BodyTypeUnsupported'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    options:
+      tags: [data]
+      operationId: optionsGetManyKeys
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
   /v1/kv/{ns}/{key}/replicas:
     parameters:
       - $ref: '#/components/parameters/Namespace'
@@ -1986,6 +2057,71 @@ paths:
     options:
       tags: [data]
       operationId: optionsCounters
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/counters/{ns}:get:
+    parameters:
+      - $ref: '#/components/parameters/Namespace'
+      - $ref: '#/components/parameters/Consistency'
+      - $ref: '#/components/parameters/SessionToken'
+      - $ref: '#/components/parameters/RequestId'
+    post:
+      tags: [data]
+      operationId: getManyCounters
+      summary: Read several counters
+      description: |
+        Works like `/v1/kv/{ns}:get`, at the levels at which a single counter can be read.
+      parameters:
+        - $ref: '#/components/parameters/Level'
+        - $ref: '#/components/parameters/MaxStale'
+        - $ref: '#/components/parameters/Else'
+        - $ref: '#/components/parameters/Within'
+        - $ref: '#/components/parameters/R'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Snapshot'
+        - $ref: '#/components/parameters/Numbers'
+      requestBody:
+        required: true
+        description: The names of the counters, without percent-encoding.
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Names'}
+      responses:
+        '200':
+          description: One item for each name, in the order of the request.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ManyCounters'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/CounterConflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '415': {$ref: '#/components/responses/BodyTypeUnsupported'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    options:
+      tags: [data]
+      operationId: optionsGetManyCounters
       summary: Which methods there are
       description: The answer has no body; Allow lists the methods of this path.
       responses:
@@ -4359,6 +4495,53 @@ components:
           maxItems: 1000
           items: {type: string, minLength: 1}
       example: {names: [ada, grace]}
+    Names: {$ref: '#/components/schemas/TimelineNames'}
+    ManyKeys:
+      type: object
+      required: [items]
+      additionalProperties: false
+      properties:
+        items:
+          type: array
+          maxItems: 1000
+          items:
+            type: object
+            required: [name, found]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              found:
+                description: If this is false, the item has no further members.
+                type: boolean
+              etag: {type: string, pattern: '^"[0-9a-f]{32}"$'}
+              expires: {$ref: '#/components/schemas/Expires'}
+              content-type: {type: string}
+              encoding: {type: string, enum: [json, text, base64]}
+              value:
+                description: Any JSON if that is what its type says, a string if it is UTF-8, else base64.
+    ManyCounters:
+      type: object
+      required: [items]
+      additionalProperties: false
+      properties:
+        items:
+          type: array
+          maxItems: 1000
+          items:
+            type: object
+            required: [name, found]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              found:
+                description: If this is false, the item has no further members.
+                type: boolean
+              etag: {type: string, pattern: '^"[0-9a-f]{32}"$'}
+              expires: {$ref: '#/components/schemas/Expires'}
+              value:
+                description: A number; with `numbers=text` its digits as text.
+                type: [integer, string]
+                format: int64
     MergedPage:
       type: object
       required: [entries, cursor, complete-before]

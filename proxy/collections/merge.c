@@ -437,7 +437,7 @@ enum quo_status quo_service_merge_timelines(struct quo_service *service,
 {
     struct quo_job *job = NULL;
 
-    QUO_REQUIRE(request->name_count >= 1 && request->name_count <= QUO_MERGE_NAMES_MAX);
+    QUO_REQUIRE(request->name_count >= 1 && request->name_count <= QUO_NAMES_MAX);
     QUO_REQUIRE(request->limit >= 1 && request->limit <= QUO_SCAN_COUNT_MAX);
     const size_t size = size_of_merge(request);
     const enum quo_status status =

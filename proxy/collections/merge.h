@@ -13,7 +13,7 @@ struct quo_merge_place {
 
 struct quo_merge_request {
     const struct quo_namespace *ns;
-    /* 1 to QUO_MERGE_NAMES_MAX names of 1 to QUO_COLLECTION_NAME_MAX bytes, which are copied.
+    /* 1 to QUO_NAMES_MAX names of 1 to QUO_COLLECTION_NAME_MAX bytes, which are copied.
      * Repeated ones are ignored. */
     const struct quo_slice *names;
     uint32_t name_count;

@@ -58,7 +58,6 @@ static const struct {
      " To write an entry with this id, POST it to the timeline with ?id=. If /entries/ is a part "
      "of "
      "the name, write its slashes as %2F."},
-    {QUO_ROUTE_MERGED_PAGE, QUO_METHODS_READ, " Send the names with POST: {\"names\": [...]}"},
     {QUO_ROUTE_BATCH, QUO_METHOD_PUT, " Send it with POST."},
     {QUO_ROUTE_SNAPSHOTS, QUO_METHODS_READ, " They are listed at /v1/cluster/snapshots."},
     {QUO_ROUTE_SNAPSHOT, QUO_METHODS_READ, " To read from it, add snapshot=ID to any read."},
@@ -67,6 +66,8 @@ static const struct {
 /* Returns a hint at the request that was probably meant, with a leading space, or "". */
 static const char *find_wrong_method_hint(enum quo_route route, uint32_t method)
 {
+    if (quo_route_reads_names(route) && (method & QUO_METHODS_READ) != 0)
+        return " Send the names with POST: {\"names\": [...]}";
     for (size_t i = 0; i < QUO_COUNT(advice); i++) {
         if (advice[i].route == route && (advice[i].methods & method) != 0)
             return advice[i].text;
@@ -189,9 +190,10 @@ static bool check_head(struct quo_http *http, const struct quo_http_request *hea
 /* Returns whether the request reads a range of records, if perhaps a short one. */
 static bool is_range_scan(const struct quo_parsed *parsed)
 {
-    if (parsed->route == QUO_ROUTE_KEY || parsed->route == QUO_ROUTE_ADD)
+    if (parsed->route == QUO_ROUTE_KEY || parsed->route == QUO_ROUTE_ADD ||
+        parsed->route == QUO_ROUTE_MANY_KEYS)
         return false;
-    if (parsed->route == QUO_ROUTE_COUNTER)
+    if (parsed->route == QUO_ROUTE_COUNTER || parsed->route == QUO_ROUTE_MANY_COUNTERS)
         return parsed->ns->kind == QUO_KIND_CRDT;
     return parsed->method != QUO_METHOD_POST || parsed->route == QUO_ROUTE_SET_REMOVE;
 }

@@ -239,6 +239,8 @@ static void join(struct quo_receipt *all, const struct quo_receipt *one, uint8_t
         all->took_us = one->took_us;
     }
     all->level = QUO_MIN(all->level, one->level);
+    all->is_bounded = all->level == QUO_LEVEL_BOUNDED && (all->is_bounded || one->is_bounded);
+    all->bound_ms = QUO_MAX(all->bound_ms, one->bound_ms);
     all->acks = QUO_MIN(all->acks, one->acks);
     all->disk = QUO_MIN(all->disk, one->disk);
     all->need = QUO_MAX(all->need, one->need);

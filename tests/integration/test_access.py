@@ -37,6 +37,8 @@ BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}', "/v1/cluster/tokens": 
           "/v1/batch": b"", "/v1/sessions:merge": b"",
           "/v1/counters/{ns}/{key}:add": b'{"by":1}',
           "/v1/timelines/{ns}:merge": b'{"names":["shop/x"]}',
+          "/v1/kv/{ns}:get": b'{"names":["shop/x"]}',
+          "/v1/counters/{ns}:get": b'{"names":["shop/x"]}',
           "/v1/sets/{ns}/{key}:add": b'{"elements":["e"]}',
           "/v1/sets/{ns}/{key}:remove": b'{"elements":["e"]}'}
 
@@ -128,7 +130,7 @@ def fill(template):
 
 def who_may(method, template, guarded):
     """Names of TOKENS that are let in."""
-    reads = method in ("GET", "HEAD") or template == "/v1/timelines/{ns}:merge"
+    reads = method in ("GET", "HEAD") or template.endswith(("{ns}:merge", "{ns}:get"))
     if not guarded or template in ("/v1/batch", "/v1/sessions:merge", "/v1/sessions:begin",
                                    "/v1/namespaces"):
         return set(TOKENS) - {"gone"}
@@ -208,6 +210,13 @@ class Rights(AccessTest):
                            for ns in ("social", "nowhere")))
         self.assertEqual(merge("gone", [f"shop/{number}" for number in range(300)]).status, 200)
         self.assertEqual(merge("gone", ["shop/a"]).status, 429)
+
+    def test_each_name_of_a_read_of_many_is_checked(self):
+        for kind in ("kv", "counters"):
+            answer = self.client.request(
+                "POST", f"/v1/{kind}/default:get", json.dumps({"names": ["shop/a", 4096 * "s"]}),
+                headers=bearer(TOKENS["reader"]))
+            self.assertIn('reader may not read "default" at "sss', answer.problem["detail"])
 
     def test_the_names_of_a_merged_page_are_not_written_bytes(self):
         def post(path, body):

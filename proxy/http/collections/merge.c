@@ -2,6 +2,7 @@
 #include "proxy/collections/merge.h"
 
 #include "proxy/http/collections/collections.h"
+#include "proxy/http/common/names.h"
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/server/exchange.h"
 #include "proxy/text/base64.h"
@@ -35,35 +36,6 @@ static bool parse_cursor(const struct quo_query_string *query, struct quo_parsed
                                   "the cursor of a merged page was expected", problem);
 }
 
-static bool count_name(void *context, struct quo_slice name, struct quo_problem *problem)
-{
-    uint32_t *count = context;
-
-    ++*count;
-    if (name.len == 0)
-        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "Name number %u is empty.", *count);
-    return name.len <= QUO_COLLECTION_NAME_MAX ||
-           QUO_FAIL_FOR_SIZE(problem, name.len, QUO_COLLECTION_NAME_MAX, QUO_PROBLEM_BAD_BODY,
-                             "Name number %u has %zu bytes; at most %u are allowed.", *count,
-                             name.len, QUO_COLLECTION_NAME_MAX);
-}
-
-static bool check_names(struct quo_parsed *ret, struct quo_problem *problem)
-{
-    if (!quo_body_check_headers_and_size(ret, problem) ||
-        !quo_json_check_content_type(ret->request, ":merge", problem) ||
-        !quo_string_list_parse(ret->request->body, "names", count_name, &ret->name_count, problem))
-        return false;
-    if (ret->name_count == 0)
-        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
-                        "There are no names: list at least one timeline.");
-    return ret->name_count <= QUO_MERGE_NAMES_MAX ||
-           QUO_FAIL_FOR_SIZE(problem, ret->name_count, QUO_MERGE_NAMES_MAX, QUO_PROBLEM_BAD_BODY,
-                             "There are %u names; at most %u are allowed. Split them among several "
-                             "requests, and sort the entries by id.",
-                             ret->name_count, QUO_MERGE_NAMES_MAX);
-}
-
 static bool parse_merge(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned allowed = QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(SNAPSHOT) |
@@ -78,20 +50,16 @@ static bool parse_merge(struct quo_parsed *ret, struct quo_problem *problem)
            quo_query_parse(ret->target.query, allowed, &query, problem) &&
            quo_collection_parse_paging(&query, ret, problem) &&
            parse_cursor(&query, ret, problem) && quo_request_parse_options(&query, ret, problem) &&
-           quo_request_set_scan_consistency(ret, problem) && check_names(ret, problem);
+           quo_request_set_scan_consistency(ret, problem) && quo_request_check_names(ret, problem);
 }
 
 static void answer_failure(const struct quo_answer_case *of, struct quo_slice name,
                            struct quo_answer *ret)
 {
-    struct quo_problem problem, named;
+    struct quo_problem problem;
 
     quo_problem_from_failure(of, &problem);
-    quo_problem_set(&named, problem.type, "Timeline %s cannot be read. %s", QUO_QUOTE(name),
-                    problem.detail);
-    memcpy(problem.detail, named.detail, sizeof problem.detail);
-    quo_answer_begin_with_receipt(ret, quo_problem_info(problem.type)->status, of);
-    quo_answer_set_failure_body(ret, of, &problem);
+    quo_answer_for_unread_name(of, name, &problem, ret);
 }
 
 static void answer_page(const struct quo_answer_case *of, const struct quo_merge_answer *page,
@@ -146,7 +114,7 @@ static bool keep_name(void *context, struct quo_slice name, struct quo_problem *
 static void begin_merge(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
-    struct quo_slice names[QUO_MERGE_NAMES_MAX];
+    struct quo_slice names[QUO_NAMES_MAX];
     struct name_list list = {.exchange = exchange, .names = names};
     struct quo_problem problem;
     struct quo_begun begun = {0};

@@ -126,8 +126,8 @@ bool quo_kinds_check_counter_support(const struct quo_parsed *parsed, struct quo
 
 bool quo_route_is_crdt_counter(const struct quo_namespace *ns, enum quo_route route)
 {
-    const bool is_counter =
-        route == QUO_ROUTE_ADD || route == QUO_ROUTE_COUNTER || route == QUO_ROUTE_COUNTERS;
+    const bool is_counter = route == QUO_ROUTE_ADD || route == QUO_ROUTE_COUNTER ||
+                            route == QUO_ROUTE_COUNTERS || route == QUO_ROUTE_MANY_COUNTERS;
 
     return is_counter && ns->kind == QUO_KIND_CRDT;
 }

@@ -7,13 +7,12 @@
 
 #define ANY_TYPE "application/octet-stream"
 
-static bool is_json_value(const struct quo_record *record)
+static bool is_json_value(struct quo_slice type, struct quo_slice value)
 {
-    const struct quo_slice type = record->content_type;
     char why[8];
 
-    return quo_is_media_type(type, "application/json") && record->value.len > 0 &&
-           quo_json_check(record->value, why, sizeof why) == QUO_OK;
+    return quo_is_media_type(type, "application/json") && value.len > 0 &&
+           quo_json_check(value, why, sizeof why) == QUO_OK;
 }
 
 /* Writes the member named `text`, or the one named `base64` if the bytes are not UTF-8. */
@@ -43,17 +42,20 @@ void quo_value_put_json_members(struct quo_json_writer *w, uint32_t len, uint64_
 
     quo_json_number(w, "size", len);
     quo_json_timestamp(w, "expires", expires_ms);
-    if (!quo_value_is_shown_in_page(len, bytes) || quo_record_decode(bytes, &record) != QUO_OK)
-        return;
-    quo_json_bytes_as_text(w, "content-type",
-                           record.content_type.len > 0 ? record.content_type
-                                                       : quo_slice_of(ANY_TYPE));
-    if (!as_bytes && is_json_value(&record)) {
+    if (quo_value_is_shown_in_page(len, bytes) && quo_record_decode(bytes, &record) == QUO_OK)
+        quo_value_put_json_content(w, record.content_type, record.value, as_bytes);
+}
+
+void quo_value_put_json_content(struct quo_json_writer *w, struct quo_slice type,
+                                struct quo_slice value, bool as_bytes)
+{
+    quo_json_bytes_as_text(w, "content-type", type.len > 0 ? type : quo_slice_of(ANY_TYPE));
+    if (!as_bytes && is_json_value(type, value)) {
         quo_json_string(w, "encoding", "json");
-        quo_json_raw(w, "value", quo_json_strip_bom(record.value));
+        quo_json_raw(w, "value", quo_json_strip_bom(value));
         return;
     }
-    const bool is_text = quo_utf8_is_valid(record.value);
+    const bool is_text = quo_utf8_is_valid(value);
     quo_json_string(w, "encoding", is_text ? "text" : "base64");
-    (is_text ? quo_json_utf8_string : quo_json_base64)(w, "value", record.value);
+    (is_text ? quo_json_utf8_string : quo_json_base64)(w, "value", value);
 }

@@ -24,6 +24,9 @@ static inline bool quo_value_is_shown_in_page(uint32_t len, struct quo_slice rec
  * lose the whitespace around it. */
 void quo_value_put_json_members(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
                                 struct quo_slice bytes, bool as_bytes);
+/* Writes only the last three of those members. */
+void quo_value_put_json_content(struct quo_json_writer *w, struct quo_slice type,
+                                struct quo_slice value, bool as_bytes);
 /* Writes the members of a batch line that would put this record, except for op and ns. */
 void quo_value_put_as_batch_line(struct quo_json_writer *w, struct quo_slice key,
                                  const struct quo_record *record, uint64_t expires_ms);

@@ -66,7 +66,7 @@ struct quo_parsed {
     struct quo_version before;     /* A timeline's page shows older entries; none: the newest. */
     size_t after_len;              /* The length of `after` for a set's page, if it is given. */
     size_t element_len;            /* For ELEMENT. */
-    /* For MERGED_PAGE. Its names stay in the body, and its cursor is in `entry` and `after`. */
+    /* The names of :get and :merge stay in the body. A merge's cursor is in `entry` and `after`. */
     uint32_t name_count;
 
     /* The key of a data route, or the prefix of a listing. */

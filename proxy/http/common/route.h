@@ -63,6 +63,13 @@ static inline bool quo_route_is_bulk_delete(enum quo_route route, enum quo_metho
            route != QUO_ROUTE_SNAPSHOT && route != QUO_ROUTE_TOKEN;
 }
 
+/* Whether the request is a POST only because the names that it reads need a body. */
+static inline bool quo_route_reads_names(enum quo_route route)
+{
+    return route == QUO_ROUTE_MERGED_PAGE || route == QUO_ROUTE_MANY_KEYS ||
+           route == QUO_ROUTE_MANY_COUNTERS;
+}
+
 /* Splits a request target, origin or absolute form (RFC 9112 section 3.2), and finds its route;
  * QUO_ROUTE_NONE when there is none. Never normalises: keys may hold %2F and "..". */
 struct quo_target quo_route_find(struct quo_slice target);

@@ -58,8 +58,8 @@ static void answer_plain_counter_read(const struct quo_answer_case *of, struct q
         return;
     }
     const bool is_number = quo_counter_parse(record->value, &value);
-    answer_counter_value(of, is_number ? NULL : "The value of the key is not a number.", value,
-                         record->changed, ret);
+    answer_counter_value(of, is_number ? NULL : QUO_COUNTER_IS_NO_NUMBER, value, record->changed,
+                         ret);
 }
 
 /* No single version identifies the sum of all slots, so the ETag is made from the number. */
@@ -92,12 +92,8 @@ void quo_answer_for_counter_sum(const struct quo_operation *operation,
         return;
     }
     const bool fits = quo_slot_sum_value(sum, &value);
-    answer_counter_value(
-        &of,
-        fits ? NULL
-             : "The sum of what the replicas have added does not fit into 64 bits. Add "
-               "in the other direction.",
-        value, etag_of_counter(operation, value), ret);
+    answer_counter_value(&of, fits ? NULL : QUO_COUNTER_OVERFLOWS, value,
+                         etag_of_counter(operation, value), ret);
 }
 
 /* The outcome of a write, as it is reported to the client. */
@@ -200,6 +196,15 @@ static const char *write_result_code_name(enum quo_change_code code)
                                    : quo_problem_info(quo_declined_write_problem_type(code))->slug;
 }
 
+void quo_counter_put_json_value(struct quo_json_writer *w, const struct quo_operation *operation,
+                                int64_t value)
+{
+    if (operation->numbers_are_text)
+        quo_json_printf(w, "value", "%" PRId64, value);
+    else
+        quo_json_int64(w, "value", value);
+}
+
 static void put_outcome_json(const struct quo_operation *operation, const struct story *story,
                              struct quo_answer *ret)
 {
@@ -215,10 +220,8 @@ static void put_outcome_json(const struct quo_operation *operation, const struct
         quo_json_string(w, "code", write_result_code_name(story->code));
     if (story->state == QUO_OPERATION_APPLIED && !quo_version_is_none(story->changed))
         quo_json_etag(w, "etag", story->changed);
-    if (story->has_value && operation->numbers_are_text)
-        quo_json_printf(w, "value", "%" PRId64, story->value);
-    else if (story->has_value)
-        quo_json_int64(w, "value", story->value);
+    if (story->has_value)
+        quo_counter_put_json_value(w, operation, story->value);
     quo_answer_set_json_body(ret, quo_slice(ret->document, quo_json_finish_document(w, "\n")));
 }
 

@@ -1,8 +1,10 @@
-/* Keys and counters: request.c and counter.c parse, keys.c begins, answer.c answers. */
+/* Keys and counters: request.c and counter.c parse, keys.c begins, answer.c answers. many.c
+ * begins and answers the reads of many names. */
 #ifndef QUORATE_HTTP_KEYS_KEYS_H
 #define QUORATE_HTTP_KEYS_KEYS_H
 
 #include "proxy/http/common/answer.h"
+#include "proxy/http/common/write_json.h"
 
 /* The pure checks for counters of kind crdt. In kinds cas and mixed, a counter is an ordinary key
  * whose value is a number. */
@@ -25,8 +27,19 @@ bool quo_counter_check_crdt_body(const struct quo_parsed *parsed, struct quo_pro
 bool quo_counter_body_parse(struct quo_slice body, struct quo_write *ret,
                             struct quo_problem *problem);
 
-/* This is the `parse` function of the handler (struct quo_handler). */
+/* These are the `parse` functions of the handlers (struct quo_handler). */
 bool quo_key_parse_request(struct quo_parsed *ret, struct quo_problem *problem);
+bool quo_many_parse_request(struct quo_parsed *ret, struct quo_problem *problem);
+
+/* A read of a counter can fail with NOT_A_COUNTER for these two reasons. */
+#define QUO_COUNTER_IS_NO_NUMBER "The value of the key is not a number."
+#define QUO_COUNTER_OVERFLOWS                                                                      \
+    "The sum of what the replicas have added does not fit into 64 bits. Add in the other "         \
+    "direction."
+
+/* Writes a counter's member `value`, as a string if the request asked for that. */
+void quo_counter_put_json_value(struct quo_json_writer *w, const struct quo_operation *operation,
+                                int64_t value);
 
 /* Makes the answer to a data operation. */
 void quo_answer_for_key_operation(const struct quo_operation *operation,

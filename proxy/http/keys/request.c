@@ -1,5 +1,6 @@
 /* Parses requests for keys, counters, and the operations of keys. Pure. */
 #include "proxy/change/merge_patch.h"
+#include "proxy/http/common/names.h"
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/keys/keys.h"
 #include "proxy/text/json/text.h"
@@ -173,6 +174,16 @@ static bool parse_assumed_outcome(const struct quo_query_string *query, struct q
     return true;
 }
 
+static bool parse_numbers(const struct quo_query_string *query, struct quo_parsed *ret,
+                          struct quo_problem *problem)
+{
+    if (!quo_query_has(query, QUO_PARAMETER_NUMBERS))
+        return true;
+    ret->numbers_are_text = quo_slice_equals_string(query->values[QUO_PARAMETER_NUMBERS], "text");
+    return ret->numbers_are_text ||
+           quo_query_refuse_value(query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
+}
+
 /* Splits the query, and parses the parameters other than consistency: `as`, `wait` and `numbers`.
  */
 static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
@@ -192,12 +203,16 @@ static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&
         !quo_ask_parse_long_poll_wait(ret_query, &ret->wait_ms, problem))
         return false;
-    if (!quo_query_has(ret_query, QUO_PARAMETER_NUMBERS))
-        return true;
-    const struct quo_slice value = ret_query->values[QUO_PARAMETER_NUMBERS];
-    ret->numbers_are_text = quo_slice_equals_string(value, "text");
-    return ret->numbers_are_text ||
-           quo_query_refuse_value(ret_query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
+    return parse_numbers(ret_query, ret, problem);
+}
+
+static bool check_read(struct quo_parsed *ret, bool is_counter, struct quo_problem *problem)
+{
+    if (is_counter && !quo_kinds_check_counter_support(ret, problem))
+        return false;
+    return quo_route_is_crdt_counter(ret->ns, ret->route)
+               ? quo_counter_check_crdt_request(ret, problem)
+               : resolve_consistency(ret, false, problem);
 }
 
 bool quo_key_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
@@ -213,9 +228,30 @@ bool quo_key_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
         return parse_operation_id(ret->target.captures[2], ret, problem);
     if (quo_method_is_write(ret->method))
         return parse_write_request(ret, problem);
-    if (ret->route == QUO_ROUTE_COUNTER && !quo_kinds_check_counter_support(ret, problem))
-        return false;
-    return quo_route_is_crdt_counter(ret->ns, ret->route)
-               ? quo_counter_check_crdt_request(ret, problem)
-               : resolve_consistency(ret, false, problem);
+    return check_read(ret, ret->route == QUO_ROUTE_COUNTER, problem);
+}
+
+static bool parse_values(const struct quo_query_string *query, struct quo_parsed *ret,
+                         struct quo_problem *problem)
+{
+    ret->wants_bytes = quo_query_has(query, QUO_PARAMETER_VALUES);
+    return !ret->wants_bytes ||
+           quo_slice_equals_string(query->values[QUO_PARAMETER_VALUES], "bytes") ||
+           quo_query_refuse_value(query, QUO_PARAMETER_VALUES, "bytes was expected", problem);
+}
+
+bool quo_many_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
+{
+    const bool is_counter = ret->route == QUO_ROUTE_MANY_COUNTERS;
+    const unsigned allowed = QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(SNAPSHOT) |
+                             (is_counter ? QUO_PARAMETER_BIT(NUMBERS) : QUO_PARAMETER_BIT(VALUES));
+    struct quo_query_string query;
+
+    /* It is a POST only because the names need a body. Its receipt and problems are a read's. */
+    ret->method = QUO_METHOD_GET;
+    return quo_request_find_namespace(ret, problem) &&
+           quo_query_parse(ret->target.query, allowed, &query, problem) &&
+           parse_numbers(&query, ret, problem) && parse_values(&query, ret, problem) &&
+           quo_request_parse_options(&query, ret, problem) &&
+           check_read(ret, is_counter, problem) && quo_request_check_names(ret, problem);
 }

@@ -27,7 +27,7 @@ struct want {
     struct quo_slice ns;  /* Only for QUO_ROUTE_IS_DATA. */
     struct quo_slice key; /* The same, and only if `has_key`. */
     bool has_key;
-    const struct quo_parsed *merge; /* A merged page, whose names take the place of the key. */
+    const struct quo_parsed *names; /* A request whose names take the place of the key. */
 };
 
 /* Identifying the sender */
@@ -200,7 +200,7 @@ static struct want right_for_parsed_request(const struct quo_parsed *parsed)
         ret.ns = parsed->target.captures[0];
         ret.key = quo_slice(parsed->key, parsed->key_len);
         ret.has_key = true;
-        ret.merge = parsed->route == QUO_ROUTE_MERGED_PAGE ? parsed : NULL;
+        ret.names = quo_route_reads_names(parsed->route) ? parsed : NULL;
     }
     return ret;
 }
@@ -218,7 +218,7 @@ RARE static struct want right_for_unparsed_request(const struct quo_http_request
         return ret;
     ret.access = quo_route_access(target.route);
     ret.right =
-        target.route == QUO_ROUTE_MERGED_PAGE ? QUO_RIGHT_READ : required_right(ret.access, method);
+        quo_route_reads_names(target.route) ? QUO_RIGHT_READ : required_right(ret.access, method);
     ret.ns = target.captures[0];
     if (ret.access == QUO_ROUTE_IS_DATA && quo_route_has_key(target.route)) {
         size_t len, at;
@@ -233,7 +233,7 @@ struct name_check {
     const struct quo_access_identity *who;
     struct quo_slice ns;
     struct quo_slice refused; /* The first name that may not be read, in `bytes`. */
-    uint8_t bytes[QUO_COLLECTION_NAME_MAX];
+    uint8_t bytes[QUO_KEY_MAX];
 };
 
 static bool may_read_name(void *context, struct quo_slice name, struct quo_problem *problem)
@@ -253,13 +253,12 @@ RARE static bool may_read_names(const struct quo_access_identity *who, const str
     struct quo_problem problem;
 
     *check = (struct name_check){.who = who, .ns = want->ns};
-    return quo_string_list_parse(want->merge->request->body, "names", may_read_name, check,
+    return quo_string_list_parse(want->names->request->body, "names", may_read_name, check,
                                  &problem);
 }
 
 /* This is a function of its own, so that other requests do not pay for its large stack frame. */
-RARE static bool may_read_merged_page(const struct quo_access_identity *who,
-                                      const struct want *want)
+RARE static bool may_read_all_names(const struct quo_access_identity *who, const struct want *want)
 {
     struct name_check check;
 
@@ -282,7 +281,7 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
         return who->grant_count > 0 || quo_identity_has_right(who, QUO_RIGHT_OPERATE);
     case QUO_ROUTE_IS_DATA:
         return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key) ||
-               (want->merge != NULL && may_read_merged_page(who, want));
+               (want->names != NULL && may_read_all_names(who, want));
     case QUO_ROUTE_IS_BACKUPS:
         return quo_identity_may_access(who, want->right, quo_slice_of("*"), true, want->key);
     case QUO_ROUTE_IS_CLUSTER:
@@ -452,7 +451,7 @@ static enum quo_refusal check_rights_and_rate(struct quo_http_exchange *exchange
     if (!has_right(who, want))
         return QUO_REFUSAL_NO_RIGHT;
     if (who->rate != 0 && !quo_rate_try_consume(&who->meter->due_ns, who->rate,
-                                                want->merge != NULL ? want->merge->name_count : 1,
+                                                want->names != NULL ? want->names->name_count : 1,
                                                 quo_mono_us(http->env)))
         return QUO_REFUSAL_RATE;
     if (who->rate_bytes != 0 && writes_data(want) && input->body.len > 0 &&
@@ -471,7 +470,7 @@ RARE static void describe_and_log_refusal(struct quo_http_exchange *exchange,
     struct want want = right_for_request(http, input, parsed);
     struct name_check check;
 
-    if (refusal == QUO_REFUSAL_NO_RIGHT && want.merge != NULL &&
+    if (refusal == QUO_REFUSAL_NO_RIGHT && want.names != NULL &&
         !may_read_names(http->who, &want, &check))
         want.key = check.refused;
     /* A listing's prefix is known only if its namespace exists, which a stranger must not learn. */

@@ -55,6 +55,7 @@ void quo_admission_release_request(struct quo_http_exchange *exchange, size_t an
     if (admission->state == QUO_ADMISSION_RUNNING) {
         uint32_t *average = average_answer_size(queue, &admission->item);
 
+        answer_bytes += admission->unsent_bytes;
         *average += (uint32_t)(answer_bytes / ANSWER_AVERAGE) - *average / ANSWER_AVERAGE;
         quo_windows_release_room(queue->windows, &admission->item);
     } else if (admission->state == QUO_ADMISSION_QUEUED) {

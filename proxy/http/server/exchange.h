@@ -98,9 +98,10 @@ struct quo_admission {
     bool keeps_turn;      /* This is a long batch that has begun, and goes before later ones. */
     /* How long it has waited. A batch passes its longest wait on to its lines. */
     uint64_t queued_us;
-    uint64_t early_us;                /* How long it has waited for its moment. */
-    uint32_t timeout_ms;              /* Set when it is queued. */
-    const char *refusal;              /* The reason, while its refusal is held back. */
+    uint64_t early_us;   /* How long it has waited for its moment. */
+    size_t unsent_bytes; /* It has read these before it failed, so they count as its answer. */
+    uint32_t timeout_ms; /* Set when it is queued. */
+    const char *refusal; /* The reason, while its refusal is held back. */
     struct quo_http_request *request; /* Its copy, while it is queued. */
     struct quo_http_exchange *batch;  /* The batch of which it is a line, or NULL. */
     struct quo_fair_item item;
