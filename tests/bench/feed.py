@@ -7,6 +7,7 @@ import collections
 import concurrent.futures
 import contextlib
 import dataclasses
+import functools
 import heapq
 import http.client
 import itertools
@@ -27,7 +28,8 @@ from report import markdown_table
 from systems import http_request, prepare, quorate_cluster, write_requests
 
 POSTS, COUNTERS, PAGE, CLIENTS = 100, 10, 20, 32
-KEYED_POSTS = 10  # Each author has these in a second timeline, appended with an Idempotency-Key.
+KEYED_POSTS = 25  # Each author has these in a second timeline, appended with an Idempotency-Key.
+BUSY_EVERY = 25  # One author in so many has a third timeline, which is newer than all others.
 POSTGRES_CLIENTS = (8, CLIENTS)  # The better result counts.
 TEXT = "A post of the usual length. " * 5
 NEWEST = f"select * from posts where author = {{}} order by id desc limit {PAGE}"
@@ -52,6 +54,7 @@ class Site:
         self.cluster, self.port = cluster, cluster.proxies[0].http_port
         self.ids = collections.defaultdict[object, list[str]](list)
         self.faults = 0
+        self.has_writers = False
 
     def send(self, lines: list[Line]) -> list[tuple[Line, typing.Any]]:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
@@ -79,15 +82,22 @@ class Site:
         self.cluster.wait_for_links()
 
     def newest(self, names: list[str]) -> list[str]:
+        if self.has_writers:  # Their ids are not known in advance, so entries are only counted.
+            return PAGE * ['"id":']
         return heapq.nlargest(PAGE, (one for name in names for one in self.ids[name]))
 
-    def page(self, authors: list[int], level: str = "eventual") -> Exchange:
-        name = f"p{authors[0]}"
+    def page(self, authors: list[int], level: str = "eventual", prefix: str = "p") -> Exchange:
+        name = f"{prefix}{authors[0]}"
         return (http_request("GET", f"/v1/timelines/social/{name}?limit={PAGE}&level={level}"),
                 [*self.newest([name]), f'{TEXT}"}}]'])
 
     def home(self, authors: list[int], level: str = "eventual", prefix: str = "p") -> Exchange:
-        names = [f"{prefix}{author}" for author in authors]
+        return self.merge([f"{prefix}{author}" for author in authors], level)
+
+    def uneven_home(self, authors: list[int]) -> Exchange:
+        return self.merge([f"{'p' if one % BUSY_EVERY else 'b'}{one}" for one in authors])
+
+    def merge(self, names: list[str], level: str = "eventual") -> Exchange:
         return (http_request("POST", f"/v1/timelines/social:merge?limit={PAGE}&level={level}",
                              json.dumps({"names": names}).encode()),
                 [*self.newest(names), f'{TEXT}"}}]'])
@@ -111,12 +121,27 @@ class Site:
                   for group, was in zip(groups, before))]
 
 
+def get_many(kind: str, names: list[str]) -> bytes:
+    return http_request("POST", f"/v1/{kind}/social:get?level=eventual",
+                        json.dumps({"names": names}).encode())
+
+
 def likes(_: Site, authors: list[int]) -> Exchange:
+    return (get_many("counters", [f"l{author * COUNTERS}" for author in authors]),
+            [f'"value":{author + 1}}}' for author in authors])
+
+
+def profiles(_: Site, authors: list[int]) -> Exchange:
+    return (get_many("kv", [f"u{author}" for author in authors]),
+            [f'"{author} {TEXT}"' for author in authors])
+
+
+def batch_of_likes(_: Site, authors: list[int]) -> Exchange:
     return (batch({"op": "counter", "key": f"l{author * COUNTERS}"} for author in authors),
             [f'"document":{{"value":{author + 1}}}' for author in authors])
 
 
-def profiles(_: Site, authors: list[int]) -> Exchange:
+def batch_of_profiles(_: Site, authors: list[int]) -> Exchange:
     return (batch({"op": "get", "key": f"u{author}"} for author in authors),
             [f'"{author} {TEXT}"' for author in authors])
 
@@ -127,28 +152,66 @@ def fan_out(_: Site, authors: list[int]) -> Exchange:
 
 
 @dataclasses.dataclass(frozen=True)
+class Write:
+    """This write changes what a row reads of one author, but not the values that it expects."""
+    line: typing.Callable[[int], Line]
+    sql: str
+
+
+POST = Write(lambda author: {"op": "append", "key": f"p{author}", "value": TEXT},
+             f"insert into posts (author, body) values (:a, '{TEXT}')")
+KEYED_POST = Write(lambda author: {**POST.line(author), "key": f"k{author}",
+                                   "idempotency-key": os.urandom(8).hex()}, POST.sql)
+EDIT = Write(lambda author: {"op": "put", "key": f"u{author}", "value": f"{author} {TEXT}"},
+             "update profiles set body = body where id = :a")
+LIKE = Write(lambda author: {"op": "add", "key": f"l{author * COUNTERS}", "by": 0},
+             f"update likes set n = n + 1 where post = :a * {COUNTERS}")
+
+
+@dataclasses.dataclass(frozen=True)
 class Row:
     name: str
     authors: int  # So many take part in one request.
     exchange: typing.Callable[[Site, list[int]], Exchange]
     sql: str  # It may use :a, a random author, and the table `authors`.
+    write: Write = POST
 
-    def script(self, authors: int) -> str:
+    def script(self, authors: int, has_writers: bool) -> str:
         some = (f"from (select (:a + 37 * i) % {authors} a "
                 f"from generate_series(1, {self.authors}) i) authors")
-        return f"\\set a random(0, {authors - 1})\n{self.sql.replace('from authors', some)};"
+        sql = f"{self.sql.replace('from authors', some)};"
+        if has_writers:
+            sql = f"\\if random(0, 10) = 0\n{self.write.sql};\n\\else\n{sql}\n\\endif"
+        return f"\\set a random(0, {authors - 1})\n{sql}"
+
+    def exchanges(self, site: Site, authors: int, seconds: int) -> list[Exchange]:
+        reads = [self.exchange(site, random.sample(range(authors), self.authors))
+                 for _ in range(5 * authors // self.authors)]
+        if not site.has_writers:
+            return reads
+        # A keyed post writes nothing when it comes again, so the list must last to the end.
+        return [random.choice(reads) if number % 11
+                else (batch([self.write.line(random.randrange(authors))]), ['"succeeded":1,'])
+                for number in range(30000 * seconds)]
 
 
+PROFILES = "select body from authors, lateral (select body from profiles where id = a limit 1) p"
+LIKES = f"select n from authors join likes on post = a * {COUNTERS}"
 # The row that writes comes last, because it changes what the pages show.
 ROWS = [
     Row("a page of 20 posts", 1, Site.page, NEWEST.format(":a")),
-    Row("a page at `quorum`", 1, lambda site, some: site.page(some, "quorum"), NEWEST.format(":a")),
+    Row("a page of keyed posts", 1, functools.partial(Site.page, prefix="k"), NEWEST.format(":a"),
+        KEYED_POST),
+    Row("a page at `quorum`", 1, functools.partial(Site.page, level="quorum"), NEWEST.format(":a")),
     Row("a home feed of 50 authors", 50, Site.home, HOME),
-    Row("a home feed at `quorum`", 50, lambda site, some: site.home(some, "quorum"), HOME),
-    Row("a home feed of keyed posts", 50, lambda site, some: site.home(some, prefix="k"), HOME),
-    Row("20 profiles", 20, profiles,
-        "select body from authors, lateral (select body from profiles where id = a limit 1) p"),
-    Row("20 counters", 20, likes, f"select n from authors join likes on post = a * {COUNTERS}"),
+    Row("a home feed of keyed posts", 50, functools.partial(Site.home, prefix="k"), HOME,
+        KEYED_POST),
+    Row("a home feed of uneven authors", 50, Site.uneven_home, HOME),
+    Row("a home feed at `quorum`", 50, functools.partial(Site.home, level="quorum"), HOME),
+    Row("20 profiles", 20, profiles, PROFILES, EDIT),
+    Row("20 counters", 20, likes, LIKES, LIKE),
+    Row("a batch of 20 profiles", 20, batch_of_profiles, PROFILES, EDIT),
+    Row("a batch of 20 counters", 20, batch_of_likes, LIKES, LIKE),
     Row("a post to 100 timelines", 100, fan_out,
         f"insert into posts (author, body) select a, '{TEXT}' from authors")]
 
@@ -159,6 +222,8 @@ def social_data(authors: int) -> typing.Iterator[Line]:
     for number in range(KEYED_POSTS * authors):
         yield {"op": "append", "key": f"k{number % authors}", "value": TEXT,
                "idempotency-key": str(number)}
+    for author in PAGE * list(range(0, authors, BUSY_EVERY)):
+        yield {"op": "append", "key": f"b{author}", "value": TEXT}
     for number in range(COUNTERS * authors):
         yield {"op": "add", "key": f"l{number}", "by": number // COUNTERS + 1}
     for author in range(authors):
@@ -184,13 +249,14 @@ def fill_postgres(theirs: postgres.Postgres, authors: int) -> None:
 def measure_row(site: Site, theirs: postgres.Postgres, row: Row,
                 arguments: argparse.Namespace) -> list[str]:
     authors, seconds = arguments.authors, arguments.seconds
-    site.choose([row.exchange(site, random.sample(range(authors), row.authors))
-                 for _ in range(5 * authors // row.authors)])
-    site.measure(1, CLIENTS)  # This warms the caches, which the restart has emptied.
+    script, rounds = row.script(authors, site.has_writers), []
+    site.choose(row.exchanges(site, authors, seconds))
+    site.measure(seconds, CLIENTS)  # This warms the caches, which the restart has emptied.
     # The systems take turns, so that a slow minute hits both.
-    rounds = [(*site.measure(seconds, CLIENTS),
-               max(theirs.measure(row.script(authors), one, seconds) for one in POSTGRES_CLIENTS))
-              for _ in range(arguments.rounds)]
+    for _ in range(arguments.rounds):
+        site.choose(row.exchanges(site, authors, seconds))
+        rounds.append((*site.measure(seconds, CLIENTS),
+                       max(theirs.measure(script, one, seconds) for one in POSTGRES_CLIENTS)))
     ratios = [one[0] / max(one[-1], 1) for one in rounds]
     return [row.name, *(f"{statistics.median(column):,.0f}" for column in zip(*rounds)),
             f"**{statistics.median(ratios):.2f}**", f"{min(ratios):.2f} to {max(ratios):.2f}"]
@@ -204,6 +270,7 @@ def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> None:
         theirs.start()
         fill_postgres(theirs, arguments.authors)
         site.fill(social_data(arguments.authors))
+        site.has_writers = arguments.writes
         print(markdown_table(
             ["per second", "Quorate", "proxy µs", "nodes µs", "PostgreSQL", "ratio", "its range"],
             [measure_row(site, theirs, row, arguments) for row in rows], True))
@@ -237,6 +304,7 @@ def main(words: list[str]) -> int:
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
     parser.add_argument("--rounds", type=int, default=3, help="in which the systems take turns (3)")
     parser.add_argument("--only", default="", metavar="REGEX", help="rows in whose name it is")
+    parser.add_argument("--writes", action="store_true", help="with one write for ten reads")
     parser.add_argument("--sizes", action="store_true",
                         help="merged pages of 100 and 1,000 names instead, with one client")
     parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
@@ -249,7 +317,8 @@ def main(words: list[str]) -> int:
         parser.error("it needs at least 100 authors, one second and one round")
     prepare()
     tempfile.tempdir = str(arguments.folder.resolve())
-    with quorate_cluster.Cluster(node_settings="memory_bytes = 536870912;") as cluster:
+    with quorate_cluster.Cluster(node_settings="memory_bytes = 536870912;",
+                                 proxy_settings="") as cluster:
         site = Site(cluster)
         if arguments.sizes:
             measure_sizes(site, arguments.seconds)

@@ -58,6 +58,16 @@ def home_feeds() -> typing.Iterator[bytes]:
                            json.dumps({"names": names}).encode())
 
 
+def feeds_and_gets() -> typing.Iterator[bytes]:
+    for number, home in enumerate(home_feeds()):
+        names = [f"post/{post:06}" for post in random.sample(range(POSTS),
+                                                             20 if number % 10 else 1000)]
+        yield home
+        for kind in ("kv", "counters"):
+            yield http_request("POST", f"/v1/{kind}/social:get?level=eventual",
+                               json.dumps({"names": names}).encode())
+
+
 @dataclasses.dataclass(frozen=True)
 class Feed:
     requests: typing.Callable[[], typing.Iterator[bytes]]
@@ -70,7 +80,8 @@ FEEDS = {"small": Feed(small_writes, (64, 512), 10000),
          "large": Feed(large_values, (4, 16), 320),
          "batches": Feed(batches, (4, 32), 2000, ("--body", '"failed":0,"unknown":0')),
          "listings": Feed(listings, (4, 16), 2000),
-         "homes": Feed(home_feeds, (4, 32), 2000, ("--body", '"timeline"'))}
+         "homes": Feed(home_feeds, (4, 32), 2000, ("--body", '"timeline"')),
+         "gets": Feed(feeds_and_gets, (4, 32), 2000)}
 
 
 def bank_transfers(count: int) -> typing.Iterator[bytes]:
@@ -117,10 +128,10 @@ def count_failed(*results: Result) -> int:
 def run_flood(site: Site, name: str) -> bool:
     """Prints one row of the table, and returns whether the bank has met its goals."""
     feed, seconds = FEEDS[name], site.seconds
-    if feed.requests is listings:
+    if feed.requests in (listings, feeds_and_gets):
         fill(site.port, (http_request("PUT", f"/v1/kv/social/post%2F{number:06}?timeout=30s",
                                       os.urandom(150).hex().encode()) for number in range(POSTS)))
-    if feed.requests is home_feeds:
+    if feed.requests in (home_feeds, feeds_and_gets):
         fill(site.port, (http_request("POST", f"/v1/timelines/social/u{number % 10000}?timeout=30s",
                                       os.urandom(70).hex().encode()) for number in range(POSTS)))
     requests = write_requests(site.cluster.folder / "feed", feed.requests())
