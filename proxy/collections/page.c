@@ -234,10 +234,30 @@ static void keep_shown(struct page *p)
     p->kept = p->count = kept;
 }
 
+/* Records are borrowed from the scan's answer. Only a page that outlives it needs copies. */
+static enum quo_status copy_records(struct page *p)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct candidate *candidate = &p->list[i];
+        const struct quo_slice record = candidate->entry.record;
+        if (record.len == 0 || candidate->record != NULL)
+            continue;
+        if (!quo_job_hold(&p->job, record.len))
+            return QUO_BUSY;
+        candidate->record = malloc(record.len);
+        if (candidate->record == NULL)
+            return QUO_NO_MEMORY;
+        candidate->entry.record = quo_slice_copy(candidate->record, record);
+    }
+    return QUO_OK;
+}
+
 static void go_on(struct page *p)
 {
-    enum quo_status status = scan(p);
+    enum quo_status status = copy_records(p);
 
+    if (status == QUO_OK)
+        status = scan(p);
     if (status == QUO_OK)
         return;
     fail(p, QUO_VERDICT_REFUSED, status);
@@ -354,7 +374,9 @@ static void ask_all(struct page *p)
         struct candidate *candidate = &p->list[p->next++];
         if (!must_ask(p, candidate))
             continue;
-        const enum quo_status status = ask_for(p, candidate);
+        enum quo_status status = p->pending == 0 ? copy_records(p) : QUO_OK;
+        if (status == QUO_OK)
+            status = ask_for(p, candidate);
         if (status == QUO_OK)
             p->pending++;
         else
@@ -385,32 +407,23 @@ static void ask(struct page *p)
     judge(p);
 }
 
-static enum quo_status take_item(struct page *p, const struct quo_scan_item *item)
+static void take_item(struct page *p, const struct quo_scan_item *item)
 {
     struct candidate *candidate = &p->list[p->count];
 
     *candidate = (struct candidate){
         .page = p, .entry = {.value_len = item->value_len, .expires_ms = item->expires_ms}};
     if (!quo_entry_key_parse(item->key, &candidate->entry.id))
-        return QUO_OK;
+        return;
     const struct quo_entry_id *id = &candidate->entry.id;
     if (quo_version_compare(id->version, p->newer_than) <= 0)
-        return QUO_OK;
+        return;
     candidate->entry.needs_claim = id->is_keyed && quo_version_equal(id->version, item->version);
     if (item->is_claimed) /* [O6] */
         candidate->claimed = item->version;
-    if (item->record.len > 0) {
-        if (!quo_job_hold(&p->job, item->record.len))
-            return QUO_BUSY;
-        candidate->record = malloc(item->record.len);
-        if (candidate->record == NULL)
-            return QUO_NO_MEMORY;
-        p->held += item->record.len;
-        memcpy(candidate->record, item->record.data, item->record.len);
-        candidate->entry.record = quo_slice(candidate->record, item->record.len);
-    }
+    candidate->entry.record = item->record;
+    p->held += item->record.len;
     p->count++;
-    return QUO_OK;
 }
 
 static void take_page(struct page *p, const struct quo_scan_answer *page)
@@ -426,11 +439,8 @@ static void take_page(struct page *p, const struct quo_scan_answer *page)
     quo_job_lower(&p->want, &page->receipt);
     if (p->scans == 1 || quo_version_compare(page->sealed, p->sealed) < 0)
         p->sealed = page->sealed;
-    for (uint32_t i = 0; i < page->count; i++) {
-        const enum quo_status status = take_item(p, &page->items[i]);
-        if (status != QUO_OK)
-            fail(p, QUO_VERDICT_REFUSED, status);
-    }
+    for (uint32_t i = 0; i < page->count; i++)
+        take_item(p, &page->items[i]);
 }
 
 static void on_scan(void *context, const struct quo_scan_answer *page)

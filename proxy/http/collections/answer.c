@@ -122,7 +122,7 @@ void quo_timeline_put_entry(struct quo_json_writer *w, struct quo_slice name,
     quo_json_open_object(w, NULL);
     if (name.len > 0)
         quo_json_utf8_string(w, "timeline", name);
-    quo_json_string(w, "id", id);
+    quo_json_plain_string(w, "id", id);
     quo_json_timestamp(w, "time", quo_version_ms(entry->id.version));
     quo_value_put_json_members(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
     quo_json_close(w);

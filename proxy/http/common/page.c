@@ -51,11 +51,11 @@ void quo_value_put_json_content(struct quo_json_writer *w, struct quo_slice type
 {
     quo_json_bytes_as_text(w, "content-type", type.len > 0 ? type : quo_slice_of(ANY_TYPE));
     if (!as_bytes && is_json_value(type, value)) {
-        quo_json_string(w, "encoding", "json");
+        quo_json_plain_string(w, "encoding", "json");
         quo_json_raw(w, "value", quo_json_strip_bom(value));
         return;
     }
     const bool is_text = quo_utf8_is_valid(value);
-    quo_json_string(w, "encoding", is_text ? "text" : "base64");
+    quo_json_plain_string(w, "encoding", is_text ? "text" : "base64");
     (is_text ? quo_json_utf8_string : quo_json_base64)(w, "value", value);
 }

@@ -18,15 +18,19 @@ static void append_to_output(void *context, const char *bytes, size_t len)
     struct quo_json_writer *w = context;
     struct quo_text *text = w->text;
 
-    /* Most calls bring a single quote, colon or comma. */
-    if (len == 1 && text->size + 1 < text->capacity) {
-        char *out = text->data + text->size++;
-        out[0] = *bytes;
-        out[1] = 0;
+    if (text->size + len >= text->capacity) {
+        QUO_INVARIANT(text != &w->fixed);
+        quo_text_append(text, bytes, len);
         return;
     }
-    QUO_INVARIANT(text != &w->fixed || len < w->fixed.capacity - w->fixed.size);
-    quo_text_append(text, bytes, len);
+    char *out = text->data + text->size;
+    text->size += len;
+    out[len] = 0;
+    /* Most calls bring a single quote, colon or comma. */
+    if (len == 1)
+        *out = *bytes;
+    else
+        memcpy(out, bytes, len);
 }
 
 /* Writes the member's name, if it has one. Returns false if the writer has no generator. */
@@ -124,6 +128,17 @@ void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice 
         yajl_gen_number(w->gen, (const char *)json.data, json.len); /* It copies any text. */
 }
 
+void quo_json_plain_string(struct quo_json_writer *w, const char *name, const char *text)
+{
+    char quoted[QUO_JSON_PLAIN_MAX + 2];
+    const struct quo_slice plain = quo_slice_of(text);
+
+    QUO_REQUIRE(plain.len <= QUO_JSON_PLAIN_MAX);
+    quoted[0] = quoted[plain.len + 1] = '"';
+    quo_slice_copy(quoted + 1, plain);
+    quo_json_raw(w, name, quo_slice(quoted, plain.len + 2));
+}
+
 void quo_json_int64(struct quo_json_writer *w, const char *name, int64_t number)
 {
     char digits[QUO_DECIMAL_MAX];
@@ -196,5 +211,5 @@ void quo_json_timestamp(struct quo_json_writer *w, const char *name, uint64_t ms
     if (ms == UINT64_MAX)
         return;
     quo_moment_format_rfc3339(ms, text);
-    quo_json_string(w, name, text);
+    quo_json_plain_string(w, name, text);
 }

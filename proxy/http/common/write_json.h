@@ -32,6 +32,10 @@ void quo_json_close(struct quo_json_writer *w);
 void quo_json_utf8_string(struct quo_json_writer *w, const char *name, struct quo_slice text);
 /* Writes null if `text` is NULL. */
 void quo_json_string(struct quo_json_writer *w, const char *name, const char *text);
+/* Writes a short string of the proxy's own, such as an id, that has nothing to escape. This spares
+ * the library's search for such characters. */
+#define QUO_JSON_PLAIN_MAX 64u
+void quo_json_plain_string(struct quo_json_writer *w, const char *name, const char *text);
 /* Writes a formatted string, cut at 1,023 bytes. */
 void quo_json_printf(struct quo_json_writer *w, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

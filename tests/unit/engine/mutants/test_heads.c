@@ -226,7 +226,7 @@ static void begin(uint64_t number)
     h.asked = (struct quo_commit){.batch = h.store->ops->batch_new(h.store), .done = on_committed};
 }
 
-static bool end(void)
+static bool end_history(void)
 {
     finish_all();
     h.store->ops->batch_free(h.store, h.asked.batch);
@@ -245,7 +245,7 @@ static bool is_history_right(uint64_t number)
         else
             step_reading(&h.readings[draw(RANGES)]);
     }
-    return end();
+    return end_history();
 }
 
 TEST(a_head_shows_what_is_stored)
@@ -276,7 +276,7 @@ TEST(a_head_grows_by_the_pages_that_follow_it)
     assert_true(is_cached(0, 2, 3) && is_cached(0, 0, 5));
     assert_false(is_cached(1, 0, 9));
     assert_true(is_cached(1, 0, 9));
-    assert_true(end());
+    assert_true(end_history());
 }
 
 TEST(each_rule_is_needed)
