@@ -19,4 +19,13 @@ enum quo_status quo_items_measure_page(const struct quo_range *range, uint32_t v
 void quo_items_encode_page(const struct quo_range *range, uint32_t value_max,
                            const struct quo_items_page *page, uint8_t *out);
 
+struct quo_server;
+struct quo_data_request;
+
+/* [O6] Marks those of the encoded items that their claim names, which spares the proxy a round
+ * trip. It never waits for the disk: the proxy reads the claims of the others itself. Requires a
+ * scan of the present, not of a snapshot. */
+void quo_items_mark_claimed(struct quo_server *server, const struct quo_data_request *request,
+                            uint8_t *items, size_t size);
+
 #endif
