@@ -421,6 +421,8 @@ cases:
     - {keys: [bank, $k], snapshot: $then, gives: [$k]}
     - {items: [bank, $k], snapshot: $then, gives: [[$k, *large]]}
     - {counter: [social, $k], snapshot: $then, gives: 1}
+    - {get_counters: [social, [$k]], snapshot: $then, gives: [1]}
+    - {get_many: [bank, [$k]], snapshot: $then, gives: [{etag: $tag}]}
     - {entries: [social, $k], snapshot: $then, gives: [*large]}
     - {merged_entries: [social, [$k]], snapshot: $then, gives: [[$k, *large]]}
     - {elements: [social, $k], snapshot: $then, gives: [a]}
@@ -443,6 +445,21 @@ cases:
     - {delete_entry: [social, $k, $two]}
     - {entries: [social, $k], gives: [{id: $three}, {id: $one}]}
     - {append: [bank, $k, one], raises: NotApplied, error: {slug: kind-mismatch}}
+
+  many keys and counters:
+    in: *all
+    steps:
+    - {put: [bank, "${k}ü/?", ' [1] '], content_type: application/json, as: tag}
+    - {put: [bank, $k, !hex ff00], ttl: 3600}
+    - {get_many: [bank, !iterator ["${k}ü/?", "${k}none", $k]], level: all, receipt: {level: all},
+       gives: [{etag: $tag, content_type: application/json}, ~, {ttl: !between [3000, 3601]}]}
+    - {get_many: [bank, [$k, "${k}ü/?"]], level: session, gives: [!hex ff00, ' [1] ']}
+    - {add: [social, $k, -3]}
+    - {get_counters: [social, ["${k}none", $k]], gives: [0, -3]}
+    - {get_counters: [bank, [$k]], raises: NotApplied, error: {slug: not-a-counter}}
+    - {get_counters: [social, []], gives: []}
+    - {get_many: [bank, $k], raises: TypeError}
+    - {get_many: [bank, !each [1001, x]], raises: NotApplied, error: {slug: bad-body}}
 
   merged timelines:
     in: *all

@@ -241,6 +241,10 @@ export class Quorate {
     /** Returns a key's value, or throws NotFound if it has none. */
     get<L extends Level>(namespace: string, key: Key, options?: SnapshotOptions & Spelled<L>):
         Promise<Value>;
+    /** Returns the values of up to 1,000 keys in their order, with null for a key that has none.
+     * Only a snapshot reads them all at the same moment. */
+    getMany<L extends Level>(namespace: string, keys: Iterable<string>,
+        options?: SnapshotOptions & Spelled<L>): Promise<(Value | null)[]>;
     /** Writes a value, and returns its ETag. */
     put<L extends Level>(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
         options?: PutOptions & Spelled<L>): Promise<string>;
@@ -297,6 +301,9 @@ export class Quorate {
     /** The value of a counter; 0 if nothing was added yet. Beyond 2^53 it is a bigint. */
     counter<L extends Level>(namespace: string, name: Key, options?: SnapshotOptions & Spelled<L>):
         Promise<number>;
+    /** Like getMany(), for counters. Each is as counter() returns it. */
+    getCounters<L extends Level>(namespace: string, names: Iterable<string>,
+        options?: SnapshotOptions & Spelled<L>): Promise<number[]>;
     /** Deletes a counter, so that it restarts at 0. Returns 1, or 0 if there was none. */
     deleteCounter<L extends Level>(namespace: string, name: Key,
         options?: ReadOptions & Spelled<L>): Promise<number>;

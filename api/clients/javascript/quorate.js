@@ -607,6 +607,12 @@ export class Quorate {
         return valueOf(await this.#read(about('GET', 'kv', namespace, key, call.ask), call, key));
     }
 
+    async getMany(namespace, keys, options) {
+        const { items, receipt } = await this.#readMany('kv', namespace, namesOf('keys', keys),
+            { values: 'bytes' }, options);
+        return items.map((row) => row.found ? valueOfRow(row, row.etag, receipt) : null);
+    }
+
     async put(namespace, key, value, options) {
         const call = this.#begin(options, [...WRITE, 'contentType', 'ttl']);
         const { body, headers } = contentOf(value, call.options.contentType);
@@ -948,6 +954,23 @@ export class Quorate {
             .then((answer) => numberOf(jsonOf(answer).value), unlessNotFound(0));
     }
 
+    async getCounters(namespace, names, options) {
+        const { items } = await this.#readMany('counters', namespace, namesOf('names', names),
+            { numbers: 'text' }, options);
+        return items.map((row) => row.found ? numberOf(row.value) : 0);
+    }
+
+    async #readMany(kind, namespace, names, query, options) {
+        const call = this.#begin(options, READ_AS_OF);
+        const request = { method: 'POST', path: `${pathOf(kind, namespace)}:get`, namespace, query,
+            ask: call.ask, headers: { 'Content-Type': 'application/json' },
+            body: JSON.stringify({ names }) };
+        if (names.length === 0)
+            return { items: [] };
+        const answer = await this.#read(request, call, names[0]);
+        return { items: jsonOf(answer).items, receipt: answer.receipt };
+    }
+
     async deleteCounter(namespace, name, options) {
         const call = this.#begin(options, READ);
         return this.#deleteAll(about('DELETE', 'counters', namespace, name, call.ask), name, call);
@@ -973,8 +996,7 @@ export class Quorate {
 
     async *mergedEntries(namespace, names, options) {
         const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit', 'cursor']);
-        const texts = Array.from(several('names', names),
-            (name) => matching('a name', name, /./s, 'a text that is not empty'));
+        const texts = namesOf('names', names);
         const request = { method: 'POST', path: `${pathOf('timelines', namespace)}:merge`,
             namespace, ask: call.ask, query: pageOfEntries(call.options),
             headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ names: texts }) };
@@ -1961,6 +1983,11 @@ function elementOf(element) {
 function several(name, values) {
     need(name, values, typeof values === 'object' && values?.[Symbol.iterator], 'an array');
     return values;
+}
+
+function namesOf(name, values) {
+    return Array.from(several(name, values),
+        (one) => matching('a name', one, /./s, 'a text that is not empty'));
 }
 
 function isKey(value) {

@@ -1096,6 +1096,17 @@ class Quorate:
         request = _as_of(snapshot, _about("GET", "kv", namespace, key, level))
         return _value(self._read(request, self._begin(timeout, on_receipt), key))
 
+    def get_many(self, namespace: str, keys: Iterable[str], *, level: Optional[str] = None,
+                 snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                 on_receipt: OnReceipt = None) -> List[Optional[Value]]:
+        """Returns the values of up to 1,000 keys in their order, with None for a key that has none.
+        Only a snapshot reads them all at the same moment."""
+        request = _Request("POST", _path("kv", namespace) + ":get", {"values": "bytes"},
+                           namespace=namespace, ask=_ask(level))
+        rows, receipt = self._read_many(_as_of(snapshot, request), _names("keys", keys),
+                                        self._begin(timeout, on_receipt))
+        return [_value_of_row(row, row["etag"], receipt) if row["found"] else None for row in rows]
+
     def put(self, namespace: str, key: Key, value: Union[bytes, str], *,
             content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
             if_match: Optional[str] = None, only_new: bool = False, level: Optional[str] = None,
@@ -1454,6 +1465,16 @@ class Quorate:
         except NotFound:
             return 0
 
+    def get_counters(self, namespace: str, names: Iterable[str], *, level: Optional[str] = None,
+                     snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                     on_receipt: OnReceipt = None) -> List[int]:
+        """Like get_many(), for counters. One to which nothing was added yet is 0."""
+        request = _Request("POST", _path("counters", namespace) + ":get", namespace=namespace,
+                           ask=_ask(level))
+        rows, _ = self._read_many(_as_of(snapshot, request), _names("names", names),
+                                  self._begin(timeout, on_receipt))
+        return [row.get("value", 0) for row in rows]
+
     def delete_counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
                        timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
         """Deletes a counter, so that it restarts at 0. Returns 1, or 0 if there was none."""
@@ -1498,8 +1519,7 @@ class Quorate:
         """Yields the entries of up to 1,000 timelines as (name, entry), the newest first. For the
         next page pass the last entry's `cursor`, since `before` would skip other entries with the
         same id. Otherwise like entries()."""
-        texts = [_matching("a name", name, "(?s).+", "a text that is not empty")
-                 for name in _several("names", names)]
+        texts = _names("names", names)
         path, query = _path("timelines", namespace), _page_of_entries(limit, before, after)
         if cursor is not None:
             query["cursor"] = _matching("cursor", cursor, r"[0-9a-f]{32,64}\.[A-Za-z0-9_-]+",
@@ -1823,6 +1843,15 @@ class Quorate:
             yield
         finally:
             call.end_turn()
+
+    def _read_many(self, request: _Request, names: List[str], call: _Call) \
+            -> Tuple[List[Dict[str, Any]], Optional[Receipt]]:
+        if not names:
+            return [], None
+        request = dataclasses.replace(request, headers={"Content-Type": "application/json"},
+                                      body=_json({"names": names}))
+        answer = self._read(request, call, names[0])
+        return answer.json()["items"], answer.receipt
 
     def _read(self, request: _Request, call: _Call, key: Optional[Key] = None) -> _Answer:
         """Runs a read, and reports its receipt. A read of a `key` joins the session first."""
@@ -2430,12 +2459,14 @@ class AsyncQuorate:
             await _in_task(lease.release)
 
     get = _awaited(Quorate.get)
+    get_many = _awaited(Quorate.get_many)
     put = _awaited(Quorate.put)
     delete = _awaited(Quorate.delete)
     patch = _awaited(Quorate.patch)
     delete_prefix = _awaited(Quorate.delete_prefix)
     add = _awaited(Quorate.add)
     counter = _awaited(Quorate.counter)
+    get_counters = _awaited(Quorate.get_counters)
     delete_counter = _awaited(Quorate.delete_counter)
     append = _awaited(Quorate.append)
     delete_entry = _awaited(Quorate.delete_entry)
@@ -2672,6 +2703,11 @@ def _several(name: str, values: Iterable[_T]) -> Iterable[_T]:
     if isinstance(values, (str, bytes, Mapping)) or not isinstance(values, Iterable):
         raise TypeError(f"{name} is {_shown(values)}, it should be a list")
     return values
+
+
+def _names(name: str, values: Iterable[str]) -> List[str]:
+    return [_matching("a name", one, "(?s).+", "a text that is not empty")
+            for one in _several(name, values)]
 
 
 def _bytes(name: str, value: Any, errors: str = "surrogateescape") -> bytes:

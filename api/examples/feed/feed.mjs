@@ -60,9 +60,9 @@ export class Feed {
         for await (const [name, post] of this.q.mergedEntries(this.ns, names, options))
             newest.push({ id: post.id, time: post.time, author: name.slice('posts/'.length),
                 text: post.text(), cursor: post.cursor });
-        const likes = await this.#batch(newest.map(({ id }) =>
-            ({ op: 'counter', key: `likes/${id}`, level: 'eventual' })));
-        return newest.map((post, i) => ({ ...post, likes: likes[i]?.value ?? 0 }));
+        const likes = await this.q.getCounters(this.ns, newest.map(({ id }) => `likes/${id}`),
+            { level: 'eventual' });
+        return newest.map((post, i) => ({ ...post, likes: likes[i] }));
     }
 
     /* Deletes all but the newest posts. */
@@ -116,10 +116,10 @@ export class Feed {
         return all;
     }
 
-    /* Returns the document of each answer. A counter that nobody has added to has none. */
+    /* Returns the document of each answer. */
     async #batch(lines) {
         const answers = await this.q.batch(lines.map((line) => ({ ns: this.ns, ...line })));
-        const failed = answers.find(({ problem }) => problem && !/key-not-found$/.test(problem.type));
+        const failed = answers.find(({ problem }) => problem);
         if (failed)
             throw new Error(`${failed.problem.title}. ${failed.problem.detail}`);
         return answers.map((answer) => answer.document);
