@@ -4323,7 +4323,7 @@ components:
         whose value another write has replaced since.
 
         With `session=passive`, a write at another level than `session` is added to its Session-Token, but
-        waits for no further replicas on that account while all are up.
+        waits for no further replicas on that account. It still waits for one disk.
       schema: {type: string}
       example: return=representation
 

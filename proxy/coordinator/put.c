@@ -113,15 +113,12 @@ static bool is_done(const struct quo_put *put)
     return quo_tally_vote(&put->acks) == QUO_VOTE_WON && quo_tally_vote(&put->disk) == QUO_VOTE_WON;
 }
 
-/* A session that relies on less than a write quorum would fail while one node is down. A
- * passive one takes that risk, unless a node is down already. */
+/* A session that relies on less than a write quorum would fail if its holder went down. */
 static bool awaits_quorum(const struct quo_put *put)
 {
     const struct quo_plan *plan = &put->plan;
     const quo_members hoped = put->disk.yes | (quo_put_waiting(put) & plan->up);
 
-    if (put->options.want.session.is_passive && plan->up == quo_plan_all(plan))
-        return false;
     return put->options.want.session.is_on && quo_plan_has_near_quorum(plan) &&
            quo_tally_would_win(plan->sets, put->disk.yes, plan->ws) != QUO_VOTE_WON &&
            quo_tally_would_win(plan->sets, hoped, plan->ws) == QUO_VOTE_WON &&
@@ -140,12 +137,10 @@ static uint64_t quorum_wait_us(const struct quo_consistency *want)
 /* Returns until when a write that has enough acks waits for more for its session's sake, or 0. */
 static uint64_t session_wait_end_us(const struct quo_put *put)
 {
-    if (put->phase != QUO_PUT_STORE || !is_done(put))
+    if (put->phase != QUO_PUT_STORE || !is_done(put) || put->options.want.session.is_passive)
         return 0;
     if (awaits_quorum(put))
         return put->options.now_us + quorum_wait_us(&put->options.want);
-    if (put->options.want.session.is_passive)
-        return 0;
     /* A write that its home has not confirmed would send the session's reads to other zones. */
     const bool awaits_home = !put->hurried && (quo_put_waiting(put) & put->plan.home) != 0;
     return awaits_home ? put->options.home_until_us : 0;

@@ -71,7 +71,8 @@ class BehindNginx(unittest.TestCase):
         clients = self.clients()
         got: list[Any] = []
         for level in WRITES:
-            expected = self.curl(level, "-X", "PUT", "-d", "x")
+            # A later session read must see the write, so it needs one disk.
+            expected = self.curl(level.replace("dw=0", "dw=1"), "-X", "PUT", "-d", "x")
             for name, q in clients.items():
                 q.put("cache", name, "x", level=level, on_receipt=got.append)
                 self.assertEqual((facts(got[-1]), got[-1].level), (facts(expected), expected.level))

@@ -271,6 +271,16 @@ class Outages(ClusterTest):
         self.assertEqual(len(self.list_keys().json["keys"]), len(keys))
         self.assert_collections_are_seen()
 
+    def test_passive_writes_wait_for_one_disk_and_are_seen_while_a_node_is_down(self):
+        keys = [f"{self.prefix}{number}" for number in range(10)]
+        self.run_only(0, 1)
+        self.session.get("absent")
+        for key, query in zip(keys, 5 * ["level=eventual", "w=1&dw=0"]):
+            put = self.session.put(key, "x", query, headers={"Prefer": "session=passive"})
+            self.assertEqual((put.receipt["dw"], put.receipt["disk"]), (1, 1), query)
+        self.assertEqual(len(self.list_keys().json["keys"]), len(keys))
+        self.assertEqual({self.session.get(key).body for key in keys}, {b"x"})
+
     def test_a_stall_does_not_tie_a_session_to_a_node_that_was_down(self):
         keys = [f"{self.prefix}{number}" for number in range(10)]
         self.run_only(0)

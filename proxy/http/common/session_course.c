@@ -11,8 +11,7 @@
 static void require_durable_write(struct quo_consistency *want)
 {
     want->session.is_on = true;
-    if (want->dw == 0 && want->w > 0 && !want->session.is_passive &&
-        !QUO_MUTANT(SESSION_WRITE_UNSYNCED))
+    if (want->dw == 0 && want->w > 0 && !QUO_MUTANT(SESSION_WRITE_UNSYNCED))
         want->dw = 1;
 }
 
