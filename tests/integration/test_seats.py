@@ -109,6 +109,16 @@ class Loops(unittest.TestCase):
             self.assertEqual(metric(proxy, "forwards"), metric(proxy, "forwarded_in"))
             self.assertEqual(metric(proxy, "preemptions"), 0)
 
+    def test_an_addition_keeps_its_amount_and_expiry_between_loops(self) -> None:
+        end = time.strftime("%Y-%m-%dT%H:%M:%S.123Z", time.gmtime(time.time() + 3600))
+        with SeatedCluster(proxy_settings="loops = 2;") as cluster:
+            client = cluster.client()
+            sums = [client.add(f"key-{i}", 7, f"expires={end}").json["value"] for i in range(32)]
+            self.assertEqual(sums, [7] * 32)
+            self.assertGreater(metric(cluster.proxies[0], "forwards"), 0)
+            rows = client.request("GET", "/v1/kv/default?order=key").json["keys"]
+            self.assertEqual({row["expires"] for row in rows}, {end})
+
     def test_keys_of_both_loops_through_both(self):
         with SeatedCluster(proxy_settings="loops = 2;") as cluster:
             keys = [f"key-{i}" for i in range(50)]

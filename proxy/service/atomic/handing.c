@@ -69,7 +69,13 @@ static uint32_t choose_proposer_for_batch(const struct quo_convoy_member *m)
         return quo_proposer_seat_for_convoys(service, QUO_RIVAL_LOOP);
     for (uint8_t i = 0; i < m->lines.count; i++)
         rival = QUO_MAX(rival, quo_convoys_rival_of_key(service, hash_key_of_line(m, i)));
-    return quo_proposer_seat_for_convoys(service, rival);
+    const uint32_t seat = quo_proposer_seat_for_convoys(service, rival);
+    for (uint8_t i = 0; seat != UINT32_MAX && i < m->lines.count; i++) {
+        const struct quo_request *line = &m->lines.list[i].request;
+        if (!quo_proposer_understands(service, seat, line->type, &line->write))
+            return quo_proposer_seat_for_convoys(service, QUO_RIVAL_LOOP);
+    }
+    return seat;
 }
 
 /* ---- lists of messages ---- */
@@ -89,7 +95,7 @@ static size_t encode_request(const struct quo_convoy_member *m, uint8_t line, ui
 {
     const struct quo_request *request = &m->lines.list[line].request;
     const uint32_t left_ms = quo_job_left_ms(&m->job);
-    uint8_t tags[QUO_FORWARD_TAGS_SIZE];
+    uint8_t scratch[QUO_FORWARD_SCRATCH_SIZE];
     struct quo_write write = request->write;
     /* It ends there a little earlier, so that even a failure is told in time. */
     struct quo_msg_forward message = {
@@ -106,7 +112,7 @@ static size_t encode_request(const struct quo_convoy_member *m, uint8_t line, ui
     write.opid = m->opid;
     write.digest = m->digest;
     write.since = m->since;
-    quo_forward_encode_write(&write, tags, &message);
+    quo_forward_encode_write(&write, scratch, &message);
     const size_t size = quo_msg_forward_size(&message);
     if (out != NULL) {
         quo_put_u32(out, (uint32_t)size);

@@ -42,11 +42,12 @@ uint32_t quo_affinity(const struct quo_map *map, const bool *is_up, uint32_t ns,
 
 /* Converting a write to and from a FORWARD message. These functions are pure. */
 
-#define QUO_FORWARD_TAGS_SIZE (QUO_CONDITIONS_MAX * QUO_VERSION_SIZE)
+#define QUO_FORWARD_SCRATCH_SIZE (QUO_CONDITIONS_MAX * QUO_VERSION_SIZE + sizeof(uint64_t))
 
-/* Puts a write into a message whose other members are already set. `tags` must live as long as the
- * message; the other slices borrow from the write. */
-void quo_forward_encode_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
+/* Puts a write into a message whose other members are already set. `scratch` must live as long as
+ * the message; the other slices borrow from the write. */
+void quo_forward_encode_write(const struct quo_write *write,
+                              uint8_t scratch[QUO_FORWARD_SCRATCH_SIZE],
                               struct quo_msg_forward *ret);
 
 /* Reads the write from a message that has been validated. Its slices borrow from the message, and
@@ -94,6 +95,9 @@ uint32_t quo_proposer_preferred_seat(const struct quo_service *service, const st
 void quo_proposer_on_write_sent(struct quo_service *service, uint32_t seat);
 void quo_proposer_on_write_decided(struct quo_service *service, uint32_t seat);
 
+/* Returns false if the seat is a proxy of an older release that would get this write wrong. */
+bool quo_proposer_understands(const struct quo_service *service, uint32_t seat,
+                              enum quo_request_type type, const struct quo_write *write);
 bool quo_proposer_is_stalled(const struct quo_service *service, uint32_t seat);
 /* Returns the seat that gathers the batches of a key with such a rival, or UINT32_MAX for this loop
  * [X9]. Requires that there are seats. */

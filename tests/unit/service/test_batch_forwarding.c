@@ -71,6 +71,29 @@ TEST(a_forwarded_batch_runs_on_the_first_loop_and_gets_its_whole_answer)
     assert_int_equal(WORLD_COUNTED(&w, proposer, convoys) + WORLD_COUNTED(&w, 1, late_replies), 0);
 }
 
+static bool knows_with_older_proxies(struct quo_transport *transport, uint64_t peer,
+                                     uint32_t version)
+{
+    (void)peer;
+    return transport != &w.services[proposer].seats || version <= QUO_PROTOCOL_DISPLACED;
+}
+
+TEST(an_older_proxy_gets_no_addition_with_a_ttl)
+{
+    struct quo_service *service = w.services[proposer].service;
+
+    service->seats.proxies = &w.services[proposer].seats;
+    service->node_knows = knows_with_older_proxies;
+    for (int has_ttl = 1; has_ttl >= 0; has_ttl--) {
+        make_contended_batch();
+        lines[0].write.ttl_ms = has_ttl ? 60000 : 0;
+        world_do(&w, proposer, &lines[0], &single);
+        assert_int_equal(single.response.verdict, QUO_VERDICT_WRITTEN);
+        run_batch(QUO_ATOMIC_WRITTEN);
+        assert_int_equal(WORLD_COUNTED(&w, proposer, forwards), has_ttl ? 0 : 2);
+    }
+}
+
 TEST(a_batch_that_comes_back_and_fails_is_unknown_if_it_may_have_run_there)
 {
     static const struct {

@@ -49,10 +49,10 @@ static void assert_same(const struct quo_write *found, const struct quo_write *w
 TEST(arrives_whole)
 {
     struct quo_write write = full_write(), arrived;
-    uint8_t tags[QUO_FORWARD_TAGS_SIZE], body[4096];
+    uint8_t scratch[QUO_FORWARD_SCRATCH_SIZE], body[4096];
     struct quo_msg_forward sent = {.flags = QUO_FORWARD_SENT, .key = quo_slice_of("k")}, received;
 
-    quo_forward_encode_write(&write, tags, &sent);
+    quo_forward_encode_write(&write, scratch, &sent);
     assert_true(quo_msg_forward_size(&sent) <= sizeof body);
     quo_msg_forward_encode(&sent, body);
     assert_int_equal(
@@ -67,22 +67,35 @@ TEST(the_moment_of_the_end_arrives)
 {
     const struct quo_write write = {
         .has_opid = true, .ttl_ms = 30000, .ends_ms = UINT64_C(1766084409828)};
-    uint8_t tags[QUO_FORWARD_TAGS_SIZE];
+    uint8_t scratch[QUO_FORWARD_SCRATCH_SIZE];
     struct quo_msg_forward message = {0};
 
-    quo_forward_encode_write(&write, tags, &message);
+    quo_forward_encode_write(&write, scratch, &message);
     const struct quo_write arrived = quo_forward_decode_write(&message);
     assert_same(&arrived, &write);
     assert_int_equal(message.ttl_ms, 30000);
 }
 
+TEST(an_addition_keeps_its_amount_beside_the_moment)
+{
+    struct quo_write write = full_write();
+    uint8_t scratch[QUO_FORWARD_SCRATCH_SIZE];
+    struct quo_msg_forward message = {.type = QUO_REQUEST_ADD};
+
+    write.value = quo_slice(NULL, 0);
+    write.ends_ms = UINT64_C(1766084409828);
+    quo_forward_encode_write(&write, scratch, &message);
+    const struct quo_write arrived = quo_forward_decode_write(&message);
+    assert_same(&arrived, &write);
+}
+
 TEST(nothing_is_made_up)
 {
     struct quo_write write = {.has_opid = true}, arrived;
-    uint8_t tags[QUO_FORWARD_TAGS_SIZE];
+    uint8_t scratch[QUO_FORWARD_SCRATCH_SIZE];
     struct quo_msg_forward message = {0};
 
-    quo_forward_encode_write(&write, tags, &message);
+    quo_forward_encode_write(&write, scratch, &message);
     arrived = quo_forward_decode_write(&message);
     assert_same(&arrived, &write);
 }
