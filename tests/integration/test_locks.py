@@ -12,7 +12,7 @@ from typing import Any, Callable
 
 import javascript
 from client_cases import LONG
-from cluster import ROOT, Cluster, Threads, die_with_parent, nightly, wait_until
+from cluster import ROOT, TIMEOUT_MS, Cluster, Threads, die_with_parent, nightly, wait_until
 from faulty_relay import FaultyRelay
 from javascript import FOLDER, quorate
 
@@ -23,7 +23,8 @@ class Locks(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.cluster, cls.node = cls.enterClassContext(Cluster()), javascript.Node()
+        bank = {"id": 1, "name": "bank", "kind": "cas", "timeout_ms": int(TIMEOUT_MS), "ttl": 86400}
+        cls.cluster, cls.node = cls.enterClassContext(Cluster(namespaces=[bank])), javascript.Node()
         cls.addClassCleanup(cls.node.close)
 
     def setUp(self) -> None:
@@ -60,6 +61,12 @@ class Locks(unittest.TestCase):
             self.assertRaises(quorate.LockLost, first.transaction, [quorate.Line.add("bank", "n")])
             for wrong in {"ttl": 0}, {"wait": -1}:
                 self.assertRaises((TypeError, ValueError), hold, self.url, "door", id, **wrong)
+
+    def test_the_default_ttl_of_the_namespace_does_not_end_it(self) -> None:
+        ttls: list[Any] = []
+        for hold in self.in_python, self.in_node:
+            hold(self.url, "long", lambda _: ttls.append(self.q.get("bank", "long.fence").ttl))
+        self.assertEqual(ttls, [None, None])
 
     def test_it_is_renewed_until_the_cluster_is_out_of_reach(self) -> None:
         def work(number: int, relay: FaultyRelay, is_lost: Callable[[], bool]) -> None:

@@ -517,7 +517,8 @@ class Lease {
         const { namespace, key, fence, ttl, timeout } = this;
         this.#renewed = performance.now();
         [, this.token] = await this.client.transaction([
-            Line.put(namespace, key, '', { ttl, onlyNew: true }), Line.put(namespace, fence, ''),
+            Line.put(namespace, key, '', { ttl, onlyNew: true }),
+            Line.put(namespace, fence, '', { ttl: 'none' }),
         ], { timeout, signal });
     }
 

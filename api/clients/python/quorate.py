@@ -2284,7 +2284,7 @@ class _Lease:
             raise ValueError(f"wait is {_shown(wait)}, it should be 0 or more seconds, or None")
         end = time.monotonic() + (float("inf") if wait is None else wait)
         lines = [Line.put(*self._key, b"", ttl=self._ttl, only_new=True),
-                 Line.put(*self._fence, b"")]
+                 Line.put(*self._fence, b"", ttl="none")]
         while True:
             self._renewed = time.monotonic()
             try:
