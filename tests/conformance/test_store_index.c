@@ -5,11 +5,13 @@
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 
+#include "storage-node/engine/unindexed.h"
+
 #define MIB (UINT64_C(1) << 20)
 #define BLOCK UINT64_C(4096)
 
 static _Atomic uint64_t bytes_read, disk_free, disk_looks;
-static atomic_bool holds_steps, is_step_waiting;
+static atomic_bool holds_steps, is_step_waiting, holds_pins, is_pin_held;
 
 ssize_t pread(int fd, void *bytes, size_t len, off_t offset)
 {
@@ -37,6 +39,20 @@ int fsync(int fd)
 int fdatasync(int fd)
 {
     return fsync(fd);
+}
+
+void rocksdb_pinnableslice_destroy(rocksdb_pinnableslice_t *pinned)
+{
+    for (; holds_pins; pause_ms(1))
+        is_pin_held = true;
+    ((void (*)(rocksdb_pinnableslice_t *))(uintptr_t)dlsym(RTLD_NEXT, __func__))(pinned);
+}
+
+/* A store that is closing makes this call just before it waits for the reindexer. */
+void rocksdb_disable_manual_compaction(rocksdb_t *db)
+{
+    holds_pins = false;
+    ((void (*)(rocksdb_t *))(uintptr_t)dlsym(RTLD_NEXT, __func__))(db);
 }
 
 /* Every tenth record is large. */
@@ -232,6 +248,21 @@ TEST(a_step_of_the_migration_undoes_no_write_that_overtakes_it)
     write_keys(0, KEYS_PER_NS, 0);
     write_keys(KEYS_PER_NS, 2 * KEYS_PER_NS, STATE(2, EXPIRING));
     holds_steps = false;
+    expect_whole_and_tidy();
+}
+
+TEST(a_store_can_be_closed_while_the_reindexer_reads_a_record)
+{
+    const int directory = open(folder.store, O_RDONLY | O_DIRECTORY);
+
+    migrate_store();
+    assert_true(quo_unindexed_remove_file(directory));
+    close(directory);
+    holds_pins = true;
+    open_store(0);
+    TURN_UNTIL(is_pin_held);
+    close_store();
+    open_store(0);
     expect_whole_and_tidy();
 }
 

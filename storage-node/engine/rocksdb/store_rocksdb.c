@@ -242,6 +242,8 @@ static void free_read_write_options(struct rocks_store *s)
 static void free_store(struct rocks_store *s)
 {
     stop_threads(s);
+    /* This cannot be checked earlier, because the reindexer pins records too. */
+    QUO_REQUIRE(atomic_load(&s->pins) == 0);
     quo_reclaim_free(&s->reclaim);
     quo_database_free(&s->database);
     free_read_write_options(s);
@@ -263,7 +265,7 @@ static void rocks_close(struct quo_store *store)
     struct rocks_store *s = rocks_of(store);
     char *message = NULL;
 
-    QUO_REQUIRE(s->commit == NULL && s->loads_under_way == 0 && atomic_load(&s->pins) == 0);
+    QUO_REQUIRE(s->commit == NULL && s->loads_under_way == 0);
     /* Sync the commits that did not ask for it. If this fails they may be lost, which is
      * allowed. */
     pthread_mutex_lock(&s->write_mutex);
