@@ -3,6 +3,7 @@
 """Backups go to a real server, whatever fails on the way, and leave a node its disk space."""
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -146,6 +147,37 @@ class Destination(unittest.TestCase):
         self.assertFalse(copy.exists())
         self.assert_restores(THERE, "blue")
         self.assertIn("has no whole backup", self.quorate("verify", "offsite:other", status=1))
+
+    @nightly
+    def test_an_increment_does_not_count_before_its_full_backup(self) -> None:
+        self.back_up()
+        before = self.whole()
+        shutil.rmtree(self.local)
+        self.put_large()
+        (self.disk / "filler").write_bytes(bytes(7 << 19))
+        for colour in "green", "red":
+            self.quorate("put", "default/colour", colour)
+            self.back_up(status=3)
+        self.assert_restores(THERE, "blue")
+        self.assertEqual(self.whole(), before)
+
+    @nightly
+    def test_a_job_for_one_namespace_does_not_pass_for_all(self) -> None:
+        self.quorate("backup", self.folder / "all", "--keep=1d", "--copy-to", THERE)
+        self.back_up()
+        said = self.quorate("restore", THERE, status=1)
+        place, = re.findall(r"(\S+), up to .*bank", said)
+        self.assert_restores(place, "blue")
+
+    @nightly
+    def test_no_error_shows_the_password_of_a_connection_string(self) -> None:
+        secret = destinations.sftp_remote().split()[-1]
+        self.config.write_text(
+            f"[offsite]\ntype = crypt\npassword = {destinations.sftp_remote('other').split()[-1]}\n"
+            f"remote = :sftp,host=127.0.0.1,port=9001,user=one,pass={secret}:\n")
+        said = self.back_up(status=3)
+        self.assertIn("connection refused", said)
+        self.assertNotIn(secret, said)
 
     def test_a_backup_stops_before_the_reserve_of_a_node(self) -> None:
         (disk := self.mount("shared")).joinpath("node").mkdir()

@@ -49,10 +49,24 @@ class Download:
                   and is_backup_name(name := path.split("/")[-2])}
         return dict(sorted(newest.items(), key=lambda pair: pair[1], reverse=True))
 
-    def has_records(self, shelf: str) -> bool:
+    def _read(self, shelf: str) -> List[Archive]:
         self.fetch_manifests(shelf)
-        return any(entry["lines"] for archive in read_shelf(self.folder / shelf)[0].values()
-                   for entry in archive.namespaces)
+        return list(read_shelf(self.folder / shelf)[0].values())
+
+    def has_records(self, shelf: str) -> bool:
+        return any(entry["lines"] for archive in self._read(shelf) for entry in archive.namespaces)
+
+    def _refuse_part(self, chosen: str, shelves: Dict[str, str]) -> None:
+        """A job for a few namespaces must not pass for the whole cluster because it ran last."""
+        if any(one.manifest.get("job", {}).get("namespaces") == [] for one in self._read(chosen)):
+            return
+        held = {shelf: {name for archive in self._read(shelf) for name in archive.entries}
+                for shelf in shelves if posixpath.dirname(shelf) == posixpath.dirname(chosen)}
+        if any(names - held[chosen] for names in held.values()):
+            raise Failure(f"the newest backup in {self.remote.path} has only some namespaces\n"
+                          "  What to do: name the directory that you want:" + "".join(
+                              f"\n    {self.remote.below(shelf).path}, up to {shelves[shelf]}: "
+                              + ", ".join(sorted(names)) for shelf, names in held.items()))
 
     def choose_shelf(self, is_restore: bool) -> str:
         """Returns the directory with the newest backup. After a disaster the timer may have reached
@@ -70,6 +84,8 @@ class Download:
                               f"\n    {self.remote.below(cluster).path}, up to {shelves[shelf]}"
                               for cluster, shelf in clusters.items()))
         chosen = [*clusters.values(), *shelves][0]
+        if is_restore:
+            self._refuse_part(chosen, shelves)
         for shelf in (one for one in shelves if one != chosen):
             print(f"Not read: {self.remote.below(shelf).path}, up to {shelves[shelf]}.")
         return chosen

@@ -14,6 +14,8 @@ from joining.places import ETC, JOINED, volume
 CONFIG = "rclone.conf"
 REMOTE = re.compile(r"(\w[\w.+@ -]*):[^\x00-\x1f]*")
 SECRET = re.compile("pass|secret|key|token|sas_url|credentials")
+# rclone's errors quote connection strings and signed URLs, whose parameters can be secrets too.
+PARAMETER = re.compile(rf"""(?i)((?:{SECRET.pattern}|sig)\w*=)(?:'[^']*'|\\"[^"]*"|[^\s"])+""")
 NO_DIRECTORY = 3  # This is one of rclone's exit statuses.
 # With rclone's own defaults, a silent destination would hold up the next local backup.
 DEFAULTS = {"RCLONE_CONTIMEOUT": "15s", "RCLONE_TIMEOUT": "2m", "RCLONE_RETRIES": "1",
@@ -75,7 +77,7 @@ class Remote:
             for name, value in options.items():
                 if SECRET.search(name) and len(value) > len("false"):
                     last = last.replace(value, "...")
-        why = re.sub("^.*last error was: ", "", " ".join(last.split())) \
+        why = re.sub("^.*last error was: ", "", " ".join(PARAMETER.sub(r"\1...", last).split())) \
             if run.returncode > 0 else f"rclone was ended by signal {-run.returncode}"
         raise Failure(f"cannot {action} {self.path}: {printable(why)}\n  What to do: check the "
                       "destination's address, credentials and free space.")

@@ -32,6 +32,10 @@ def _own_name(folder: pathlib.Path) -> str:
     return path.read_text().strip()
 
 
+def _earlier_name(archive: Archive) -> str:
+    return pathlib.Path(archive.manifest.get("since", {}).get("directory", "")).name
+
+
 class Upload:
     def __init__(self, kept: Rotation, destination: str) -> None:
         self._kept = kept
@@ -52,7 +56,7 @@ class Upload:
             self._send([path for one in self._local.values() for path in self._find_sound(one)])
         finally:  # If the destination has filled up, the backups that have arrived still count.
             self._list()
-            self._send([path for one in self._local.values() for path in self._find_manifest(one)])
+            self._send(self._find_manifests())
         self._list()
         newest = self._local[self._kept.name]
         for files in newest.find_chains(newest.namespaces):
@@ -94,15 +98,21 @@ class Upload:
                     self._damaged.update(lacking)
         return paths
 
-    def _find_manifest(self, archive: Archive) -> List[str]:
-        """Returns the manifest and the marks that are due. A damaged file does not hold them back,
-        because the other namespaces' chains lead through this backup."""
-        if any(set(self._find_lacking(archive, name)) - self._damaged for name in archive.entries):
-            return []
-        name = archive.folder.name
-        marks = {f"{name}/{mark.name}" for mark in archive.folder.glob(f"*{FORGOTTEN}")}
-        return [*marks - self._there.keys(),
-                *[f"{name}/{MANIFEST}"] * (not self._has_manifest(archive))]
+    def _find_manifests(self) -> List[str]:
+        """Returns the manifests and marks of the backups whose whole chains have arrived. A damaged
+        file does not hold them back, because other namespaces' chains lead through its backup."""
+        paths, waiting = list[str](), set[str]()
+        for name, archive in sorted(self._local.items()):
+            if _earlier_name(archive) in waiting or any(
+                    set(self._find_lacking(archive, one)) - self._damaged
+                    for one in archive.entries):
+                waiting.add(name)
+                continue
+            marks = {f"{name}/{mark.name}" for mark in archive.folder.glob(f"*{FORGOTTEN}")}
+            paths += marks - self._there.keys()
+            if not self._has_manifest(archive):
+                paths.append(f"{name}/{MANIFEST}")
+        return paths
 
     def _delete_old(self) -> None:
         """A backup that is gone here may have been lost, so it also needs stand-ins there."""
@@ -134,5 +144,5 @@ class Upload:
                 {one.name for one in histories} if may_go else {"nothing stands in for this"},
                 {one.name for one in histories if self._has(archive, one.namespace)
                  and "changes" not in archive.entries[one.namespace]},
-                pathlib.Path(archive.manifest.get("since", {}).get("directory", "")).name))
+                _earlier_name(archive)))
         return backups
