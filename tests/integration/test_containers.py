@@ -15,6 +15,7 @@ from typing import Any
 import yaml
 
 from cluster import BIN, PATIENCE, ROOT, Cluster, Ports, die_with_parent, wait_until
+from guarded import GuardedCluster
 
 FOLDER = ROOT / "deploy" / "container"
 SCRIPTS = {"quorate-remake-identity": ROOT / "deploy" / "remake-identity"}
@@ -235,6 +236,17 @@ class Kubernetes(unittest.TestCase):
         down.start()
         self.assertEqual(loop.wait(120 * PATIENCE), 0)
         self.assertTrue((cluster.folder / "proxy.deleted").exists())
+
+    def test_the_loops_end_without_a_token(self) -> None:
+        cluster = self.enterContext(GuardedCluster(nodes=1))
+        (cluster.folder / "ready").touch()
+        loop = subprocess.run(
+            ["bash", "-c", KUBECTL + commands_with("may_stop")[0]], cwd=cluster.folder,
+            capture_output=True, text=True, timeout=120 * PATIENCE, check=False,
+            env={**os.environ, "QUORATE": str(ROOT / "deploy" / "quorate"),
+                 "QUORATE_URL": f"http://127.0.0.1:{cluster.proxies[0].http_port}"})
+        self.assertIn("Bearer TOKEN", loop.stdout)
+        self.assertEqual((loop.returncode, (cluster.folder / "deleted").exists()), (1, False))
 
     def test_the_map_names_the_pods(self) -> None:
         count = self.objects["StatefulSet", "quorate-node"]["spec"]["replicas"]
