@@ -55,7 +55,8 @@ class Import(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(nodes=1, replicas=1, namespaces=[
             {"id": 1, "name": "default", "kind": "mixed"},
-            {"id": 2, "name": "social", "kind": "crdt"}, {"id": 3, "name": "bank", "kind": "cas"}]))
+            {"id": 2, "name": "social", "kind": "crdt"}, {"id": 3, "name": "bank", "kind": "cas"},
+            {"id": 4, "name": "unused", "kind": "mixed"}]))
         cls.client = cls.cluster.client()
 
     def take(self, data, namespace="default", status=0, from_pipe=False, options=()):
@@ -81,6 +82,13 @@ class Import(unittest.TestCase):
         for data, count in ((GOOD, "1 line,"), (2 * (GOOD + b"\r\n"), "2 lines,"),
                             (b"\xef\xbb\xbf" + GOOD + b"\n", "1 line,")):
             self.assertTrue(self.take(data).startswith(count), data)
+
+    def test_the_export_of_an_empty_namespace_is_no_failed_one(self) -> None:
+        exported = self.export("unused")
+        for from_pipe in False, True:
+            self.assertIn("0 lines", self.take(exported, from_pipe=from_pipe))
+            self.assertIn("is empty", self.take(b"", status=1, from_pipe=from_pipe))
+        self.assertIn("1 line,", self.take(exported + GOOD))
 
     def test_a_doubtful_file_is_refused_with_the_option_that_settles_it(self) -> None:
         item = b'{"Item":{"a":{"S":"%s"},"b":{"S":"%s"}}}\n'
