@@ -3389,7 +3389,8 @@ paths:
       summary: Reports a backup, so that the status knows its age
       description: |
         `quorate backup --max-age` sends this. From the first report on, the cluster expects backups. It needs the
-        right to read all namespaces. What a report leaves out stays as it is, and repeating one is harmless.
+        rights to read all namespaces and to `watch`. What a report leaves out stays as it is,
+        and repeating one is harmless.
       requestBody:
         required: true
         content:

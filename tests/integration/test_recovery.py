@@ -52,7 +52,8 @@ class Recovery(GuardedTest):
         self.report(age_seconds=5 * 3600, destination_age_seconds=5 * 3600)
         self.await_status("at the destination is 5 hours old")
 
-        self.report(failure="The disk is full.")
+        self.report(403, self.add("reader", "--read=*"), max_age_seconds=0)
+        self.report(200, self.add("job", "--read=*", "--watch"), failure="The disk is full.")
         self.report(machine="two", age_seconds=0, has_destination=False)
         self.assertFalse(self.await_backups("have no destination")["well"])
         self.await_status("on one reported: The disk is full.")

@@ -283,7 +283,8 @@ static bool has_right(const struct quo_access_identity *who, const struct want *
         return quo_identity_may_access(who, want->right, want->ns, want->has_key, want->key) ||
                (want->names != NULL && may_read_all_names(who, want));
     case QUO_ROUTE_IS_BACKUPS:
-        return quo_identity_may_access(who, want->right, quo_slice_of("*"), true, want->key);
+        return quo_identity_has_right(who, QUO_RIGHT_WATCH) &&
+               quo_identity_may_access(who, want->right, quo_slice_of("*"), true, want->key);
     case QUO_ROUTE_IS_CLUSTER:
     case QUO_ROUTE_IS_TOKENS:
         return quo_identity_has_right(who, want->right);
@@ -314,7 +315,7 @@ static const char *describe_resource(const struct want *want, char out[WHAT_MAX]
 
     quo_problem_quote(want->ns, ns);
     if (want->access == QUO_ROUTE_IS_BACKUPS)
-        snprintf(out, WHAT_MAX, "all namespaces");
+        snprintf(out, WHAT_MAX, "all namespaces and watch the cluster");
     else if (want->access != QUO_ROUTE_IS_DATA)
         snprintf(out, WHAT_MAX,
                  want->access == QUO_ROUTE_IS_READER ? "any namespace" : "the cluster");
