@@ -63,8 +63,8 @@ class SavedTokens:
     """The newest list of tokens in the backups that are being restored."""
 
     def __init__(self, archives: Iterable[Archive]) -> None:
-        newest = max([{}, *(one.manifest for one in archives)],
-                     key=lambda manifest: manifest.get("tokens_as_of", ""))
+        manifests: List[Document] = [{}, *(one.manifest for one in archives)]
+        newest = max(manifests, key=lambda manifest: manifest.get("tokens_as_of", ""))
         self._as_of, self._tokens = newest.get("tokens_as_of"), newest.get("tokens", [])
 
     def check(self, client: Client) -> None:
