@@ -2,8 +2,8 @@
 # labels: integration
 """The lines of a batch keep their order for each record, and wait no more than that takes."""
 import json
+import re
 import unittest
-from typing import Any
 
 from cluster import in_threads
 from test_batch import BatchTest
@@ -15,16 +15,16 @@ WINDOW = 32
 class Order(BatchTest):
     options = {"proxies": 2, "proxy_settings": "loops = 2;"}
 
-    def count(self, metric: str, processes: list[Any]) -> float:
+    def count(self, metric, processes):
         return sum(sum(parse_metrics(one.get("/metrics")[2].decode())[metric].values())
                    for one in processes)
 
-    def assert_versions_rise(self, answers: list[dict[str, Any]]) -> None:
+    def assert_versions_rise(self, answers):
         tags = [one["etag"] for one in answers if one["status"] < 300]
         self.assertGreater(len(tags), len(answers) / 2)
         self.assertEqual(tags, sorted(set(tags)))
 
-    def test_writes_of_one_key_share_ballots_in_their_order(self) -> None:
+    def test_writes_of_one_key_share_ballots_in_their_order(self):
         for ns, op in (("default", "put"), ("bank", "patch")):
             before = self.count("quorate_node_accepts_total", self.cluster.nodes)
             answers, summary = self.lines(
@@ -36,14 +36,14 @@ class Order(BatchTest):
             ballots = (self.count("quorate_node_accepts_total", self.cluster.nodes) - before) / 3
             self.assertLess(ballots, 81)
 
-    def test_eventual_writes_of_one_key_keep_their_order(self) -> None:
+    def test_eventual_writes_of_one_key_keep_their_order(self):
         answers, summary = self.lines(
             *(self.line("put", ns="cache", value="1", level="eventual") for _ in range(200)))
         self.assertEqual(summary["failed"], 0)
         self.assert_versions_rise(answers)
 
-    def test_the_order_holds_among_rivals(self) -> None:
-        def write(number: int) -> None:
+    def test_the_order_holds_among_rivals(self):
+        def write(number):
             client = self.cluster.client(number % 2)
             level = ("strong", "strong", "session", "eventual")[number]
             self.assert_versions_rise(self.lines(
@@ -52,7 +52,7 @@ class Order(BatchTest):
 
         in_threads(write, 4)
 
-    def test_a_line_sees_the_earlier_lines_of_its_session(self) -> None:
+    def test_a_line_sees_the_earlier_lines_of_its_session(self):
         token = self.client.put(self.prefix, b"before", "level=session").headers["Session-Token"]
         session = {"level": "session", "session_token": token}
         others = [self.line("get", f"{self.prefix}{number}") for number in range(WINDOW)]
@@ -66,7 +66,7 @@ class Order(BatchTest):
         # One reply is enough only for the very version that the line's token names.
         self.assertTrue(any("replies=1" in one["consistency-receipt"] for one in answers[1::2]))
 
-    def test_a_line_waits_only_for_its_own_record(self) -> None:
+    def test_a_line_waits_only_for_its_own_record(self):
         """An eventual write gets its version when it begins."""
         weak = {"ns": "social", "level": "eventual"}
         chain = [self.line("put", value="1", **weak), self.line("get", **weak)] * 6
@@ -77,11 +77,23 @@ class Order(BatchTest):
                              for one in (answers[len(chain) - 2], *answers[len(chain):]))
         self.assertLess(max(others), last_put)
 
-    def test_large_answers_behind_a_waiting_line_do_not_stop_the_batch(self) -> None:
+    def test_large_answers_behind_a_waiting_line_do_not_stop_the_batch(self):
         self.client.put(self.prefix + "large", b"x" * 300_000)
         chain = [self.line("put", value="1"), self.line("get")] * 8
         _, summary = self.lines(*chain, *[self.line("get", self.prefix + "large")] * 3)
         self.assertEqual((summary["lines"], summary["failed"]), (19, 0))
+
+
+class Stall(BatchTest):
+    def test_a_sequence_begins_with_few_writes(self):
+        """An eventual write gets its version, whose first digits are the time, when it begins."""
+        with self.cluster.paused():
+            answers, _ = self.lines(
+                *8 * [self.line("put", ns="cache", value="1", level="eventual", timeout="200ms")])
+        began = [int(found[1], 16) for one in answers
+                 if (found := re.search('version="(.{12})', one["consistency-receipt"]))]
+        self.assertLessEqual(sum(ms < min(began) + 100 for ms in began), 4)
+        self.assertEqual(answers[0]["outcome"], "unknown")
 
 
 if __name__ == "__main__":

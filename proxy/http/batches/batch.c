@@ -14,6 +14,7 @@
 /* A write that takes more round trips has rivals. Only a write that runs alone can be handed to
  * their proxy. */
 #define CONTENDED_ROUND_TRIPS 12u
+#define FIRST_SEQUENCE_DEPTH 4u
 
 struct quo_batch_slot {
     struct quo_http_batch *batch;
@@ -34,7 +35,8 @@ struct quo_http_batch {
     struct quo_period period; /* It holds for every line that writes. */
     uint32_t taken, told;     /* The lines that got a slot, and those whose answer went to `out`. */
     uint32_t running;
-    bool writes_singly; /* A sequence has met trouble, so this batch begins no more of them. */
+    bool writes_singly;      /* A sequence has met trouble, so this batch begins no more of them. */
+    uint32_t sequence_depth; /* This many writes of one sequence may run at once. */
     struct quo_batch_sessions sessions;
     struct quo_batch_slot lines[QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_sum sum;
@@ -72,6 +74,27 @@ static void pass_on_line(struct quo_batch_slot *line, const struct quo_http_exch
         batch->out.failed = true;
 }
 
+/* The timeouts of a sequence's writes run while they wait for each other, and large values share no
+ * ballot. So sequences get deeper only while their writes need little of their time. */
+static void adapt_sequence_depth(struct quo_http_batch *batch,
+                                 const struct quo_http_exchange *ended)
+{
+    const bool was_quick =
+        ended->facts.total_us < ended->operation.consistency.timeout_ms * UINT64_C(1000) / 4;
+
+    batch->sequence_depth = was_quick ? QUO_MIN(batch->sequence_depth + 1, QUO_HTTP_BATCH_WINDOW)
+                                      : QUO_MAX(batch->sequence_depth / 2, 1u);
+}
+
+static bool is_sequence_full(const struct quo_batch_slot *line)
+{
+    uint32_t running = 0;
+
+    for (const struct quo_line_turn *at = line->turn.previous; at != NULL; at = at->previous)
+        running += at->state == QUO_LINE_RUNNING;
+    return running >= line->batch->sequence_depth;
+}
+
 /* A line has its answer, in http->answer. */
 static void on_line_answered(struct quo_http_exchange *exchange)
 {
@@ -88,6 +111,8 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     line->exchange = NULL;
     batch->writes_singly |=
         has_failed || (exchange->keeps_order && exchange->round_trips > CONTENDED_ROUND_TRIPS);
+    if (exchange->keeps_order)
+        adapt_sequence_depth(batch, exchange);
     batch->held += line->text.size;
     batch->expected = QUO_MAX(batch->expected - batch->expected / 4, line->text.size);
     http->line_bytes = QUO_MAX(http->line_bytes - http->line_bytes / 64, line->text.size);
@@ -169,7 +194,8 @@ static void begin_line_if_due(struct quo_batch_slot *line)
     if (line->turn.state != QUO_LINE_WAITING || !quo_line_may_begin(&line->turn, &running))
         return;
     if (running != NULL && running->order.needs_sequence &&
-        (line->batch->writes_singly || !exchange_of(running)->keeps_order))
+        (line->batch->writes_singly || !exchange_of(running)->keeps_order ||
+         is_sequence_full(line)))
         return;
     if ((line->is_parsed || quo_batch_line_parse(line->source, &line->parsed, &problem)) &&
         (!line->parsed.is_check ||
@@ -362,6 +388,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
     *batch = (struct quo_http_batch){.exchange = exchange,
                                      .rest = quo_slice(batch->body, lines.len),
                                      .period = parsed->ask.period,
+                                     .sequence_depth = FIRST_SEQUENCE_DEPTH,
                                      .expected = FIRST_EXPECTED};
     if (exchange->http->line_bytes != 0)
         batch->expected = QUO_MIN(batch->expected, 4 * exchange->http->line_bytes);
