@@ -168,7 +168,7 @@ TEST(items_say_what_their_record_says)
     refused(item);
     item = hidden, item.changed.hlc++;
     refused(item);
-    item = hidden, item.flags |= 0x80;
+    item = hidden, item.flags |= 0x40;
     refused(item);
     item = hidden, item.value_len = QUO_VALUE_MAX + 1;
     refused(item);
