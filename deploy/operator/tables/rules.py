@@ -21,6 +21,7 @@ MEDIA_TYPE = re.compile(rb"[^\0-\x08\n-\x1f\x7f]{0,255}")
 KEEP_MAX = 10_000  # entries
 COLLECTIONS = ("append", "add-elements", "remove-elements", "delete-timeline", "delete-set")
 CONDITIONS = ("if-match", "if-none-match")
+LIFETIMES = ("ttl", "expires")
 Test = Callable[[Any], object]
 
 
@@ -92,15 +93,15 @@ MEMBERS: Dict[str, Optional[Tuple[Test, str]]] = {
     "prefer": (_text(".*"), "a text"), "session-token": (_text(".*"), "a text"),
 }
 # Members that only some operations have.
-OWNERS = {**dict.fromkeys(("value", "base64", "ttl", "expires"), ("put", "patch", "append")),
+OWNERS = {**dict.fromkeys(("value", "base64"), ("put", "patch", "append")),
+          **dict.fromkeys(LIFETIMES, ("put", "patch", "append", "add")),
           **dict.fromkeys(("by", "min", "max", "numbers"), ("add",)),
           **dict.fromkeys(CONDITIONS, ("put", "patch", "delete", "add")),
           "idempotency-key": ("put", "patch", "delete", "add", "append"),
           "elements": ("add-elements", "remove-elements"),
           **dict.fromkeys(("keep", "before"), ("delete-timeline",))}
 NEEDS = {"add": "by", "add-elements": "elements", "remove-elements": "elements"}
-RIVALS = (("key", "key-base64"), ("value", "base64"), ("ttl", "expires"), ("keep", "before"),
-          CONDITIONS)
+RIVALS = (("key", "key-base64"), ("value", "base64"), LIFETIMES, ("keep", "before"), CONDITIONS)
 
 
 def find_fault(item: Item) -> str:
@@ -113,6 +114,8 @@ def find_fault(item: Item) -> str:
         is_ignored = name == "content-type" and op not in OWNERS["value"] and isinstance(value, str)
         if rule and not is_ignored and not rule[0](value):
             return f'"{name}" is {dump(value)[:60]}, and should be {rule[1]}'
+    if op in ("patch", "add") and item.get("ttl") == "none":
+        return f'{op} takes no "ttl" of none; leave it out'
     if op in NEEDS and NEEDS[op] not in item:
         return f'{op} needs the member "{NEEDS[op]}"'
     for one, other in RIVALS:
@@ -129,7 +132,8 @@ def find_kinds(item: Item) -> Tuple[str, ...]:
     op = item["op"]
     if op in COLLECTIONS:
         return ("crdt",)
-    if op == "patch" or any(name in item for name in ("min", "max", *CONDITIONS)):
+    by_consensus = ("min", "max", *CONDITIONS, *(LIFETIMES if op == "add" else ()))
+    if op == "patch" or any(name in item for name in by_consensus):
         return "cas", "mixed"
     is_counter = op in ("add", "delete-counter")
     if is_counter and len(key_of(item)) <= NAME_MAX:
