@@ -50,9 +50,10 @@ arguments:
     right: [k, !hex ff00]
     wrong: [~, "", !hex "", 0, [k], !undefined "", "\ud800"]
   name: *key
-  names:
+  names: &names
     right: [[a], !iterator [a]]
     wrong: [~, ada, {a: 1}, [""], [5], [~]]
+  keys: *names
   prefix:
     right: ["", !hex ff]
     wrong: [~, 5, [a]]
