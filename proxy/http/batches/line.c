@@ -232,7 +232,7 @@ static bool has_condition(const struct maker *m)
 
 static uint64_t hash_bytes(struct quo_slice bytes, uint64_t seed)
 {
-    return XXH64(bytes.data, bytes.len, seed);
+    return bytes.data != NULL ? XXH64(bytes.data, bytes.len, seed) : XXH64("", 0, seed);
 }
 
 /* Returns a hash of all that decides whether a write of a key uses consensus, and which quorums. */

@@ -290,8 +290,9 @@ static bool has_only_displaced_writes(const struct quo_hole *hole)
 
 static const char *const consequences[QUO_DATABASE_FAMILIES] = {
     [QUO_FAMILY_META] = "the node rebuilds it from its records, and nothing is lost",
-    [QUO_FAMILY_CHANGES] = "it is a part of the list of changes, and followers who have not passed "
-                           "it must start again",
+    [QUO_FAMILY_CHANGES] =
+        ("it is a part of the list of changes, and followers who have not passed "
+         "it must start again"),
     [QUO_FAMILY_ORDER] = "the node rebuilds it from its records, and nothing is lost",
     [QUO_FAMILY_LARGE] = "any large records in it are taken from the other replicas",
 };
