@@ -129,8 +129,7 @@ static void on_page(struct quo_load *load)
         finish(digesting);
         return;
     }
-    lo_len = entry.key.len;
-    memcpy(digesting->lo, entry.key.data, lo_len);
+    lo_len = quo_slice_copy(digesting->lo, entry.key).len;
     digesting->lo[lo_len++] = 0; /* the next key */
     server->store->ops->range_release(server->store, range);
     read_on(digesting, lo_len);

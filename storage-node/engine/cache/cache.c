@@ -91,7 +91,7 @@ static void free_chunk(struct quo_cache *cache, struct quo_cached *cached)
     size_t chunk = chunk_of(cached);
     struct quo_cached **spare = spare_of(cache, chunk);
 
-    if (spare == NULL || cache->spare_bytes + chunk > cache->limit / SPARE_SHARE) {
+    if (cache->spare_bytes + chunk > cache->limit / SPARE_SHARE || spare == NULL) {
         give_back(cache, cached, chunk);
         return;
     }
