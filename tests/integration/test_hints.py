@@ -10,10 +10,10 @@ from cluster import ClusterTest, wait_until
 KEYS = 60
 
 
-def hints(node, name="hints"):
+def hints(node, name="hints", target="[0-9a-f]{16}"):
     """The sum of a metric of hints over the nodes that they are kept for."""
     page = node.get("/metrics")[2].decode()
-    found = re.findall(rf'^quorate_node_{name}{{target="[0-9a-f]{{16}}"[^}}]*}} (\d+)$', page,
+    found = re.findall(rf'^quorate_node_{name}{{target="{target}"[^}}]*}} (\d+)$', page,
                        re.MULTILINE)
     return sum(int(value) for value in found)
 

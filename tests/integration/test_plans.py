@@ -153,8 +153,11 @@ class Plans(unittest.TestCase):
         new, replace, plan = self.begin_slow_replacement(partitions=1)
         client = self.cluster.client(1)
         keys = (f"small-{number}" for number in itertools.count())
-        wait_until(lambda: client.put(next(keys), b"", "level=eventual") and hints(new), 30,
-                   "the new node has a hint")
+        # A hint for a node that was only slow would soon be delivered.
+        dead, = (node["replica"] for node in self.get("/v1/cluster/map")["nodes"]
+                 if node["name"] == "node-2")
+        wait_until(lambda: client.put(next(keys), b"", "level=eventual")
+                   and hints(new, target=dead), 30, "the new node has a hint for the dead one")
         self.assert_done(self.operate("cancel", plan))
         wait_until(lambda: "plan" not in self.get("/v1/cluster/map"), 60, "the plan is cancelled")
         self.assertIn("node-4", {node["name"] for node in self.get("/v1/cluster/map")["nodes"]})

@@ -80,6 +80,12 @@ TEST(a_leaving_node_owes_hints_unless_it_says_that_it_has_none)
     quo_inquiry_make_move_reports(&inquiry, &f.map, &reports);
     for (int i = 0; i < 4; i++)
         assert_int_equal(reports.nodes[i].owes, i >= 2);
+    /* Meanwhile a newer map lets the node leave that was not asked. */
+    static struct quo_map newer;
+    quo_map_copy(&newer, &f.map);
+    newer.nodes[0].leaving = true;
+    quo_inquiry_make_move_reports(&inquiry, &newer, &reports);
+    assert_true(reports.nodes[0].owes);
     quo_inquiry_free(&inquiry);
 }
 
