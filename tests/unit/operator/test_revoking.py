@@ -14,10 +14,12 @@ from commands import tokens
 class Revoking(unittest.TestCase):
     def test_it_warns_once_half_of_the_list_is_taken(self) -> None:
         for count, is_warned in (3000, False), (4000, True):
-            listed = {"unconfirmed": [], "tokens": [
+            listed = {"tokens": [
                 {"name": f"job-{number}", "sha256": f"{number:064x}", "revoked": number > 0}
                 for number in range(count)]}
-            with mock.patch.object(tokens, "_send", return_value=listed), \
+            with mock.patch.object(tokens, "ask_for_tokens", return_value=listed), \
+                    mock.patch.object(tokens, "send"), \
+                    mock.patch.object(tokens, "await_proxies", return_value=[]), \
                     mock.patch.object(tokens, "warn") as warn:
                 tokens.run_revoke(mock.Mock(), argparse.Namespace(name="job-0", id=None, wait=0))
             self.assertEqual("56 %" in str(warn.mock_calls), is_warned)
