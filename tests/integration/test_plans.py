@@ -158,7 +158,9 @@ class Plans(unittest.TestCase):
                  if node["name"] == "node-2")
         wait_until(lambda: client.put(next(keys), b"", "level=eventual")
                    and hints(new, target=dead), 30, "the new node has a hint for the dead one")
-        self.assert_done(self.operate("cancel", plan))
+        # After four seconds the plan drops the dead node, whose hints then go to the others. On a
+        # busy machine, the command can take longer than that to start.
+        self.assertLess(client.request("POST", f"/v1/cluster/plans/{plan}:cancel").status, 300)
         wait_until(lambda: "plan" not in self.get("/v1/cluster/map"), 60, "the plan is cancelled")
         self.assertIn("node-4", {node["name"] for node in self.get("/v1/cluster/map")["nodes"]})
         new.kill()
