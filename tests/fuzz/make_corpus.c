@@ -269,8 +269,8 @@ static void fill_forwards(void)
                                               .key = part.key,
                                               .content_type = quo_slice_of("text/plain"),
                                               .value = quo_slice_of("hello")};
-    sample.forward_part = (struct quo_msg_forward_part){
-        .type = 1, .ns = 1, .from = 6, .key = part.key, .forward = quo_slice_of("a FORWARD")};
+    sample.forward_part =
+        (struct quo_msg_forward_part){.type = 1, .from = 6, .forward = quo_slice_of("a FORWARD")};
     sample.forwarded = (struct quo_msg_forwarded){.flags = QUO_FORWARD_STABLE,
                                                   .changed = part.version,
                                                   .n = 3,
