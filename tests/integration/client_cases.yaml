@@ -694,7 +694,8 @@ cases:
     steps:
     - {session: ~, as: user}
     - {connect: {}, as: other}
-    - {put: [cache, $k, x], level: eventual, by: $user, receipt: {stable: true}}
+    # On the same key, another session's write in the same millisecond could win over "mine".
+    - {put: [cache, "${k}user", x], level: eventual, by: $user, receipt: {stable: true}}
     - {put: [cache, $k, mine], level: eventual, receipt: {disk: 1}}
     - {get: [cache, $k], level: session, gives: mine}
     - {put: [cache, $k, x], level: eventual, receipt: {stable: true}}
