@@ -10,7 +10,7 @@ enum quo_recall {
     QUO_RECALL_NOT_ASKED = 0,
     QUO_RECALL_FOUND,   /* `entry` holds the decision. */
     QUO_RECALL_NOTHING, /* It was not decided before the record found was written. */
-    QUO_RECALL_NOBODY,  /* Replicas of an older release cannot tell. */
+    QUO_RECALL_NOBODY,  /* The replicas have refused to look. */
 };
 
 /* Whether notes have been stored for the entries that are to leave the ring. */

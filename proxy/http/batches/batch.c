@@ -22,7 +22,7 @@ struct quo_batch_slot {
     struct quo_slice source;            /* Its text, in the body. */
     struct quo_http_exchange *exchange; /* Set while it is running. */
     struct quo_text text;               /* Its answer, once it has one. */
-    struct quo_batch_sum sum;           /* What that answer adds to the summary. */
+    struct quo_batch_sum sum;           /* That answer adds this to the summary. */
     bool is_parsed;                     /* `parsed` is valid. */
     struct quo_batch_line parsed;
 };

@@ -1,4 +1,4 @@
-/* What the cluster knows of its backups. Their jobs report to any proxy, which merges the report
+/* Tracks the state of a cluster's backups. Their jobs report to any proxy, which merges the report
  * into one value of the cluster's state. So the knowledge outlives the machines that made them. */
 #ifndef QUORATE_HTTP_HEALTH_BACKUPS_H
 #define QUORATE_HTTP_HEALTH_BACKUPS_H
