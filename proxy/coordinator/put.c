@@ -212,7 +212,7 @@ static void start(struct quo_put *put, uint64_t now_us, struct quo_effects *effe
 
 static bool may_change_version(const struct quo_put *put)
 {
-    return quo_version_is_none(put->options.version) && !put->options.keeps_order;
+    return quo_version_is_none(put->options.version);
 }
 
 /* Every replica refused the version as too far ahead of its clock, or never got it: nothing took

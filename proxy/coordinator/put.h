@@ -36,7 +36,6 @@ struct quo_put_options {
      * often it is sent, since only that slot knows it again. */
     uint64_t key_hash;
     uint64_t slot_of;        /* The replica whose slot is meant; 0 if any will do. */
-    bool keeps_order;        /* A second version could be above that of a later write [Z7]. */
     bool is_impatient;       /* It times out if no slot has taken it within half of its time. */
     enum quo_status refusal; /* Unless this is QUO_OK, the write is refused before it begins. */
     bool is_new; /* whatever is there, the version is right: there is nothing to ask about first */

@@ -9,6 +9,9 @@
  * many wait; nothing has happened. */
 enum quo_status quo_start(struct quo_service *service, struct quo_op *op);
 
+/* Queues the start of an operation that has nothing left to wait for. */
+void quo_start_after_event(struct quo_service *service, struct quo_op *op);
+
 /* Ends the turn of an operation that is answered, or that no longer waits for it. */
 void quo_start_pass_on(struct quo_service *service, struct quo_op *op);
 

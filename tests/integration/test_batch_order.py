@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """The lines of a batch keep their order for each record, and wait no more than that takes."""
+import itertools
 import json
 import re
 import unittest
@@ -36,19 +37,34 @@ class Order(BatchTest):
             ballots = (self.count("quorate_node_accepts_total", self.cluster.nodes) - before) / 3
             self.assertLess(ballots, 81)
 
-    def test_eventual_writes_of_one_key_keep_their_order(self):
-        answers, summary = self.lines(
-            *(self.line("put", ns="cache", value="1", level="eventual") for _ in range(200)))
-        self.assertEqual(summary["failed"], 0)
-        self.assert_versions_rise(answers)
+    def test_blind_writes_of_one_key_share_commits_in_their_order(self):
+        for ns, level in itertools.product(("cache", "social", "default"), ("strong", "eventual")):
+            with self.subTest(ns=ns, level=level):
+                before = self.count("quorate_node_stores_total", self.cluster.nodes)
+                answers, summary = self.lines(
+                    *(self.line("put", ns=ns, value=str(step), level=level) for step in range(500)),
+                    self.line("get", ns=ns, level="all"))
+                self.assertEqual(summary["failed"], 0)
+                read = answers.pop()
+                self.assertEqual((read["value"], read["etag"]), ("499", answers[-1]["etag"]))
+                self.assert_versions_rise(answers)
+                stores = self.count("quorate_node_stores_total", self.cluster.nodes) - before
+                self.assertLess(stores / 3, 81)
+
+    def test_the_last_of_puts_and_deletes_decides(self):
+        put, delete = self.line("put", ns="cache", value="1"), self.line("delete", ns="cache")
+        for writes, status in ([put, delete, put], 200), ([delete, put, delete], 404):
+            answers, _ = self.lines(*writes, self.line("get", ns="cache"))
+            self.assertEqual([one["status"] for one in answers], [204, 204, 204, status])
 
     def test_the_order_holds_among_rivals(self):
         def write(number):
             client = self.cluster.client(number % 2)
             level = ("strong", "strong", "session", "eventual")[number]
-            self.assert_versions_rise(self.lines(
-                *(self.line("put", ns="default", value=str(step), level=level)
-                  for step in range(200)), client=client)[0])
+            for ns in "default", "cache":
+                self.assert_versions_rise(self.lines(
+                    *(self.line("put", ns=ns, value=str(step), level=level)
+                      for step in range(200)), client=client)[0])
 
         in_threads(write, 4)
 
@@ -85,15 +101,35 @@ class Order(BatchTest):
 
 
 class Stall(BatchTest):
-    def test_a_sequence_begins_with_few_writes(self):
-        """An eventual write gets its version, whose first digits are the time, when it begins."""
+    """While the nodes stand still, a line that waits for another begins only after its timeout."""
+
+    def run_stalled(self, lines):
         with self.cluster.paused():
-            answers, _ = self.lines(
-                *8 * [self.line("put", ns="cache", value="1", level="eventual", timeout="200ms")])
+            return self.lines(*lines)[0]
+
+    def count_begun_within(self, ms, answers):
+        """An eventual write gets its version, whose first digits are the time, when it begins."""
         began = [int(found[1], 16) for one in answers
                  if (found := re.search('version="(.{12})', one["consistency-receipt"]))]
-        self.assertLessEqual(sum(ms < min(began) + 100 for ms in began), 4)
-        self.assertEqual(answers[0]["outcome"], "unknown")
+        return sum(moment < min(began) + ms for moment in began)
+
+    def test_a_sequence_begins_with_few_writes(self):
+        first, *others = self.run_stalled(
+            8 * [self.line("put", ns="cache", value="1", level="eventual", timeout="200ms")])
+        self.assertEqual(first["outcome"], "unknown")
+        self.assertLessEqual(self.count_begun_within(100, others), 4)
+        self.assertEqual(others[0]["outcome"], "not-applied")
+
+    def test_a_fan_out_fills_the_window(self):
+        """All that runs at once shares a commit, so this count decides what a fan-out costs."""
+        def fan_out(**options):
+            return [self.line(op, f"{self.prefix}{user}", ns="social", **more, **options)
+                    for user in range(WINDOW // 2)
+                    for op, more in (("add", {"by": 1}), ("append", {"value": "post"}))]
+
+        self.lines(*fan_out())  # The proxy learns from this that the answers are small.
+        appends = self.run_stalled(fan_out(level="eventual", timeout="1s"))[1::2]
+        self.assertEqual(self.count_begun_within(400, appends), WINDOW // 2)
 
 
 if __name__ == "__main__":

@@ -71,8 +71,8 @@ FILE_SYSTEM = {"api/check.c": {"stdlib.h", "unistd.h"},
                                                "openssl/hmac.h"}}
 # The service's state.h, and the headers that include it.
 SERVICE_PRIVATE = {f"proxy/service/{name}.h" for name in (
-    "state", "addition", "apply", "bundle", "deliver", "drive", "forward/forward", "send", "start",
-    "submit")}
+    "state", "addition", "apply", "bundles/blind", "bundles/bundle", "deliver", "drive",
+    "forward/forward", "send", "start", "submit")}
 
 
 def check(tree):

@@ -133,6 +133,8 @@ static enum quo_status submit_key_request(struct quo_http_exchange *exchange,
         /* It could overtake the earlier line. Its batch will run it again, alone. */
         if (exchange->keeps_order && !request.keeps_order)
             return QUO_BUSY;
+        if (exchange->earlier_line != NULL)
+            request.follows = exchange->earlier_line->begun.ticket;
     }
     if (quo_request_is_deferrable_addition(&request)) {
         struct quo_request *kept = exchange->kept = quo_http_exchange_alloc(exchange, sizeof *kept);

@@ -64,13 +64,11 @@ TEST(a_write_that_cannot_reach_that_loop_is_refused)
 TEST(a_write_that_may_wait_or_start_again_cannot_keep_its_order)
 {
     const struct quo_request plain = world_request(&w, 1, QUO_REQUEST_PUT, "k", "v");
-    struct quo_request others[] = {plain, plain, plain, plain,
-                                   world_request(&w, 2, QUO_REQUEST_PUT, "k", "v")};
+    struct quo_request others[] = {plain, plain, plain};
 
     others[0].fresh.low_weak = 5;
     others[1].consistency.fallback = QUO_LEVEL_EVENTUAL;
     others[2].consistency.awaited_hlc = (w.wall_ms + 100) << 16;
-    others[3].consistency.strong = false;
     assert_true(quo_service_can_keep_order(w.services[0].service, &plain));
     for (size_t i = 0; i < QUO_COUNT(others); i++)
         assert_false(quo_service_can_keep_order(w.services[0].service, &others[i]));

@@ -172,12 +172,11 @@ TEST(without_that_rule_it_begins_at_once)
 }
 
 /* Returns the promise for which all replicas refuse an eventual write. */
-static struct quo_version refuse_eventual_write(bool keeps_order)
+static struct quo_version refuse_eventual_write(void)
 {
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_EVENTUAL);
     struct quo_msg_reply nack = {.status = QUO_NACK};
 
-    put.keeps_order = keeps_order;
     fake_submit(&f, &put, &a);
     for (int i = 0; i < 3; i++) {
         const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
@@ -191,21 +190,14 @@ static struct quo_version refuse_eventual_write(bool keeps_order)
 TEST(an_eventual_write_that_all_refuse_is_sent_above_their_promise)
 {
     quo_mutant_planted = QUO_MUTANT_PROMISE_REFUSES_WEAK;
-    refuse_eventual_write(false);
+    refuse_eventual_write();
     assert_int_equal(a.response.verdict, QUO_VERDICT_REFUSED);
     quo_mutant_planted = QUO_MUTANT_NONE;
-    const struct quo_version promise = refuse_eventual_write(false);
+    const struct quo_version promise = refuse_eventual_write();
     const struct fake_frame again = fake_next(&f, QUO_MESSAGE_STORE);
     assert_true(quo_version_compare(fake_stored_version(&again), promise) > 0);
     fake_reply_store(&f, &again, QUO_OK);
     assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
-}
-
-TEST(in_a_sequence_it_fails_instead)
-{
-    refuse_eventual_write(true);
-    assert_int_equal(a.response.outcome, QUO_NOT_APPLIED);
-    fake_expect_nothing(&f);
 }
 
 static struct quo_consistency needs_of_page(void)

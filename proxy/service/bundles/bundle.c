@@ -1,4 +1,4 @@
-#include "proxy/service/bundle.h"
+#include "proxy/service/bundles/bundle.h"
 
 #include "proxy/service/apply.h"
 #include "proxy/service/deliver.h"

@@ -5,8 +5,8 @@
  * its writes one after the other. They stay in the queue, and have neither coordinator nor deadline
  * until the bundle ends.
  */
-#ifndef QUORATE_SERVICE_BUNDLE_H
-#define QUORATE_SERVICE_BUNDLE_H
+#ifndef QUORATE_SERVICE_BUNDLES_BUNDLE_H
+#define QUORATE_SERVICE_BUNDLES_BUNDLE_H
 
 #include "proxy/service/state.h"
 
