@@ -348,6 +348,7 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     sim_outages_play_after_renewal(sim);
     sim_losses_play(sim);
     sim_deferred_play(sim);
+    sim_sequences_play(sim);
     if (swarm.reuses_name)
         sim_namespaces_play(sim);
     sim_end(sim);

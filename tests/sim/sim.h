@@ -1128,11 +1128,12 @@ void sim_finish(struct sim *sim);
 /* Waits until every node that has forgotten something votes again. All must be healed. */
 void sim_demand_votes(struct sim *sim);
 
-/* periods.c, outages.c, losses.c and deferred.c: all require that all is healed and judged. */
+/* These late phases, each in the file of its name, require that all is healed and judged. */
 void sim_periods_play(struct sim *sim);
 void sim_losses_play(struct sim *sim);
 void sim_outages_play(struct sim *sim);
 void sim_outages_play_after_renewal(struct sim *sim);
+void sim_sequences_play(struct sim *sim);
 void sim_deferred_play(struct sim *sim);
 
 /* idle.c */
