@@ -119,6 +119,28 @@ TEST(the_bell_rings_once_when_enough_is_deleted_and_the_counts_outlive_a_restart
     EXPECT_STEPS(SLEEPS);
 }
 
+TEST(the_counts_of_a_release_without_a_key_index_stay_with_their_partitions)
+{
+    uint8_t counts[5 + 49][8] = {{0}}; /* It had five families. */
+    const int fd = openat(directory, "OUTDATED", O_WRONLY | O_CREAT, 0600);
+
+    quo_put_u64(counts[5], 7);
+    quo_put_u64(counts[5 + 48], ENOUGH);
+    assert_int_equal(write(fd, counts, sizeof counts), sizeof counts);
+    close(fd);
+    write_table(QUO_FAMILY_DATA, 0, 48);
+    write_table(QUO_FAMILY_DATA, 48, 96);
+    for (int i = 0; i < 2; i++) {
+        quo_reclaim_free(&reclaim);
+        start_reclaiming();
+        assert_int_equal(reclaim.total, 7 + ENOUGH);
+        assert_int_equal(reclaim.accounts[QUO_FAMILY_ORDER], i);
+        delete_entries(QUO_FAMILY_ORDER, 1);
+    }
+    EXPECT_STEPS(WAITS, COMPACTS);
+    assert_int_equal(reclaim.total, 7);
+}
+
 TEST(another_family_is_compacted_at_a_quarter_of_its_entries_but_not_for_a_few)
 {
     write_table(QUO_FAMILY_PROMISE, 0, 20);

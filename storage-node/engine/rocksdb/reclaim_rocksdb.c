@@ -10,6 +10,7 @@
 #include "storage-node/engine/rocksdb/table_block.h"
 
 #define FILE_NAME "OUTDATED"
+#define FILE_BYTES_MAX ((QUO_FAMILY_COUNT + QUO_PARTITIONS_MAX) * sizeof(uint64_t))
 /* LARGE, the last family, shares the accounts of the partitions with DATA. */
 #define FAMILY_ACCOUNTS (QUO_DATABASE_FAMILIES - 1u)
 #define ACCOUNTS (FAMILY_ACCOUNTS + QUO_PARTITIONS_MAX)
@@ -18,13 +19,11 @@
 #define SHARE_OF_ENTRIES 4u        /* the same in entries, for the other families */
 #define SHARE_OF_REST 128u         /* used for one more pass when deleting has ended */
 #define ENTRIES_LEAST 16u          /* the fewest deleted entries that are worth a compaction */
-#define INDEX_MARKS_LEAST                                                                          \
-    65536u                   /* These are worth a compaction even if the index has no table.       \
-                              */
-#define SPAN_BUFFERS 4u      /* the size of a span, in write buffers */
-#define LEAST_PER_BUFFER 64u /* `least` is the write buffer's size divided by this */
-#define PAUSES_PER_LOOK 4u   /* the pause between two spans is every_ms divided by this */
-#define FAILED_LOOKS 12u     /* the pause after a failed compaction, in units of every_ms */
+#define INDEX_MARKS_LEAST 65536u   /* the same for an index that has no table yet */
+#define SPAN_BUFFERS 4u            /* the size of a span, in write buffers */
+#define LEAST_PER_BUFFER 64u       /* `least` is the write buffer's size divided by this */
+#define PAUSES_PER_LOOK 4u         /* the pause between two spans is every_ms divided by this */
+#define FAILED_LOOKS 12u           /* the pause after a failed compaction, in units of every_ms */
 /* Skipping a deletion mark takes as long as rewriting about 32 bytes. So marks are removed once
  * scans have spent as much time on them as removing them costs. */
 #define PASSED_MARK_BYTES (32u / SHARE)
@@ -100,15 +99,26 @@ void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family
 /* The file has a be64 for each account. It is only advisory, so it is not synced: a wrong number
  * causes an extra compaction, or delays one. */
 
+/* The partitions follow the server's families in the files of all releases. So ORDER takes the
+ * place of DATA, which needs no account of its own. */
+static uint32_t account_at_file_position(uint32_t position)
+{
+    if (position == QUO_FAMILY_DATA)
+        return QUO_FAMILY_ORDER;
+    return position < QUO_FAMILY_COUNT ? position : position - QUO_FAMILY_COUNT + FAMILY_ACCOUNTS;
+}
+
 static void save_garbage_counts(const struct quo_reclaim *reclaim)
 {
-    const uint32_t count = atomic_load(&reclaim->account_count);
-    uint8_t *bytes = count > 0 ? malloc(count * sizeof(uint64_t)) : NULL;
+    const uint32_t used = atomic_load(&reclaim->account_count);
+    const uint32_t count = QUO_MAX(used, FAMILY_ACCOUNTS) - FAMILY_ACCOUNTS + QUO_FAMILY_COUNT;
+    uint8_t *bytes = used > 0 ? malloc(count * sizeof(uint64_t)) : NULL;
 
     if (bytes == NULL)
         return;
     for (uint32_t i = 0; i < count; i++)
-        quo_put_u64(bytes + i * sizeof(uint64_t), atomic_load(&reclaim->accounts[i]) & ~URGENT);
+        quo_put_u64(bytes + i * sizeof(uint64_t),
+                    atomic_load(&reclaim->accounts[account_at_file_position(i)]) & ~URGENT);
     const int fd = openat(reclaim->directory, FILE_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd >= 0) {
         (void)!write(fd, bytes, count * sizeof(uint64_t));
@@ -120,14 +130,15 @@ static void save_garbage_counts(const struct quo_reclaim *reclaim)
 static void load_garbage_counts(struct quo_reclaim *reclaim)
 {
     const int fd = openat(reclaim->directory, FILE_NAME, O_RDONLY | O_CLOEXEC);
-    uint8_t *bytes = fd >= 0 ? malloc(ACCOUNTS * sizeof(uint64_t)) : NULL;
-    const ssize_t len = bytes != NULL ? read(fd, bytes, ACCOUNTS * sizeof(uint64_t)) : 0;
+    uint8_t *bytes = fd >= 0 ? malloc(FILE_BYTES_MAX) : NULL;
+    const ssize_t len = bytes != NULL ? read(fd, bytes, FILE_BYTES_MAX) : 0;
 
     for (uint32_t i = 0; len > 0 && i < (size_t)len / sizeof(uint64_t); i++) {
         const uint64_t amount =
             QUO_MIN(quo_get_u64(bytes + i * sizeof(uint64_t)), URGENT / ACCOUNTS);
-        atomic_store(get_or_add_garbage_counter(reclaim, i), amount);
-        atomic_fetch_add(&reclaim->total, i >= FAMILY_ACCOUNTS ? amount : 0);
+        const uint32_t account = account_at_file_position(i);
+        atomic_store(get_or_add_garbage_counter(reclaim, account), amount);
+        atomic_fetch_add(&reclaim->total, account >= FAMILY_ACCOUNTS ? amount : 0);
     }
     free(bytes);
     if (fd >= 0)
