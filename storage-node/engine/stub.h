@@ -13,7 +13,7 @@
 #define QUO_STUB_MAGIC UINT32_C(0x73747562)
 #define QUO_STUB_HEADER 8u
 
-/* What DATA holds of a record: all of it, or the beginning. */
+/* DATA holds either a whole record or only its beginning. */
 struct quo_stored {
     struct quo_slice bytes;
     size_t size; /* of the whole record */

@@ -108,7 +108,7 @@ static struct quo_slice value_of(uint32_t number, uint8_t out[VALUE_MAX])
         random = random * 1664525 + 1013904223;
         out[i] = (uint8_t)(random >> (24 + w.unused_bits));
     }
-    out[0] = 0; /* What begins like a record would get an entry in the key index. */
+    out[0] = 0; /* A value that looks like a record would get an entry in the key index. */
     return quo_slice(out, w.value_len);
 }
 

@@ -52,19 +52,34 @@ class NewStore(unittest.TestCase):
             self.assertEqual(len(page.json["keys"]), count)
             self.assertLess(count_bytes_read(self.node) - before, 150000)
 
+    def count_unreadable(self, level: str) -> int:
+        return sum(self.client.get(key, f"level={level}").body != value
+                   for key, value in PHOTOS.items())
+
     @nightly
     def test_a_damaged_large_value_is_taken_from_the_others(self) -> None:
-        def count_unreadable(level: str) -> int:
-            return sum(self.client.get(key, f"level={level}").body != value
-                       for key, value in PHOTOS.items())
-
         self.start(nodes=3)
         damage_largest_table(self.node)
         self.node.start()
         self.cluster.wait_for_links()
-        self.assertEqual((count_unreadable("all"), count_unreadable("strong")), (1, 0))
-        wait_until(lambda: count_unreadable("all") == 0, HEALING_SECONDS, "the value is back")
+        self.assertEqual((self.count_unreadable("all"), self.count_unreadable("strong")), (1, 0))
+        wait_until(lambda: self.count_unreadable("all") == 0, HEALING_SECONDS, "the value is back")
         self.assertEqual(metric(self.node, "records_healed_total"), 1)
+
+    @nightly
+    def test_large_values_whose_stubs_are_damaged_are_taken_from_the_others(self) -> None:
+        self.start(nodes=3)
+        self.assertEqual(self.client.put("deleted", bytes(200000), "level=all").status, 204)
+        self.assertEqual(self.client.delete("deleted", "level=all").status, 204)
+        damage_largest_table(self.node, containing=b"namedata", tenths=1)
+        self.node.start()
+        wait_until(lambda: self.client.get("photo/00", "level=all").status == 500, 30,
+                   "the damage is found")
+        self.assertEqual(self.count_unreadable("strong"), 0)
+        wait_until(lambda: metric(self.node, "damaged_ranges") == 0, HEALING_SECONDS, "it heals")
+        self.assertEqual(self.count_unreadable("all"), 0)
+        self.assertEqual(self.client.get("deleted", "level=all").status, 404)
+        self.assertEqual(metric(self.node, "records_healed_total"), len(PHOTOS) + 1)
 
 
 class UnreadyCluster(Cluster):

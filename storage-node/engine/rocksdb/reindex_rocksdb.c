@@ -15,7 +15,7 @@
 #define YIELD_MS 10          /* the pause between steps while the server writes too */
 #define RETRY_MS 1000
 
-/* What is left to do */
+/* Tracking the unindexed partitions */
 
 static void rewind_to_first_partition(struct quo_reindex *reindex, enum quo_family family)
 {
@@ -111,6 +111,8 @@ static void note_freed_record(struct step *step, struct quo_slice key, size_t by
     step->freed[step->freed_count++].bytes = bytes;
 }
 
+/* An orphan never gets a new stub: it may be an old record that has reappeared because damage to
+ * LARGE took its delete. */
 static enum quo_status delete_record_if_orphaned(struct step *step, struct quo_slice key,
                                                  struct quo_slice record)
 {
