@@ -37,6 +37,10 @@ MISSED = 300000  # writes during an outage
 # of short timelines.
 MIXED = "increment", "trickle", "outage", "listing", "follower", "costs", "etcd", "index"
 NODE_MIB = 512  # as deploy/docs/sizing.md says
+# These caches make new keys cheaper to write, and have no effect on the tables.
+FILL_SETTINGS = f"cache_bytes = {256 << 20}; record_cache_bytes = 0;"
+FILL_ROUNDS = 4  # Each adds one entry to every timeline.
+FILL_ATTEMPTS = 20  # A stall of the machine should not waste half an hour of filling.
 
 
 def wait_for_rest(site: Site) -> None:
@@ -157,7 +161,8 @@ def measure_listing(site: Site) -> Figures:
 def measure_costs(site: Site) -> Figures:
     """Each row begins with empty caches. Repair goes before the plan, which would give the proxy
     the cluster's map."""
-    figures: Figures = {}
+    figures: Figures = {"mixed store, MB of a node": disk_bytes(site) / 1e6}
+    large_mending.settle(site)
     large_costs.add_photos_and_prefixes(site)
     compact_recent_writes(site)
     for row, paths in large_costs.request_paths(site).items():
@@ -169,14 +174,17 @@ def measure_costs(site: Site) -> Figures:
 
 
 def measure_index(site: Site) -> Figures:
-    """The nodes build their key indexes again, as after an upgrade."""
-    for node in site.nodes:
-        (node.data / "store" / "UNINDEXED").unlink()
+    """One node builds its key index again, as in an upgrade, while reads fill its caches. Another
+    node serves the same reads, so the difference in processor time is that of indexing."""
+    come_to_rest(site)
+    node, other, _ = site.nodes
+    (node.data / "store" / "UNINDEXED").unlink()
     began = time.monotonic()
     restart_nodes(site)
+    site.load("get", range(min(site.keys, 100000)), "all", streams=4)
     wait_for_rest(site)
     return {"indexing, s": time.monotonic() - began,
-            "indexing, processor s of a node": site.usage(site.nodes).seconds / len(site.nodes),
+            "indexing, processor s of a node": (site.usage([node]) - site.usage([other])).seconds,
             "indexing, peak MiB of a node": peak_mib(site)}
 
 
@@ -396,20 +404,29 @@ def count_values(size: int, is_mixed: bool) -> int:
     return size * 3 // 5 if is_mixed else size
 
 
+def fill_store(site: Site, size: int, is_mixed: bool) -> None:
+    """The types take turns, so that each ends up in old and in new tables, as in a store in use."""
+    load = functools.partial(site.load, level="all" if is_mixed else "strong",
+                             attempts=FILL_ATTEMPTS)
+    for turn in range(FILL_ROUNDS):
+        load("put", range(turn, site.keys, FILL_ROUNDS))
+        if is_mixed:
+            load("add", range(turn, size // 5, FILL_ROUNDS), namespace="social")
+            load("append", range(size // 5 // FILL_ROUNDS), namespace="social")
+        print(f"{size:,} keys: {(turn + 1) / FILL_ROUNDS:.0%} filled, in "
+              f"{site.usage().seconds:.0f} processor seconds", flush=True)
+
+
 def provide(size: int, is_mixed: bool, folder: pathlib.Path) -> pathlib.Path:
     """Returns the data of a cluster at rest with so many records, in today's tables."""
     kept = folder / f"{size}{'-mixed' * is_mixed}"
-    with Site(count_values(size, is_mixed), kept if kept.exists() else None) as site:
+    with Site(count_values(size, is_mixed), kept if kept.exists() else None, FILL_SETTINGS) as site:
         if kept.exists() and not (site.metric("quorate_node_old_tables") or
                                   site.metric("quorate_node_unindexed_partitions")):
             return kept
         print(f"{size:,} keys: {'rewriting tables' if kept.exists() else 'filling'}", flush=True)
         if not kept.exists():
-            site.load("put", range(site.keys), "quorum" if is_mixed else "strong")
-        if not kept.exists() and is_mixed:
-            site.load("add", range(size // 5), "quorum", namespace="social")
-            for _ in range(4):
-                site.load("append", range(size // 20), "quorum", namespace="social")
+            fill_store(site, size, is_mixed)
         large_mending.settle(site)
         wait_for_rest(site)
         site.keep(kept)

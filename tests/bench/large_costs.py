@@ -9,9 +9,8 @@ import typing
 import large_mending
 import machine
 from goals import Goal
-from large_site import Site, file_reads, key, value_bytes, wait_for
+from large_site import Site, file_reads, key, text, value_bytes, wait_for
 from peers import Etcd
-from systems import fill
 
 PHOTO_BYTES = 512 * 1024
 PHOTOS_MAX = 2000  # a gigabyte; stores of less than 600,000 values get fewer
@@ -19,9 +18,12 @@ KEYS_PER_PHOTO = 300
 SAMPLES = 50  # requests of each kind
 MISSED = 1000
 ETCD_KEYS_MAX = 600000
+ETCD_TRANSACTION_MAX = 128
 PREFIX, PAGE = "prefix with ten keys", "sorted page of 100"
 ROWS = ("cold GET", PREFIX, PAGE, "page of a timeline", "status", "adding a namespace",
         "1,000 undelivered writes")
+# A page that shows too little would look cheap.
+LEAST_SHOWN = {PREFIX: ("keys", 10), PAGE: ("keys", 10), "page of a timeline": ("entries", 4)}
 
 
 def growth(name: str) -> typing.Callable[..., float]:
@@ -69,8 +71,11 @@ def measure_requests(site: Site, row: str, paths: list[str]) -> dict[str, float]
     before, used, slowest = file_reads(site.nodes), site.usage(), 0.0
     for path in paths:
         began = time.monotonic()
-        ask(site, "GET", path)
+        answer = ask(site, "GET", path)
         slowest = max(slowest, time.monotonic() - began)
+        if row in LEAST_SHOWN:
+            field, count = LEAST_SHOWN[row]
+            assert len(json.loads(answer)[field]) >= count, f"{path} shows only {answer!r}"
     return {f"{row}, kB read": (file_reads(site.nodes) - before) / len(paths) / 1e3,
             f"{row}, processor ms": (site.usage() - used).seconds / len(paths) * 1e3,
             f"{row}, slowest ms": slowest * 1e3}
@@ -117,6 +122,15 @@ def measure_new_namespace(site: Site) -> dict[str, float]:
     return {"adding a namespace, kB read": (file_reads(site.nodes) - before) / 1e3}
 
 
+def fill_etcd(etcd: Etcd, numbers: range, prefix: str = "user/") -> None:
+    for first in range(0, len(numbers), ETCD_TRANSACTION_MAX):
+        answer = etcd.ask(etcd.port, "/v3/kv/txn", {"success": [
+            {"request_put": {"key": etcd.key(key(number, prefix)),
+                             "value": etcd.key(text()[:value_bytes(number)])}}
+            for number in numbers[first:first + ETCD_TRANSACTION_MAX]]})
+        assert answer.get("succeeded"), f"etcd has answered {answer}"
+
+
 def measure_etcd(site: Site) -> dict[str, float]:
     """The same two listings. etcd maps its file into memory, so its reads cannot be counted."""
     etcd, count, figures = Etcd(), min(site.keys, ETCD_KEYS_MAX), {}
@@ -125,9 +139,10 @@ def measure_etcd(site: Site) -> dict[str, float]:
               PAGE: [(name, "user0") for name in owners]}
     try:
         etcd.start()
-        fill(etcd.port, (etcd.put(key(number), value_bytes(number)) for number in range(count)))
-        fill(etcd.port, (etcd.put(key(number, f"{name}/")) for name in owners
-                         for number in range(10)))
+        fill_etcd(etcd, range(count))
+        for name in owners:
+            fill_etcd(etcd, range(10), f"{name}/")
+        machine.settle(etcd.pids())
         for row, bounds in ranges.items():
             before = machine.cpu_seconds(etcd.pids())
             for first, end in bounds:

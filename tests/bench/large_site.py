@@ -105,10 +105,11 @@ class Site(quorate_cluster.Cluster):
 
     def __init__(self, keys: int = 0, source: pathlib.Path | None = None,
                  node_settings: str = "", programs: pathlib.Path = quorate_cluster.BIN,
-                 command: pathlib.Path = ROOT / "deploy" / "quorate") -> None:
+                 command: pathlib.Path = ROOT / "deploy" / "quorate", nodes: int = 3) -> None:
         self.keys, self.source, self.command = keys, source, command
         self.kept_map = json.loads((source / "map.json").read_text()) if source else None
-        super().__init__(namespaces=NAMESPACES, node_settings=node_settings, programs=programs)
+        super().__init__(nodes, namespaces=NAMESPACES, node_settings=node_settings,
+                         programs=programs)
         if self.kept_map:
             # The nodes have other ports now.
             self.cluster_id = self.kept_map["cluster"]
@@ -152,7 +153,7 @@ class Site(quorate_cluster.Cluster):
 
     def load(self, op: str, numbers: typing.Sequence[int], level: str = "strong",
              ttl: str | None = None, prefix: str = "user/", namespace: str = "default",
-             streams: int = STREAMS) -> None:
+             streams: int = STREAMS, attempts: int = 1) -> None:
         """Does a batch's op, such as "put" or "add", with these keys, and insists on success."""
         pool = text() if op in ("put", "append") else ""
         head = json.dumps({"op": op, "ns": namespace, "level": level,
@@ -175,11 +176,16 @@ class Site(quorate_cluster.Cluster):
                 if start is None:
                     return link.close()
                 part = numbers[start:start + LINES]
-                link.request("POST", "/v1/batch", "".join(map(line, part)).encode(),
-                             {"Content-Type": "application/x-ndjson"})
-                last = link.getresponse().read().rstrip().rsplit(b"\n", 1)[-1]
-                succeeded = json.loads(last).get("summary", {}).get("succeeded")
-                assert succeeded == len(part), f"a batch of {op} has failed: {last[:400]!r}"
+                for left in reversed(range(attempts)):
+                    link.request("POST", "/v1/batch", "".join(map(line, part)).encode(),
+                                 {"Content-Type": "application/x-ndjson"})
+                    last = link.getresponse().read().rstrip().rsplit(b"\n", 1)[-1]
+                    if json.loads(last).get("summary", {}).get("succeeded") == len(part):
+                        break
+                    assert left, f"a batch of {op} has failed: {last[:400]!r}"
+                    print(f"a batch of {op} is sent again after {last[:400]!r}", flush=True)
+                    link.close()
+                    time.sleep(5)
 
         quorate_cluster.in_threads(stream, streams)
 
