@@ -12,9 +12,10 @@
 #include "proxy/access/access.h"
 
 #define QUO_ISSUED_HASH_DIGITS 64
-/* No token is added to a list that would get more bytes than this. A revocation only shortens it.
- */
-#define QUO_ISSUED_MAX (512u * 1024)
+/* No token is added if the valid ones, or the whole list, would get more bytes than this. A
+ * revocation only shortens the list, but has to rewrite all of it within one request's time. */
+#define QUO_ISSUED_VALID_MAX (512u * 1024)
+#define QUO_ISSUED_MAX (4u * 1024 * 1024)
 
 struct quo_issued_token {
     uint8_t sha256[QUO_SHA256_SIZE];
@@ -29,6 +30,7 @@ struct quo_issued {
     struct quo_slice text;
     uint64_t digest;
     uint32_t count, valid_count;
+    size_t valid_bytes;
     struct quo_issued_token *tokens;
 };
 

@@ -277,7 +277,9 @@ static void *follow_tokens(void *context)
         if (is_read)
             restore_lost_tokens(stored);
         const bool is_starting = !rules.was_read && !rules.is_stale;
-        const struct timespec pause = {is_starting ? 0 : 1, is_starting ? FIRST_READ_NS : 0};
+        /* A long list is read less often, so that revocations add no traffic. */
+        const time_t seconds = 1 + (time_t)(stored.len / (QUO_ISSUED_VALID_MAX + 1));
+        const struct timespec pause = {is_starting ? 0 : seconds, is_starting ? FIRST_READ_NS : 0};
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
     }
     return context;

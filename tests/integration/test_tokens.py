@@ -109,6 +109,30 @@ class Tokens(TokensTest):
         self.revoke("shop")
         self.assertEqual(self.statuses(token), [401, 401])
 
+    def revoke_many(self, count: int) -> None:
+        """The first proxy finds the revocations in its own copy, and writes them to the nodes."""
+        self.first.terminate()
+        with next(self.first.kept.glob("TOKENS-*")).open("r+") as file:
+            lines = {*file, *(f"{sha256(str(number))} shop\n" for number in range(count))}
+            file.seek(0)
+            file.writelines(sorted(lines))
+        self.first.start()
+        wait_until(lambda: re.search(rf"revoked=({count}|{count + 1})\b", self.second.log()), 60,
+                   "the second proxy has them")
+
+    @nightly
+    def test_revoked_tokens_leave_room_for_valid_ones(self) -> None:
+        old = self.add("shop", "--watch")
+        self.revoke_many(50000)
+        self.revoke("shop")
+        new = self.add("feed", "--watch")
+        self.assertEqual(self.statuses(old) + self.statuses(new), [401, 401, 200, 200])
+        self.assertIn("been revoked", self.post(ADMIN, identity("shop", "", old)).problem["detail"])
+        self.revoke_many(60000)
+        self.assertIn("60001 revoked", self.post(ADMIN, identity("gone", "")).problem["detail"])
+        self.revoke("feed")
+        self.assertEqual(self.statuses(new), [401, 401])
+
     def test_a_wrong_token_is_refused_without_nodes_unless_the_cluster_may_have_tokens(self):
         self.second.access.write_text(self.second.access.read_text().replace("grant = true;", ""))
         for process in self.cluster.processes():

@@ -16,7 +16,7 @@ from terminal.formats import printable, table
 from terminal.progress import warn
 
 TOKEN = r"([\w.~+/=-]{32,256})"
-LIST_MAX = 512 * 1024  # The proxies add no token to a list of more bytes.
+LIST_MAX = 4 << 20  # The proxies add no token to a list of more bytes.
 FILE_MAX = 1024 * 1024
 SWITCHES = {"watch": "see the cluster's status and metrics", "operate": "change the cluster",
             "grant": "list, add and revoke tokens, within its own rights"}
@@ -193,16 +193,17 @@ def _warn_of_full_list(tokens: List[Dict[str, Any]]) -> None:
 def run_revoke(client: Client, args: argparse.Namespace) -> int:
     tokens = ask_for_tokens(client)["tokens"]
     _warn_of_full_list(tokens)
-    hashes = [token["sha256"] for token in tokens if token["name"] == args.name
-              and args.id in (None, token["sha256"], token["sha256"][:ID_DIGITS])]
+    named = [token for token in tokens if token["name"] == args.name
+             and args.id in (None, token["sha256"], token["sha256"][:ID_DIGITS])]
     # The name may be a token that was given by mistake, so the message does not repeat it.
-    if not hashes:
+    if not named:
         raise Failure(f"the cluster has no token with this name{' and id' if args.id else ''}\n"
                       "  What to do: see quorate token list. If the token stands in the access "
                       "file, remove it there on every proxy, and reload them.")
-    for sha256 in hashes:
-        send(client, "DELETE", f"{TOKENS}/{sha256}")
-    what = f"{_count(len(hashes))} of {args.name}"
+    # A name can have thousands of revoked tokens. Any one request stores all their revocations.
+    for token in [one for one in named if not one["revoked"]] or named[:1]:
+        send(client, "DELETE", f"{TOKENS}/{token['sha256']}")
+    what = f"{_count(len(named))} of {args.name}"
     if missing := await_proxies(client, args.wait):
         raise Failure("\n".join([
             f"the revocation of {what} is stored, but not all proxies have confirmed it", *missing,

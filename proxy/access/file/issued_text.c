@@ -41,6 +41,7 @@ struct quo_issued *quo_issued_parse_union(struct quo_slice a, struct quo_slice b
         struct quo_issued_token *token = &issued->tokens[issued->count++];
 
         issued->valid_count += !token->is_revoked;
+        issued->valid_bytes += token->is_revoked ? 0 : token->line.len;
         if (!token->is_revoked && !parse_token_rights(token))
             goto failed;
     }

@@ -50,11 +50,17 @@ bool quo_tokens_add(struct quo_tokens_change *change, const struct quo_access *a
                                               : "exists with another name or other rights");
         quo_issued_format_line(token, &change->lines);
         if (++count > QUO_IDENTITIES_MAX ||
-            change->issued->text.len + change->lines.size > QUO_ISSUED_MAX)
-            return QUO_FAIL(
-                problem, QUO_PROBLEM_TOKEN_REFUSED,
-                "The list is full: it holds %u valid tokens, and %u bytes with the revoked ones.",
-                QUO_IDENTITIES_MAX, QUO_ISSUED_MAX);
+            change->issued->valid_bytes + change->lines.size > QUO_ISSUED_VALID_MAX)
+            return QUO_FAIL(problem, QUO_PROBLEM_TOKEN_REFUSED,
+                            "The list is full: it holds %u valid tokens, in at most %u bytes.",
+                            QUO_IDENTITIES_MAX, QUO_ISSUED_VALID_MAX);
+        if (change->issued->text.len + change->lines.size > QUO_ISSUED_MAX) {
+            quo_problem_set(problem, QUO_PROBLEM_TOKEN_REFUSED,
+                            "The list is full: it has to remember %u revoked tokens.",
+                            change->issued->count - change->issued->valid_count);
+            problem->advice = "Put further tokens into the access file.";
+            return false;
+        }
     }
     return true;
 }

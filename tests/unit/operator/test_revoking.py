@@ -13,7 +13,7 @@ from commands import tokens
 
 class Revoking(unittest.TestCase):
     def test_it_warns_once_half_of_the_list_is_taken(self) -> None:
-        for count, is_warned in (3000, False), (4000, True):
+        for count, is_warned in (27000, False), (32000, True):
             listed = {"tokens": [
                 {"name": f"job-{number}", "sha256": f"{number:064x}", "revoked": number > 0}
                 for number in range(count)]}
