@@ -68,7 +68,7 @@ class Destination(unittest.TestCase):
         return self.quorate(*self.job, "--keep", keep, "--base-every", keep, status=status)
 
     def whole(self) -> list[str]:
-        return sorted(path.parent.name for path in self.disk.rglob("manifest.json"))
+        return sorted(path.parent.name for path in self.disk.rglob("manifest.json*"))
 
     def put_large(self) -> None:
         self.assertEqual(self.cluster.client().put("large", os.urandom(1 << 20),
@@ -77,9 +77,9 @@ class Destination(unittest.TestCase):
     def await_status(self, words: str) -> None:
         wait_until(lambda: words in run_unattended(self.cluster.proxies[0], "status")[1], 30, words)
 
-    def assert_restores(self, place: str, colour: str) -> None:
+    def assert_restores(self, place: str, colour: str, status: int = 0) -> None:
         self.quorate("del", "default/colour")
-        self.quorate("restore", place, "--merge")
+        self.quorate("restore", place, "--merge", status=status)
         self.assertEqual(self.quorate("get", "default/colour"), colour)
 
     def test_four_failures_lose_no_backup(self) -> None:
@@ -147,6 +147,62 @@ class Destination(unittest.TestCase):
         self.assertFalse(copy.exists())
         self.assert_restores(THERE, "blue")
         self.assertIn("has no whole backup", self.quorate("verify", "offsite:other", status=1))
+
+    def encrypt(self) -> None:
+        self.config.write_text(
+            remote().replace("offsite", "plain") + "[offsite]\ntype = crypt\nremote = plain:\n"
+            f"filename_encryption = off\npassword = {destinations.sftp_remote().split()[-1]}\n")
+
+    def damage_newest(self) -> pathlib.Path:
+        """The file keeps its size and its time."""
+        path = max(self.disk.rglob("default.ndjson.gz*"), key=lambda one: one.parent.name)
+        data, status = path.read_bytes(), path.stat()
+        path.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
+        os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+        return path
+
+    @nightly
+    def test_a_damaged_backup_replaces_no_older_one(self) -> None:
+        self.back_up()
+        first, = self.whole()
+        self.back_up("1ms")
+        damaged = self.damage_newest().parent
+        job = *self.job, "--keep=1ms"  # It adds increments to the damaged backup.
+        self.assertIn("the backups before it are kept", self.quorate(*job))
+        self.assertIn(first, self.whole())
+        self.quorate("verify", f"offsite:{damaged.relative_to(self.disk)}")
+        self.quorate(*job)
+        self.assertNotIn(first, self.whole())
+
+    @nightly
+    def test_restore_turns_to_another_machine(self) -> None:
+        for machine, colour in ("one", "red"), ("two", "green"), ("one", "white"):
+            self.job[1] = self.folder / machine
+            self.quorate("put", "default/colour", colour)
+            self.back_up()
+        self.damage_newest()
+        self.quorate("verify", THERE, status=1)
+        self.assert_restores(THERE, "green", status=3)
+        red, green, _ = sorted(self.disk.rglob("default.ndjson.gz*"),
+                               key=lambda one: one.parent.name)
+        for lost, colour in (green, "red"), (red, "green"):
+            data = lost.read_bytes()
+            lost.write_bytes(bytes(len(data)))
+            self.assert_restores(THERE, colour, status=3)
+            lost.write_bytes(data)
+        for lost in red, green:
+            lost.write_bytes(bytes(lost.stat().st_size))
+        self.assertIn("no whole backup", self.quorate("restore", THERE, "--merge", status=1))
+
+    @nightly
+    def test_damage_under_encryption_replaces_no_older_backup(self) -> None:
+        self.encrypt()
+        self.test_a_damaged_backup_replaces_no_older_one()
+
+    @nightly
+    def test_damage_under_encryption_leads_to_another_machine(self) -> None:
+        self.encrypt()
+        self.test_restore_turns_to_another_machine()
 
     @nightly
     def test_an_increment_does_not_count_before_its_full_backup(self) -> None:

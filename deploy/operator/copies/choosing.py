@@ -8,7 +8,7 @@ from cluster.client import Failure
 from cluster.namespaces import choose
 from cluster.wire import Document
 from copies.archive import MANIFEST, Archive, Chain, Damaged
-from copies.downloading import downloading
+from copies.downloading import Download, downloading
 from copies.rclone import is_remote
 from copies.shelf import LATEST, History, Shelf, is_shelf, tell_chain
 from copies.verdict import Evidence, Finding
@@ -26,6 +26,10 @@ class Choice(NamedTuple):
     damaged: List[str]
     passed_over: Evidence
 
+    def oldest(self) -> str:
+        """Returns the name of the oldest backup in which a chain ends."""
+        return min((files[-1][0].folder.name for files in self.chains), default="")
+
 
 @contextlib.contextmanager
 def open_backups(place: str, names: Optional[List[str]], is_restore: bool = False) \
@@ -33,9 +37,37 @@ def open_backups(place: str, names: Optional[List[str]], is_restore: bool = Fals
     """The `place` is a local directory, or one that rclone reaches."""
     if is_remote(place):
         with downloading(place, is_restore) as (directory, download):
-            yield choose_backups(directory, names, is_restore, download.fetch_chains)
+            yield choose_among_machines(directory, names, download) if is_restore else \
+                choose_backups(directory, names, fetch=download.fetch_chains)
     else:
         yield choose_backups(place, names, is_restore)
+
+
+def choose_among_machines(directory: str, names: Optional[List[str]], download: Download) -> Choice:
+    """If the newest backup is damaged, another machine may have a later one than this directory's
+    last whole one. All namespaces come from one machine."""
+    best, damage = Choice([], [], {}), None
+    try:
+        best = choose_backups(directory, names, True, download.fetch_chains)
+        if not best.damaged:
+            return best
+    except Damaged as found:
+        damage = found
+    for other, newest in download.find_substitutes(directory):
+        if newest <= best.oldest():
+            break
+        print(f"Trying {other} instead.")
+        try:
+            choice = choose_backups(other, names, True, download.fetch_chains)
+            best = max(best, choice._replace(damaged=[directory, *choice.damaged]),
+                       key=Choice.oldest)
+        except Failure as failure:
+            warn(str(failure))
+    if damage and not best.chains:
+        raise damage
+    for files in best.chains:
+        print(f"Chosen for {tell_chain(files)}")
+    return best
 
 
 def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool = False,
@@ -126,7 +158,7 @@ def open_newest(shelf: Shelf, wanted: Dict[str, History], fetch: Fetch) -> Choic
                 warn(f"{name} cannot be restored: {str(damage).splitlines()[0]}")
                 damaged.append(name)
     if missing := sorted(wanted.keys() - chains.keys()):
-        raise refuse_lack(shelf.folder, missing)
+        raise Damaged(str(refuse_lack(shelf.folder, missing)))
     for _, files in sorted(chains.items()):
         print(tell_chain(files))
     return Choice([files for _, files in sorted(chains.items())],

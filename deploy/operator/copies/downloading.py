@@ -7,7 +7,7 @@ import pathlib
 import posixpath
 import sys
 import tempfile
-from typing import Dict, Iterable, Iterator, List, TextIO
+from typing import Dict, Iterable, Iterator, List, Set, TextIO
 
 from cluster.client import Failure
 from cluster.wire import Document
@@ -25,13 +25,15 @@ class Download:
 
     def __init__(self, remote: Remote, folder: pathlib.Path, files: Dict[str, int]) -> None:
         self.remote, self.folder, self.files = remote, folder, files
+        self._fetched: Set[str] = set()
 
     def _fetch(self, paths: Iterable[str]) -> None:
         """A file that is not there is reported when it is read."""
-        paths = {one for one in paths if one in self.files and not (self.folder / one).exists()}
+        paths = {one for one in paths if one in self.files} - self._fetched
         Reserve(self.folder, "set TMPDIR to a directory on another disk").check(
             sum(self.files[one] for one in paths))
         self.remote.download(self.folder, paths)
+        self._fetched |= paths
 
     def fetch_manifests(self, shelf: str = "") -> None:
         self._fetch(path for path, size in self.files.items() if _shelf_of(path) == shelf
@@ -56,11 +58,27 @@ class Download:
     def has_records(self, shelf: str) -> bool:
         return any(entry["lines"] for archive in self._read(shelf) for entry in archive.namespaces)
 
+    def _is_of_all(self, shelf: str) -> bool:
+        return any(one.manifest.get("job", {}).get("namespaces") == [] for one in self._read(shelf))
+
+    def _namespaces_in(self, shelf: str) -> Set[str]:
+        return {name for archive in self._read(shelf) for name in archive.entries}
+
+    def find_substitutes(self, directory: str) -> Iterator[tuple[str, str]]:
+        """Yields the other directories that back up the same data, each with its newest backup."""
+        shelves, chosen = self.find_shelves(), os.path.relpath(directory, self.folder)
+        for shelf in shelves if chosen in shelves else []:
+            if shelf == chosen or posixpath.dirname(shelf) != posixpath.dirname(chosen) or \
+                    not self.has_records(shelf):
+                continue
+            if self._is_of_all(shelf) or self._namespaces_in(shelf) >= self._namespaces_in(chosen):
+                yield str(self.folder / shelf), shelves[shelf]
+
     def _refuse_part(self, chosen: str, shelves: Dict[str, str]) -> None:
         """A job for a few namespaces must not pass for the whole cluster because it ran last."""
-        if any(one.manifest.get("job", {}).get("namespaces") == [] for one in self._read(chosen)):
+        if self._is_of_all(chosen):
             return
-        held = {shelf: {name for archive in self._read(shelf) for name in archive.entries}
+        held = {shelf: self._namespaces_in(shelf)
                 for shelf in shelves if posixpath.dirname(shelf) == posixpath.dirname(chosen)}
         if any(names - held[chosen] for names in held.values()):
             raise Failure(f"the newest backup in {self.remote.path} has only some namespaces\n"
@@ -87,7 +105,7 @@ class Download:
         if is_restore:
             self._refuse_part(chosen, shelves)
         for shelf in (one for one in shelves if one != chosen):
-            print(f"Not read: {self.remote.below(shelf).path}, up to {shelves[shelf]}.")
+            print(f"Also there: {self.remote.below(shelf).path}, up to {shelves[shelf]}.")
         return chosen
 
 

@@ -6,16 +6,21 @@ import os
 import pathlib
 import re
 import subprocess
-from typing import Dict, Iterable
+from typing import Dict, Iterable, List
 
 from cluster.client import Failure, printable
 from joining.places import ETC, JOINED, volume
+from terminal.progress import warn
 
 CONFIG = "rclone.conf"
 REMOTE = re.compile(r"(\w[\w.+@ -]*):[^\x00-\x1f]*")
 SECRET = re.compile("pass|secret|key|token|sas_url|credentials")
 # rclone's errors quote connection strings and signed URLs, whose parameters can be secrets too.
 PARAMETER = re.compile(rf"""(?i)((?:{SECRET.pattern}|sig)\w*=)(?:'[^']*'|\\"[^"]*"|[^\s"])+""")
+# With these words rclone refuses a file that fails its own checksum, or that of the encryption.
+# It reports damage in the last encrypted block as an early end.
+DAMAGE = re.compile("corrupted on transfer|failed to authenticate decrypted block|bad magic string|"
+                    "too short to be encrypted|truncated block header|unexpected EOF")
 NO_DIRECTORY = 3  # This is one of rclone's exit statuses.
 # With rclone's own defaults, a silent destination would hold up the next local backup.
 DEFAULTS = {"RCLONE_CONTIMEOUT": "15s", "RCLONE_TIMEOUT": "2m", "RCLONE_RETRIES": "1",
@@ -91,18 +96,31 @@ class Remote:
         self._check(run, "list")
         return {one["Path"]: one["Size"] for one in json.loads(run.stdout)}
 
-    def _copy(self, action: str, files: Iterable[str], *words: str) -> None:
-        if files := list(files):
-            self._check(self._run("copy", "--files-from-raw=-", "--no-traverse", *words,
-                                  lines=files), action)
-
     def upload(self, folder: pathlib.Path, files: Iterable[str]) -> None:
-        """Sends one file at a time, in the order of their paths."""
-        self._copy("write to", files, "--check-first", "--order-by=name", "--transfers=1",
-                   str(folder.resolve()), self.path)
+        """Sends one file at a time, in the order of their paths, even if it seems to be there."""
+        if files := list(files):
+            self._check(self._run("copy", "--files-from-raw=-", "--no-traverse", "--ignore-times",
+                                  "--check-first", "--order-by=name", "--transfers=1",
+                                  str(folder.resolve()), self.path, lines=files), "write to")
+
+    def _read(self, files: List[str], *words: str) -> str:
+        """Damaged files are left out, so that the caller can turn to another backup."""
+        if not files:
+            return ""
+        run = self._run(*words, "--files-from-raw=-", "--no-traverse", lines=files)
+        if run.returncode > 0 and (damage := DAMAGE.search(run.stderr.strip().split("\n")[-1])):
+            warn(f"a file in {self.path} cannot be read whole: {damage[0]}")
+        else:
+            self._check(run, "download from")
+        return run.stdout
 
     def download(self, folder: pathlib.Path, files: Iterable[str]) -> None:
-        self._copy("download from", files, self.path, str(folder))
+        self._read(list(files), "copy", self.path, str(folder))
+
+    def hash_files(self, files: Iterable[str]) -> Dict[str, str]:
+        """Downloads the files without storing them, and returns each one's SHA-256."""
+        sums = self._read(list(files), "hashsum", "sha256", "--download", self.path)
+        return {path: sha256 for sha256, path in re.findall(r"(?m)^(\w{64})  (.+)$", sums)}
 
     def delete(self, files: Iterable[str]) -> None:
         self._check(self._run("delete", "--files-from-raw=-", self.path, lines=files),

@@ -4,7 +4,7 @@ A backup may go once each of its namespaces has a stand-in: a later full copy, o
 that is old enough to go back as far as asked, and that is kept at least as long. So the last copy
 of a namespace always stays, however long no backup was made.
 """
-from typing import Dict, List, NamedTuple, Optional, Set
+from typing import Callable, Dict, List, NamedTuple, Optional, Set
 
 CLOCK_ERROR_MAX = 60.0  # seconds
 
@@ -42,3 +42,16 @@ def find_unneeded(backups: List[Backup], now: float, clock_error: float) -> Dict
         while (needed := follows[needed] or "") in unneeded:
             del unneeded[needed]
     return unneeded
+
+
+def find_replaced(backups: List[Backup], now: float, clock_error: float,
+                  is_whole: Callable[[str], bool]) -> List[str]:
+    """Returns the unneeded backups whose stand-ins are whole. Each of those is checked once."""
+    checked: Set[str] = set()
+    while True:
+        old = find_unneeded(backups, now, clock_error)
+        if not (stand_ins := set().union(*old.values()) - checked):
+            return list(old)
+        checked |= stand_ins
+        backups = [one._replace(full=set()) if one.name in stand_ins and not is_whole(one.name)
+                   else one for one in backups]

@@ -20,7 +20,7 @@ from cluster.client import Failure, Misuse
 from cluster.wire import Document
 from copies.archive import MANIFEST, Archive, Damaged, write_manifest
 from copies.files import Claim, explain, is_locked, lock_folder
-from copies.retention import CLOCK_ERROR_MAX, Backup, find_unneeded
+from copies.retention import CLOCK_ERROR_MAX, Backup, find_replaced
 from copies.shelf import LATEST, NAME, History, Shelf, is_shelf, is_unfinished, name_of, time_of
 from terminal.progress import quantity, warn
 
@@ -236,11 +236,8 @@ class Rotation:
                                     *(f"--namespace={one}" for one in namespaces)]))
 
     def _find_old(self, left_out: List[History]) -> List[str]:
-        backups = self._describe(left_out)
-        old = find_unneeded(list(backups.values()), self.now, self.clock_error)
-        while damaged := [name for name in set().union(*old.values()) if not self._is_whole(name)]:
-            backups.update({name: backups[name]._replace(full=set()) for name in damaged})
-            old = find_unneeded(list(backups.values()), self.now, self.clock_error)
+        old = find_replaced(list(self._describe(left_out).values()), self.now, self.clock_error,
+                            self._is_whole)
         return [name for name in old if name != self.name]
 
     def _is_whole(self, name: str) -> bool:

@@ -5,6 +5,7 @@
 A directory draws its own tag, and changes nothing under another one. A backup counts once its
 manifest is there, which is sent last and deleted first.
 """
+import contextlib
 import pathlib
 import re
 import secrets
@@ -17,12 +18,13 @@ from copies.downloading import FORGOTTEN, Download
 from copies.files import replace_file
 from copies.rclone import Remote
 from copies.reporting import machine_name
-from copies.retention import Backup, find_unneeded
+from copies.retention import Backup, find_replaced
 from copies.rotation import Rotation
 from copies.shelf import Shelf, is_backup_name, time_of
 from terminal.progress import quantity, warn
 
 OWN_NAME = "name-at-destination"
+READ_BACK = "read-back-from"  # In a local backup, this file names where its copy was found whole.
 
 
 def _own_name(folder: pathlib.Path) -> str:
@@ -44,6 +46,7 @@ class Upload:
                        if one.manifest.get("cluster") == kept.cluster}
         self._there: Dict[str, int] = {}
         self._damaged: Set[str] = set()
+        self._damaged_there: Set[str] = set()  # These count as missing until they are sent again.
 
     def run(self) -> None:
         """Raises Failure unless the newest backup can be restored from there afterwards."""
@@ -52,6 +55,8 @@ class Upload:
             self._delete_old()  # This may make the room that the upload needs.
         except Failure as failure:  # The credentials may forbid it on purpose.
             warn(str(failure))
+        if self._damaged_there:
+            self._list()
         try:
             self._send([path for one in self._local.values() for path in self._find_sound(one)])
         finally:  # If the destination has filled up, the backups that have arrived still count.
@@ -67,10 +72,12 @@ class Upload:
         print(f"Copied to {self._remote.path}.")
 
     def _list(self) -> None:
-        self._there = self._remote.list_files(2)
+        self._there = {path: size for path, size in self._remote.list_files(2).items()
+                       if path not in self._damaged_there}
 
     def _send(self, paths: List[str]) -> None:
         self._remote.upload(self._kept.folder, paths)
+        self._damaged_there.difference_update(paths)
 
     def _find_lacking(self, archive: Archive, namespace: str) -> List[str]:
         entry, name = archive.entries[namespace], archive.folder.name
@@ -122,8 +129,12 @@ class Upload:
             return
         with tempfile.TemporaryDirectory() as folder:
             Download(self._remote, pathlib.Path(folder), self._there).fetch_manifests()
-            backups = self._describe(Shelf(pathlib.Path(folder)), gone)
-        old = list(find_unneeded(backups, self._kept.now, self._kept.clock_error))
+            shelf = Shelf(pathlib.Path(folder))
+            backups = self._describe(shelf, gone)
+        self._damaged_there.update(f"{name}/{MANIFEST}" for name in self._local
+                                   if name not in shelf.archives)
+        old = find_replaced(backups, self._kept.now, self._kept.clock_error,
+                            lambda name: self._read_back(shelf.archives[name]))
         unfinished = {name for name in gone if not self._there.get(f"{name}/{MANIFEST}")}
         if old:
             self._remote.delete(f"{name}/{MANIFEST}" for name in old)
@@ -131,6 +142,25 @@ class Upload:
         if names := unfinished.union(old):
             self._remote.delete(path for path in self._there if path.partition("/")[0] in names)
             self._remote.delete_empty_folders()
+
+    def _read_back(self, archive: Archive) -> bool:
+        """Returns whether its full copies are whole at the destination. Success is noted, or else a
+        destination that forbids deleting would be read again every hour."""
+        name = archive.folder.name
+        note = self._kept.folder / name / READ_BACK
+        with contextlib.suppress(OSError):
+            if note.read_bytes() == self._remote.path.encode():
+                return True
+        wanted = {f"{name}/{entry['file']}": entry["sha256"] for entry in archive.namespaces
+                  if "changes" not in entry}
+        found = self._remote.hash_files(wanted)
+        if damaged := [path for path in wanted if found.get(path) != wanted[path]]:
+            warn(f"{self._remote.path}/{damaged[0]} is damaged. So the backups before it are kept.")
+            self._damaged_there.update(damaged)
+            return False
+        with contextlib.suppress(OSError):
+            replace_file(note, self._remote.path, owner=note.parent.stat().st_uid)
+        return True
 
     def _describe(self, shelf: Shelf, gone: Set[str]) -> List[Backup]:
         spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
