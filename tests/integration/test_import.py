@@ -84,17 +84,19 @@ class Import(unittest.TestCase):
             self.assertTrue(self.take(data).startswith(count), data)
 
     def test_the_export_of_an_empty_namespace_is_no_failed_one(self) -> None:
-        exported = self.export("unused")
+        self.assertEqual(self.export("unused"), b"")
         for from_pipe in False, True:
-            self.assertIn("0 lines", self.take(exported, from_pipe=from_pipe))
-            self.assertIn("is empty", self.take(b"", status=1, from_pipe=from_pipe))
-        self.assertIn("1 line,", self.take(exported + GOOD))
+            self.assertIn("0 lines", self.take(b"", from_pipe=from_pipe))
+        for name, status in ("unused.ndjson", 0), ("etcd.json", 1), ("prices.CSV", 1):
+            (path := self.cluster.folder / name).touch()
+            self.assertIn("is empty", run_command(self.cluster.proxies[0], "import", "default",
+                                                  path, status=status).stderr)
 
     def test_a_doubtful_file_is_refused_with_the_option_that_settles_it(self) -> None:
         item = b'{"Item":{"a":{"S":"%s"},"b":{"S":"%s"}}}\n'
         keys = "--key-column a --key-column b"
         for data, options, remedy, result in (
-                (b"", "", "--allow-empty", "0 JSON lines"),
+                (b"", "--consul", "--allow-empty", "0 JSON lines"),
                 (b"\n \n", keys, "--allow-empty", "0 JSON lines"),
                 (b'{"kvs":[{"key":"YQ=="}],"count":1}', "", "--all-rows", "1 record"),
                 (b'{"Items":[{"a":{"S":"x"}}],"Count":2}', "--key-column a", "--all-rows", "be x:"),

@@ -32,7 +32,6 @@ from copies.taking import (check_rights, copy_all, counted, one_moment, tell, wa
 from copies.tokens import save_tokens
 from copies.uploading import Upload
 from copies.verdict import conclude, judge_entries
-from tables.lines import NO_RECORDS
 from terminal.progress import Progress, amount, warn
 
 # This matches the line of a value that never expires. Inside a value, quotation marks are escaped.
@@ -267,7 +266,6 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
 
 
 def print_lines(reader: Reader, is_unsorted: bool, has_ttl: bool, progress: Progress) -> None:
-    written = 0
     try:
         keys = reader.keys(progress.reach) if is_unsorted else in_pieces(reader.sorted_keys())
         for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
@@ -275,11 +273,8 @@ def print_lines(reader: Reader, is_unsorted: bool, has_ttl: bool, progress: Prog
             if has_ttl:
                 lines = PERMANENT.sub(rb'\1,"ttl":"none"}', lines)
             sys.stdout.buffer.write(lines)
-            written += len(lines)
     except SnapshotLost as lost:
         raise Failure(f"the export is incomplete, because it has lost its snapshot: {lost}\n"
                       "  What to do: run it again, or use --no-snapshot if you need no "
                       "point-in-time copy.") from None
-    if not written and not sys.stdout.isatty():
-        sys.stdout.buffer.write(NO_RECORDS)
     sys.stdout.buffer.flush()

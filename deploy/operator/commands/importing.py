@@ -15,7 +15,7 @@ from copies.fence import own_fence
 from copies.remaining import tell_remaining
 from copies.sending import Sender
 from tables.exports import Export, find_store
-from tables.lines import EXAMPLE, NO_RECORDS, Item, body_of, key_of, read_lines, split_lines
+from tables.lines import EXAMPLE, Item, body_of, key_of, read_lines, split_lines
 from tables.rules import VALUE_MAX, Demands, check_file
 from tables.table import Options, Table
 from terminal.formats import duration, escaped
@@ -147,9 +147,12 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
     encoding = {b"\xff\xfe": "utf-16-le", b"\xfe\xff": "utf-16-be"}.get(begin[:2], "utf-8")
     text = begin.decode(encoding, "ignore").lstrip("\ufeff")
     if not text.strip() and not begin.startswith(PACKED) and len(begin) < BEGIN_MAX and \
-            begin != NO_RECORDS and not args.allow_empty:
-        raise Failure(f"{where} is empty\n  What to do: check that the export has succeeded. If "
-                      "there was nothing to export, skip this file or add --allow-empty.")
+            not args.allow_empty:
+        doubt = (f"{where} is empty\n  What to do: check that the export has succeeded. If there "
+                 "was nothing to export, skip this file or add --allow-empty.")
+        if options != Options() or where.lower().endswith((".csv", ".tsv", ".json")):
+            raise Failure(doubt)
+        warn(doubt)  # It may be the export of an empty namespace.
     if text.startswith("$ion_"):
         raise Failure(f"{where} is Amazon Ion\n  What to do: export the table as DynamoDB JSON.")
     is_table = text.strip() and \

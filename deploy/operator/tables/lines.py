@@ -17,8 +17,6 @@ MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0
 SPACED = re.compile(r"([0-9-]{10})[ T]([0-9:.]+) ?(?:Z|UTC|([-+][0-9]{2}):?([0-9]{2})?)")
 # JSON can take six bytes for each byte of the largest value.
 LONG_LINE, LINE_MAX = 1 << 20, 97 << 20
-# This is the export of an empty namespace. It has no line, yet differs from a failed export.
-NO_RECORDS = b" "
 EXAMPLE = '{"op":"put","ns":"default","key":"a","value":"b"}'
 UNPACK = "gunzip < FILE | quorate import NAMESPACE, with the same options"
 RECODE = "iconv -f UTF-16 -t UTF-8 FILE | quorate import NAMESPACE"
