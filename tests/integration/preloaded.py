@@ -4,6 +4,7 @@ import atexit
 import concurrent.futures
 import contextlib
 import functools
+import gc
 import importlib
 import json
 import os
@@ -108,6 +109,7 @@ def _serve() -> None:
     main, server = runpy.run_path(str(COMMAND))["main"], socket.socket(fileno=os.dup(0))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.signal(signal.SIGCHLD, _reap)
+    gc.freeze()  # A collection in a fork would otherwise touch, and so copy, all that it inherits.
     while (request := socket.recv_fds(server, 1 << 20, 4))[0]:
         (sys.argv[1:], folder, environment, oddity), pipes = json.loads(request[0]), request[1]
         if os.fork() == 0:

@@ -17,7 +17,8 @@ DEPLOY = pathlib.Path(__file__).resolve().parents[3] / "deploy"
 sys.path.insert(0, str(DEPLOY / "operator"))
 from cluster import client  # noqa: E402
 
-PARSER = runpy.run_path(str(DEPLOY / "quorate"))["make_parser"](DEPLOY / "operator")
+COMMAND = runpy.run_path(str(DEPLOY / "quorate"))
+PARSER = COMMAND["make_parser"](DEPLOY / "operator")
 # It tells when it would have to wait, so that the test can keep both pipes waiting once.
 COPY = """
 import os, select, sys
@@ -39,6 +40,15 @@ def commands(parser, words=()):
                 yield from commands(inner, (*words, name))
             return
     yield list(words), parser
+
+
+class Start(unittest.TestCase):
+    def test_a_command_loads_only_its_own_module(self) -> None:
+        for name in {words[0] for words, _ in commands(PARSER)}:
+            with unittest.mock.patch("importlib.import_module", wraps=sys.modules.get) as load:
+                COMMAND["make_parser"](DEPLOY / "operator", COMMAND["find_command"](
+                    ["--key", "get", "--url=put", name, "status"]))
+            self.assertEqual(load.call_count, 1, name)
 
 
 class Words(unittest.TestCase):
