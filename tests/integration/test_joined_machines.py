@@ -68,6 +68,22 @@ class Life(WithSsh):
         self.type(3, "nft delete table inet wall")
         self.assertIn("node-4: joined", self.join(3, options))
         self.type(0, "quorate status --wait 100")
+        check_ports = block("joining", "is closed")
+        self.assertEqual(self.type(0, check_ports), "")
+        self.type(3, FIREWALL)
+        self.assertEqual(self.type(0, check_ports), "7201 is closed\n7443 is closed\n")
+        self.assert_an_upgrade_respects_the_schedule()
+
+    def assert_an_upgrade_respects_the_schedule(self) -> None:
+        """Release 0.5.0 wrote no file for the job."""
+        job, timer = "/etc/quorate/joined/backup-job.env", "quorate-backup.timer"
+        for schedule, state, reports in (("daily", "start", False), ("hourly", "stop", False),
+                                         ("hourly", "start", True)):
+            self.machines[0].write(f"etc/systemd/system/{timer}.d/own.conf",
+                                   f"[Timer]\nOnCalendar=\nOnCalendar={schedule}\n")
+            said = self.type(0, f"systemctl daemon-reload; systemctl {state} {timer}; rm {job}\n"
+                                f"systemctl start quorate-renew; cat {job}")
+            self.assertEqual("MAX_AGE" in said, reports, (schedule, state))
 
     def start_prometheus(self) -> None:
         self.type(COMPUTER, block("monitoring", "token add"))

@@ -24,13 +24,21 @@ TIMER = "quorate-backup.timer"
 STAMP = pathlib.Path(f"/var/lib/systemd/timers/stamp-{TIMER}")
 
 
-def _write_job(machine: Machine, file: ClusterFile) -> None:
-    """An adopted machine may back up less often, so it reports only once there is a destination."""
+def _runs_hourly() -> bool:
+    timer = systemctl("show", "--property=ActiveState,TimersCalendar", TIMER)
+    return "ActiveState=active" in timer and "OnCalendar=*-*-* *:" in timer
+
+
+def _write_job(machine: Machine, file: ClusterFile, takes_duty: bool = False) -> None:
+    """A machine that was adopted or upgraded may back up less often, and must not fail the status
+    for that. Once it has reported, it goes on, because the cluster expects it."""
     variables: Dict[str, str] = {"TOKENS": "/var/lib/quorate-proxy"}
-    if file.backup_to or not machine.notes.is_adopted:
+    before = read_text(path := machine.folder / "backup-job.env")
+    if file.backup_to or takes_duty or "MAX_AGE" in before or \
+            not machine.notes.is_adopted and _runs_hourly():
         variables.update(MAX_AGE="3h", COPY_TO=re.sub(r'["\\$`]', r"\\\g<0>", file.backup_to))
     text = "".join(f'QUORATE_BACKUP_{name}="{value}"\n' for name, value in variables.items())
-    if read_text(path := machine.folder / "backup-job.env") != text:
+    if text != before:
         replace_file(path, text)
 
 
@@ -42,6 +50,7 @@ def _take_duty(machine: Machine, file: ClusterFile, is_new: bool) -> bool:
     staying = [one["replica"] for one in client.get(peers.MAP)["nodes"] if not one.get("leaving")]
     if machine.identity("replica") not in staying[:MACHINES]:
         return False
+    _write_job(machine, file, takes_duty=True)
     systemctl("enable", "--now", TIMER)
     # The cluster should also notice if not even the first backup is made.
     send_report(client, **({"has_destination": True} if file.remotes else {}))
