@@ -82,9 +82,9 @@ class TotalLoss(Site):
             self.type(number, under("Before you begin"))
             self.connect(number)
 
-    def join(self, numbers: tuple[int, ...]) -> None:
+    def join(self, numbers: tuple[int, ...], file: str = "cluster.secret") -> None:
         for number in numbers:
-            self.operate(f"ssh root@10.0.0.{number + 1} quorate join <cluster.secret")
+            self.operate(f"ssh root@10.0.0.{number + 1} quorate join <{file}")
 
     def await_status(self, number: int, words: str = "All is well") -> None:
         self.type(number, f"for _ in {{1..30}}; do quorate status | grep -q '{words}' && exit; "
@@ -143,6 +143,15 @@ class TotalLoss(Site):
         self.assertIn("another cluster",
                       self.operate("ssh root@10.0.0.4 quorate join <recovered.secret", fails=True))
 
+    def shut_out_old_machines(self) -> None:
+        self.assertIn("stray", self.use(LATER[0], 0)["default"])
+        for _ in range(3):
+            self.await_status(NEW[0])
+            self.operate("quorate rotate recovered.secret")
+            self.join(NEW, "recovered.secret")
+        self.operate("cp recovered-authority.pem trusted.pem")
+        self.assertIn("certificate", self.operate("python3 client.py 1", fails=True))
+
     def encrypt(self) -> None:
         """This time the server is a machine's own sshd."""
         key = self.operate("cat key").replace("\n", "\\n")
@@ -179,6 +188,7 @@ class TotalLoss(Site):
         self.assertRegex(self.operate(restore), "as of .*\n  shop ")
         self.assertEqual(self.use(NEW[1], 0), saved)
         self.bring_back_old_machines()
+        self.shut_out_old_machines()
         self.encrypt()
         self.assertEqual(self.use(NEW[2], 0), saved)
         self.await_status(NEW[0])
