@@ -14,7 +14,7 @@ from test_three_machines import REPLICAS, SERVICES, Site, commands_of
 
 DOCS = ROOT / "deploy" / "docs"
 # These pages have tests of their own, or are about building.
-OTHER_PAGES = {"by-hand", "containers-by-hand", "joining",
+OTHER_PAGES = {"by-hand", "containers-by-hand", "joining", "destination", "recovery",
                "backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
                "monitoring", "verify"}
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
@@ -113,6 +113,15 @@ class Changing(Installed):
         said = self.answer(block("nodes", "replicas 5"), "-e 'y\\ny'")
         self.assertRegex(said, "(?s)No data is copied.*stage 1 of 2.*bank has 5 replicas")
         self.type(0, block("zones", "prices"))
+        self.assert_nothing_is_lost()
+
+
+class Upgrading(Installed):
+    def test_with_a_full_stop(self) -> None:
+        self.lay_packages(self.next_release)
+        for command in block("upgrade", "systemctl stop").splitlines():
+            for number in range(3):
+                self.type(number, command)
         self.assert_nothing_is_lost()
 
 
