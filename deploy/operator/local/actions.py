@@ -173,6 +173,9 @@ def _restart(processes: Processes, name: str) -> None:
     processes.stop(name)
     ports.check_stopped(processes, [name])
     processes.start(name)
+    if regions.is_cut_off(processes.folder, name):
+        regions.await_start_without_quorum(processes, name)
+        return
     # A node that has to catch up is not waited for: the cluster works without it, and it may need a
     # node that is stopped.
     lack = processes.await_start(name)

@@ -39,6 +39,16 @@ def cut(processes: Processes, region: str) -> None:
     print(f"region {region} is cut off")
 
 
+def is_cut_off(folder: Folder, name: str) -> bool:
+    return folder.has_regions and folder.has(f"cut-{region_of(name)}")
+
+
+def await_start_without_quorum(processes: Processes, name: str) -> None:
+    if not wait_until(lambda: processes.ask(name, "/healthz").status == 200, READY_SECONDS):
+        raise processes.failure(name, "has not started")
+    print(f"{name} runs, but its region is cut off: {processes.folder.command} heal")
+
+
 def heal(processes: Processes) -> None:
     _check_relay(processes)
     processes.folder.remove(*(f"cut-{region}" for region in REGIONS))
@@ -55,4 +65,4 @@ def describe(folder: Folder, name: str) -> str:
     """Returns the words that follow a process in a list; none if the cluster has no regions."""
     if not folder.has_regions:
         return ""
-    return f"  region {region_of(name)}{', cut off' * folder.has(f'cut-{region_of(name)}')}"
+    return f"  region {region_of(name)}{', cut off' * is_cut_off(folder, name)}"
