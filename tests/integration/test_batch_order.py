@@ -42,8 +42,9 @@ class Order(BatchTest):
             with self.subTest(ns=ns, level=level):
                 before = self.count("quorate_node_stores_total", self.cluster.nodes)
                 answers, summary = self.lines(
-                    *(self.line("put", ns=ns, value=str(step), level=level) for step in range(500)),
-                    self.line("get", ns=ns, level="all"))
+                    *(self.line("put", self.prefix + level, ns=ns, value=str(step), level=level)
+                      for step in range(500)),
+                    self.line("get", self.prefix + level, ns=ns, level="all"))
                 self.assertEqual(summary["failed"], 0)
                 read = answers.pop()
                 self.assertEqual((read["value"], read["etag"]), ("499", answers[-1]["etag"]))
@@ -114,11 +115,12 @@ class Stall(BatchTest):
         return sum(moment < min(began) + ms for moment in began)
 
     def test_a_sequence_begins_with_few_writes(self):
-        first, *others = self.run_stalled(
+        """After the first, four go together and only their last is sent. The rest go alone."""
+        answers = self.run_stalled(
             8 * [self.line("put", ns="cache", value="1", level="eventual", timeout="200ms")])
-        self.assertEqual(first["outcome"], "unknown")
-        self.assertLessEqual(self.count_begun_within(100, others), 4)
-        self.assertEqual(others[0]["outcome"], "not-applied")
+        self.assertEqual([one["outcome"] for one in answers[:6]],
+                         ["unknown", *3 * ["not-applied"], "unknown", "unknown"])
+        self.assertNotIn("version=", answers[1]["consistency-receipt"])
 
     def test_a_fan_out_fills_the_window(self):
         """All that runs at once shares a commit, so this count decides what a fan-out costs."""

@@ -4,7 +4,7 @@
 #include "proxy/service/drive.h"
 #include "proxy/service/start.h"
 
-/* A write needs no timer while it waits, because the one before it has an earlier deadline. */
+/* A write needs no timer while it waits, because the one before it has a deadline. */
 bool quo_blind_join_sequence(struct quo_service *service, struct quo_op *op, quo_ticket follows)
 {
     uint16_t round;
@@ -20,11 +20,11 @@ bool quo_blind_join_sequence(struct quo_service *service, struct quo_op *op, quo
     return true;
 }
 
-/* The defaults of a namespace can change between two writes. */
+/* Two writes can differ in their preferences, or a namespace's defaults can change between them. */
 static bool have_same_quorums(const struct quo_consistency *a, const struct quo_consistency *b)
 {
     return a->level == b->level && a->r == b->r && a->w == b->w && a->dw == b->dw &&
-           a->sloppy == b->sloppy;
+           a->sloppy == b->sloppy && a->session.is_passive == b->session.is_passive;
 }
 
 struct quo_op *quo_blind_choose_last(struct quo_op *first)
@@ -36,9 +36,7 @@ struct quo_op *quo_blind_choose_last(struct quo_op *first)
         last->sequence.later->above = QUO_MAX(last->sequence.later->above, last->above);
         last = last->sequence.later;
     }
-    /* All of them are answered within the time of the first. */
-    last->started_us = first->started_us;
-    last->want.timeout_ms = first->want.timeout_ms;
+    last->started_us = QUO_MAX(last->started_us, first->started_us);
     return last;
 }
 
@@ -60,11 +58,14 @@ static void answer_skipped(struct quo_service *service, struct quo_op *skipped,
 {
     struct quo_outcome outcome = *of_last;
 
-    /* No replica has ever seen this write, so its outcome is never unknown. */
-    if (outcome.verdict != QUO_VERDICT_WRITTEN)
-        outcome.effect = QUO_NOT_APPLIED;
     outcome.receipt.version = skipped->version;
     outcome.receipt.hedges = outcome.restarts = 0;
+    /* No replica has ever seen this write, so its outcome is never unknown. */
+    if (outcome.verdict != QUO_VERDICT_WRITTEN) {
+        outcome.effect = QUO_NOT_APPLIED;
+        outcome.receipt = (struct quo_receipt){
+            .level = skipped->want.level, .n = skipped->want.n, .need = skipped->want.w};
+    }
     quo_deliver(service, skipped, &outcome, quo_slice(NULL, 0));
     quo_drive_end(service, skipped);
 }
@@ -82,5 +83,7 @@ void quo_blind_end_turn(struct quo_service *service, struct quo_op *op)
     if (next == NULL)
         return;
     next->sequence.earlier = NULL;
+    /* With only the rest of its timeout, a write to distant replicas would end as unknown. */
+    next->started_us = quo_mono_us(service->env);
     quo_start_after_event(service, next);
 }
