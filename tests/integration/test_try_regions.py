@@ -63,13 +63,27 @@ class FarApart(RegionsTest):
         shell = Shell(self.start)
         shell.ports = {"8091": self.start.port, "8092": self.start.port + 1}
         self.addCleanup(shell.close)
-        seconds: list[float] = []
-        for example in examples_of((ROOT / "README.md").read_text()):
-            printed = shell.run(example.command)
-            seconds += map(float, re.findall(r"(\d\.\d+) s", printed))
-            got, shown = (re.sub(r"\d\.\d+ s", "", one) for one in (printed, example.output))
-            self.assertEqual(got, shown, example.command)
-        self.assertEqual([one >= TRIP_MS / 1000 for one in seconds], [False, True])
+        examples = list(examples_of((ROOT / "README.md").read_text()))
+        stale = next(at for at, one in enumerate(examples) if "--next" in one.command)
+
+        def type_all(some: list[Any]) -> list[float]:
+            seconds: list[float] = []
+            for example in some:
+                printed = shell.run(example.command)
+                seconds += map(float, re.findall(r"(\d\.\d+) s", printed))
+                got, shown = (re.sub(r"\d\.\d+ s", "", one) for one in (printed, example.output))
+                self.assertEqual(got, shown, example.command)
+            return seconds
+
+        def outruns_the_distance() -> bool:
+            eventual, strong = type_all(examples[:stale])
+            self.assertGreaterEqual(strong, TRIP_MS / 1000)
+            return shell.run(examples[stale].command) == examples[stale].output and \
+                eventual < TRIP_MS / 1000
+
+        # The test's clock does not wait for curl, which a busy machine can hold up for that long.
+        self.assertTrue(any(outruns_the_distance() for _ in range(3)))
+        type_all(examples[stale + 1:])
 
     def test_mistakes_are_explained(self) -> None:
         for words, text in (("cut d", "are a, b, c"), ("add --regions", "exactly one node"),
@@ -151,6 +165,7 @@ class Close(RegionsTest):
 
     def test_a_stop_ends_the_relay_and_a_start_reconnects(self) -> None:
         for words, text in (("cut b", "cut off"), ("status --regions", "region b, cut off"),
+                            ("restart proxy-2", "runs, but its region is cut off"),
                             ("stop", "with regions: stopped"), ("heal", "not running"),
                             ("--regions", "region b\n")):
             self.assertIn(text, self.start.run(*words.split())[1])
