@@ -51,6 +51,8 @@ GOOD = line("put", "a", value="1")
 
 
 class Import(unittest.TestCase):
+    cluster: Cluster
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(nodes=1, replicas=1, namespaces=[
