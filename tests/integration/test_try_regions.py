@@ -9,6 +9,7 @@ import sys
 import unittest
 from typing import Any
 
+import beat
 import browser
 from client import Client
 from cluster import ROOT, die_with_parent, in_threads, nightly, wait_until
@@ -53,6 +54,7 @@ class RegionsTest(unittest.TestCase):
                 "PYTHONPATH": f"{ROOT}/api/clients/python:{EXAMPLES}/web",
                 "NODE_PATH": "/usr/share/nodejs", **environment}))
         self.addCleanup(server.kill)
+        beat.wait_for(server)
         wait_until(listens, 60, "the server listens")
         return port
 
@@ -102,6 +104,7 @@ class FarApart(RegionsTest):
                 written = ask(ports[turn % 2], "PUT", path, text, cookie)
                 cookie = written.headers["Set-Cookie"].split(";")[0] if number < 4 else ""
                 read = ask(ports[1 - turn % 2], "GET", path, None, cookie)
+                self.assertIn(read.status, (200, 404), read.body)
                 if read.body.decode() != shown.format(text):
                     missed.add("with a cookie" if cookie else "without")
         in_threads(user, 8)
@@ -150,7 +153,7 @@ class Close(RegionsTest):
         def is_refused(port: int) -> bool:
             answer = ask(port, "POST", "/login/ada")
             self.assertIn((answer.status, "Retry-After" in answer.headers),
-                          [(200, False), (429, True)])
+                          [(200, False), (429, True)], answer.body)
             if answer.status == 200:
                 count = int(answer.body.split()[1])
                 admitted.append(count)
