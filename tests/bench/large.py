@@ -159,16 +159,19 @@ def measure_listing(site: Site) -> Figures:
 
 
 def measure_costs(site: Site) -> Figures:
-    """Each row begins with empty caches. Repair goes before the plan, which would give the proxy
+    """Each row begins after a restart. Repair goes before the plan, which would give the proxy
     the cluster's map."""
     figures: Figures = {"mixed store, MB of a node": disk_bytes(site) / 1e6}
     large_mending.settle(site)
     large_costs.add_photos_and_prefixes(site)
     compact_recent_writes(site)
     for row, paths in large_costs.request_paths(site).items():
-        figures |= large_costs.measure_requests(site, row, paths)
         restart_nodes(site)
         come_to_rest(site)
+        figures |= large_costs.measure_requests(site, row, paths)
+    restart_nodes(site)
+    come_to_rest(site)
+    figures["a start, MB read in the background"] = file_reads(site.nodes) / 1e6
     figures |= large_costs.measure_undelivered_writes(site)
     return figures | large_costs.measure_new_namespace(site)
 

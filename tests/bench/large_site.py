@@ -105,11 +105,10 @@ class Site(quorate_cluster.Cluster):
 
     def __init__(self, keys: int = 0, source: pathlib.Path | None = None,
                  node_settings: str = "", programs: pathlib.Path = quorate_cluster.BIN,
-                 command: pathlib.Path = ROOT / "deploy" / "quorate", nodes: int = 3) -> None:
+                 command: pathlib.Path = ROOT / "deploy" / "quorate") -> None:
         self.keys, self.source, self.command = keys, source, command
         self.kept_map = json.loads((source / "map.json").read_text()) if source else None
-        super().__init__(nodes, namespaces=NAMESPACES, node_settings=node_settings,
-                         programs=programs)
+        super().__init__(namespaces=NAMESPACES, node_settings=node_settings, programs=programs)
         if self.kept_map:
             # The nodes have other ports now.
             self.cluster_id = self.kept_map["cluster"]

@@ -1,5 +1,9 @@
-/* The node's settings reach RocksDB, as do the options that avoid its known faults. */
+/* The node's settings reach RocksDB, as do the options that avoid its known faults. Tables are
+ * opened before requests need them. */
 #include "tests/conformance/bare_database.h"
+
+#include "storage-node/engine/rocksdb/preload_rocksdb.h"
+#include "storage-node/engine/rocksdb/state_rocksdb.h"
 
 TEST(rocksdb_is_held_to_the_memory_files_and_threads_that_were_set)
 {
@@ -24,4 +28,27 @@ TEST(rocksdb_is_held_to_the_memory_files_and_threads_that_were_set)
         assert_int_equal(rocksdb_cache_get_capacity(database.cache), MIB);
         quo_database_free(&database);
     }
+}
+
+TEST(a_table_that_a_start_leaves_closed_is_preloaded_unless_the_store_is_closing)
+{
+    static struct rocks_store store = {.gate = PTHREAD_RWLOCK_INITIALIZER};
+
+    database_setup();
+    write_table(QUO_FAMILY_DATA, 100, 1200);
+    rocksdb_compact_range_cf(database.db, database.families[QUO_FAMILY_DATA], NULL, 0, NULL, 0);
+    for (uint32_t i = 0; i < 18; i++)
+        write_table(QUO_FAMILY_DATA, i, i + 1);
+    quo_database_close(&database);
+    quo_database_clear_block_cache(&database);
+    open_database();
+    const size_t before = rocksdb_cache_get_usage(database.cache);
+    store.database = database;
+    store.stopping = true;
+    quo_preload_tables(&store);
+    assert_int_equal(rocksdb_cache_get_usage(database.cache), before);
+    store.stopping = false;
+    quo_preload_tables(&store);
+    assert_in_range(rocksdb_cache_get_usage(database.cache) - before, 10000, 100000);
+    database_teardown();
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "storage-node/engine/directory.h"
+#include "storage-node/engine/rocksdb/preload_rocksdb.h"
 #include "storage-node/engine/rocksdb/range_rocksdb.h"
 #include "storage-node/engine/rocksdb/read_rocksdb.h"
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
@@ -115,6 +116,7 @@ static void *run_maintenance_thread(void *store)
         quo_promise_filter_load(&s->promised, s->database.db,
                                 s->database.families[QUO_FAMILY_PROMISE]);
     pthread_rwlock_unlock(&s->gate);
+    quo_preload_tables(s);
     for (;;) {
         reindex_until_woken(s, wait_ms);
         if (atomic_load(&s->stopping))
