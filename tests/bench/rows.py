@@ -40,7 +40,7 @@ QUORATE = "quorate"
 SYSTEMS = {
     QUORATE: lambda name: Quorate(name, memory="auto"),
     "91574d1": EarlierRelease,
-    "2e62ff6": lambda name: EarlierRelease(name, memory="auto"),
+    "0.5.0": lambda name: EarlierRelease(name, memory="auto"),
     "null engine": lambda name: Quorate(name, engine="null"),
     "etcd": Etcd,
     "redis": Redis,
@@ -60,7 +60,7 @@ SYSTEMS = {
        for count in NODE_COUNTS},
     **{f"{count:,} keys": lambda name: Quorate(name) for count in KEY_COUNTS},
 }
-PEERS = ("etcd", "mongodb", "redis", "91574d1", "2e62ff6")
+PEERS = ("etcd", "mongodb", "redis", "91574d1", "0.5.0")
 
 
 def closed(name, requests, connections=CONNECTIONS, expect=2, tls=False):

@@ -294,7 +294,7 @@ class Quorate(System):
 
 
 class EarlierRelease(Quorate):
-    """The release of the commit that is its name, optimised, but without a profile and with the
+    """The release or the commit that is its name, optimised, but without a profile and with the
     system's RocksDB."""
 
     def __init__(self, name, memory=None):

@@ -9,7 +9,7 @@ import generators
 from row import Context, Row
 
 WORKLOADS = "ABCF"
-LEVELS = {"quorate": ("strong", "eventual"), "2e62ff6": ("strong", "eventual"),
+LEVELS = {"quorate": ("strong", "eventual"), "0.5.0": ("strong", "eventual"),
           "etcd": ("strong", "eventual"), "mongodb": ("strong", "majority", "eventual"),
           "redis": ("strong", "eventual")}
 # Of a measurement in which a member fails: long enough for another one to take over.
