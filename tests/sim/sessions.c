@@ -104,11 +104,12 @@ static bool saw_unacknowledged_write(const struct sim *sim, const struct sim_op 
 }
 
 /* What a session has written or read binds it for good, unless nobody was told that it is stored,
- * or its disk is gone. */
+ * or its disk is gone. A session's own write is on a disk even with dw=0. */
 static bool may_come_to_nothing(struct sim *sim, const struct sim_op *seen)
 {
     for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
-        if (op->acked.disks > 0 && op->seen.key == seen->seen.key &&
+        if ((op->acked.disks > 0 || (op == seen && op->acked.stamp != 0)) &&
+            op->seen.key == seen->seen.key &&
             quo_version_equal(op->acked.version, seen->seen.version))
             return !sim_acknowledged_has_disks(sim, op);
     return !quo_history_is_write(&seen->seen);
