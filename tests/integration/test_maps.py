@@ -184,9 +184,14 @@ class ProxyWithAnotherMap(unittest.TestCase):
         client = cluster.client()
         wait_until(lambda: client.get("key", "level=strong").problem["type"] ==
                    "/problems/map-outdated", 30, "nodes refuse the map")
-        status, _, page = proxy.get("/readyz")
-        self.assertEqual(status, 503)
-        self.assertIn(b"nodes refuse this proxy's cluster map in 1 of", page)
+
+        def names_the_refusal():
+            """Just after its start, the proxy may still say that it is asking the nodes."""
+            status, _, page = proxy.get("/readyz")
+            self.assertEqual(status, 503, page)
+            return b"nodes refuse this proxy's cluster map in 1 of" in page
+
+        wait_until(names_the_refusal, 30, "the proxy says why it is not ready")
         wait_until(lambda: "event=map.refused" in proxy.log(), 10, "the log says so")
         self.assertIn(b"\nquo_partitions_refusing_map 1\n", proxy.get("/metrics")[2])
         for _ in range(3):
