@@ -87,6 +87,12 @@ class Suite:
         client = self.make(self.relay.url, fallback=[far.url], timeout=LONG)
         self.addCleanup(client.close)
         self.assertFalse(goes_far())
+        self.relay.plan(["first-line"])
+        answers = client.batch([{"op": "add", "ns": "bank", "key": self.prefix + name, "by": 1}
+                                for name in "abc"])
+        self.assertEqual([one["document"]["value"] for one in answers], [1, 1, 1])
+        self.assertIn("POST /v1/batch", "".join(far.requests))
+        self.assertFalse(goes_far("eventual"))
         self.relay.plan(["outage"])
         self.assertEqual([goes_far(), goes_far("eventual")], [True, False])
         self.cluster.proxies[0].kill()

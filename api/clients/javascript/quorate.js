@@ -481,6 +481,15 @@ class Cluster {
             .sort((one, other) => rank(one) - rank(other));
     }
 
+    /* Returns the route for a batch's lines that have failed on the `last` one. Null is the usual
+     * route, and a client without a fallback stays on that. */
+    detour(last, isAlive) {
+        if (this.near === this.urls.length)
+            return null;
+        const [place, ...others] = last ?? this.route(isAlive);
+        return [...others, place];
+    }
+
     /* A proxy has served what another could not. That is no reason to leave the near ones, which
      * may still serve weaker levels. */
     noteAnswer(place) {
@@ -1184,11 +1193,14 @@ export class Quorate {
 
     /* Sends lines until each has its final answer, or the time is over. */
     async #settleLines(all, lines, call) {
+        let route = null;
         for (let open = lines, pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
             const again = [];
             for (const some of portions(open))
-                again.push(...await this.#sendLines(some, call));
+                again.push(...await this.#sendLines(some, route, call));
             open = inOrder(all, again);
+            if (open.some(({ answer }) => answer.status >= 500))
+                route = this.#cluster.detour(route, (one) => this.#isAlive(one));
             const delay = pause + 1000 * open.reduce((least, { answer }) =>
                 Math.min(least, Number(answer['retry-after']) || 0), Infinity);
             if (open.length === 0 || !call.hasTimeAfter(delay) ||
@@ -1198,7 +1210,7 @@ export class Quorate {
     }
 
     /* Sends the lines as one batch, and returns those that should be sent again. */
-    async #sendLines(lines, call) {
+    async #sendLines(lines, route, call) {
         call.isOnce = lines.some((line) => line.isOnce);
         call.doubt = null;
         const hasKeys = lines.every((line) => !line.isWrite || 'idempotency-key' in line.members);
@@ -1209,6 +1221,7 @@ export class Quorate {
             const prefer = this.#isPassive && lines.some((line) => line.isWrite) ? PASSIVE : undefined;
             const body = lines.map((line) =>
                 `${JSON.stringify({ 'session-token': token, prefer, ...line.members })}\n`).join('');
+            call.route = route ?? call.route;
             answers = linesOf(await this.#run({ method: 'POST', path: '/v1/batch', isWrite: true,
                 headers: { 'Content-Type': 'application/x-ndjson' }, body, hasKeys }, call),
             lines.length);

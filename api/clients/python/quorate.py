@@ -910,6 +910,14 @@ class _Cluster:
         return sorted(range(count), key=lambda place: ((place >= self._near) != is_far,
                                                        (place - current) % count))
 
+    def detour(self, last: List[int]) -> List[int]:
+        """Returns the route for a batch's lines that have failed on the `last` one. An empty route
+        is the usual one, and a client without a fallback stays on that."""
+        if self._near == len(self.proxies):
+            return []
+        route = last or self.route()
+        return route[1:] + route[:1]
+
     def note_answer(self, place: int) -> None:
         """A proxy has served what another could not. That is no reason to leave the near ones,
         which may still serve weaker levels."""
@@ -1730,15 +1738,18 @@ class Quorate:
     def _settle_lines(self, lines: List[_Line], open_lines: List[_Line], call: _Call) -> None:
         """Sends lines until each has its final answer, or the time is over."""
         pause = PAUSE_MIN
+        route: List[int] = []
         while open_lines := _in_order(lines, [line for some in _portions(open_lines)
-                                              for line in self._send_lines(some, call)]):
+                                              for line in self._send_lines(some, route, call)]):
+            if any(line.answer["status"] >= 500 for line in open_lines):
+                route = self._cluster.detour(route)
             delay = pause + min(float(line.answer.get("retry-after", 0)) for line in open_lines)
             if not call.has_time_after(delay):
                 break
             call.sleep(delay)
             pause = min(2 * pause, PAUSE_MAX)
 
-    def _send_lines(self, lines: List[_Line], call: _Call) -> List[_Line]:
+    def _send_lines(self, lines: List[_Line], route: List[int], call: _Call) -> List[_Line]:
         """Sends the lines as one batch, and returns those that should be sent again."""
         call.is_once, call.doubt = any(line.is_once for line in lines), None
         has_keys = all(not line.is_write or "idempotency-key" in line.members for line in lines)
@@ -1749,6 +1760,7 @@ class Quorate:
             session = {"session-token": tokens[0]} if tokens else {}
             if self._is_passive and any(line.is_write for line in lines):
                 session["prefer"] = PASSIVE
+            call.route = route or call.route
             answers = _lines_of(self._run(_Request(
                 "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
                 b"".join(_json({**session, **line.members}) + b"\n" for line in lines),
