@@ -224,6 +224,17 @@ static void note_map(struct quo_service *service, const struct quo_op *op,
                           memory_order_relaxed);
 }
 
+/* A skipped write never starts, and fails with a later one of its sequence (bundles/blind.h). */
+static void note_missing_nodes(const struct quo_service *service, struct quo_op *op,
+                               struct quo_receipt *receipt)
+{
+    while (op != NULL && !op->is_started)
+        op = op->sequence.later;
+    if (op != NULL)
+        quo_liveness_note_missing(&service->liveness, quo_coordinator_plan(&op->coordinator),
+                                  receipt);
+}
+
 void quo_deliver(struct quo_service *service, struct quo_op *op, const struct quo_outcome *outcome,
                  struct quo_slice record)
 {
@@ -244,9 +255,8 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
         if (op->want.session.r == 0)
             response.receipt.need = op->want.r;
     }
-    if (is_failure(outcome->verdict) && op->is_started)
-        quo_liveness_note_missing(&service->liveness, quo_coordinator_plan(&op->coordinator),
-                                  &response.receipt);
+    if (is_failure(outcome->verdict))
+        note_missing_nodes(service, op, &response.receipt);
     if (op->is_consensus && service->liveness.placement != 0 &&
         response.receipt.n == quo_map_namespace_by_id(service->map, op->ns)->n)
         quo_liveness_note_home(&service->liveness, op->partition,

@@ -121,6 +121,7 @@ class Stall(BatchTest):
         self.assertEqual([one["outcome"] for one in answers[:6]],
                          ["unknown", *3 * ["not-applied"], "unknown", "unknown"])
         self.assertNotIn("version=", answers[1]["consistency-receipt"])
+        self.assertIn("node-3", answers[1]["problem"]["detail"])
 
     def test_a_fan_out_fills_the_window(self):
         """All that runs at once shares a commit, so this count decides what a fan-out costs."""

@@ -53,6 +53,16 @@ void quo_blind_tag_skipped(struct quo_service *service, struct quo_op *op, struc
         skipped->version = quo_tick(service, above);
 }
 
+/* The rest of the receipt stays, because it tells the client which nodes did not answer. */
+static void clear_claims_of_copies(struct quo_receipt *receipt)
+{
+    receipt->version = QUO_VERSION_NONE;
+    receipt->acks = receipt->disk = receipt->hints = 0;
+    receipt->stable = receipt->superseded = receipt->sloppy = false;
+    receipt->placement = 0;
+    receipt->holders = (struct quo_holders){0};
+}
+
 static void answer_skipped(struct quo_service *service, struct quo_op *skipped,
                            const struct quo_outcome *of_last)
 {
@@ -63,8 +73,7 @@ static void answer_skipped(struct quo_service *service, struct quo_op *skipped,
     /* No replica has ever seen this write, so its outcome is never unknown. */
     if (outcome.verdict != QUO_VERDICT_WRITTEN) {
         outcome.effect = QUO_NOT_APPLIED;
-        outcome.receipt = (struct quo_receipt){
-            .level = skipped->want.level, .n = skipped->want.n, .need = skipped->want.w};
+        clear_claims_of_copies(&outcome.receipt);
     }
     quo_deliver(service, skipped, &outcome, quo_slice(NULL, 0));
     quo_drive_end(service, skipped);
