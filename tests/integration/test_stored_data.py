@@ -7,7 +7,8 @@ upgrades a cluster that is too old for a live upgrade.
 To make such a file, with the programs of that release (releases.py has the commits), whose
 clocks begin in 2024 so that no clock of today is behind them:
 
-    QUORATE_BIN=BUILD tests/integration/test_stored_data.py --make data 0.5.0
+    QUORATE_BIN=BUILD tests/integration/test_stored_data.py --make data 0.6.0
+    QUORATE_BIN=BUILD tests/integration/test_stored_data.py --make state 0.6.0
 
 Backups in it are written by deploy/quorate of this checkout, which must then be that release's too.
 """
@@ -38,6 +39,7 @@ NODES = 3
 BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
 JSON = {"Content-Type": "application/json"}
 KEYED = {"Idempotency-Key": '"once"'}
+AS_ADMIN = "-H", f"Authorization: Bearer {ADMIN}"
 
 
 def values():
@@ -329,7 +331,7 @@ def access_control(cluster):
 
 
 class State(Basics):
-    """Release 0.5.0 also stores the cluster's tokens and displaced writes. These have their own
+    """From 0.5.0 on, nodes store the cluster's tokens and displaced writes. These have their own
     archive, because a running proxy would adopt the write."""
 
     name = "state"
@@ -341,22 +343,37 @@ class State(Basics):
                 for name in ("watcher", "gone"):
                     text = f"identities = ({identity(name, 'watch = true;')});"
                     succeeds(client.request("POST", "/v1/cluster/tokens", text, bearer(ADMIN)))
-                run_command(cluster, "-H", f"Authorization: Bearer {ADMIN}", "token", "revoke",
-                            "gone")
+                run_command(cluster, *AS_ADMIN, "token", "revoke", "gone")
+                run_command(cluster, *AS_ADMIN, "backup", cluster.folder / "backup")
             newest_map = cluster.proxies[0].get("/v1/cluster/map")[2]
             hide_a_write(cluster)
             (cluster.folder / "map.json").write_bytes(newest_map)
-            pack(path, cluster, {})
+            pack(path, cluster, {}, ["backup"])
 
     def test_everything_is_there(self):
         with self.cluster as cluster:
             self.assertEqual(cluster.client().get(KEY, "level=all").body, VALUE)
             with access_control(cluster) as client:
-                def status_for(name):
-                    return client.request("GET", "/metrics", headers=bearer(TOKENS[name])).status
+                assert_only_the_valid_token_works(client)
 
-                wait_until(lambda: status_for("watcher") == 200, 30, "the valid token works")
-                self.assertEqual(status_for("gone"), 401)
+
+def assert_only_the_valid_token_works(client):
+    def status_for(name):
+        return client.request("GET", "/metrics", headers=bearer(TOKENS[name])).status
+
+    wait_until(lambda: status_for("watcher") == 200, 30, "the valid token works")
+    assert status_for("gone") == 401
+
+
+class BackupOfTokens(unittest.TestCase):
+    version = LAST
+
+    def test_they_are_restored(self):
+        with Cluster(nodes=1) as cluster, access_control(cluster) as client:
+            with tarfile.open(find_archive(State.name, self.version)) as archive:
+                archive.extractall(cluster.folder / "old")
+            run_command(cluster, *AS_ADMIN, "restore", cluster.folder / "old/backup", "--tokens")
+            assert_only_the_valid_token_works(client)
 
 
 class Backup(unittest.TestCase):
@@ -489,7 +506,7 @@ def choose_recipe(version):
 
 
 def load_tests(loader, *_):
-    cases = {State: ["0.5.0"], Backup: since("0.2.0")}
+    cases = {State: since("0.5.0"), Backup: since("0.2.0"), BackupOfTokens: since("0.6.0")}
     for version in VERSIONS:
         cases.setdefault(choose_recipe(version), []).append(version)
     if IS_NIGHT:
