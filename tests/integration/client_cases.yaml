@@ -950,7 +950,8 @@ cases:
     - {put: [cache, $k, x]}
     - {relay: [answer-lost, ~]}
     - {append: [social, $k, one], level: *page, raises: OutcomeUnknown}
-    - {entries: [social, $k], gives: [one]}
+    # If the append has fallen back, only one disk may have it yet.
+    - {entries: [social, $k], level: all, gives: [one]}
 
   an addition that the browser sends again counts once:
     in: [Browser]
