@@ -3,6 +3,7 @@
 """Strong if that is soon enough, else what there is: with one node dead and one that is stopped."""
 import unittest
 
+import beat
 from client import target
 from cluster import ClusterTest, wait_until
 
@@ -30,7 +31,9 @@ class Fallback(ClusterTest):
     def test_what_there_is(self):
         for namespace in ("default", "cache", "bank", "calm"):
             self.assertEqual(self.ask("PUT", namespace, "level=all", b"old")[0].status, 204)
-        whole, receipt = self.ask("GET", "default", "level=strong&else=eventual&within=50ms")
+        # A busy machine can hold a node up for over 50 ms before the test's clock stops.
+        with beat.standing():
+            whole, receipt = self.ask("GET", "default", "level=strong&else=eventual&within=50ms")
         self.assertEqual((whole.status, whole.body), (200, b"old"))
         self.assertIn("level=strong, asked=strong", receipt)
         self.cluster.nodes[0].kill()
