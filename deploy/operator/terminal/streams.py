@@ -94,7 +94,7 @@ def install() -> None:
 
 
 def hang_up_with_reader() -> None:
-    """Has this process sent SIGHUP once nobody reads its output. Ctrl-C on ssh without a terminal
+    """Sends SIGHUP to this process once nobody reads its output. Ctrl-C on ssh without a terminal
     sends no signal, so a command that waits in silence would otherwise go on for good."""
     def watch() -> None:
         output = select.poll()
