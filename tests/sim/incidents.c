@@ -319,6 +319,12 @@ static void begin_any_plan(struct sim *sim)
 
 /* Incidents */
 
+static bool is_known_to_a_proxy(uint32_t partition, const struct quo_entry *entry)
+{
+    return map_of(&w.sites[0])->entries[partition].epoch >= entry->epoch ||
+           map_of(&w.sites[1])->entries[partition].epoch >= entry->epoch;
+}
+
 /* Returns a bit for each full replica of the partition that is not among `lost`. */
 static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uint32_t lost)
 {
@@ -326,8 +332,13 @@ static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uin
     uint32_t nodes = 0;
     for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
         const struct quo_server *server = sim_node(sim, n)->server;
-        if (server != NULL && server->partitions[partition].entry.epoch > newest->epoch)
-            newest = &server->partitions[partition].entry;
+        if (server == NULL)
+            continue;
+        const struct quo_entry *entry = &server->partitions[partition].entry;
+        const bool is_dying = (lost & ~w.lost) >> n & 1;
+        /* A move has not ended if the only process that knows of its end is lost. */
+        if (entry->epoch > newest->epoch && (!is_dying || is_known_to_a_proxy(partition, entry)))
+            newest = entry;
     }
     for (uint8_t i = 0; i < newest->n && i < sim->swarm.n; i++)
         nodes |= 1u << sim_node_of(sim, newest->replicas[i]);
