@@ -465,18 +465,19 @@ class World:
     async def supervise(self):
         """Restarts what ended by itself, and says so."""
         while True:
-            for machine in self.machines:
-                if machine.wanted and not machine.alive():
-                    status = machine.process.returncode
-                    if machine.is_full() and status > 0:
-                        self.notes.append(f"{machine.name} ended with {status}, its disk was full")
-                    else:
-                        self.problems.append(f"{machine.name} ended by itself with {status}\n"
-                                             f"{machine.log_tail()}")
-                    await asyncio.sleep(0.5)
-                    if machine.wanted:
-                        machine.start()
-            await asyncio.sleep(0.1)
+            # All are judged before the pause, during which their disks may be emptied.
+            ended = [(m, m.process) for m in self.machines if m.wanted and not m.alive()]
+            for machine, process in ended:
+                status = process.returncode
+                if machine.is_full() and status > 0:
+                    self.notes.append(f"{machine.name} ended with {status}, its disk was full")
+                else:
+                    self.problems.append(f"{machine.name} ended by itself with {status}\n"
+                                         f"{machine.log_tail()}")
+            await asyncio.sleep(0.5 if ended else 0.1)
+            for machine, process in ended:
+                if machine.wanted and machine.process is process:
+                    machine.start()
 
     def apply_cuts(self):
         """Gives every machine the packet filter that the faults under way ask for."""
