@@ -325,8 +325,10 @@ static bool is_known_to_a_proxy(uint32_t partition, const struct quo_entry *entr
            map_of(&w.sites[1])->entries[partition].epoch >= entry->epoch;
 }
 
-/* Returns a bit for each full replica of the partition that is not among `lost`. */
-static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uint32_t lost)
+/* Returns a bit for each full replica of the partition that is not among `lost`. A move has not
+ * ended if only the node `dying` knows of its end; -1 stands for no node. */
+static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uint32_t lost,
+                                        int dying)
 {
     const struct quo_entry *newest = &sim->all->entries[partition];
     uint32_t nodes = 0;
@@ -335,9 +337,8 @@ static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uin
         if (server == NULL)
             continue;
         const struct quo_entry *entry = &server->partitions[partition].entry;
-        const bool is_dying = (lost & ~w.lost) >> n & 1;
-        /* A move has not ended if the only process that knows of its end is lost. */
-        if (entry->epoch > newest->epoch && (!is_dying || is_known_to_a_proxy(partition, entry)))
+        if (entry->epoch > newest->epoch &&
+            ((int)n != dying || is_known_to_a_proxy(partition, entry)))
             newest = entry;
     }
     for (uint8_t i = 0; i < newest->n && i < sim->swarm.n; i++)
@@ -355,14 +356,14 @@ static void lose_some_node(struct sim *sim, bool spares_movers)
     if (spares_movers && (info->leaving || !sim_map_has_node(sim, 1, (uint32_t)node)))
         return;
     for (uint32_t i = 0; i < map->partition_count; i++)
-        if (find_surviving_replicas(sim, i, lost) == 0)
+        if (find_surviving_replicas(sim, i, lost, -1) == 0)
             return;
     if (SIM_NODES_MAX - (uint32_t)__builtin_popcount(lost) <= map->replicas)
         return;
     for (struct write *write = w.writes; write < w.writes + w.count; write++) {
         const struct quo_slice key = quo_slice_of(write->key);
         const uint32_t partition = quo_map_partition(map, 1, key);
-        const uint32_t nodes = find_surviving_replicas(sim, partition, lost);
+        const uint32_t nodes = find_surviving_replicas(sim, partition, lost, node);
         bool is_held = false;
         for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
             is_held |=
@@ -393,7 +394,7 @@ static void play_incident(struct sim *sim)
     for (uint64_t i = sim_below(&sim->rng, 300); i > 0 && w.accepted == accepted; i--)
         pass_moment(sim);
     /* This node is away for longer than a mover waits, or returns although it was lost. */
-    const uint32_t survivors = find_surviving_replicas(sim, 0, w.lost);
+    const uint32_t survivors = find_surviving_replicas(sim, 0, w.lost, -1);
     const uint32_t node = survivors != 0 && sim_chance(&sim->rng, 400)
                               ? (uint32_t)__builtin_ctz(survivors)
                               : (uint32_t)sim_below(&sim->rng, SIM_NODES_MAX - 2);
