@@ -65,6 +65,26 @@ TEST(nodes_that_cannot_take_part_are_told_apart)
     quo_inquiry_free(&inquiry);
 }
 
+TEST(only_a_given_up_node_without_the_plans_map_counts_as_silent)
+{
+    f.map.nodes[0].leaving = f.map.nodes[1].leaving = true;
+    fake_start(&f, 0, 0);
+    for (int accepts_loss = 0; accepts_loss <= 1; accepts_loss++) {
+        f.map.plan = (struct quo_map_plan){.id = 5, .accept_loss = accepts_loss};
+        quo_inquiry_ask_about_moves(&inquiry, f.service, &f.map, count_call, NULL);
+        for (uint64_t node = 0; node < 4; node++) {
+            expect_request(QUO_MESSAGE_MOVES, node);
+            REPLY(MOVING, moving, .epoch = node == 1 ? 5 : 4);
+        }
+        for (uint64_t node = 0; node < 4; node++) {
+            assert_int_equal(inquiry.nodes[node].answers, node > 0 || !accepts_loss);
+            if (f.map.nodes[node].leaving && inquiry.nodes[node].answers)
+                expect_request(QUO_MESSAGE_DEBT, node);
+        }
+        quo_inquiry_free(&inquiry);
+    }
+}
+
 TEST(a_leaving_node_owes_hints_unless_it_says_that_it_has_none)
 {
     f.map.nodes[1].leaving = f.map.nodes[2].leaving = f.map.nodes[3].leaving = true;
