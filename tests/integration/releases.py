@@ -19,7 +19,7 @@ COMMITS = {
     "0.4.0": "c35f6f0",
     "0.4.1": "d7d6891",
     "0.5.0": "02873f1",
-    "0.6.0": "2044c7f",
+    "0.6.0": "e485d09",
 }
 VERSIONS = list(COMMITS)
 LAST = VERSIONS[-1]
