@@ -42,7 +42,9 @@ const RETURN = 1000; // how often a client that uses a fallback checks on the ne
 const HEADER_TOKENS = 16; // session tokens in one request: 4 KB, half of what nginx accepts
 const COOKIE_TOKENS = 8; // tokens in Session.token: 2 KB, half of what a cookie holds
 const MERGE_TOKENS = 64; // tokens that one request can merge
-const TOKEN_KEYS = 7; // a token lists this many keys
+const PASSIVE_MAX = 4096; // passive writes that a client keeps track of one by one
+// To confirm an append or addition, a client repeats it, if it is this small and this recent.
+const REPEAT_BYTES = 2048, REPEAT_TIME = 300000;
 const AHEAD = 600000; // no genuine token is this far ahead of the clock
 const LOCK_TTL = 10000;
 const ANSWER_MAX = 256 * 1024 * 1024; // bytes
@@ -59,8 +61,12 @@ const READS = ['get', 'entries', 'entry', 'elements', 'counter']; // lines of a 
 // Lines with one of these operations and no condition may overtake others with the same operation.
 const COMMUTING = ['add', 'append', 'add-elements', 'remove-elements'];
 // A timeline, a set and a key of the same name are different things.
-const COLLECTIONS = [['append', 'entries', 'entry', 'delete-timeline'],
-    ['add-elements', 'remove-elements', 'elements', 'delete-set']];
+const COLLECTIONS = { timelines: ['append', 'entries', 'entry', 'delete-timeline'],
+    sets: ['add-elements', 'remove-elements', 'elements', 'delete-set'] };
+// The answer to one of these has the version of a key, unless it is about a counter of kind crdt.
+const ON_KEYS = ['get', 'counter', 'put', 'delete', 'patch', 'add'];
+// These members make two appends or additions the same write.
+const REPEATED = ['op', 'by', 'value', 'base64', 'content-type', 'ttl', 'expires', 'id'];
 const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // elements in one request, and bytes in one element
 
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
@@ -240,7 +246,9 @@ class Call {
     departures = 0; // how many silent proxies it has left
     route = null; // the proxies that it will try next, if its last attempt has failed
     tokens = []; // the session tokens that it sent last
+    isBound = false; // they cover the client's passive writes, too
     hasShrunk = false; // it has tried again with a shorter header
+    began = performance.now();
     turn = null; // the kind of calls among which it has a turn
 
     /* `names` lists the options that the method takes. A null option counts as not given. */
@@ -346,10 +354,15 @@ class SentLine {
 
     /* Returns what the line is about, however its key is spelled. */
     record() {
-        const key = this.members['key-base64'] ??
-            btoa(binaryOf(new TextEncoder().encode(this.members.key)));
-        return [this.namespace, key, COLLECTIONS.findIndex((ops) => ops.includes(this.members.op))]
-            .join();
+        const { op, key, 'key-base64': base64 } = this.members;
+        const kind = Object.keys(COLLECTIONS).find((one) => COLLECTIONS[one].includes(op));
+        let text = encode(key);
+        try {
+            text = base64 === undefined ? text : encode(bytesOfBase64(base64));
+        } catch {
+            // The proxy refuses this line.
+        }
+        return `${encode(this.namespace)}/${kind ?? 'kv'}/${text}`;
     }
 
     /* Returns whether this write may already have its final place among those of its key. One
@@ -504,6 +517,403 @@ class Cluster {
     }
 }
 
+/* Session tokens that together cover something. Parallel requests each add one. The array is
+ * replaced rather than changed, so a caller can keep it. */
+class Tokens {
+    texts = [];
+    #client;
+    #merging = null; // a promise that is fulfilled when the merge under way has ended
+
+    constructor(client) {
+        this.#client = client;
+    }
+
+    /* Replaces the tokens that were sent by those of the answer, which cover them. */
+    replace(sent, got) {
+        this.texts = [...new Set(this.texts.filter((one) => !sent.includes(one)).concat(got))];
+    }
+
+    /* Returns the token with the newest time, and a few more that its answer will replace. */
+    newest() {
+        const some = this.texts.slice(0, 3);
+        this.texts = [...this.texts.slice(3), ...some];
+        return [...some, ...newestOf(this.texts)];
+    }
+
+    /* Returns all tokens. If there are more than `count`, a proxy merges them first. */
+    async atMost(count, call) {
+        // Parallel calls share merges, but wait only briefly for one that may never end.
+        for (let waits = 0; waits < 3 && this.#merging && this.texts.length > count; waits++)
+            await Promise.race([this.#merging, call.sleep(Math.min(LOOK, call.left() / 10))]);
+        if (this.texts.length <= count)
+            return this.texts;
+        const merged = this.#merge(count, call);
+        this.#merging = merged.catch(() => {}).then(() => { this.#merging = null; });
+        return merged;
+    }
+
+    async #merge(count, call) {
+        let { texts } = this;
+        while (texts.length > count) {
+            const some = texts.slice(0, MERGE_TOKENS);
+            const { token } = jsonOf(await this.#client.run({ method: 'POST',
+                path: '/v1/sessions:merge', headers: { 'Content-Type': 'application/json' },
+                body: JSON.stringify({ tokens: some }) }, call).finally(() => { call.tokens = some; }));
+            this.replace(some, [token]);
+            texts = [...texts.slice(MERGE_TOKENS), token];
+        }
+        return texts;
+    }
+}
+
+/* What a client or a user's session has seen.
+ *
+ * Until a client uses level session, its weak writes are passive: they wait for one disk. A token
+ * that knows of many such writes needs every node. So the `tokens` leave them out, and only the
+ * names that they wrote are bound to `#fullTokens`, which cover everything. Before a session call
+ * for a bound name, the name's proofs are sent. If they succeed, the `tokens` cover it again.
+ *
+ * A proof has a `line` of a batch. That either reads a key and has to find its `version`, or repeats
+ * a write that began at the time `began`. */
+class SessionState {
+    tokens;
+    isUsers = false;
+    isPassive = true;
+    wasReset = false;
+    #cluster;
+    #client; // the client's ways to send requests
+    #fullTokens;
+    #copied = []; // the `tokens` as they were last added to the full ones
+    // For each name, this files its proofs under their Idempotency-Key, or ''. Null stands for a
+    // write that has no proof.
+    #bound = new Map();
+    #proofCount = 0;
+    #loss = null;
+
+    constructor(cluster, client) {
+        this.#cluster = cluster;
+        this.#client = client;
+        this.tokens = new Tokens(client);
+        this.#fullTokens = new Tokens(client);
+    }
+
+    // Which tokens are sent
+
+    async tokensFor(request, call) {
+        if (!this.isJoinedBy(request))
+            return [];
+        const isBound = this.#bound.size > 0 && Boolean(request.namespace) &&
+            await this.#needsFullTokens([request], call);
+        const tokens = this.#choose(isBound), count = this.#cluster.headerTokens;
+        let { texts } = tokens;
+        if (texts.length > count) {
+            await this.#learnDefaults(request, call);
+            // Other levels need only the newest time, so they are spared the wait for a merge.
+            const needsAll = count === 1 ||
+                this.#levels(request).some((level) => level === 'session' || level === 'bounded');
+            texts = needsAll ? await tokens.atMost(count, call) : tokens.newest();
+        }
+        call.isBound = isBound;
+        return texts;
+    }
+
+    /* Returns the token, if there is one, and whether it covers the passive writes. */
+    async tokenForLines(lines, call) {
+        const isBound = this.#bound.size > 0 && await this.#needsFullTokens(lines, call);
+        const [token] = await this.#choose(isBound).atMost(1, call);
+        return { token, isBound };
+    }
+
+    /* Returns false for a weak read, since the token in its answer would be ignored. */
+    isJoinedBy(request) {
+        const [level, fallback] = this.#levels(request);
+        const isWeak = !request.isWrite && (level === 'eventual' || level === 'bounded');
+        return (request.joins || request.namespace) && (!isWeak || fallback === 'session');
+    }
+
+    isReliedOnBy(part) {
+        return this.#levels(part).includes('session');
+    }
+
+    /* Returns the level and its fallback, as far as they are known. */
+    #levels(part) {
+        const { namespace, ask = {}, isWrite } = part;
+        if ('level' in ask || 'r' in ask || 'w' in ask || 'dw' in ask)
+            return [ask.level, ask.else];
+        const known = this.#cluster.namespaces.get(namespace) ?? {}, way = isWrite ? 'write' : 'read';
+        return [known[way], ask.else ?? known[`${way}_else`]];
+    }
+
+    async #learnDefaults(part, call) {
+        if (part.namespace && !part.ask?.level)
+            await this.#client.namespace(part.namespace, call);
+    }
+
+    #choose(isBound) {
+        if (!isBound)
+            return this.tokens;
+        if (this.#copied !== this.tokens.texts) {
+            this.#fullTokens.replace(this.#copied, this.tokens.texts);
+            this.#copied = this.tokens.texts;
+        }
+        return this.#fullTokens;
+    }
+
+    /* A session call needs them for bound names that cannot be proved. A write needs their time to
+     * come after the passive writes, and a passive write goes on from the one before. */
+    async #needsFullTokens(parts, call) {
+        const isBound = (part) => this.#boundNames(part).length > 0, bound = parts.filter(isBound);
+        for (const part of bound)
+            await this.#learnDefaults(part, call);
+        const relying = bound.filter((part) => this.isReliedOnBy(part));
+        if (relying.length > 0)
+            await this.#prove(relying, call);
+        const isCrowded = this.#fullTokens.texts.length > HEADER_TOKENS;
+        const mayBePassive = (part) =>
+            this.isPassive && (isCrowded || (this.#levels(part)[0] ?? 'eventual') === 'eventual');
+        return relying.some(isBound) ||
+            parts.some((part) => part.isWrite && (mayBePassive(part) || isBound(part)));
+    }
+
+    #boundNames(part) {
+        const names = recordsOf(part);
+        if (names)
+            return names.filter((name) => this.#bound.has(name));
+        const prefix = `${encode(part.namespace)}/kv/${encode(part.query?.prefix ?? '')}`;
+        return [...this.#bound.keys()].filter((name) => name.startsWith(prefix));
+    }
+
+    /* Sends the proofs of the parts' names, and frees each name whose proofs all succeed. This gets
+     * only a little of the call's time, since the full tokens may do as well. */
+    async #prove(parts, call) {
+        const time = parts.reduce((least, { ask }) => Math.min(least, Number(ask?.within) || least),
+            Math.min(call.timeout / 10, PAUSE_MAX));
+        const due = [], namespaces = new Map(parts.flatMap((part) =>
+            this.#boundNames(part).map((name) => [name, part.namespace])));
+        for (const [name, ns] of namespaces) {
+            for (const [label, proof] of [...this.#bound.get(name) ?? []])
+                if (proof && (proof.version || await this.#isRemembered(ns, proof, call)))
+                    due.push({ name, label, proof, ns });
+        }
+        for (let start = 0; start < due.length; start += BATCH_LINES) {
+            const some = due.slice(start, start + BATCH_LINES);
+            const [token] = await this.tokens.atMost(1, call);
+            if (!token || call.left() < 4 * time)
+                return;
+            const body = some.map(({ name, proof, ns }) => `${JSON.stringify(packed({ ...proof.line,
+                ns, key: keyOf(name.split('/')[2]), level: 'session', timeout: milliseconds(time),
+                'session-token': token }))}\n`).join('');
+            const brief = Object.assign(call.aside(Math.min(4 * PAUSE_MAX, call.left() / 2)),
+                { route: call.route });
+            const answers = await this.#client.tryOnce({ method: 'POST', path: '/v1/batch', body,
+                headers: { 'Content-Type': 'application/x-ndjson' } }, brief)
+                .then((answer) => linesOf(answer, some.length), () => null);
+            if (!answers)
+                return;
+            some.forEach(({ name, label, proof }, place) => {
+                if (isProved(proof, answers[place])) {
+                    this.tokens.replace([token], [answers[place]['session-token']]);
+                    this.#free(name, label, proof);
+                }
+            });
+        }
+    }
+
+    /* Returns whether the write is sure to count only once if it is repeated now. Unlike the
+     * monotonic clock, the time of day goes on while a machine sleeps. */
+    async #isRemembered(namespace, proof, call) {
+        const seconds = (await this.#client.namespace(namespace, call)).idempotency_retention ?? 0;
+        const age = Date.now() - proof.began;
+        return age >= 0 && age < Math.min(1000 * seconds / 2, REPEAT_TIME);
+    }
+
+    #free(name, label, proof) {
+        const proofs = this.#bound.get(name);
+        if (proofs?.get(label) !== proof) // a newer write has replaced it meanwhile
+            return;
+        proofs.delete(label);
+        this.#proofCount--;
+        if (proofs.size === 0)
+            this.#bound.delete(name);
+    }
+
+    // What answers add
+
+    learnFromAnswer(request, answer, call) {
+        const token = answer.headers.get('Session-Token');
+        const told = answer.headers.get('Consistency-Receipt');
+        if (told?.includes('asked=session') && !request.isForToken)
+            this.isPassive = false;
+        if (!token || isWeakRead(request, told))
+            return;
+        const isBound = call.isBound && call.tokens.length > 0;
+        if (!isBound && !this.#isPassiveWrite(request, answer)) {
+            this.tokens.replace(call.tokens, [token]);
+            return;
+        }
+        this.#fullTokens.replace(isBound ? call.tokens : [], [token]);
+        const [name] = request.names ? [] : recordsOf(request) ?? [];
+        if (name && (request.isWrite || !request.path.startsWith('/v1/timelines/')))
+            this.#bind(name, lineOf(request), call.isKeyGiven ? undefined : call.key, answer, call);
+        // What it has seen concerns other names too, or the order of later appends.
+        else if (request.isWrite || answer.status < 400)
+            this.tokens.replace([], [token]);
+    }
+
+    /* Takes the tokens out of the answers. */
+    learnFromLines(lines, answers, sent, isBound, call) {
+        const found = answers.map((one, place) => ({ line: lines[place], status: one.status,
+            told: one['consistency-receipt'], token: one['session-token'],
+            get receipt() { return receiptOf(this.told); },
+        })).filter(({ line, told, token }) => token && !isWeakRead(line, told));
+        answers.forEach((one) => delete one['session-token']);
+        if (found.length === 0)
+            return;
+        const got = found.map(({ token }) => token);
+        const covered = lines.some((line) => 'session-token' in line.members) ? [] : sent;
+        if (!isBound && !found.some((one) => this.#isPassiveWrite(one.line, one))) {
+            this.tokens.replace(covered, got);
+            return;
+        }
+        this.#fullTokens.replace(isBound ? covered : [], got);
+        for (const one of found) {
+            const { members, isKeyGiven } = one.line;
+            const line = Object.fromEntries(REPEATED.filter((name) => name in members)
+                .map((name) => [name, members[name]]));
+            this.#bind(one.line.record(), line, isKeyGiven ? undefined : members['idempotency-key'],
+                one, call);
+        }
+    }
+
+    #isPassiveWrite(part, answer) {
+        const receipt = this.isPassive && part.isWrite && part.namespace && answer.receipt;
+        return Boolean(receipt?.level) && !receipt.stable;
+    }
+
+    /* Notes that only the full tokens cover this answer. `key` is an Idempotency-Key that the client
+     * has chosen itself. */
+    #bind(name, line, key, { status, receipt }, call) {
+        const proofs = this.#bound.get(name) ?? new Map();
+        let label = null, proof = null;
+        if ((line.op === 'append' && status === 201) || (line.op === 'add' && status === 204)) {
+            // An append with an id is not remembered, and would restore an entry that was deleted.
+            if (key && !line.id && JSON.stringify(line).length < REPEAT_BYTES) {
+                label = key;
+                proof = { line: { ...line, 'idempotency-key': key },
+                    began: Date.now() - (performance.now() - call.began) };
+            }
+        } else if (ON_KEYS.includes(line.op) && receipt?.version && status < 500) {
+            label = '';
+            proof = { line: { op: 'get', 'if-none-match': '*' },
+                version: [receipt.version, proofs.get('')?.version ?? ''].sort()[1] };
+        } else if (READS.includes(line.op) || (status >= 400 && status < 500)) {
+            return;
+        }
+        this.#proofCount += proofs.has(label) ? 0 : 1;
+        this.#bound.set(name, proofs.set(label, proof));
+        if (this.#proofCount > PASSIVE_MAX) {
+            this.tokens.replace(this.#copied, this.#fullTokens.texts);
+            this.#unbindAll();
+        }
+    }
+
+    #unbindAll() {
+        this.#bound = new Map();
+        this.#proofCount = 0;
+    }
+
+    // How it begins and ends
+
+    /* Begins the session if it has no token yet, since only requests with a token get the next. */
+    async join(namespace, key, parts, call) {
+        if (this.#loss)
+            await this.#client.namespace(namespace, call);
+        const loss = this.#loss;
+        if (loss && parts.some((part) => this.isReliedOnBy(part))) {
+            this.#loss = null;
+            throw loss;
+        }
+        this.activate(parts);
+        if (this.tokens.texts.length > 0)
+            return;
+        // To a browser, a proxy that lacks this route looks unreachable, so it tries only once.
+        const begin = { method: 'GET', path: '/v1/sessions:begin' };
+        const blank = this.#cluster.blankToken ??= await (!IS_BROWSER ?
+            this.#askForToken(begin, call) : this.#client.tryOnce(begin, call)
+                .then(({ headers }) => headers.get('Session-Token'), () => null));
+        if (blank)
+            this.tokens.replace([], [blank]);
+        else if (isKey(key)) // proxies of earlier releases begin a session only with a read
+            await this.#askForToken(sessionRead(namespace, key), call);
+    }
+
+    /* A refusal is left for the call's own request to report. */
+    #askForToken(request, call) {
+        return this.#client.run(request, call).then(({ headers }) => headers.get('Session-Token'),
+            (error) => {
+                if (!(error instanceof NotApplied) || PASSING.has(error.status))
+                    throw error;
+            });
+    }
+
+    /* Notices the first use of level session. */
+    activate(parts) {
+        this.isPassive &&= !parts.some((part) => {
+            const known = this.#cluster.namespaces.get(part.namespace);
+            return this.isReliedOnBy(part) || known?.read === 'session' ||
+                known?.read_else === 'session';
+        });
+    }
+
+    /* Handles a refusal of the tokens. Returns whether to send the request again at once. */
+    async mend(request, error, call) {
+        const refused = call.tokens;
+        if (request.isForToken || !call.hasTimeAfter(0))
+            return false;
+        if (error.slug === 'http-error' && [400, 431].includes(error.status) && refused.length > 1 &&
+            !call.hasShrunk) {
+            // A server in front of the proxies may have found the header too long.
+            this.#cluster.headerTokens = 1;
+            call.hasShrunk = true;
+            return true;
+        }
+        // Without a session_key, anybody can make a token that no clock will ever catch up with.
+        const isForged = ['clock-skew', 'session-unsatisfied'].includes(error.slug) && this.isUsers &&
+            refused.some((one) => timeOfToken(one) > Date.now() + AHEAD);
+        if (error.slug !== 'bad-session-token' && !isForged)
+            return false;
+        await this.#learnDefaults(request, call);
+        if (this.end(error, [request], refused))
+            return false;
+        const [namespace, key] = request.joins ?? [request.namespace, '-'];
+        await this.join(namespace, key, [], call);
+        return true;
+    }
+
+    /* Drops tokens that the proxies refuse, as they do when their session_key has changed. Returns
+     * whether the `parts` that rely on the session have to fail. If none of a client's own does, the
+     * next one that relies on it will fail, once. */
+    end(error, parts, refused) {
+        const isBlank = refused.join() === this.#cluster.blankToken && this.#bound.size === 0;
+        if ([...this.tokens.texts, ...this.#fullTokens.texts].some((one) => refused.includes(one))) {
+            this.tokens.replace([...refused, ...this.#copied], []);
+            this.#fullTokens.texts = this.#copied = [];
+            this.#unbindAll();
+        }
+        if (refused.includes(this.#cluster.blankToken))
+            this.#cluster.blankToken = null;
+        if (isBlank)
+            return false;
+        if (this.isUsers) {
+            this.wasReset = true;
+            return false;
+        }
+        const isReliedOn = parts.some((part) => this.isReliedOnBy(part));
+        this.#loss = isReliedOn ? null : error;
+        return isReliedOn;
+    }
+}
+
 /* A lock is two keys. KEY expires unless it is renewed. KEY.fence is written once by each holder,
  * so its ETag can guard the holder's transactions whatever the renewals are doing. */
 class Lease {
@@ -584,16 +994,15 @@ class Lease {
 
 export class Quorate {
     #cluster;
-    #tokens = []; // the session's tokens; parallel requests each add one
-    #lostSession = null;
-    #merging = null; // a promise that is fulfilled when the merge under way has ended
-    // Until the program uses level session, its writes are recorded but not delayed for it.
-    #isPassive = true;
-    #weakKeys = [];
-    #user = null; // for an object from session(): its calls under way, and whether it was reset
+    #session;
+    #calls = null; // for an object from session(): its calls under way
 
     constructor(urls, options) {
         this.#cluster = urls instanceof Cluster ? urls : new Cluster(urls, options);
+        this.#session = new SessionState(this.#cluster, {
+            run: (request, call) => this.#run(request, call),
+            tryOnce: (request, call) => this.#try(request, call),
+            namespace: (name, call) => this.#namespace(name, call) });
     }
 
     /** @returns {any} */
@@ -602,12 +1011,12 @@ export class Quorate {
         const tokens = typeof token === 'string' && token ? token.split('.', PAGE) : [];
         const wasReset = typeof (token ?? '') !== 'string' ||
             !tokens.every((one) => /^[\w-]{20,256}$/.test(one));
-        const session = new Quorate(this.#cluster);
-        session.#tokens = wasReset ? [] : tokens;
-        session.#isPassive = false;
-        session.#user = { calls: new Set(), wasReset };
-        return Object.defineProperties(session, { token: { get: () => session.#tokens.join('.') },
-            wasReset: { get: () => session.#user.wasReset } });
+        const user = new Quorate(this.#cluster), state = user.#session;
+        Object.assign(state, { isUsers: true, isPassive: false, wasReset });
+        state.tokens.texts = wasReset ? [] : tokens;
+        user.#calls = new Set();
+        return Object.defineProperties(user, { token: { get: () => state.tokens.texts.join('.') },
+            wasReset: { get: () => state.wasReset } });
     }
 
     // Keys
@@ -974,7 +1383,7 @@ export class Quorate {
         const call = this.#begin(options, READ_AS_OF);
         const request = { method: 'POST', path: `${pathOf(kind, namespace)}:get`, namespace, query,
             ask: call.ask, headers: { 'Content-Type': 'application/json' },
-            body: JSON.stringify({ names }) };
+            body: JSON.stringify({ names }), names };
         if (names.length === 0)
             return { items: [] };
         const answer = await this.#read(request, call, names[0]);
@@ -1008,7 +1417,7 @@ export class Quorate {
         const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit', 'cursor']);
         const texts = namesOf('names', names);
         const request = { method: 'POST', path: `${pathOf('timelines', namespace)}:merge`,
-            namespace, ask: call.ask, query: pageOfEntries(call.options),
+            namespace, ask: call.ask, query: pageOfEntries(call.options), names: texts,
             headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ names: texts }) };
         if ('cursor' in call.options)
             request.query['cursor'] = matching('cursor', call.options.cursor,
@@ -1214,11 +1623,12 @@ export class Quorate {
         call.isOnce = lines.some((line) => line.isOnce);
         call.doubt = null;
         const hasKeys = lines.every((line) => !line.isWrite || 'idempotency-key' in line.members);
-        let answers, token;
+        const session = this.#session;
+        let answers, token, isBound;
         try {
-            await this.#joinSession(lines[0].namespace, lines[0].key, lines, call);
-            [token] = await this.#session(call, 1);
-            const prefer = this.#isPassive && lines.some((line) => line.isWrite) ? PASSIVE : undefined;
+            await session.join(lines[0].namespace, lines[0].key, lines, call);
+            ({ token, isBound } = await session.tokenForLines(lines, call));
+            const prefer = session.isPassive && lines.some((line) => line.isWrite) ? PASSIVE : undefined;
             const body = lines.map((line) =>
                 `${JSON.stringify({ 'session-token': token, prefer, ...line.members })}\n`).join('');
             call.route = route ?? call.route;
@@ -1235,19 +1645,14 @@ export class Quorate {
             answers = lines.map(() => ({ status: error.status, outcome: error.outcome, problem,
                 ...(error.retryAfter && { 'retry-after': String(error.retryAfter / 1000) }) }));
         }
-        this.#learn(lines.some((line) => 'session-token' in line.members) ? [] : [token], answers
-            .filter((one, place) => !isWeakRead(lines[place], one['consistency-receipt']))
-            .map((one) => one['session-token']).filter(Boolean));
-        answers.forEach((one) => delete one['session-token']);
-        lines.forEach((line, place) => this.#noteWrite(line.members.op, line.namespace, line.key,
-            !answers[place]['consistency-receipt']?.includes('stable=?0')));
+        session.learnFromLines(lines, answers, [token], isBound, call);
         const again = lines.filter((line, place) => line.take(answers[place], call.doubt !== null));
         const lost = lines.filter((line) => !('session-token' in line.members) &&
             slugOf(line.answer.problem) === 'bad-session-token');
-        const mustFail = lost.length > 0 && this.#endSession(
+        const mustFail = lost.length > 0 && session.end(
             errorOf(lost[0].answer.problem, 400, 'not-applied'), lost, token ? [token] : call.tokens);
         return again.concat(lost.filter((line) =>
-            !(mustFail && this.#reliesOnSession(line)) && !(line.isOnce && line.doubt)));
+            !(mustFail && session.isReliedOnBy(line)) && !(line.isOnce && line.doubt)));
     }
 
     /** The name of `transaction` in earlier releases. */
@@ -1328,6 +1733,7 @@ export class Quorate {
      *   isTimed    it takes a timeout, although it has no namespace
      *   joins      it takes session tokens too, and begins the session by reading [namespace, key]
      *   isForToken any answer that carries a session token counts as success
+     *   names      are those in the body of a read of several
      *   wait       how many seconds it waits for a change */
 
     #begin(options, names) {
@@ -1337,10 +1743,10 @@ export class Quorate {
     /* Runs a read, and reports its receipt. A read of a `key` joins the session first. */
     async #read(request, call, key) {
         const answer = await this.#underWay(key && request, call, async () => {
-            if (key && this.#sendsTokens(request))
-                await this.#joinSession(request.namespace, key, [request], call);
+            if (key && this.#session.isJoinedBy(request))
+                await this.#session.join(request.namespace, key, [request], call);
             else
-                await this.#activateSession([request], call);
+                this.#session.activate([request]);
             return this.#run(request, call);
         }).catch((error) => {
             call.tell(error instanceof QuorateError && error.receipt);
@@ -1360,7 +1766,7 @@ export class Quorate {
             call.key = hasKey ? call.key ?? newKey() : undefined;
             call.isOnce = !hasKey && (operation === 'add' || operation === 'append');
             if (key)
-                await this.#joinSession(request.namespace, key, [request], call);
+                await this.#session.join(request.namespace, key, [request], call);
             return this.#run(request, call);
         };
         const answer = await this.#underWay(key && request, call, async () => {
@@ -1380,7 +1786,6 @@ export class Quorate {
             call.tell(error instanceof QuorateError && error.receipt);
             throw error;
         });
-        this.#noteWrite(operation, request.namespace, key, answer.receipt?.stable);
         call.tell(answer.receipt);
         return answer;
     }
@@ -1388,7 +1793,8 @@ export class Quorate {
     /* Surrounds each read, write and batch. A `request` for a single key waits for its turn. In a
      * user's session, the last of several parallel calls merges their tokens. */
     async #underWay(request, call, work) {
-        const { turns } = this.#cluster, calls = call.isPatient ? null : this.#user?.calls;
+        const { turns } = this.#cluster, calls = call.isPatient ? null : this.#calls;
+        const { tokens } = this.#session;
         calls?.add(call);
         try {
             if (request && !await turns.take(kindOf(request), call))
@@ -1401,8 +1807,8 @@ export class Quorate {
         } finally {
             turns.end(call);
             // If the merge fails, the tokens stay valid, only longer.
-            if (calls?.delete(call) && calls.size === 0 && this.#tokens.length > COOKIE_TOKENS)
-                await this.#session(call.aside(PROBE_TIMEOUT), COOKIE_TOKENS).catch(() => {});
+            if (calls?.delete(call) && calls.size === 0 && tokens.texts.length > COOKIE_TOKENS)
+                await tokens.atMost(COOKIE_TOKENS, call.aside(PROBE_TIMEOUT)).catch(() => {});
         }
     }
 
@@ -1440,7 +1846,7 @@ export class Quorate {
      * last attempt. */
     async #run(request, call) {
         if (request.joins)
-            await this.#joinSession(request.joins[0], request.joins[1], [], call);
+            await this.#session.join(request.joins[0], request.joins[1], [], call);
         for (let failures = 1, pause = PAUSE_MIN; ; failures++) {
             if (call.isPatient)
                 call.restart(1000 * (request.wait ?? 0));
@@ -1490,7 +1896,7 @@ export class Quorate {
             request.joins = null;
             return true;
         }
-        if ((request.joins || request.namespace) && await this.#mendSession(request, error, call))
+        if ((request.joins || request.namespace) && await this.#session.mend(request, error, call))
             return true;
         if (!request.namespace || !request.isWrite || !call.key || call.isKeyGiven || call.doubt)
             return false;
@@ -1531,12 +1937,12 @@ export class Quorate {
 
     /* Makes one attempt at the current proxy, and moves on to the next if it is in trouble. */
     async #try(request, call) {
-        const tokens = call.tokens = await this.#tokensFor(request, call);
+        const tokens = call.tokens = await this.#session.tokensFor(request, call);
         const id = REQUEST_ID + newKey().slice(16);
         const headers = { ...this.#cluster.headers, ...request.headers, 'Request-Id': id };
         if (tokens.length > 0)
             headers['Session-Token'] = tokens.join(', ');
-        if (this.#isPassive && request.isWrite && request.namespace)
+        if (this.#session.isPassive && request.isWrite && request.namespace)
             headers.Prefer = PASSIVE;
         if (call.key && request.isWrite)
             headers['Idempotency-Key'] = JSON.stringify(call.key);
@@ -1566,10 +1972,7 @@ export class Quorate {
                 throw new Error('the answer belongs to another request');
             if (request.line && isDone(answer))
                 answer = answerOfLine(linesOf(answer, 1)[0]);
-            if (!isWeakRead(request, answer.headers.get('Consistency-Receipt')))
-                this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
-            if (answer.receipt?.asked === 'session' && !request.isForToken)
-                this.#isPassive = false;
+            this.#session.learnFromAnswer(request, answer, call);
             if (call.route && !PASSING.has(answer.status)) {
                 this.#cluster.noteAnswer(place);
                 call.route = null;
@@ -1660,174 +2063,6 @@ export class Quorate {
             clearTimeout(nextLook);
             forget();
         }
-    }
-
-    // The session
-
-    async #tokensFor(request, call) {
-        const { headerTokens } = this.#cluster;
-        if (!this.#sendsTokens(request))
-            return [];
-        if (this.#tokens.length > headerTokens && headerTokens > 1) {
-            if (request.namespace && !request.ask?.level)
-                await this.#namespace(request.namespace, call);
-            if (!this.#levels(request).some((level) => level === 'session' || level === 'bounded')) {
-                // Other levels need only the newest time, so they are spared the wait for a merge.
-                // Each takes a few more tokens along, which its answer replaces by one.
-                const some = this.#tokens.slice(0, 3);
-                this.#tokens = [...this.#tokens.slice(3), ...some];
-                return [...some, ...newestOf(this.#tokens)];
-            }
-        }
-        return this.#session(call, headerTokens);
-    }
-
-    /* Returns the tokens to send, which together cover all that the session has seen. If there are
-     * more than `countMax`, a proxy merges them first. */
-    async #session(call, countMax) {
-        // Parallel calls share merges, but wait only briefly for one that may never end.
-        for (let waits = 0; waits < 3 && this.#merging && this.#tokens.length > countMax; waits++)
-            await Promise.race([this.#merging, call.sleep(Math.min(LOOK, call.left() / 10))]);
-        if (this.#tokens.length <= countMax)
-            return this.#tokens;
-        const merged = this.#merge(call, countMax);
-        this.#merging = merged.catch(() => {}).then(() => { this.#merging = null; });
-        return merged;
-    }
-
-    async #merge(call, countMax) {
-        let tokens = this.#tokens;
-        while (tokens.length > countMax) {
-            const some = tokens.slice(0, MERGE_TOKENS);
-            const { token } = jsonOf(await this.#run({ method: 'POST', path: '/v1/sessions:merge',
-                headers: { 'Content-Type': 'application/json' },
-                body: JSON.stringify({ tokens: some }) }, call).finally(() => { call.tokens = some; }));
-            this.#learn(some, [token]);
-            tokens = [...tokens.slice(MERGE_TOKENS), token];
-        }
-        return tokens;
-    }
-
-    /* Replaces the tokens that were sent by those of the answer, which cover them. */
-    #learn(sent, got) {
-        if (got.length > 0)
-            this.#tokens = [...new Set(this.#tokens.filter((one) => !sent.includes(one))
-                .concat(got))];
-    }
-
-    /* Begins the session if it has no token yet, since only requests with a token get the next. */
-    async #joinSession(namespace, key, parts, call) {
-        if (this.#lostSession)
-            await this.#namespace(namespace, call);
-        const lost = this.#lostSession;
-        if (lost && parts.some((part) => this.#reliesOnSession(part))) {
-            this.#lostSession = null;
-            throw lost;
-        }
-        await this.#activateSession(parts, call);
-        if (this.#tokens.length > 0)
-            return;
-        // To a browser, a proxy that lacks this route looks unreachable, so it tries only once.
-        const begin = { method: 'GET', path: '/v1/sessions:begin' };
-        const blank = this.#cluster.blankToken ??= await (IS_BROWSER ?
-            this.#try(begin, call).then(({ headers }) => headers.get('Session-Token'), () => null) :
-            this.#askForToken(begin, call));
-        if (blank)
-            this.#learn([], [blank]);
-        else if (isKey(key)) // proxies of earlier releases begin a session only with a read
-            await this.#askForToken(sessionRead(namespace, key), call);
-    }
-
-    /* A refusal is left for the call's own request to report. */
-    #askForToken(request, call) {
-        return this.#run(request, call).then(({ headers }) => headers.get('Session-Token'), (error) => {
-            if (!(error instanceof NotApplied) || PASSING.has(error.status))
-                throw error;
-        });
-    }
-
-    #noteWrite(operation, namespace, key, isStable) {
-        if (this.#isPassive && !isStable && ['put', 'delete'].includes(operation) && isKey(key))
-            this.#weakKeys = [...this.#weakKeys, [namespace, key]].slice(-TOKEN_KEYS);
-    }
-
-    /* Notices the first use of level session. The latest writes are then read once, which shows the
-     * token that a quorum has them. Otherwise the session would need every node. */
-    async #activateSession(parts, call) {
-        const usesSession = (part) => {
-            const known = this.#cluster.namespaces.get(part.namespace);
-            return [...this.#levels(part), known?.read, known?.read_else].includes('session');
-        };
-        if (!this.#isPassive || !parts.some(usesSession))
-            return;
-        this.#isPassive = false;
-        const brief = call.aside(Math.min(call.timeout / 10, PAUSE_MAX));
-        for (const [namespace, key] of this.#weakKeys)
-            await this.#run(sessionRead(namespace, key), brief).catch(() => {});
-    }
-
-    /* Handles a refusal of the tokens. Returns whether to send the request again at once. */
-    async #mendSession(request, error, call) {
-        const refused = call.tokens;
-        if (request.isForToken || !call.hasTimeAfter(0))
-            return false;
-        if (error.slug === 'http-error' && [400, 431].includes(error.status) && refused.length > 1 &&
-            !call.hasShrunk) {
-            // A server in front of the proxies may have found the header too long.
-            this.#cluster.headerTokens = 1;
-            call.hasShrunk = true;
-            return true;
-        }
-        // Without a session_key, anybody can make a token that no clock will ever catch up with.
-        const isForged = ['clock-skew', 'session-unsatisfied'].includes(error.slug) && this.#user &&
-            refused.some((one) => timeOfToken(one) > Date.now() + AHEAD);
-        if (error.slug !== 'bad-session-token' && !isForged)
-            return false;
-        if (request.namespace && !request.ask?.level)
-            await this.#namespace(request.namespace, call);
-        if (this.#endSession(error, [request], refused))
-            return false;
-        const [namespace, key] = request.joins ?? [request.namespace, '-'];
-        await this.#joinSession(namespace, key, [], call);
-        return true;
-    }
-
-    /* Returns false for a weak read, since the token in its answer would be ignored. */
-    #sendsTokens(request) {
-        const [level, fallback] = this.#levels(request);
-        const isWeak = !request.isWrite && ['eventual', 'bounded'].includes(level);
-        return (request.joins || request.namespace) && (!isWeak || fallback === 'session');
-    }
-
-    #reliesOnSession(part) {
-        return this.#levels(part).includes('session');
-    }
-
-    /* Returns the level and its fallback, as far as they are known. */
-    #levels(request) {
-        const { namespace, ask = {}, isWrite } = request;
-        const isAsked = ['level', 'r', 'w', 'dw'].some((name) => name in ask);
-        const known = isAsked ? {} : this.#cluster.namespaces.get(namespace) ?? {};
-        const way = isWrite ? 'write' : 'read';
-        return [ask.level ?? known[way], ask.else ?? known[`${way}_else`]];
-    }
-
-    /* Drops tokens that the proxies refuse, as they do when their session_key has changed. Returns
-     * whether the `parts` that rely on the session have to fail. If none of a client's own requests
-     * does, the next one that relies on it will fail, once. */
-    #endSession(error, parts, refused) {
-        this.#tokens = this.#tokens.filter((one) => !refused.includes(one));
-        if (refused.join() === this.#cluster.blankToken) {
-            this.#cluster.blankToken = null;
-            return false;
-        }
-        if (this.#user) {
-            this.#user.wasReset = true;
-            return false;
-        }
-        const relies = parts.some((part) => this.#reliesOnSession(part));
-        this.#lostSession = relies ? null : error;
-        return relies;
     }
 }
 
@@ -2035,6 +2270,10 @@ function binaryOf(bytes) {
     return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
 }
 
+function bytesOfBase64(text) {
+    return Uint8Array.from(atob(text), (sign) => sign.charCodeAt(0));
+}
+
 function pathOf(kind, namespace) {
     return `/v1/${kind}/${encode(matching('the namespace', namespace, /^(?!\.\.?$).+$/,
         'the name of one'))}`;
@@ -2063,6 +2302,36 @@ function aboutListed(kind, namespace, name, ask) {
 function sessionRead(namespace, key) {
     return { method: 'GET', path: `/v1/kv/${encode(namespace)}/${encode(key)}`, namespace,
         headers: { 'If-None-Match': '*' }, isForToken: true, ask: { level: 'session', timeout: 1000 } };
+}
+
+/* Returns what a request or a line is about, or null if that is all the keys with its prefix. */
+function recordsOf(part) {
+    if (part instanceof SentLine)
+        return [part.record()];
+    const [, , kind, , key] = part.path.split('/');
+    const keys = key === undefined ? part.names : [keyOf(key.split(':')[0])];
+    return keys?.map((one) =>
+        `${encode(part.namespace)}/${kind in COLLECTIONS ? kind : 'kv'}/${encode(one)}`) ?? null;
+}
+
+/* Returns the members that tell what a request does, as a line of a batch has them. */
+function lineOf({ method, path, query, headers, body, isWrite }) {
+    const kind = path.split('/')[2];
+    if (kind === 'counters' && path.endsWith(':add'))
+        return { op: 'add', by: JSON.parse(body).by };
+    if (kind === 'timelines' && method === 'POST')
+        return packed({ op: 'append', value: body.subarray(0, REPEAT_BYTES), ...query,
+            'content-type': headers['Content-Type'] });
+    return { op: kind === 'kv' || !isWrite ? method.toLowerCase() : 'other' };
+}
+
+function isProved(proof, answer) {
+    const receipt = receiptOf(answer['consistency-receipt']);
+    if (!receipt?.level || !receipt.version || !answer['session-token'])
+        return false;
+    // A newer version that no quorum has may still be undone.
+    return !proof.version ? answer.status < 300 :
+        receipt.version === proof.version || (receipt.version > proof.version && receipt.stable);
 }
 
 /* Requests of one kind need the same replies. */
@@ -2194,20 +2463,28 @@ function* portions(lines) {
 /* Returns the lines to send again: those that have `failed`, unless they would take effect after a
  * later write of their key, and the reads that should see them. */
 function inOrder(lines, failed) {
-    const wanted = new Set(failed), fixed = new Map(), rewritten = new Set();
-    const movable = (failed.length > 0 ? [...lines] : []).reverse().filter((line) => {
-        const kind = COMMUTING.includes(line.members.op) && !line.hasCondition ? line.members.op : line;
-        const later = fixed.get(line.record()) ?? new Set();
-        const isMovable = later.size === Number(later.has(kind));
-        if (line.isWrite && line.isFixed(isMovable && wanted.has(line)))
+    if (failed.length === 0)
+        return [];
+    const wanted = new Set(failed), movable = [];
+    const fixed = new Map(); // for each record, the kinds of later writes that have their place
+    for (const line of [...lines].reverse()) {
+        const { op } = line.members, later = fixed.get(line.record()) ?? new Set();
+        const kind = COMMUTING.includes(op) && !line.hasCondition ? op : line;
+        // A line may be sent again only if it commutes with every later write of its key.
+        const commutesWithLater = later.size === 0 || (later.size === 1 && later.has(kind));
+        if (commutesWithLater)
+            movable.push(line);
+        if (line.isWrite && line.isFixed(commutesWithLater && wanted.has(line)))
             fixed.set(line.record(), later.add(kind));
-        return isMovable;
-    });
-    return movable.reverse().filter((line) => {
+    }
+    const again = [], rewritten = new Set();
+    for (const line of movable.reverse()) {
         if (wanted.has(line) && line.isWrite)
             rewritten.add(line.record());
-        return wanted.has(line) || (!line.isWrite && rewritten.has(line.record()));
-    });
+        if (wanted.has(line) || (!line.isWrite && rewritten.has(line.record())))
+            again.push(line);
+    }
+    return again;
 }
 
 // Answers
@@ -2290,8 +2567,7 @@ function valueOf(answer, etag = etagOfRead(answer)) {
 function valueOfRow(row, etag, receipt) {
     if (!row.encoding)
         return null;
-    const bytes = row.encoding === 'base64' ?
-        Uint8Array.from(atob(row.value), (sign) => sign.charCodeAt(0)) :
+    const bytes = row.encoding === 'base64' ? bytesOfBase64(row.value) :
         new TextEncoder().encode(row.value);
     const ttl = row.expires ? Math.max(Date.parse(row.expires) - Date.now(), 1) : null;
     return new Value(bytes, etag, row['content-type'] ?? null, ttl, receipt);
@@ -2326,7 +2602,7 @@ function linesOf(answer, count) {
 
 /* Returns the answer that a line would have had as a request of its own. */
 function answerOfLine({ status, value, base64, document, problem, ...members }) {
-    const body = base64 ? Uint8Array.from(atob(base64), (one) => one.charCodeAt(0)) :
+    const body = base64 ? bytesOfBase64(base64) :
         new TextEncoder().encode(value ?? JSON.stringify(document ?? problem));
     const headers = new Map(Object.entries({ ...members, 'request-id': '' }));
     return { status, body, receipt: receiptOf(members['consistency-receipt']), headers: {

@@ -45,8 +45,8 @@ import uuid
 import weakref
 from email.message import Message
 from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Deque, Dict,
-                    Generator, Iterable, Iterator, List, Mapping, Optional, Set, Tuple, Type,
-                    TypeVar, Union)
+                    Generator, Iterable, Iterator, List, Mapping, Optional, Sequence, Set, Tuple,
+                    Type, TypeVar, Union)
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -79,7 +79,9 @@ RETURN_SECONDS = 1.0  # how often a client that uses a fallback checks on the ne
 HEADER_TOKENS = 16  # session tokens in one request: 4 KB, half of what nginx accepts
 COOKIE_TOKENS = 8  # tokens in Session.token: 2 KB, half of what a cookie holds
 MERGE_TOKENS = 64  # tokens that one request can merge
-TOKEN_KEYS = 7  # a token lists this many keys
+PASSIVE_MAX = 4096  # passive writes that a client keeps track of one by one
+# To confirm an append or addition, a client repeats it, if it is this small and this recent.
+REPEAT_BYTES, REPEAT_SECONDS = 2048, 300.0
 AHEAD_SECONDS = 600  # no genuine token is this far ahead of the clock
 LOCK_SECONDS = 10.0
 ANSWER_MAX = 256 * 1024 * 1024  # bytes
@@ -121,6 +123,10 @@ COMMUTING = {"add", "append", "add-elements", "remove-elements"}
 COLLECTIONS = {**dict.fromkeys(("append", "entries", "entry", "delete-timeline"), "timeline"),
                **dict.fromkeys(("add-elements", "remove-elements", "elements", "delete-set"),
                                "set")}
+# The answer to one of these has the version of a key, unless it is about a counter of kind crdt.
+ON_KEYS = {"get", "counter", "put", "delete", "patch", "add"}
+# These members make two appends or additions the same write.
+REPEATED = {"op", "by", "value", "base64", "content-type", "ttl", "expires", "id"}
 PASSIVE = "session=passive"  # with this preference, a token records a write without delaying it
 PATCH_TYPE = {"Content-Type": "application/merge-patch+json"}
 OWN_HEADERS = ("host|connection|content-.*|.*-encoding|if-.*|consistency|idempotency-key|prefer|"
@@ -130,6 +136,7 @@ REQUEST_ID = "quorate-"  # every Request-Id that this library sends begins with 
 Key = Union[str, bytes]
 OnReceipt = Optional[Callable[["Receipt"], object]]
 _Ask = Dict[str, str]  # a level and its parameters, as in a query; durations in milliseconds
+_Name = Tuple[str, Optional[str], bytes]  # a namespace, a value of COLLECTIONS or None, and a key
 _T = TypeVar("_T")
 
 
@@ -433,7 +440,8 @@ class _Request:
     it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. With
     `is_for_token`, any answer that carries a session token counts as success. An atomic batch
     has no namespace, but takes tokens: it `joins` the session by reading this namespace and key.
-    `has_keys` marks a batch in which every write has its own Idempotency-Key."""
+    `has_keys` marks a batch in which every write has its own Idempotency-Key. `names` are those in
+    the body of a read of several."""
 
     method: str
     path: str
@@ -448,6 +456,28 @@ class _Request:
     is_for_token: bool = False
     has_keys: bool = False
     joins: Optional[Tuple[str, object]] = None
+    names: Optional[List[str]] = None
+
+    def records(self) -> Optional[List[_Name]]:
+        """Returns what the request is about, or None if that is all the keys with its prefix."""
+        kind, _, *rest = self.path.split("/")[2:]
+        if not rest and self.names is None:
+            return None
+        keys = [urllib.parse.unquote_to_bytes(rest[0].partition(":")[0])] if rest else \
+            [_bytes("a name", name) for name in self.names or ()]
+        return [(self.namespace, {"timelines": "timeline", "sets": "set"}.get(kind), key)
+                for key in keys]
+
+    def as_line(self) -> Dict[str, Any]:
+        """Returns the members that tell what the request does, as a line of a batch has them."""
+        kind = self.path.split("/")[2]
+        if self.path.endswith(":add") and kind == "counters":
+            return {"op": "add", **json.loads(self.body or b""), **self.query}
+        if self.method == "POST" and kind == "timelines" and self.is_write:
+            return _packed({"op": "append", "value": (self.body or b"")[:REPEAT_BYTES],
+                            **self.query,
+                            **{name.lower(): value for name, value in self.headers.items()}})
+        return {"op": self.method.lower() if kind == "kv" or not self.is_write else "other"}
 
     def attempt(self, left: float) -> Tuple[str, float]:
         """Returns the path and query for one attempt, and how long to wait for the proxy. Half of
@@ -590,6 +620,7 @@ class _Call:
     departures  how many silent proxies the call has left
     route    the proxies that it will try next, if its last attempt has failed
     tokens   the session tokens that it sent last
+    is_bound  they cover the client's passive writes, too
     has_shrunk  it has tried again with a shorter header
     turns    with asyncio, the semaphore that it holds; may be None
     """
@@ -605,7 +636,7 @@ class _Call:
         self.is_silent: Optional[Callable[[float], bool]] = None
         self.route: List[int] = []
         self.tokens: List[str] = []
-        self.has_shrunk = False
+        self.is_bound = self.has_shrunk = False
         self.turns: Any = None
         self.restart()
 
@@ -892,7 +923,7 @@ class _Cluster:
             self.close()
             self.proxies = [_Proxy(url, self._context) for url in self._urls]
             self._current = random.randrange(self._near)  # this spreads clients over the proxies
-            self.lock = threading.Lock()
+            self.lock = threading.RLock()
             self._pid = os.getpid()
 
     def close(self) -> None:
@@ -992,10 +1023,15 @@ class _Line:
         self.operation = str(line.get("op"))
         self.has_condition = "if-match" in line or "if-none-match" in line
 
-    def record(self) -> Tuple[str, str, Optional[str]]:
+    def record(self) -> _Name:
         """Returns what the line is about, however its key is spelled."""
-        key = self.members.get("key-base64") or base64.b64encode(str(self.key).encode()).decode()
-        return self.namespace, str(key), COLLECTIONS.get(self.operation)
+        key = str(self.members.get("key")).encode()
+        with contextlib.suppress(KeyError, TypeError, ValueError):  # the proxy refuses bad base64
+            key = base64.b64decode(self.members["key-base64"])
+        return self.namespace, COLLECTIONS.get(self.operation), key
+
+    def records(self) -> List[_Name]:
+        return [self.record()]
 
     def is_fixed(self, is_resent: bool) -> bool:
         """Returns whether this write may already have its final place among those of its key. One
@@ -1031,6 +1067,9 @@ class _Line:
             if "idempotency-key" in self.members and answer["outcome"] != "not-applied":
                 answer["idempotency-key"] = self.members["idempotency-key"]
         return _is_passing(answer["status"], slug) and not (self.is_once and self.doubt)
+
+
+_Part = Union[_Request, _Line]
 
 
 class Quorate:
@@ -1073,12 +1112,7 @@ class Quorate:
         self._headers, self._more_headers = _authorization(token), headers
         self._timeout = TIMEOUT if timeout is None else _timeout(timeout)
         self._cluster = _Cluster(near + far, len(near), context)
-        self._tokens: List[str] = []  # the session's tokens; parallel requests each add one
-        self._lost_session: Optional[QuorateError] = None
-        self._merging: Optional[concurrent.futures.Future[None]] = None
-        # Until the program uses level session, its writes are recorded but not delayed for it.
-        self._is_passive = True
-        self._weak_keys: Deque[Tuple[str, Key]] = collections.deque(maxlen=TOKEN_KEYS)
+        self._session = _SessionState(self)
 
     def __enter__(self) -> "Quorate":
         return self
@@ -1534,7 +1568,7 @@ class Quorate:
                                         "the cursor of a merged entry")
         request = _as_of(snapshot, _Request(
             "POST", path + ":merge", query, {"Content-Type": "application/json"},
-            _json({"names": texts}), namespace, _ask(level)))
+            _json({"names": texts}), namespace, _ask(level), names=texts))
         call = self._begin(timeout, on_receipt)
 
         def found() -> Iterator[Tuple[str, Entry]]:
@@ -1753,38 +1787,32 @@ class Quorate:
         """Sends the lines as one batch, and returns those that should be sent again."""
         call.is_once, call.doubt = any(line.is_once for line in lines), None
         has_keys = all(not line.is_write or "idempotency-key" in line.members for line in lines)
+        session, is_bound = self._session, False
         tokens: List[str] = []
         try:
-            self._join_session(lines[0].namespace, lines[0].key, lines, call)
-            tokens = self._session(call, 1)
-            session = {"session-token": tokens[0]} if tokens else {}
-            if self._is_passive and any(line.is_write for line in lines):
-                session["prefer"] = PASSIVE
+            session.join(lines[0].namespace, lines[0].key, lines, call)
+            tokens, is_bound = session.token_for_lines(lines, call)
+            shared = {"session-token": tokens[0]} if tokens else {}
+            if session.is_passive and any(line.is_write for line in lines):
+                shared["prefer"] = PASSIVE
             call.route = route or call.route
             answers = _lines_of(self._run(_Request(
                 "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
-                b"".join(_json({**session, **line.members}) + b"\n" for line in lines),
+                b"".join(_json({**shared, **line.members}) + b"\n" for line in lines),
                 is_write=True, has_keys=has_keys), call), len(lines))
         except QuorateError as error:
             later = {"retry-after": f"{error._retry_after:g}"} if error._retry_after else {}
             answers = [{"status": error.status, "outcome": error.outcome, **later,
                         "problem": {"type": f"/problems/{error.slug}", "title": error.title,
                                     "detail": error.detail, "do": error.remedy}} for _ in lines]
-        got = [one.pop("session-token", "") for one in answers]
-        self._learn([] if any("session-token" in line.members for line in lines) else tokens,
-                    [token for token, line, one in zip(got, lines, answers)
-                     if token and not _is_weak_read(line, one.get("consistency-receipt", ""))])
-        for line, answer in zip(lines, answers):
-            if line.operation in ("put", "delete"):
-                self._note_write(line.namespace, line.key,
-                                 "stable=?0" not in answer.get("consistency-receipt", ""))
+        session.learn_from_lines(lines, answers, tokens, is_bound, call)
         again = [line for line, answer in zip(lines, answers)
                  if line.take(answer, call.doubt is not None)]
         lost = [line for line in lines if "session-token" not in line.members and
                 _slug(line.answer.get("problem", {})) == "bad-session-token"]
-        if lost and self._end_session(_error(lost[0].answer["problem"], 400, "not-applied"), lost,
-                                      tokens or call.tokens):
-            lost = [line for line in lost if not self._relies_on_session(line)]
+        if lost and session.end(_error(lost[0].answer["problem"], 400, "not-applied"), lost,
+                                tokens or call.tokens):
+            lost = [line for line in lost if not session.is_relied_on_by(line)]
         return again + [line for line in lost if not (line.is_once and line.doubt)]
 
     def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
@@ -1861,7 +1889,7 @@ class Quorate:
         if not names:
             return [], None
         request = dataclasses.replace(request, headers={"Content-Type": "application/json"},
-                                      body=_json({"names": names}))
+                                      body=_json({"names": names}), names=names)
         answer = self._read(request, call, names[0])
         return answer.json()["items"], answer.receipt
 
@@ -1870,10 +1898,10 @@ class Quorate:
         _check_within(request, call)
         try:
             with self._under_way(request, call):
-                if key and self._sends_tokens(request):
-                    self._join_session(request.namespace, key, [request], call)
+                if key and self._session.is_joined_by(request):
+                    self._session.join(request.namespace, key, [request], call)
                 else:
-                    self._activate_session([request], call)
+                    self._session.activate([request])
                 answer = self._run(request, call)
         except QuorateError as error:
             call.tell(error.receipt)
@@ -1895,7 +1923,7 @@ class Quorate:
             call.key = (call.key or _new_key()) if has_key else None
             call.is_once = not has_key and operation in ("add", "append")
             if key:
-                self._join_session(request.namespace, key, [request], call)
+                self._session.join(request.namespace, key, [request], call)
             return self._run(request, call)
 
         try:
@@ -1917,8 +1945,6 @@ class Quorate:
         except BaseException as other:
             _note_if_cancelled(other, idempotency_key=call.key)
             raise
-        if operation in ("put", "delete") and answer.receipt:
-            self._note_write(request.namespace, key, answer.receipt.stable)
         call.tell(answer.receipt)
         return answer
 
@@ -1953,7 +1979,7 @@ class Quorate:
         """Sends a request until it is answered for good, or the time is over. Raises the failure of
         the last attempt."""
         if request.joins:
-            self._join_session(*request.joins, [], call)
+            self._session.join(*request.joins, [], call)
         backoff = _Backoff(len(self._cluster.proxies))
         while True:
             if call.stop:
@@ -1966,7 +1992,7 @@ class Quorate:
                 # Earlier releases refuse the header, and a transaction does not depend on it.
                 request = dataclasses.replace(request, joins=None)
                 continue
-            if (request.joins or request.namespace) and self._mend_session(request, error, call):
+            if (request.joins or request.namespace) and self._session.mend(request, error, call):
                 continue
             if request.is_write and call.key and not call.is_key_given and not call.doubt:
                 if error.slug == "history-lost" and request.namespace:
@@ -2027,11 +2053,11 @@ class Quorate:
     def _try(self, request: _Request, call: _Call) -> _Answer:
         """Makes one attempt at the current proxy, and moves on to the next if it is in trouble."""
         self._cluster.enter_process()
-        tokens = call.tokens = self._tokens_for(request, call)
+        tokens = call.tokens = self._session.tokens_for(request, call)
         headers = {**_further_headers(self._more_headers), **self._headers, **request.headers}
         if tokens:
             headers["Session-Token"] = ", ".join(tokens)
-            if self._is_passive and request.is_write and request.namespace:
+            if self._session.is_passive and request.is_write and request.namespace:
                 headers["Prefer"] = PASSIVE
         if call.key and request.is_write:
             headers["Idempotency-Key"] = json.dumps(call.key)
@@ -2055,10 +2081,7 @@ class Quorate:
             failure = _unreachable(proxy.url, error,
                                    "unknown" if request.is_write else "not-applied")
         else:
-            if not _is_weak_read(request, answer.headers.get("Consistency-Receipt", "")):
-                self._learn(tokens, answer.headers.get_all("Session-Token") or [])
-            if answer.receipt and answer.receipt.asked == "session" and not request.is_for_token:
-                self._is_passive = False
+            self._session.learn_from_answer(request, answer, call)
             if call.route and answer.status not in PASSING:
                 self._cluster.note_answer(route[0])
                 call.route = []
@@ -2071,80 +2094,308 @@ class Quorate:
                 self._cluster.note_absence(route[0], call.route[0])
         raise failure
 
-    # The session
 
-    def _tokens_for(self, request: _Request, call: _Call) -> List[str]:
-        if not self._sends_tokens(request):
-            return []
-        if len(self._tokens) > self._cluster.header_tokens > 1:
-            if request.namespace and "level" not in request.ask:
-                self._namespace(request.namespace, call)
-            if not {"session", "bounded"} & set(self._levels(request)):
-                # Other levels need only the newest time, so they are spared the wait for a merge.
-                # Each takes a few more tokens along, which its answer replaces by one.
-                with self._cluster.lock:
-                    some = self._tokens[:3]
-                    self._tokens = self._tokens[3:] + some
-                    return some + sorted(self._tokens, key=_time_of_token)[-1:]
-        return self._session(call, self._cluster.header_tokens)
+class _Tokens:
+    """Session tokens that together cover something. Parallel requests each add one. The list is
+    replaced rather than changed, so a caller can keep it."""
 
-    def _session(self, call: _Call, count_max: int) -> List[str]:
-        """Returns the tokens to send, which together cover all that the session has seen. If there
-        are more than `count_max`, a proxy merges them first."""
+    def __init__(self, client: Quorate, texts: List[str]) -> None:
+        self._client, self.texts = client, texts
+        self._merging: Optional[concurrent.futures.Future[None]] = None
+
+    def replace(self, sent: List[str], got: List[str]) -> None:
+        """Replaces the tokens that were sent by those of the answer, which cover them."""
+        with self._client._cluster.lock:
+            self.texts = list(dict.fromkeys([one for one in self.texts if one not in sent] + got))
+
+    def newest(self) -> List[str]:
+        """Returns the token with the newest time, and a few more that its answer will replace."""
+        with self._client._cluster.lock:
+            some = self.texts[:3]
+            self.texts = self.texts[3:] + some
+            return some + sorted(self.texts, key=_time_of_token)[-1:]
+
+    def at_most(self, count: int, call: _Call) -> List[str]:
+        """Returns all tokens. If there are more than `count`, a proxy merges them first."""
         # Parallel calls share merges, but wait only briefly for one that may never end.
         for _ in range(3):
-            if (other := self._merging) and len(self._tokens) > count_max:
+            if (other := self._merging) and len(self.texts) > count:
                 _waits().for_future(other, min(LOOK_SECONDS, call.left() / 10))
-        if len(tokens := self._tokens) <= count_max:
-            return tokens
+        if len(texts := self.texts) <= count:
+            return texts
         own: concurrent.futures.Future[None] = concurrent.futures.Future()
         self._merging = own
         try:
-            return self._merge(call, count_max)
+            while len(texts) > count:
+                texts = texts[MERGE_TOKENS:] + [self._merge(texts[:MERGE_TOKENS], call)]
+            return texts
         finally:
             self._merging = None
             own.set_result(None)
 
-    def _merge(self, call: _Call, count_max: int) -> List[str]:
-        tokens = self._tokens
-        while len(tokens) > count_max:
-            some = tokens[:MERGE_TOKENS]
+    def _merge(self, some: List[str], call: _Call) -> str:
+        request = _Request("POST", "/v1/sessions:merge", {}, {"Content-Type": "application/json"},
+                           _json({"tokens": some}))
+        try:
+            merged = str(self._client._run(request, call).json()["token"])
+        finally:
+            call.tokens = some
+        self.replace(some, [merged])
+        return merged
+
+
+@dataclasses.dataclass(frozen=True)
+class _Proof:
+    """A line of a batch that makes a passive write known to the session. It either reads a key and
+    has to find this `version`, or repeats a write that began at the time `began`."""
+
+    line: Mapping[str, Any]
+    version: str = ""
+    began: float = 0
+
+    def is_given_by(self, answer: Dict[str, Any]) -> bool:
+        receipt = _receipt(answer.get("consistency-receipt"))
+        if not receipt or not receipt.level or not receipt.version or "session-token" not in answer:
+            return False
+        if not self.version:
+            return bool(answer["status"] < 300)
+        # A newer version that no quorum has may still be undone.
+        return receipt.version == self.version or receipt.version > self.version and receipt.stable
+
+
+class _SessionState:
+    """What a client or a user's session has seen.
+
+    Until a client uses level session, its weak writes are passive: they wait for one disk. A token
+    that knows of many such writes needs every node. So the `tokens` leave them out, and only the
+    names that they wrote are bound to `_full_tokens`, which cover everything. Before a session call
+    for a bound name, the name's proofs are sent. If they succeed, the `tokens` cover it again."""
+
+    def __init__(self, client: Quorate, tokens: Optional[List[str]] = None) -> None:
+        """Only a user's session is given `tokens`, and it is never passive."""
+        self._client: Quorate = weakref.proxy(client)  # a cycle would keep connections open
+        self.is_passive = tokens is None
+        self.tokens = _Tokens(self._client, tokens or [])
+        self._full_tokens = _Tokens(self._client, [])
+        self._copied: List[str] = []  # the `tokens` as they were last added to the full ones
+        # A proof is filed under its Idempotency-Key, or "". None stands for a write that has none.
+        self._bound: Dict[_Name, Dict[Optional[str], Optional[_Proof]]] = {}
+        self._proof_count = 0
+        self._loss: Optional[QuorateError] = None
+
+    # Which tokens are sent
+
+    def tokens_for(self, request: _Request, call: _Call) -> List[str]:
+        if not self.is_joined_by(request):
+            return []
+        is_bound = bool(request.namespace) and self._needs_full_tokens([request], call)
+        tokens, count = self._choose(is_bound), self._client._cluster.header_tokens
+        needs_all = not len(tokens.texts) > count > 1
+        if not needs_all:
+            self._learn_defaults(request, call)
+            # Other levels need only the newest time, so they are spared the wait for a merge.
+            needs_all = not {"session", "bounded"}.isdisjoint(self._levels(request))
+        texts = tokens.at_most(count, call) if needs_all else tokens.newest()
+        call.is_bound = is_bound
+        return texts
+
+    def token_for_lines(self, lines: List[_Line], call: _Call) -> Tuple[List[str], bool]:
+        """Returns at most one token, and whether it covers the passive writes."""
+        is_bound = self._needs_full_tokens(lines, call)
+        return self._choose(is_bound).at_most(1, call), is_bound
+
+    def is_joined_by(self, request: _Request) -> bool:
+        """Returns False for a weak read, since the token in its answer would be ignored."""
+        level, fallback = self._levels(request)
+        is_weak = not request.is_write and level in ("eventual", "bounded")
+        return bool(request.joins or request.namespace) and (not is_weak or fallback == "session")
+
+    def is_relied_on_by(self, part: _Part) -> bool:
+        return "session" in self._levels(part)
+
+    def _levels(self, part: _Part) -> Tuple[Optional[str], Optional[str]]:
+        """Returns the level and its fallback, as far as they are known."""
+        ask = part.ask
+        if "level" in ask or "r" in ask or "w" in ask or "dw" in ask:
+            return ask.get("level"), ask.get("else")
+        default = self._client._cluster.namespaces.get(part.namespace, {})
+        way = "write" if part.is_write else "read"
+        return default.get(way), ask.get("else", default.get(way + "_else"))
+
+    def _learn_defaults(self, part: _Part, call: _Call) -> None:
+        if part.namespace and "level" not in part.ask:
+            self._client._namespace(part.namespace, call)
+
+    def _choose(self, is_bound: bool) -> _Tokens:
+        if not is_bound:
+            return self.tokens
+        with self._client._cluster.lock:
+            if self._copied is not self.tokens.texts:
+                self._full_tokens.replace(self._copied, self.tokens.texts)
+                self._copied = self.tokens.texts
+        return self._full_tokens
+
+    def _needs_full_tokens(self, parts: Sequence[_Part], call: _Call) -> bool:
+        """A session call needs them for bound names that cannot be proved. A write needs their time
+        to come after the passive writes, and a passive write goes on from the one before."""
+        if not self._bound:
+            return False
+        bound = list(filter(self._bound_names, parts))
+        for part in bound:
+            self._learn_defaults(part, call)
+        if relying := list(filter(self.is_relied_on_by, bound)):
+            self._prove(relying, call)
+        is_crowded = len(self._full_tokens.texts) > HEADER_TOKENS
+        return any(map(self._bound_names, relying)) or any(
+            self.is_passive and (is_crowded or self._levels(part)[0] in ("eventual", None))
+            or self._bound_names(part) for part in parts if part.is_write)
+
+    def _bound_names(self, part: _Part) -> List[_Name]:
+        if (names := part.records()) is not None:
+            return [name for name in names if name in self._bound]
+        prefix = _bytes("the prefix", getattr(part, "query").get("prefix", b""))
+        return [name for name in self._bound.copy()
+                if name[:2] == (part.namespace, None) and name[2].startswith(prefix)]
+
+    def _prove(self, parts: Sequence[_Part], call: _Call) -> None:
+        """Sends the proofs of the parts' names, and frees each name whose proofs all succeed. This
+        gets only a little of the call's time, since the full tokens may do as well."""
+        withins = filter(str.isdigit, (part.ask.get("within", "") for part in parts))
+        seconds = min(call.timeout / 10, PAUSE_MAX, *(int(within) / 1000 for within in withins))
+        due = [(name, label, proof)
+               for name in {name for part in parts for name in self._bound_names(part)}
+               for label, proof in self._bound.get(name, {}).copy().items()
+               if proof and (proof.version or self._is_remembered(name, proof, call))]
+        for start in range(0, len(due), BATCH_LINES):
+            some, token = due[start:start + BATCH_LINES], self.tokens.at_most(1, call)
+            if not token or call.left() < 4 * seconds:
+                return
+            lines = [{**proof.line, "ns": name[0], "key": name[2], "level": "session",
+                      "timeout": _milliseconds(seconds), "session-token": token[0]}
+                     for name, _, proof in some]
+            brief = _Call(min(4 * PAUSE_MAX, call.left() / 2), None)
+            brief.route = call.route
             try:
-                merged = self._run(_Request("POST", "/v1/sessions:merge", {},
-                                            {"Content-Type": "application/json"},
-                                            _json({"tokens": some})), call).json()["token"]
-            finally:
-                call.tokens = some
-            self._learn(some, [merged])
-            tokens = tokens[MERGE_TOKENS:] + [merged]
-        return tokens
+                answers = _lines_of(self._client._try(_Request(
+                    "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
+                    b"".join(_json(_packed(line)) + b"\n" for line in lines)), brief), len(lines))
+            except QuorateError:
+                return
+            for (name, label, proof), answer in zip(some, answers):
+                if proof.is_given_by(answer):
+                    self.tokens.replace(token, [answer["session-token"]])
+                    self._free(name, label, proof)
 
-    def _learn(self, sent: List[str], got: List[str]) -> None:
-        """Replaces the tokens that were sent by those of the answer, which cover them."""
-        if got:
-            with self._cluster.lock:
-                kept = [one for one in self._tokens if one not in sent]
-                self._tokens = list(dict.fromkeys(kept + got))
+    def _is_remembered(self, name: _Name, proof: _Proof, call: _Call) -> bool:
+        """Returns whether the write is sure to count only once if it is repeated now. Unlike the
+        monotonic clock, the time of day goes on while a machine sleeps."""
+        retention = self._client._namespace(name[0], call).get("idempotency_retention", 0)
+        return bool(0 <= time.time() - proof.began < min(retention / 2, REPEAT_SECONDS))
 
-    def _join_session(self, namespace: str, key: object, parts: Iterable[Union[_Request, _Line]],
-                      call: _Call) -> None:
+    def _free(self, name: _Name, label: Optional[str], proof: _Proof) -> None:
+        with self._client._cluster.lock:
+            proofs = self._bound.get(name, {})
+            if proofs.get(label) is proof:  # a newer write may have replaced it meanwhile
+                del proofs[label]
+                self._proof_count -= 1
+                if not proofs:
+                    del self._bound[name]
+
+    # What answers add
+
+    def learn_from_answer(self, request: _Request, answer: _Answer, call: _Call) -> None:
+        receipt, token = answer.receipt, answer.headers.get("Session-Token")
+        if receipt and receipt.asked == "session" and not request.is_for_token:
+            self.is_passive = False
+        if not token or _is_weak_read(request, answer.headers.get("Consistency-Receipt", "")):
+            return
+        is_bound = call.is_bound and bool(call.tokens)
+        if not is_bound and not self._is_passive_write(request, receipt):
+            self.tokens.replace(call.tokens, [token])
+            return
+        names = request.records() or []
+        with self._client._cluster.lock:
+            self._full_tokens.replace(call.tokens if is_bound else [], [token])
+            if len(names) == 1 and request.names is None and \
+                    (request.is_write or names[0][1] != "timeline"):
+                self._bind(names[0], request.as_line(), None if call.is_key_given else call.key,
+                           answer.status, receipt, call)
+            elif request.is_write or answer.status < 400:
+                # What it has seen concerns other names too, or the order of later appends.
+                self.tokens.replace([], [token])
+
+    def learn_from_lines(self, lines: List[_Line], answers: List[Dict[str, Any]], sent: List[str],
+                         is_bound: bool, call: _Call) -> None:
+        """Takes the tokens out of the answers."""
+        got = [one.pop("session-token", "") for one in answers]
+        found = [(line, one["status"], _receipt(one.get("consistency-receipt")), token)
+                 for line, one, token in zip(lines, answers, got)
+                 if token and not _is_weak_read(line, one.get("consistency-receipt", ""))]
+        if not found:
+            return
+        got = [token for *_, token in found]
+        if any("session-token" in line.members for line in lines):
+            sent = []
+        if not is_bound and not any(self._is_passive_write(line, receipt)
+                                    for line, _, receipt, _ in found):
+            self.tokens.replace(sent, got)
+            return
+        with self._client._cluster.lock:
+            self._full_tokens.replace(sent if is_bound else [], got)
+            for line, status, receipt, _ in found:
+                members = {name: line.members[name] for name in REPEATED & line.members.keys()}
+                key = None if line.is_key_given else line.members.get("idempotency-key")
+                self._bind(line.record(), members, key, status, receipt, call)
+
+    def _is_passive_write(self, part: _Part, receipt: Optional[Receipt]) -> bool:
+        return self.is_passive and part.is_write and bool(part.namespace) and \
+            receipt is not None and receipt.level is not None and not receipt.stable
+
+    def _bind(self, name: _Name, line: Dict[str, Any], key: Optional[str], status: int,
+              receipt: Optional[Receipt], call: _Call) -> None:
+        """Notes that only the full tokens cover this answer. `key` is an Idempotency-Key that the
+        client has chosen itself. The caller holds the lock."""
+        operation, version = line.get("op"), receipt.version if receipt else None
+        label: Optional[str] = None
+        proof = None
+        if operation == "append" and status == 201 or operation == "add" and status == 204:
+            # An append with an id is not remembered, and would restore an entry that was deleted.
+            if key and "id" not in line and len(_json(line)) < REPEAT_BYTES:
+                spent = call.timeout - (call.end - time.monotonic())
+                label, proof = key, _Proof({**line, "idempotency-key": key}, "", time.time() - spent)
+        elif operation in ON_KEYS and name[1] is None and version and status < 500:
+            known = self._bound.get(name, {}).get("")
+            label, proof = "", _Proof({"op": "get", "if-none-match": "*"},
+                                      max(version, known.version if known else ""))
+        elif operation in READS or 400 <= status < 500:
+            return
+        proofs = self._bound.setdefault(name, {})
+        self._proof_count += label not in proofs
+        proofs[label] = proof
+        if self._proof_count > PASSIVE_MAX:
+            self.tokens.replace(self._copied, self._full_tokens.texts)
+            self._bound, self._proof_count = {}, 0
+
+    # How it begins and ends
+
+    def join(self, namespace: str, key: object, parts: Sequence[_Part], call: _Call) -> None:
         """Begins the session if it has no token yet, since only requests with a token get the next
         one."""
-        lost = self._lost_session
-        if lost:
-            self._namespace(namespace, call)
-            if any(map(self._relies_on_session, parts)):
-                self._lost_session = None
-                raise lost
-        self._activate_session(parts, call)
-        if self._tokens:
+        cluster, loss = self._client._cluster, self._loss
+        if loss:
+            self._client._namespace(namespace, call)
+            if any(map(self.is_relied_on_by, parts)):
+                self._loss = None
+                raise loss
+        self.activate(parts)
+        if self.tokens.texts:
             return
-        blank = self._cluster.blank_token
+        blank = cluster.blank_token
         if not blank:
             answer = self._ask_for_token(_Request("GET", "/v1/sessions:begin"), call)
-            blank = self._cluster.blank_token = answer.headers["Session-Token"] if answer else None
+            blank = cluster.blank_token = answer.headers["Session-Token"] if answer else None
         if blank:
-            self._learn([], [blank])
+            self.tokens.replace([], [blank])
         elif namespace and key and isinstance(key, (str, bytes)):
             # Proxies of earlier releases begin a session only with a read.
             self._ask_for_token(_session_read(namespace, key), call)
@@ -2152,31 +2403,20 @@ class Quorate:
     def _ask_for_token(self, request: _Request, call: _Call) -> Optional[_Answer]:
         """A refusal is left for the call's own request to report."""
         try:
-            return self._run(request, call)
+            return self._client._run(request, call)
         except NotApplied as error:
             if error.status in PASSING:
                 raise
             return None
 
-    def _note_write(self, namespace: str, key: object, is_stable: bool) -> None:
-        if self._is_passive and not is_stable and isinstance(key, (str, bytes)):
-            self._weak_keys.append((namespace, key))
+    def activate(self, parts: Sequence[_Part]) -> None:
+        """Notices the first use of level session."""
+        for part in parts if self.is_passive else ():
+            known = self._client._cluster.namespaces.get(part.namespace, {})
+            if "session" in (*self._levels(part), known.get("read"), known.get("read_else")):
+                self.is_passive = False
 
-    def _activate_session(self, parts: Iterable[Union[_Request, _Line]], call: _Call) -> None:
-        """Notices the first use of level session. The latest writes are then read once, which shows
-        the token that a quorum has them. Otherwise the session would need every node."""
-        def uses_session(part: Union[_Request, _Line]) -> bool:
-            known = self._cluster.namespaces.get(part.namespace, {})
-            return "session" in (*self._levels(part), known.get("read"), known.get("read_else"))
-
-        if self._is_passive and any(map(uses_session, parts)):
-            self._is_passive = False
-            brief = _Call(min(call.timeout / 10, PAUSE_MAX), None)
-            with contextlib.suppress(QuorateError):
-                for namespace, key in set(self._weak_keys.copy()):
-                    self._run(_session_read(namespace, key), brief)
-
-    def _mend_session(self, request: _Request, error: QuorateError, call: _Call) -> bool:
+    def mend(self, request: _Request, error: QuorateError, call: _Call) -> bool:
         """Handles a refusal of the tokens. Returns whether to send the request again at once."""
         refused = call.tokens
         if request.is_for_token or not call.has_time_after(0):
@@ -2184,53 +2424,40 @@ class Quorate:
         if error.slug == "http-error" and error.status in (400, 431) and len(refused) > 1 and \
                 not call.has_shrunk:
             # A server in front of the proxies may have found the header too long.
-            self._cluster.header_tokens, call.has_shrunk = 1, True
+            self._client._cluster.header_tokens, call.has_shrunk = 1, True
             return True
         # Without a session_key, anybody can make a token that no clock will ever catch up with.
         is_forged = error.slug in ("clock-skew", "session-unsatisfied") and \
-            isinstance(self, Session) and \
+            isinstance(self._client, Session) and \
             any(_time_of_token(one) >> 16 > 1000 * (time.time() + AHEAD_SECONDS) for one in refused)
         if error.slug != "bad-session-token" and not is_forged:
             return False
-        if request.namespace and "level" not in request.ask:
-            self._namespace(request.namespace, call)
-        if self._end_session(error, [request], refused):
+        self._learn_defaults(request, call)
+        if self.end(error, [request], refused):
             return False
-        self._join_session(*(request.joins or (request.namespace, "-")), [], call)
+        self.join(*(request.joins or (request.namespace, "-")), [], call)
         return True
 
-    def _sends_tokens(self, request: _Request) -> bool:
-        """Returns False for a weak read, since the token in its answer would be ignored."""
-        level, fallback = self._levels(request)
-        is_weak = not request.is_write and level in ("eventual", "bounded")
-        return bool(request.joins or request.namespace) and (not is_weak or fallback == "session")
-
-    def _relies_on_session(self, part: Union[_Request, _Line]) -> bool:
-        return "session" in self._levels(part)
-
-    def _levels(self, part: Union[_Request, _Line]) -> Tuple[Optional[str], Optional[str]]:
-        """Returns the level and its fallback, as far as they are known."""
-        default = self._cluster.namespaces.get(part.namespace, {})
-        way = "write" if part.is_write else "read"
-        if part.ask.keys() & {"level", "r", "w", "dw"}:
-            default = {}
-        return (part.ask.get("level", default.get(way)),
-                part.ask.get("else", default.get(way + "_else")))
-
-    def _end_session(self, error: QuorateError, parts: Iterable[Union[_Request, _Line]],
-                     refused: List[str]) -> bool:
+    def end(self, error: QuorateError, parts: Sequence[_Part], refused: List[str]) -> bool:
         """Drops tokens that the proxies refuse, as they do when their session_key has changed.
-        Returns whether the `parts` that rely on the session have to fail."""
-        with self._cluster.lock:
-            self._tokens = [one for one in self._tokens if one not in refused]
-        if refused == [self._cluster.blank_token]:
-            self._cluster.blank_token = None
+        Returns whether the `parts` that rely on the session have to fail. If none of a client's own
+        does, the next one that relies on it will fail, once."""
+        cluster = self._client._cluster
+        with cluster.lock:
+            is_blank = refused == [cluster.blank_token] and not self._bound
+            if not set(refused).isdisjoint(self.tokens.texts + self._full_tokens.texts):
+                self.tokens.replace(refused + self._copied, [])
+                self._full_tokens.texts, self._copied = [], []
+                self._bound, self._proof_count = {}, 0
+        if cluster.blank_token in refused:
+            cluster.blank_token = None
+        if is_blank:
             return False
-        return self._report_loss(error, any(map(self._relies_on_session, parts)))
-
-    def _report_loss(self, error: QuorateError, is_relied_on: bool) -> bool:
-        """If this request does not rely on the session, the next one that does will fail, once."""
-        self._lost_session = None if is_relied_on else error
+        if isinstance(self._client, Session):
+            self._client.was_reset = True
+            return False
+        is_relied_on = any(map(self.is_relied_on_by, parts))
+        self._loss = None if is_relied_on else error
         return is_relied_on
 
 
@@ -2243,23 +2470,19 @@ class Session(Quorate):
             raise TypeError(f"the token is {_shown(token)}, it should be a text or None")
         vars(self).update(vars(client))
         tokens = token.split(".", PAGE) if token else []
-        self.was_reset = not all(re.fullmatch("[A-Za-z0-9_-]{20,256}", one) for one in tokens)
-        self._tokens = [] if self.was_reset else tokens
-        self._lost_session, self._merging, self._is_passive = None, None, False
+        is_damaged = not all(re.fullmatch("[A-Za-z0-9_-]{20,256}", one) for one in tokens)
+        self._session = _SessionState(self, [] if is_damaged else tokens)
+        self.was_reset = is_damaged
         self._calls: Set[_Call] = set()
 
     @property
     def token(self) -> str:
         """The text from which Quorate.session() continues. Read it once the calls have returned:
         it then fits a cookie, without quoting."""
-        return ".".join(self._tokens)
+        return ".".join(self._session.tokens.texts)
 
     def close(self) -> None:
         """Does nothing, since the connections belong to the client."""
-
-    def _report_loss(self, error: QuorateError, is_relied_on: bool) -> bool:
-        self.was_reset = True
-        return False
 
     @contextlib.contextmanager
     def _under_way(self, request: Optional[_Request], call: _Call) -> Iterator[None]:
@@ -2273,7 +2496,8 @@ class Session(Quorate):
             self._calls.discard(call)
             if not self._calls:
                 with contextlib.suppress(QuorateError):  # the tokens stay valid, only longer
-                    self._session(_Call(min(call.left(), CONNECT_SECONDS), None), COOKIE_TOKENS)
+                    self._session.tokens.at_most(COOKIE_TOKENS,
+                                                 _Call(min(call.left(), CONNECT_SECONDS), None))
 
 
 class _Lease:
@@ -2978,7 +3202,7 @@ def _told(answers: List[Dict[str, Any]], call: _Call) -> List[Dict[str, Any]]:
     return answers
 
 
-def _is_weak_read(part: Union[_Request, _Line], receipt: str) -> bool:
+def _is_weak_read(part: _Part, receipt: str) -> bool:
     """Returns whether the session ignores this answer. It would otherwise depend on the one replica
     that gave it, and fail while that is down."""
     if receipt.startswith("level=bounded"):
