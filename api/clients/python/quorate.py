@@ -2361,8 +2361,8 @@ class _SessionState:
         if operation == "append" and status == 201 or operation == "add" and status == 204:
             # An append with an id is not remembered, and would restore an entry that was deleted.
             if key and "id" not in line and len(_json(line)) < REPEAT_BYTES:
-                spent = call.timeout - (call.end - time.monotonic())
-                label, proof = key, _Proof({**line, "idempotency-key": key}, "", time.time() - spent)
+                began = time.time() - call.timeout + (call.end - time.monotonic())
+                label, proof = key, _Proof({**line, "idempotency-key": key}, began=began)
         elif operation in ON_KEYS and name[1] is None and version and status < 500:
             known = self._bound.get(name, {}).get("")
             label, proof = "", _Proof({"op": "get", "if-none-match": "*"},
