@@ -112,6 +112,7 @@ struct quo_consistency quo_atomic_line_consistency(const struct quo_parsed *pars
     return ret;
 }
 
+/* A collision is as harmless as in quo_idempotency_digest. */
 uint64_t quo_atomic_hash_writes(const struct quo_parsed *const *requests, size_t count)
 {
     XXH3_state_t state;

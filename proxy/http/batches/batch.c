@@ -25,6 +25,7 @@ struct quo_batch_slot {
     struct quo_batch_sum sum;           /* That answer adds this to the summary. */
     bool is_parsed;                     /* `parsed` is valid. */
     struct quo_batch_line parsed;
+    char *order_text; /* `turn` borrows from this until the slot is given up. */
 };
 
 /* A batch lives as long as its request. Line i is in slot i % QUO_HTTP_BATCH_WINDOW until its
@@ -33,7 +34,7 @@ struct quo_http_batch {
     struct quo_http_exchange *exchange;
     struct quo_slice rest;    /* The lines of the body that have no slot yet. */
     struct quo_period period; /* It holds for every line that writes. */
-    uint32_t taken, told;     /* The lines that got a slot, and those whose answer went to `out`. */
+    uint32_t taken, answered; /* The lines that got a slot, and those whose answer went to `out`. */
     uint32_t running;
     bool writes_singly;      /* A sequence has met trouble, so this batch begins no more of them. */
     uint32_t sequence_depth; /* This many writes of one sequence may run at once. */
@@ -70,7 +71,7 @@ static void pass_on_line(struct quo_batch_slot *line, const struct quo_http_exch
             exchange_of(at)->earlier_line = ended->earlier_line;
     }
     if (ended->in_session && (line->turn.next != NULL || batch->rest.len > 0) &&
-        !quo_batch_sessions_add(&batch->sessions, line->turn.order.session_hash, &ended->token))
+        !quo_batch_sessions_add(&batch->sessions, &line->turn.order, &ended->token))
         batch->out.failed = true;
 }
 
@@ -160,10 +161,12 @@ static void take_line(struct quo_http_batch *batch, struct quo_slice text)
         return;
     }
     line->turn.order = quo_batch_line_order(&line->parsed, http->options.map);
-    for (uint32_t i = batch->taken - 1; i > batch->told && line->turn.previous == NULL; i--) {
+    line->order_text = line->parsed.text;
+    line->parsed.text = NULL;
+    for (uint32_t i = batch->taken - 1; i > batch->answered && line->turn.previous == NULL; i--) {
         struct quo_line_turn *earlier = &slot_at(batch, i - 1)->turn;
 
-        if (earlier->order.record_hash == line->turn.order.record_hash) {
+        if (quo_batch_order_is_same_record(&earlier->order, &line->turn.order)) {
             line->turn.previous = earlier;
             earlier->next = &line->turn;
         }
@@ -177,8 +180,7 @@ static void serve_line(struct quo_batch_slot *line, const struct quo_http_exchan
     struct quo_http_exchange *exchange = open_line(line);
 
     exchange->earlier_line = earlier;
-    exchange->earlier_token =
-        quo_batch_sessions_find(&batch->sessions, line->turn.order.session_hash);
+    exchange->earlier_token = quo_batch_sessions_find(&batch->sessions, &line->turn.order);
     exchange->wants_order = line->turn.order.needs_sequence && !batch->writes_singly &&
                             (earlier != NULL || quo_line_has_follower(&line->turn));
     line->parsed.request.period = batch->period;
@@ -220,8 +222,8 @@ static void judge_bounced_line(struct quo_batch_slot *line)
 /* Answers leave in the order of the lines. */
 static void collect_answers_in_order(struct quo_http_batch *batch)
 {
-    for (; batch->told < batch->taken; batch->told++) {
-        struct quo_batch_slot *line = slot_at(batch, batch->told);
+    for (; batch->answered < batch->taken; batch->answered++) {
+        struct quo_batch_slot *line = slot_at(batch, batch->answered);
 
         if (line->turn.state == QUO_LINE_BOUNCED)
             judge_bounced_line(line);
@@ -232,6 +234,8 @@ static void collect_answers_in_order(struct quo_http_batch *batch)
         else
             quo_text_append(&batch->out, line->text.data, line->text.size);
         quo_text_free(&line->text);
+        free(line->order_text);
+        line->order_text = NULL;
         quo_batch_sum_add(&batch->sum, &line->sum);
         if (line->turn.next != NULL)
             line->turn.next->previous = NULL;
@@ -245,12 +249,14 @@ static bool has_room_for_line(const struct quo_http_batch *batch, uint32_t index
     const bool is_full = quo_http_is_at_operation_limit(batch->exchange);
     const uint64_t coming = batch->running * batch->expected;
     /* The answers of later lines cannot leave before this one's, so it must not wait for that. */
-    const bool blocks_answers = index == batch->told && batch->out.size == 0 && !batch->is_sending;
+    const bool blocks_answers =
+        index == batch->answered && batch->out.size == 0 && !batch->is_sending;
 
     if (batch->exchange->admission.has_queued_line || batch->out.failed)
         return false;
-    return batch->running == 0 ? batch->held < HELD_HIGH || blocks_answers
-                               : !is_full && batch->held + coming < HELD_HIGH;
+    if (batch->running == 0)
+        return batch->held < HELD_HIGH || blocks_answers;
+    return !is_full && batch->held + coming < HELD_HIGH;
 }
 
 /* Goes through the lines that have a slot, and then through new ones while there are slots. */
@@ -258,8 +264,10 @@ static void begin_lines(struct quo_http_batch *batch)
 {
     struct quo_slice text;
 
-    for (uint32_t i = batch->told; has_room_for_line(batch, i); i = QUO_MAX(i + 1, batch->told)) {
-        if (i - batch->told == QUO_HTTP_BATCH_WINDOW || (i == batch->taken && batch->rest.len == 0))
+    for (uint32_t i = batch->answered; has_room_for_line(batch, i);
+         i = QUO_MAX(i + 1, batch->answered)) {
+        if (i - batch->answered == QUO_HTTP_BATCH_WINDOW ||
+            (i == batch->taken && batch->rest.len == 0))
             return;
         if (batch->was_refused && batch->exchange->http->lines_refused >= REFUSED_PER_TURN) {
             quo_pieces_yield_to_event_loop(batch->exchange);
@@ -298,7 +306,7 @@ static void run_lines_and_send_answers(struct quo_http_exchange *exchange, bool 
     }
     collect_answers_in_order(batch);
     begin_lines(batch);
-    if (batch->rest.len == 0 && batch->told == batch->taken && !batch->is_complete) {
+    if (batch->rest.len == 0 && batch->answered == batch->taken && !batch->is_complete) {
         quo_batch_write_summary_json(&batch->sum, &batch->out);
         batch->is_complete = true;
     }
@@ -315,7 +323,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
     struct quo_http_batch *batch = exchange->work;
     bool is_open = !batch->is_complete;
 
-    for (uint32_t i = batch->told; i < batch->taken; i++) {
+    for (uint32_t i = batch->answered; i < batch->taken; i++) {
         struct quo_batch_slot *line = slot_at(batch, i);
 
         if (line->turn.state == QUO_LINE_RUNNING) {
@@ -326,6 +334,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
         }
         quo_batch_line_free(&line->parsed);
         quo_text_free(&line->text);
+        free(line->order_text);
     }
     quo_batch_sessions_free(&batch->sessions);
     quo_text_free(&batch->out);
@@ -388,6 +397,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
     *batch = (struct quo_http_batch){.exchange = exchange,
                                      .rest = quo_slice(batch->body, lines.len),
                                      .period = parsed->ask.period,
+                                     .sessions = {.seed = quo_random(exchange->http->env)},
                                      .sequence_depth = FIRST_SEQUENCE_DEPTH,
                                      .expected = FIRST_EXPECTED};
     if (exchange->http->line_bytes != 0)

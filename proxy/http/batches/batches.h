@@ -45,7 +45,7 @@ bool quo_batch_next_line(struct quo_slice *rest, struct quo_slice *ret);
 #define QUO_BATCH_HEADERS_MAX 8u
 
 struct quo_batch_line {
-    struct quo_batch_order order;
+    struct quo_batch_order order;    /* It borrows from `text`. */
     struct quo_slice counter_ns;     /* This is the namespace if the line names a counter. */
     struct quo_http_request request; /* It borrows from the members below. */
     struct quo_http_header headers[QUO_BATCH_HEADERS_MAX];

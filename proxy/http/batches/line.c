@@ -1,8 +1,5 @@
 #include <stdlib.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "proxy/change/counter.h"
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/batches/members.h"
@@ -10,7 +7,7 @@
 #include "proxy/text/base64.h"
 #include "proxy/text/percent.h"
 
-#define TARGET_ROOM 64u /* of a target, what no member brings */
+#define TARGET_ROOM 80u /* The bytes of a target and an order that no member brings. */
 
 /* What the body is made of. */
 enum content { NOTHING, ID, CONDITION, BYTES, NUMBERS, ELEMENTS };
@@ -230,51 +227,61 @@ static bool has_condition(const struct maker *m)
     return has_member(m, "if-match") || has_member(m, "if-none-match");
 }
 
-static uint64_t hash_bytes(struct quo_slice bytes, uint64_t seed)
+/* Writes all that decides whether a write of a key uses consensus, and which quorums. The order of
+ * the line's members makes no difference. */
+static void put_write_path(struct maker *m)
 {
-    return bytes.data != NULL ? XXH64(bytes.data, bytes.len, seed) : XXH64("", 0, seed);
-}
-
-/* Returns a hash of all that decides whether a write of a key uses consensus, and which quorums. */
-static uint64_t hash_write_path(const struct maker *m)
-{
-    static const char *const lifetimes[] = {"ttl", "expires"};
-    uint64_t hash =
-        m->line->order.session_hash + (strcmp(m->op->method, "PATCH") == 0 || has_condition(m) ||
-                                       has_member(m, "idempotency-key"));
+    const bool uses_consensus =
+        strcmp(m->op->method, "PATCH") == 0 || has_condition(m) || has_member(m, "idempotency-key");
+    const struct quo_batch_member *given[QUO_PARAMETER_COUNT] = {NULL};
+    enum quo_parameter parameter;
 
     for (size_t i = 0; i < m->object->count; i++) {
-        const struct quo_batch_member *member = &m->object->members[i];
-
-        if (!IS_ONE_OF(member->name, places) && !IS_ONE_OF(member->name, bodies) &&
-            !IS_ONE_OF(member->name, headers) && !IS_ONE_OF(member->name, lifetimes))
-            hash += hash_bytes(member->value, hash_bytes(member->name, 0));
+        if (quo_parameter_find(m->object->members[i].name, &parameter))
+            given[parameter] = &m->object->members[i];
     }
-    return hash;
+    given[QUO_PARAMETER_TTL] = given[QUO_PARAMETER_EXPIRES] = NULL;
+    put(m, uses_consensus ? "&consensus" : "&blind");
+    for (size_t i = 0; i < QUO_COUNT(given); i++) {
+        if (given[i] == NULL)
+            continue;
+        put(m, "&");
+        put_percent(m, given[i]->name);
+        put(m, "=");
+        put_percent(m, given[i]->value);
+    }
+}
+
+static struct quo_slice written_since(const struct maker *m, const char *begin)
+{
+    return quo_slice(begin, (size_t)(m->out - begin));
 }
 
 /* Writes come in hundreds for one key, and a sync for each would outlast a client's timeout. So
- * similar ones overlap, and queue up in the service. `place` is the namespace and the key. */
-static void make_order(const struct maker *m, struct quo_slice place)
+ * similar ones overlap, and queue up in the service. */
+static void make_order(struct maker *m)
 {
     const struct quo_batch_member *token = quo_batch_json_find_member(m->object, "session-token");
-    const bool is_key = strcmp(m->op->before, "/v1/kv/") == 0;
-    const bool is_counter = strcmp(m->op->before, "/v1/counters/") == 0;
     struct quo_batch_order *order = &m->line->order;
+    const char *begin = m->out;
 
-    order->record_hash =
-        hash_bytes(place, is_key || is_counter ? 0 : hash_bytes(quo_slice_of(m->op->before), 0));
-    order->session_hash =
-        token != NULL ? hash_bytes(token->value, order->record_hash) : order->record_hash;
-    if (is_counter)
+    if (token != NULL)
+        put_percent(m, token->value);
+    order->token = written_since(m, begin);
+    if (strcmp(m->op->before, "/v1/timelines/") == 0)
+        order->type = QUO_COLLECTION_TIMELINE;
+    else if (strcmp(m->op->before, "/v1/sets/") == 0)
+        order->type = QUO_COLLECTION_SET;
+    else if (strcmp(m->op->before, "/v1/counters/") == 0)
         m->line->counter_ns = quo_batch_json_find_member(m->object, "ns")->value;
     if (strcmp(m->op->method, "GET") == 0) {
-        order->peers = UINT64_MAX;
-    } else if (is_key) {
-        order->peers = hash_write_path(m);
+        order->peers = quo_slice_of("read");
+    } else if (strcmp(m->op->before, "/v1/kv/") == 0) {
+        put_write_path(m);
+        order->peers = written_since(m, begin); /* This includes the token. */
         order->needs_sequence = true;
     } else if (strcmp(m->op->method, "POST") == 0 && !has_condition(m)) {
-        order->peers = 1 + (uint64_t)(m->op - ops);
+        order->peers = quo_slice_of(m->op->name);
     }
 }
 
@@ -290,12 +297,12 @@ static bool make_target(struct maker *m)
     put_percent(m, quo_batch_json_find_member(m->object, "ns")->value);
     put(m, "/");
     put_percent(m, key);
-    make_order(m, quo_slice(place, (size_t)(m->out - place)));
+    m->line->order.place = written_since(m, place);
     put(m, m->op->after);
     if (m->op->content == ID)
         put_percent(m, quo_batch_json_find_member(m->object, "id")->value);
     make_query(m);
-    m->line->request.target = quo_slice(begin, (size_t)(m->out - begin));
+    m->line->request.target = written_since(m, begin);
     return true;
 }
 
@@ -318,7 +325,7 @@ static struct quo_slice quote(struct maker *m, struct quo_slice text)
         *m->out++ = (char)text.data[i];
     }
     *m->out++ = '"';
-    return quo_slice(begin, (size_t)(m->out - begin));
+    return written_since(m, begin);
 }
 
 static void make_headers(struct maker *m)
@@ -352,7 +359,7 @@ static void make_addition(struct maker *m)
         separator = ",";
     }
     put(m, *separator == '{' ? "{}" : "}");
-    m->line->request.body = quo_slice(begin, (size_t)(m->out - begin));
+    m->line->request.body = written_since(m, begin);
 }
 
 static void make_elements(struct maker *m)
@@ -367,7 +374,7 @@ static void make_elements(struct maker *m)
         m->out += member->value.len;
     }
     put(m, "}");
-    m->line->request.body = quo_slice(begin, (size_t)(m->out - begin));
+    m->line->request.body = written_since(m, begin);
 }
 
 static bool make_request(struct maker *m)
@@ -376,6 +383,7 @@ static bool make_request(struct maker *m)
     m->line->is_check = m->op->content == CONDITION;
     if (!make_target(m))
         return false;
+    make_order(m);
     make_headers(m);
     if (m->op->content == NUMBERS)
         make_addition(m);
@@ -386,7 +394,8 @@ static bool make_request(struct maker *m)
     return true;
 }
 
-/* Room for all that is made of the members but the body, which stays where it is. */
+/* Room for all that is made of the members but the body, which stays where it is. A list is copied
+ * once. Other members may be percent-encoded twice: for the request, and for its order. */
 static size_t room_for(const struct quo_batch_object *object)
 {
     size_t room = TARGET_ROOM;
@@ -395,7 +404,8 @@ static size_t room_for(const struct quo_batch_object *object)
         const struct quo_batch_member *member = &object->members[i];
 
         if (!IS_ONE_OF(member->name, bodies))
-            room += 8 + 3 * (member->name.len + member->value.len);
+            room += 8 + (IS_ONE_OF(member->name, lists) ? 1 : 6) *
+                            (member->name.len + member->value.len);
     }
     return room;
 }
@@ -436,7 +446,8 @@ struct quo_batch_order quo_batch_line_order(const struct quo_batch_line *line,
         line->counter_ns.len > 0 ? quo_map_namespace(map, line->counter_ns) : NULL;
     struct quo_batch_order order = line->order;
 
-    order.record_hash += ns != NULL && ns->kind == QUO_KIND_CRDT;
+    if (ns != NULL && ns->kind == QUO_KIND_CRDT)
+        order.type = QUO_COLLECTION_COUNTER;
     return order;
 }
 

@@ -2,7 +2,7 @@
 
 static bool are_peers(const struct quo_line_turn *a, const struct quo_line_turn *b)
 {
-    return a->order.peers != 0 && a->order.peers == b->order.peers;
+    return a->order.peers.len > 0 && quo_slice_equal(a->order.peers, b->order.peers);
 }
 
 bool quo_line_may_begin(const struct quo_line_turn *line, struct quo_line_turn **ret_running)

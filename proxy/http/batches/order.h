@@ -3,15 +3,23 @@
 #ifndef QUORATE_HTTP_BATCHES_ORDER_H
 #define QUORATE_HTTP_BATCHES_ORDER_H
 
-#include "quorate/base.h"
+#include "quorate/collection.h"
 
-/* This is what a line's text says about its order. */
+/* This is what a line's text says about its order. It has texts rather than hashes, because a write
+ * that is mistaken for an earlier one of the same key would be skipped. */
 struct quo_batch_order {
-    uint64_t record_hash;  /* It covers the namespace, the type of record and the key. */
-    uint64_t session_hash; /* It covers the line's token too. */
-    uint64_t peers;        /* Lines with the same number may overlap, unless it is 0. */
-    bool needs_sequence;   /* They may do so only if the service keeps their order [Z7]. */
+    enum quo_collection type; /* The type of the line's record; NONE for a key. */
+    struct quo_slice place;   /* The record's namespace and name. */
+    struct quo_slice token;   /* The line's session token, if it has one. */
+    struct quo_slice peers;   /* Lines with the same text may overlap, unless it is empty. */
+    bool needs_sequence;      /* They may do so only if the service keeps their order [Z7]. */
 };
+
+static inline bool quo_batch_order_is_same_record(const struct quo_batch_order *a,
+                                                  const struct quo_batch_order *b)
+{
+    return a->type == b->type && quo_slice_equal(a->place, b->place);
+}
 
 enum quo_line_state {
     QUO_LINE_WAITING = 1,

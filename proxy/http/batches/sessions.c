@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "proxy/service/name.h"
 
 #define BUCKETS 512u
 
@@ -11,6 +12,15 @@ struct quo_batch_session {
     uint64_t id;
     struct quo_token token;
 };
+
+/* If two lines share an id by chance, their tokens are merged, which only makes them ask for more.
+ */
+static uint64_t id_of(const struct quo_batch_sessions *sessions, const struct quo_batch_order *line)
+{
+    const uint64_t record = quo_name_of(sessions->seed, line->type, line->place).hash;
+
+    return quo_name_of(record, 0, line->token).hash;
+}
 
 static struct quo_token *find_token(const struct quo_batch_sessions *sessions, uint64_t id)
 {
@@ -21,14 +31,16 @@ static struct quo_token *find_token(const struct quo_batch_sessions *sessions, u
 }
 
 const struct quo_token *quo_batch_sessions_find(const struct quo_batch_sessions *sessions,
-                                                uint64_t id)
+                                                const struct quo_batch_order *line)
 {
-    return sessions->buckets != NULL ? find_token(sessions, id) : NULL;
+    return sessions->buckets != NULL ? find_token(sessions, id_of(sessions, line)) : NULL;
 }
 
-bool quo_batch_sessions_add(struct quo_batch_sessions *sessions, uint64_t id,
+bool quo_batch_sessions_add(struct quo_batch_sessions *sessions, const struct quo_batch_order *line,
                             const struct quo_token *token)
 {
+    const uint64_t id = id_of(sessions, line);
+
     if (sessions->buckets == NULL &&
         (sessions->buckets = calloc(BUCKETS, sizeof(struct quo_batch_session *))) == NULL)
         return false;

@@ -3,20 +3,23 @@
 #ifndef QUORATE_HTTP_BATCHES_SESSIONS_H
 #define QUORATE_HTTP_BATCHES_SESSIONS_H
 
+#include "proxy/http/batches/order.h"
 #include "proxy/session/token.h"
 
 struct quo_batch_session;
 
-/* It is empty when zeroed. */
+/* It is empty while `buckets` is NULL. */
 struct quo_batch_sessions {
+    uint64_t seed; /* It must be random, so that nobody can choose names that share a hash. */
     struct quo_batch_session **buckets;
 };
 
-/* `id` is a line's `session_hash`. Returns NULL, or a token that lasts as long as the table. */
+/* Finds what earlier lines with the same record and token have seen. Returns NULL, or a token that
+ * lasts as long as the table. */
 const struct quo_token *quo_batch_sessions_find(const struct quo_batch_sessions *sessions,
-                                                uint64_t id);
+                                                const struct quo_batch_order *line);
 /* Merges in the token of an answered line. Returns false when out of memory. */
-bool quo_batch_sessions_add(struct quo_batch_sessions *sessions, uint64_t id,
+bool quo_batch_sessions_add(struct quo_batch_sessions *sessions, const struct quo_batch_order *line,
                             const struct quo_token *token);
 void quo_batch_sessions_free(struct quo_batch_sessions *sessions);
 

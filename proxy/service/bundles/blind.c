@@ -14,6 +14,9 @@ bool quo_blind_join_sequence(struct quo_service *service, struct quo_op *op, quo
     struct quo_op *earlier = quo_ops_find(&service->ops, follows, &round);
     if (earlier == NULL || earlier->is_answered || earlier->is_consensus)
         return false;
+    /* The earlier write may be skipped, which is right only if this one replaces it. */
+    if (earlier->ns != op->ns || !quo_slice_equal(earlier->part[QUO_OP_KEY], op->part[QUO_OP_KEY]))
+        return false;
     QUO_REQUIRE(earlier->keeps_order && earlier->sequence.later == NULL);
     earlier->sequence.later = op;
     op->sequence.earlier = earlier;

@@ -10,7 +10,9 @@
  * for, so that it may start. */
 bool quo_blind_join_sequence(struct quo_service *service, struct quo_op *op, quo_ticket follows);
 
-/* Requires the first write of a list. Returns the write that is to be sent in its place. */
+/* Requires the first write of a list. Returns the write that is to be sent in its place. That
+ * write takes over the highest `above` of those that it skips, and starts no earlier than `first`.
+ */
 struct quo_op *quo_blind_choose_last(struct quo_op *first);
 
 /* Makes the versions of the writes that `op` skips. Its own has to be made afterwards. */

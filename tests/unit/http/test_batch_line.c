@@ -343,46 +343,62 @@ TEST(the_longest_of_everything_fits)
     free(slashes);
 }
 
-static struct quo_batch_order order_of(const char *op, const char *more)
+enum relation { SAME_RECORD = 1, PEERS = 2 };
+
+/* Returns how two lines for the key "k" are related. Each has an op, and may have more members. */
+static int relation_of(const char *op, const char *more, const char *other_op,
+                       const char *other_more)
 {
-    struct quo_batch_line one;
+    struct quo_batch_line lines[2];
     struct quo_problem refusal;
     char text[200];
 
-    snprintf(text, sizeof text, "{\"op\":\"%s\",\"ns\":\"n\",\"key\":\"k\"%s}", op, more);
-    assert_true(quo_batch_line_parse(quo_slice_of(text), &one, &refusal));
-    quo_batch_line_free(&one);
-    return one.order;
+    for (int i = 0; i < 2; i++) {
+        snprintf(text, sizeof text, "{\"op\":\"%s\",\"ns\":\"n\",\"key\":\"k\"%s}",
+                 i == 0 ? op : other_op, i == 0 ? more : other_more);
+        assert_true(quo_batch_line_parse(quo_slice_of(text), &lines[i], &refusal));
+    }
+    struct quo_line_turn second = {.order = lines[1].order};
+    const struct quo_line_turn first = {.order = lines[0].order, .next = &second};
+    const int relation =
+        (quo_batch_order_is_same_record(&first.order, &second.order) ? SAME_RECORD : 0) |
+        (quo_line_has_follower(&first) ? PEERS : 0);
+    quo_batch_line_free(&lines[0]);
+    quo_batch_line_free(&lines[1]);
+    return relation;
 }
 
 TEST(additions_overlap_even_with_a_bound)
 {
-    const uint64_t plain = order_of("add", ",\"by\":1").peers;
+    const char *guarded = ",\"by\":1,\"if-match\":\"*\"";
 
-    assert_int_not_equal(plain, 0);
-    assert_int_equal(order_of("add", ",\"by\":-1,\"min\":0").peers, plain);
-    assert_int_equal(order_of("add", ",\"by\":1,\"if-match\":\"*\"").peers, 0);
+    assert_int_equal(relation_of("add", ",\"by\":1", "add", ",\"by\":-1,\"min\":0"),
+                     SAME_RECORD | PEERS);
+    assert_int_equal(relation_of("add", guarded, "add", guarded), SAME_RECORD);
 }
 
 TEST(writes_form_a_sequence_only_if_they_take_the_same_path)
 {
-    const struct quo_batch_order put = order_of("put", ",\"value\":\"1\",\"ttl\":5");
+    const char *put = ",\"value\":\"1\",\"ttl\":5";
 
-    assert_true(put.needs_sequence);
-    assert_int_equal(order_of("delete", "").peers, put.peers);
-    assert_int_not_equal(order_of("patch", "").peers, put.peers);
-    assert_int_not_equal(order_of("put", ",\"w\":1").peers, put.peers);
-    assert_int_not_equal(order_of("put", ",\"idempotency-key\":\"a\"").peers, put.peers);
+    parse("{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\"}");
+    assert_true(line.order.needs_sequence);
+    quo_batch_line_free(&line);
+    assert_int_equal(relation_of("put", put, "delete", ""), SAME_RECORD | PEERS);
+    assert_int_equal(relation_of("put", ",\"w\":1,\"dw\":1", "put", ",\"dw\":1,\"w\":1"),
+                     SAME_RECORD | PEERS);
+    assert_int_equal(relation_of("put", put, "patch", ""), SAME_RECORD);
+    assert_int_equal(relation_of("put", put, "put", ",\"w\":1"), SAME_RECORD);
+    assert_int_equal(relation_of("put", put, "put", ",\"idempotency-key\":\"a\""), SAME_RECORD);
+    assert_int_equal(relation_of("put", put, "put", ",\"session-token\":\"a\""), SAME_RECORD);
 }
 
 TEST(a_counter_may_be_a_key_but_no_other_collection_is)
 {
-    const uint64_t key = order_of("get", "").record_hash;
-
-    assert_int_equal(order_of("add", "").record_hash, key);
-    assert_int_not_equal(order_of("append", "").record_hash, key);
-    assert_int_not_equal(order_of("append", "").record_hash, order_of("elements", "").record_hash);
-    assert_int_equal(order_of("append", "").record_hash, order_of("entries", "").record_hash);
+    assert_int_equal(relation_of("get", "", "add", ""), SAME_RECORD);
+    assert_int_equal(relation_of("get", "", "append", ""), 0);
+    assert_int_equal(relation_of("append", "", "elements", ""), 0);
+    assert_int_equal(relation_of("append", "", "entries", ""), SAME_RECORD);
 }
 
 TEST(a_bounced_line_runs_again_only_if_no_later_one_can_overtake_it)
