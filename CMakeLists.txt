@@ -54,7 +54,7 @@ quo_require_release(RocksDB "${ROCKSDB_VERSION}" 7.8.3 12
     "storage-node/engine/rocksdb: table_block.c wal_check.c damage_rocksdb.c full_disk_rocksdb.c"
     "the format of tables and logs and the words of errors")
 quo_require_release(libh2o-evloop "${H2O_VERSION}" 0.13.5 0.13.6
-    "proxy/http: http2_h2o.c streams_h2o.c header_table_h2o.c connection_h2o.c secure_h2o.c; api/runtime: loop_h2o.c"
+    "proxy/http: http2_h2o.c frames_h2o.c header_table_h2o.c connection_h2o.c secure_h2o.c; api/runtime: loop_h2o.c"
     "the inner structures")
 
 # The package's .pc file lacks this definition; without it struct layouts are wrong.

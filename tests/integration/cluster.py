@@ -223,6 +223,14 @@ class Process:
         finally:
             connection.close()
 
+    def metric(self, name):
+        """The sum of this metric's samples, whatever their labels. It must have some."""
+        samples = re.findall(rf"^{re.escape(name)}(?:{{.*}})? (\S+)$",
+                             self.get("/metrics")[2].decode(), re.MULTILINE)
+        assert samples, f"{self.name} shows no {name}"
+        total = sum(map(float, samples))
+        return int(total) if total.is_integer() else total
+
     def is_ready(self):
         if self.process.poll() is not None:
             raise AssertionError(f"{self.name} exited with {self.process.returncode}:\n"

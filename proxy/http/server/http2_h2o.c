@@ -241,6 +241,7 @@ static void refuse_stream(struct quo_connection *connection, const h2o_http2_con
 
     *early = (h2o_ostream_t){.do_send = write_early_response};
     request->_ostr_top = early;
+    quo_http2_obey_hpack_table_size(request);
     stream->_expected_content_length = SIZE_MAX;
     quo_guard_refused(connection->guard, stream->stream_id);
     h2o_req_bind_conf(request, conn->super.hosts[0], &conn->super.hosts[0]->fallback_path);
@@ -402,7 +403,7 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
 }
 
 /* Gives the connection to the library. The input is hidden meanwhile, because the library would
- * read it at once, before the limit on streams has been raised. */
+ * read it at once, before its decoder has been wrapped. */
 static void hand_connection_to_h2o(struct quo_connection *connection, struct timeval connected_at)
 {
     struct quo_http *http = connection->http;
@@ -412,7 +413,7 @@ static void hand_connection_to_h2o(struct quo_connection *connection, struct tim
     socket->input->size = 0;
     h2o_http2_accept(&http->server->accept, socket, connected_at);
     socket->input->size = come;
-    quo_http2_raise_stream_limit(connection, socket->data);
+    quo_http2_wrap_decoder(connection, socket->data);
     http->server->library_read = socket->_cb.read;
     socket->_cb.read = on_socket_read;
 }

@@ -52,6 +52,7 @@ struct quo_connection {
     struct quo_guard *guard;
     quo_http2_decode_fn *library_decode; /* The library's decoder for the next frame. */
     bool is_greeted;                     /* Our SETTINGS were sent to the client. */
+    bool owes_table_size;                /* The next header block must empty the HPACK table. */
     size_t bytes_written;                /* The socket's count at the last read. */
     uint64_t held;                       /* Its share of the memory for bodies, in bytes. */
     h2o_linklist_t attended;             /* In http->server->attended. */
@@ -272,15 +273,16 @@ int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request);
 /* Takes the next step of a graceful shutdown. The connection may be gone when this returns. */
 void quo_http2_drain(struct quo_connection *connection, uint64_t now_us);
 
-/* streams_h2o.c */
+/* frames_h2o.c */
 
-/* Lets the client have QUO_HTTP_STREAMS_MAX requests under way. To be called before the library
- * has read anything from the connection. */
-void quo_http2_raise_stream_limit(struct quo_connection *connection,
-                                  struct st_h2o_http2_conn_t *conn);
+/* Lets the client have QUO_HTTP_STREAMS_MAX requests under way, and keeps harmful frames from the
+ * library. To be called before the library has read anything from the connection. */
+void quo_http2_wrap_decoder(struct quo_connection *connection, struct st_h2o_http2_conn_t *conn);
 
 /* header_table_h2o.c */
 
+/* Call this when the client allows an HPACK table of `size` bytes. */
+void quo_http2_limit_hpack_table(struct st_h2o_http2_conn_t *conn, uint32_t size);
 /* Respects a client's small HPACK table. Call this before the request is answered. */
 void quo_http2_obey_hpack_table_size(h2o_req_t *request);
 

@@ -88,10 +88,9 @@ static enum quo_flood on_headers(struct quo_guard *guard, uint32_t id, uint8_t f
     return QUO_FLOOD_NONE;
 }
 
-static enum quo_flood on_control(struct quo_guard *guard, uint32_t weight)
+static enum quo_flood on_control(struct quo_guard *guard)
 {
-    guard->control += weight;
-    return guard->control > QUO_GUARD_CONTROL_MAX ? QUO_FLOOD_CONTROL : QUO_FLOOD_NONE;
+    return ++guard->control > QUO_GUARD_CONTROL_MAX ? QUO_FLOOD_CONTROL : QUO_FLOOD_NONE;
 }
 
 static enum quo_flood judge_bodies(const struct quo_guard *guard)
@@ -110,7 +109,7 @@ static enum quo_flood on_data(struct quo_guard *guard, uint32_t id, uint8_t flag
     }
     /* A frame for a stream that has no body costs us an RST_STREAM; an empty one moves nothing. */
     if (index == guard->stream_count || (len == 0 && (flags & FLAG_END_STREAM) == 0))
-        return on_control(guard, 1);
+        return on_control(guard);
     if (!guard->streams[index].is_refused) {
         guard->streams[index].bytes += len;
         guard->body_bytes += len;
@@ -182,8 +181,7 @@ static enum quo_flood on_frame(struct quo_guard *guard, bool deaf)
     case FRAME_WINDOW_UPDATE:
         return QUO_FLOOD_NONE; /* answered by nothing, and sent for every DATA frame by some */
     default:
-        /* The library writes a line to stderr for each frame that it does not know. */
-        return on_control(guard, type <= FRAME_CONTINUATION ? 1 : QUO_GUARD_UNKNOWN_WEIGHT);
+        return on_control(guard);
     }
 }
 

@@ -41,7 +41,6 @@ const char *quo_flood_name(enum quo_flood flood);
 /* Requests after which it matters how many of them are cancelled. */
 #define QUO_GUARD_SHARE_AFTER (2u * QUO_HTTP_STREAMS_MAX)
 #define QUO_GUARD_CONTROL_MAX 1000u      /* a second */
-#define QUO_GUARD_UNKNOWN_WEIGHT 50u     /* of a frame of unknown type among them */
 #define QUO_GUARD_BLOCK_MAX (64u * 1024) /* bytes of one header block, compressed */
 #define QUO_GUARD_BLOCK_FRAMES_MAX 32u   /* frames of one header block */
 /* Fields of one header block. Up to so many, a request with too many gets an answer. */

@@ -1,5 +1,5 @@
 /* The library's header of its HTTP/2 connections needs klib's khash.h, which Debian does not
- * package: the layout of a map from numbers of 64 bits, and how to walk through one.
+ * package: the layout of a map from numbers of 64 bits, and how to search or walk through one.
  */
 #ifndef QUORATE_HTTP_KHASH_H
 #define QUORATE_HTTP_KHASH_H
@@ -18,15 +18,22 @@ typedef uint32_t khiter_t;
     } kh_##name##_t;                                                                               \
     static inline khiter_t kh_get_##name(const kh_##name##_t *map, uint64_t key)                   \
     {                                                                                              \
-        khiter_t i = 0;                                                                            \
+        khiter_t i = (khiter_t)(key >> 33 ^ key ^ key << 11);                                      \
                                                                                                    \
-        while (i < map->n_buckets && !(kh_exist(map, i) && map->keys[i] == key))                   \
-            i++;                                                                                   \
-        return i;                                                                                  \
+        for (uint32_t step = 1; step <= map->n_buckets; i += step++) {                             \
+            i &= map->n_buckets - 1;                                                               \
+            if (kh_exist(map, i) && map->keys[i] == key)                                           \
+                return i;                                                                          \
+            if ((kh_flags(map, i) & KH_NEVER_USED) != 0)                                           \
+                break;                                                                             \
+        }                                                                                          \
+        return map->n_buckets;                                                                     \
     }
 
+#define KH_NEVER_USED 2u
+#define kh_flags(map, i) ((map)->flags[(i) >> 4] >> (((i)&15u) << 1) & 3u)
 #define khash_t(name) kh_##name##_t
-#define kh_exist(map, i) (((map)->flags[(i) >> 4] >> (((i)&15u) << 1) & 3u) == 0)
+#define kh_exist(map, i) (kh_flags(map, i) == 0)
 #define kh_get(name, map, key) kh_get_##name(map, key)
 #define kh_end(map) ((map)->n_buckets)
 #define kh_val(map, i) ((map)->vals[i])
