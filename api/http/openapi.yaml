@@ -4225,9 +4225,9 @@ components:
       in: header
       required: false
       description: |
-        The same parameters in one header, an RFC 9651 Item: a level with the parameters `r`, `w`, `dw`,
-        `timeout`, `max-stale` and `within` (milliseconds), `else`, and `sloppy` (without a value). The
-        header and the query string may both be given only if they agree.
+        The same parameters in one header, separated by `;`: a level first, if there is one, and then any of `r`, `w`,
+        `dw`, `timeout`, `max-stale` and `within` (milliseconds), `else`, and `sloppy` (without a value), as in
+        `strong;timeout=250` or `r=2`. The header and the query string add up; what both give must agree.
       schema: {type: string}
       example: strong;timeout=250
     SessionToken:

@@ -165,14 +165,14 @@ static void parse_fields(struct quo_slice bytes)
 {
     struct quo_sf_item item;
     struct quo_problem problem;
-    struct quo_ask ask;
+    struct quo_ask ask = QUO_ASK_NOTHING;
     const char *why = NULL;
     size_t at = 0;
     bool is_item = quo_sf_parse_item(bytes, &item, &at, &why);
 
     QUO_INVARIANT(is_item || (why != NULL && at <= bytes.len));
     /* Whatever our header accepts is an item. */
-    QUO_INVARIANT(!quo_ask_parse_consistency_header(bytes, &ask, &problem) || is_item);
+    QUO_INVARIANT(!quo_ask_add_consistency_header(bytes, 0, &ask, &problem) || is_item);
     parse_query(bytes);
     /* A weak match is at least as easy as a strong one. */
     QUO_INVARIANT(!quo_etag_listed(bytes, "\"0\"", false) || quo_etag_listed(bytes, "\"0\"", true));

@@ -167,6 +167,8 @@ class Receipts(ClusterTest):
             level = header.split(";")[0]
             got = self.client.get(self.prefix, headers={"Consistency": header})
             self.assert_receipt(got, level=level)
+        got = self.client.get(self.prefix, "timeout=20s", headers={"Consistency": "r=3"})
+        self.assertEqual((got.status, got.receipt["r"]), (200, 3))
         got = self.client.get(self.prefix, "level=strong", headers={"Consistency": "strong"})
         self.assert_receipt(got, level="strong")
 

@@ -105,6 +105,17 @@ class Values(unittest.TestCase):
         self.run_it("put", "default/kept", "2", "--ttl", "", status=1)
         self.assertEqual(self.client.get("kept").body, b"1")
 
+    def test_numbers_of_replicas_reach_the_proxy(self):
+        for words, name in ((["put", "default/n", "1"], "w"), (["get", "default/n"], "r"),
+                            (["ls", "default/n"], "r"), (["watch", "default/n", "--limit=1"], "r"),
+                            (["watch", "default/n", "--prefix", "--limit=1"], "r"),
+                            (["del", "default/n"], "w")):
+            with self.subTest(words):
+                self.assertIn(b"bad-consistency",
+                              self.run_it(*words, f"-{name}", "2", status=1).stderr)
+                self.assertIn(f"{name}=1".encode(),
+                              self.run_it(*words, f"-{name}", "1", "--receipt").stderr)
+
     def test_more_keys_than_a_page_holds(self):
         keys = [f"many/{number:04}" for number in range(1001)]
         lines = [json.dumps({"op": "put", "ns": "default", "key": key}) for key in [*keys, "many"]]

@@ -29,9 +29,10 @@ class Watcher:
             known = {one["name"]: one for one in list_namespaces(connections)["namespaces"]}
         # The library lists at level quorum by default, whatever the namespace's own default is.
         usual = known.get(namespace, {}).get("read") if args.prefix else None
-        level = args.level or (usual if usual in ("eventual", "all") else None)
+        level = args.level or (usual if usual in ("eventual", "all") and args.r is None else None)
         self._level = ";".join(filter(None, [
-            level, None if args.max_stale is None else f"max-stale={args.max_stale}"])) or None
+            level, None if args.r is None else f"r={args.r}",
+            None if args.max_stale is None else f"max-stale={args.max_stale}"])) or None
         self._library = Library(urls_of(args), client.headers, client.tls, client.timeout,
                                 self._tell_outage, self._tell_receipt)
 
@@ -64,7 +65,8 @@ class Watcher:
                 self._library.follow(self.namespace, self.key, level=self._level))
 
     def _follow_prefix(self) -> Iterator[State]:
-        has_feed = self.args.level != "all"  # the feed reads at level strong
+        # The feed always reads at level strong.
+        has_feed = self.args.level != "all" and self.args.r is None
         while True:
             listing = self._library.follow_prefix(self.namespace, self.key, level=self._level)
             try:

@@ -34,6 +34,8 @@ OPTIONS: Dict[str, Dict[str, Any]] = {
     "--prefix": {"action": "store_true", "help": "all keys that begin with KEY"},
     "--level": {"choices": LEVELS, "metavar": "LEVEL",
                 "help": f"{', '.join(LEVELS)}; default: that of the namespace"},
+    "-r": {"metavar": "NUMBER", "type": int, "help": "wait for this many replicas to answer"},
+    "-w": {"metavar": "NUMBER", "type": int, "help": "wait for this many replicas to confirm"},
     "--max-stale": {"metavar": "DURATION", "help": "for level bounded, such as 500ms"},
     "--if-match": {"metavar": "ETAG", "help": "only if the key still has this ETag"},
     "--limit": {"metavar": "NUMBER", "type": int, "help": "stop after this many lines"},
@@ -71,9 +73,9 @@ def register(subparsers) -> None:
 
     add("get", run_get, "print the value of a key", "Files and pipes get its bytes unchanged. "
         "Exit status: 1 if there is no such key, as for any failure.",
-        "--prefix --max-stale --json --absent-status")
+        "--prefix --max-stale --json --absent-status -r")
     put = add("put", run_put, "write a key", "The value is VALUE, a file, or standard input.",
-              "--if-match --json --unmet-status")
+              "--if-match --json --unmet-status -w")
     put.add_argument("value", metavar="VALUE", nargs="?")
     put.add_argument("--file", help="read the value from this file")
     put.add_argument("--if-absent", action="store_true", help="only if the key has no value")
@@ -81,7 +83,7 @@ def register(subparsers) -> None:
                      help="let the value expire, such as after 30s; none: never")
     put.add_argument("--content-type", metavar="TYPE", help="such as application/json")
     delete = add("del", run_del, "delete a key, or many, or a timeline, set or counter",
-                 "Many are deleted in pieces, not atomically.", "--if-match --unmet-status")
+                 "Many are deleted in pieces, not atomically.", "--if-match --unmet-status -w")
     choice = delete.add_mutually_exclusive_group()
     for what in DELETIONS:
         choice.add_argument(f"--{what}", dest="what", action="store_const", const=what,
@@ -89,10 +91,10 @@ def register(subparsers) -> None:
     delete.add_argument("--keep", type=int, metavar="NUMBER", help="leave the newest entries")
     delete.add_argument("--before", metavar="ID", help="only entries older than this one")
     add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
-        "--limit --json", metavar="NAMESPACE/PREFIX", nargs="?")
+        "--limit --json -r", metavar="NAMESPACE/PREFIX", nargs="?")
     add("watch", run_watch, "print a key, and again whenever it changes",
         "It shows the newest state, not every step, and continues after outages.",
-        "--prefix --max-stale --limit --json")
+        "--prefix --max-stale --limit --json -r")
 
 
 # Requests
@@ -109,7 +111,8 @@ def ask(client: Client, args: argparse.Namespace, method: str, path: str,
         body: Optional[bytes] = None, headers: Optional[Dict[str, str]] = None,
         **query: Any) -> http.client.HTTPResponse:
     """Sends a request at the level that the options name, and prints the receipt if asked to."""
-    query.update({"level": args.level, "max-stale": getattr(args, "max_stale", None)})
+    query.update({name: getattr(args, name.replace("-", "_"), None)
+                  for name in ("level", "r", "w", "max-stale")})
     text = urllib.parse.urlencode({name: one for name, one in query.items() if one is not None})
     answer = client.open(method, f"{path}?{text}", body, headers)
     receipt = answer.headers["Consistency-Receipt"]

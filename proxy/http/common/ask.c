@@ -260,27 +260,67 @@ static bool parse_header_option(const struct quo_sf_parameter *member, unsigned 
     return true;
 }
 
-bool quo_ask_parse_consistency_header(struct quo_slice field, struct quo_ask *ret,
-                                      struct quo_problem *problem)
+/* Sets a bit in *ret_given for each parameter that the header has, and for its level. */
+static bool parse_header(struct quo_slice field, struct quo_ask *ask, unsigned *ret_given,
+                         struct quo_problem *problem)
 {
-    struct quo_ask ask = QUO_ASK_NOTHING;
     struct quo_sf_item item;
     const char *why = NULL;
-    unsigned seen = 0;
     size_t at = 0;
 
     if (!quo_sf_parse_item(field, &item, &at, &why))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Consistency: %s at offset %zu.", why, at);
-    if (item.value.type != QUO_SF_TOKEN)
-        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
-                        "Consistency must begin with a level, as in strong;timeout=250.");
-    if (!set_consistency_level(item.value.text, &ask, problem))
+    if (item.value.type != QUO_SF_TOKEN && item.value.type != QUO_SF_NONE)
+        return QUO_FAIL(
+            problem, QUO_PROBLEM_BAD_HEADER,
+            "Consistency must begin with a level or a parameter, as in strong;timeout=250 or r=2.");
+    *ret_given = item.value.type == QUO_SF_TOKEN ? QUO_PARAMETER_BIT(LEVEL) : 0;
+    if (*ret_given != 0 && !set_consistency_level(item.value.text, ask, problem))
         return false;
     for (size_t i = 0; i < item.count; i++) {
-        if (!parse_header_option(&item.parameters[i], &seen, &ask, problem))
+        if (!parse_header_option(&item.parameters[i], ret_given, ask, problem))
             return false;
     }
-    *ret = ask;
+    return true;
+}
+
+/* Returns one of the `given` parameters on which the two differ, or NULL. */
+static const char *find_conflict(const struct quo_ask *a, const struct quo_ask *b, unsigned given)
+{
+    const bool differs[QUO_PARAMETER_COUNT] = {
+        [QUO_PARAMETER_LEVEL] = a->level != b->level,
+        [QUO_PARAMETER_R] = a->r != b->r,
+        [QUO_PARAMETER_W] = a->w != b->w,
+        [QUO_PARAMETER_DW] = a->dw != b->dw,
+        [QUO_PARAMETER_TIMEOUT] = a->timeout_ms != b->timeout_ms,
+        [QUO_PARAMETER_MAX_STALE] = a->stale_ms != b->stale_ms,
+        [QUO_PARAMETER_SLOPPY] = a->sloppy != b->sloppy,
+        [QUO_PARAMETER_ELSE] = a->fallback != b->fallback,
+        [QUO_PARAMETER_WITHIN] = a->within_ms != b->within_ms,
+    };
+
+    for (int i = 0; given != 0; i++, given >>= 1) {
+        if ((given & 1) != 0 && differs[i])
+            return quo_parameter_name((enum quo_parameter)i);
+    }
+    return NULL;
+}
+
+bool quo_ask_add_consistency_header(struct quo_slice field, unsigned in_query, struct quo_ask *ask,
+                                    struct quo_problem *problem)
+{
+    struct quo_ask both = *ask;
+    unsigned in_header;
+
+    if (!parse_header(field, &both, &in_header, problem))
+        return false;
+    const char *conflict = find_conflict(ask, &both, in_query & in_header);
+    if (conflict != NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "The Consistency header and the query string say different things about "
+                        "%s; give it in one of them.",
+                        conflict);
+    *ask = both;
     return true;
 }
 

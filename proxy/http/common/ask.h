@@ -6,6 +6,7 @@
  *   ?level=eventual&w=2&sloppy=1
  *   ?level=strong&else=eventual&within=50ms
  *   Consistency: strong;r=2;w=2;dw=1;timeout=250
+ *   Consistency: w=2
  *   Consistency: eventual;w=2;sloppy
  *   Consistency: strong;else=eventual;within=50
  */
@@ -24,10 +25,11 @@ bool quo_ask_parse_consistency_query(const struct quo_query_string *query, struc
 bool quo_ask_parse_long_poll_wait(const struct quo_query_string *query, uint32_t *ret_ms,
                                   struct quo_problem *problem);
 
-/* Reads the value of a Consistency header: a Structured Field Item, a Token with Parameters.
- * Returns true with *ret, or false with a BAD_HEADER or BAD_CONSISTENCY problem. */
-bool quo_ask_parse_consistency_header(struct quo_slice field, struct quo_ask *ret,
-                                      struct quo_problem *problem);
+/* Adds what a Consistency header says to *ask, which holds the query's parameters; `in_query` has a
+ * bit for each of those. The header is a level, parameters, or both. Returns false, *ask untouched,
+ * with a BAD_HEADER or BAD_CONSISTENCY problem, also if the two contradict each other. */
+bool quo_ask_add_consistency_header(struct quo_slice field, unsigned in_query, struct quo_ask *ask,
+                                    struct quo_problem *problem);
 
 /* The value for a request that gives none of these parameters. */
 #define QUO_ASK_NOTHING ((struct quo_ask){.r = -1, .w = -1, .dw = -1})

@@ -64,7 +64,6 @@ static bool parse_consistency(const struct quo_http_request *request,
                               struct quo_problem *problem)
 {
     const struct quo_http_header *header = quo_request_header(request, "consistency");
-    struct quo_ask from_header;
 
     if (!quo_ask_parse_consistency_query(query, ret, problem))
         return false;
@@ -75,18 +74,7 @@ static bool parse_consistency(const struct quo_http_request *request,
         return true;
     if (quo_request_header_count(request, "consistency") > 1)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Consistency is given twice.");
-    if (!quo_ask_parse_consistency_header(header->value, &from_header, problem))
-        return false;
-    if (!quo_ask_is_consistency_unset(ret) && !quo_ask_is_same_consistency(ret, &from_header))
-        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
-                        "The Consistency header and the query string say different things; "
-                        "use one of them.");
-    from_header.ttl_ms = ret->ttl_ms;
-    from_header.expires_ms = ret->expires_ms;
-    from_header.never_expires = ret->never_expires;
-    from_header.period = ret->period;
-    *ret = from_header;
-    return true;
+    return quo_ask_add_consistency_header(header->value, query->given, ret, problem);
 }
 
 static bool writes_whole_value(const struct quo_parsed *parsed)

@@ -41,6 +41,11 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_NOT_AFTER] = "not-after",
 };
 
+const char *quo_parameter_name(enum quo_parameter parameter)
+{
+    return names[parameter];
+}
+
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)
 {
     for (int i = 0; i < QUO_PARAMETER_COUNT; i++) {

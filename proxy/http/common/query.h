@@ -64,6 +64,8 @@ struct quo_query_string {
     struct quo_slice values[QUO_PARAMETER_COUNT]; /* Borrowed, and not yet decoded. */
 };
 
+/* Returns the name in static storage. */
+const char *quo_parameter_name(enum quo_parameter parameter);
 /* Returns false, *ret untouched, for an unknown name. */
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret);
 

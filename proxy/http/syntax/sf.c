@@ -147,12 +147,22 @@ static bool read_parameter(struct reader *r, struct quo_sf_parameter *ret)
     return read_bare_item(r, &ret->value);
 }
 
+static bool begins_with_parameter(struct reader r)
+{
+    while (is_lower(peek(&r)) || peek(&r) == '-')
+        r.at++;
+    return peek(&r) == '=';
+}
+
 static bool read_item(struct reader *r, struct quo_sf_item *ret)
 {
     skip_spaces(r);
-    if (!read_bare_item(r, &ret->value))
+    ret->count = 0;
+    ret->value.type = QUO_SF_NONE;
+    if (begins_with_parameter(*r) ? !read_parameter(r, &ret->parameters[ret->count++])
+                                  : !read_bare_item(r, &ret->value))
         return false;
-    for (ret->count = 0; peek(r) == ';'; ret->count++) {
+    for (; peek(r) == ';'; ret->count++) {
         r->at++;
         skip_spaces(r);
         if (ret->count == QUO_SF_PARAMETERS_MAX)

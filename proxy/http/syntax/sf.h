@@ -10,7 +10,7 @@
 
 #define QUO_SF_PARAMETERS_MAX 16u
 
-enum quo_sf_type { QUO_SF_INTEGER = 1, QUO_SF_TOKEN, QUO_SF_STRING, QUO_SF_BOOLEAN };
+enum quo_sf_type { QUO_SF_NONE = 0, QUO_SF_INTEGER, QUO_SF_TOKEN, QUO_SF_STRING, QUO_SF_BOOLEAN };
 
 struct quo_sf_value {
     enum quo_sf_type type;
@@ -30,7 +30,8 @@ struct quo_sf_item {
     struct quo_sf_parameter parameters[QUO_SF_PARAMETERS_MAX]; /* as written, doubles included */
 };
 
-/* Reads a whole field value, spaces around it allowed.
+/* Reads a whole field value, spaces around it allowed. Unlike in the RFC, it may begin with a
+ * parameter that has a value, as in "r=2;w=2". The item's own value is then NONE.
  * Returns true with *ret; or false, *ret undefined, *ret_at the offset where it stopped making
  * sense and *ret_why (static storage) what stands there wrongly. */
 bool quo_sf_parse_item(struct quo_slice field, struct quo_sf_item *ret, size_t *ret_at,

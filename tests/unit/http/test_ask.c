@@ -175,36 +175,37 @@ TEST(an_end_is_a_moment)
     assert_true(quo_ask_is_consistency_unset(&ask));
 }
 
+static bool parse_header(const char *field, struct quo_ask *ret, struct quo_problem *problem)
+{
+    *ret = QUO_ASK_NOTHING;
+    return quo_ask_add_consistency_header(quo_slice_of(field), 0, ret, problem);
+}
+
 TEST(headers_are_read)
 {
     struct quo_problem problem;
     struct quo_ask header, query;
 
-    assert_true(quo_ask_parse_consistency_header(quo_slice_of("strong;timeout=250;r=2;w=2;dw=1"),
-                                                 &header, &problem));
+    assert_true(parse_header("strong;timeout=250;r=2;w=2;dw=1", &header, &problem));
     assert_true(parse_query("dw=1&w=2&r=2&timeout=250ms&level=strong", &query, &problem));
     assert_true(quo_ask_is_same_consistency(&header, &query));
-    assert_true(
-        quo_ask_parse_consistency_header(quo_slice_of("bounded;max-stale=500"), &header, &problem));
+    assert_true(parse_header("bounded;max-stale=500", &header, &problem));
     assert_int_equal(header.stale_ms, 500);
     query = header;
     query.stale_ms = 400;
     assert_false(quo_ask_is_same_consistency(&header, &query));
-    assert_true(quo_ask_parse_consistency_header(quo_slice_of("strong;else=session;within=50"),
-                                                 &header, &problem));
+    assert_true(parse_header("strong;else=session;within=50", &header, &problem));
     assert_true(parse_query("level=strong&else=session&within=50ms", &query, &problem));
     assert_true(quo_ask_is_same_consistency(&header, &query));
     query.fallback = QUO_LEVEL_EVENTUAL;
     assert_false(quo_ask_is_same_consistency(&header, &query));
-    assert_true(
-        quo_ask_parse_consistency_header(quo_slice_of("eventual;w=2;sloppy"), &header, &problem));
+    assert_true(parse_header("eventual;w=2;sloppy", &header, &problem));
     assert_true(parse_query("level=eventual&w=2&sloppy=1", &query, &problem));
     assert_true(header.sloppy);
     assert_true(quo_ask_is_same_consistency(&header, &query));
-    assert_true(quo_ask_parse_consistency_header(quo_slice_of("eventual;w=2;sloppy=?0"), &header,
-                                                 &problem));
+    assert_true(parse_header("eventual;w=2;sloppy=?0", &header, &problem));
     assert_false(quo_ask_is_same_consistency(&header, &query));
-    assert_true(quo_ask_parse_consistency_header(quo_slice_of(" eventual "), &header, &problem));
+    assert_true(parse_header(" eventual ", &header, &problem));
     assert_int_equal(header.level, QUO_LEVEL_EVENTUAL);
     assert_false(quo_ask_is_same_consistency(&header, &query));
 }
@@ -226,6 +227,12 @@ TEST(bad_headers_are_refused)
         {"strong;x=1", HEADER, "\"x\"; there are r, w, dw, timeout"},
         {"strong;level=all", HEADER, "level"},
         {"strong;ttl=1", HEADER, "\"ttl\"; there are r, w, dw, timeout"},
+        {"=2", HEADER, "offset 0"},
+        {"r=", HEADER, "offset 2"},
+        {"r=2;r=2", HEADER, "given twice"},
+        {"r=2;strong", HEADER, "no parameter \"strong\""},
+        {"r=2&w=2", HEADER, "offset 3"},
+        {"level=strong", HEADER, "level"},
         {"strong;r", HEADER, "whole number of replicas"},
         {"strong;r=two", HEADER, "whole number"},
         {"strong;r=\"2\"", HEADER, "whole number"},
@@ -246,11 +253,55 @@ TEST(bad_headers_are_refused)
         struct quo_ask ask = {.r = 55};
         struct quo_problem problem = {0};
 
-        if (quo_ask_parse_consistency_header(quo_slice_of(rows[i].field), &ask, &problem))
+        if (quo_ask_add_consistency_header(quo_slice_of(rows[i].field), 0, &ask, &problem))
             fail_msg("accepted: %s", rows[i].field);
         if (problem.type != (enum quo_problem_type)rows[i].type ||
             strstr(problem.detail, rows[i].word) == NULL)
             fail_msg("%s: %s", rows[i].field, problem.detail);
         assert_int_equal(ask.r, 55);
+    }
+}
+
+TEST(the_header_and_the_query_add_up_unless_they_contradict_each_other)
+{
+    static const struct {
+        const char *header, *query, *sum, *conflict;
+    } rows[] = {
+        {"r=2", "", "r=2", NULL},
+        {"w=2; dw=1", "timeout=2s", "w=2&dw=1&timeout=2s", NULL},
+        {"all", "timeout=20s", "level=all&timeout=20s", NULL},
+        {"max-stale=500", "level=bounded", "level=bounded&max-stale=500", NULL},
+        {"strong;timeout=250", "level=strong&timeout=250ms", "level=strong&timeout=250", NULL},
+        {"eventual", "level=strong", NULL, "level"},
+        {"r=1", "r=2", NULL, "r"},
+        {"w=1", "w=2", NULL, "w"},
+        {"dw=1", "dw=0", NULL, "dw"},
+        {"all;timeout=5", "timeout=5s", NULL, "timeout"},
+        {"max-stale=5", "max-stale=5s", NULL, "max-stale"},
+        {"w=2;sloppy", "sloppy=0", NULL, "sloppy"},
+        {"w=2;sloppy=?0", "sloppy=1", NULL, "sloppy"},
+        {"else=session", "else=eventual", NULL, "else"},
+        {"within=5", "within=6", NULL, "within"},
+    };
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        struct quo_query_string query;
+        struct quo_problem problem;
+        struct quo_ask ask, sum;
+        char words[40];
+
+        assert_true(
+            quo_query_parse(quo_slice_of(rows[i].query), QUO_PARAMETERS_OF_ASK, &query, &problem));
+        assert_true(quo_ask_parse_consistency_query(&query, &ask, &problem));
+        assert_int_equal(quo_ask_add_consistency_header(quo_slice_of(rows[i].header), query.given,
+                                                        &ask, &problem),
+                         rows[i].sum != NULL);
+        if (rows[i].sum != NULL) {
+            assert_true(parse_query(rows[i].sum, &sum, &problem));
+            assert_true(quo_ask_is_same_consistency(&ask, &sum));
+        } else {
+            snprintf(words, sizeof words, "about %s;", rows[i].conflict);
+            assert_non_null(strstr(problem.detail, words));
+        }
     }
 }
