@@ -56,17 +56,28 @@ static bool ask_replica_staleness(struct quo_safety *safety)
     return false;
 }
 
-static bool are_all_replicas_down(const struct quo_safety *safety, uint32_t partition)
+static bool is_any_up(const struct quo_safety *safety, const uint64_t *replicas, uint8_t count)
 {
-    const struct quo_entry *held = quo_service_get_map_entry(safety->service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
 
-    for (uint8_t i = 0; i < held->n; i++) {
-        const int node = quo_map_node(safety->map, held->replicas[i]);
+    for (uint8_t i = 0; i < count; i++) {
+        const int node = quo_map_node(safety->map, replicas[i]);
         if (node >= 0 && quo_counted(&stats->node_up[node]) != 0)
-            return false;
+            return true;
     }
-    return true;
+    return false;
+}
+
+static void count_if_lost(struct quo_safety *safety, uint32_t partition)
+{
+    const struct quo_entry *held = quo_service_get_map_entry(safety->service, (uint16_t)partition);
+
+    if (is_any_up(safety, held->replicas, held->n))
+        return;
+    if (is_any_up(safety, held->next, held->n_next))
+        safety->moving++;
+    else
+        safety->lost++;
 }
 
 static void check_next_partitions(struct quo_safety *safety)
@@ -108,7 +119,7 @@ void quo_safety_assess_data_loss(struct quo_safety *safety, struct quo_service *
 {
     *safety = (struct quo_safety){.service = service, .map = map, .done = done, .context = context};
     for (uint32_t i = 0; i < map->partition_count; i++)
-        safety->lost += are_all_replicas_down(safety, i);
+        count_if_lost(safety, i);
     check_next_partitions(safety);
 }
 
@@ -130,6 +141,11 @@ void quo_safety_describe_data_loss(const struct quo_safety *safety, uint64_t now
             at += (size_t)snprintf(out + at, size - at, " %s has all that was completed before %s.",
                                    safety->map->nodes[i].name, text);
     }
+    if (safety->moving > 0 && at < size)
+        at += (size_t)snprintf(out + at, size - at,
+                               " Only new replicas are left of %u partition%s: a copy that is "
+                               "complete is kept, and an unfinished one is deleted.",
+                               (unsigned)safety->moving, safety->moving == 1 ? "" : "s");
     if (safety->lost > 0 && at < size)
         snprintf(out + at, size - at, " Nothing is left of %u partition%s.", (unsigned)safety->lost,
                  safety->lost == 1 ? "" : "s");

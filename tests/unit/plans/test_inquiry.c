@@ -153,6 +153,25 @@ TEST(survivors_without_a_quorum_say_how_much_they_are_sure_to_have)
                          "cannot tell how much it has. Nothing is left of 1 partition.");
 }
 
+TEST(a_partition_that_a_new_replica_may_have_is_not_called_lost)
+{
+    struct quo_safety safety;
+
+    f.map.partition_count = 2;
+    small_map_add_node(&f.map, 105, "node-5");
+    for (int i = 0; i < 2; i++)
+        memcpy(f.map.entries[i].replicas, (uint64_t[]){103, 104, 105}, 3 * sizeof(uint64_t));
+    f.map.entries[1].state = QUO_ENTRY_GONE;
+    f.map.entries[1].n_next = 3;
+    memcpy(f.map.entries[1].next, (uint64_t[]){103, 101, 102}, 3 * sizeof(uint64_t));
+    fake_start(&f, 0, 0);
+    for (uint64_t node = 2; node < 5; node++)
+        lose_node(node);
+    quo_safety_assess_data_loss(&safety, f.service, &f.map, count_call, NULL);
+    expect_loss(&safety, "Only new replicas are left of 1 partition: a copy that is complete is "
+                         "kept, and an unfinished one is deleted. Nothing is left of 1 partition.");
+}
+
 TEST(namespaces_with_other_quorums_are_asked_about_separately)
 {
     struct quo_safety safety;
