@@ -5,6 +5,8 @@
 #include "proxy/service/notes.h"
 #include "proxy/service/repair/mend.h"
 
+#define PROMPT_REPLY_US 1000000u
+
 static uint8_t member_of(const struct quo_op *op, uint64_t peer)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
@@ -17,11 +19,14 @@ static uint8_t member_of(const struct quo_op *op, uint64_t peer)
 }
 
 /* Only a clock that differs can make ours one that is behind, or show that it no longer is. */
-static void compare_clocks(struct quo_service *service, uint64_t peer, uint64_t node_ms,
-                           uint64_t wall_ms)
+static void compare_clocks(struct quo_service *service, const struct quo_op *op, uint64_t peer,
+                           uint64_t node_ms, uint64_t wall_ms)
 {
     const uint64_t mono_us = quo_mono_us(service->env);
 
+    /* A reply that was held up shows an old time, so it cannot prove that a clock is behind. */
+    if (mono_us > op->started_us + PROMPT_REPLY_US && node_ms <= wall_ms)
+        return;
     quo_node_clocks_record_time(service->node_clocks, peer, node_ms, mono_us);
     if (node_ms > wall_ms + QUO_SKEW_MAX_MS || service->nodes_zero_ms != 0)
         service->nodes_zero_ms = quo_node_clocks_base_ms_if_we_lag(
@@ -29,13 +34,13 @@ static void compare_clocks(struct quo_service *service, uint64_t peer, uint64_t 
 }
 
 /* Causality: what we make after seeing a version is above it. */
-static void observe_clocks(struct quo_service *service, uint64_t peer,
+static void observe_clocks(struct quo_service *service, const struct quo_op *op, uint64_t peer,
                            const struct quo_msg_reply *reply)
 {
     uint64_t wall_ms = quo_wall_ms(service->env);
 
     if (service->node_clocks != NULL)
-        compare_clocks(service, peer, reply->now_ms, wall_ms);
+        compare_clocks(service, op, peer, reply->now_ms, wall_ms);
     quo_hlc_observe(&service->clock, reply->version.hlc, wall_ms);
     if (reply->now_ms < UINT64_C(1) << 48) {
         quo_hlc_observe(&service->clock, reply->now_ms << 16, wall_ms);
@@ -104,7 +109,7 @@ static void on_reply(struct quo_service *service, struct quo_op *op, uint64_t pe
     const struct quo_msg_reply *reply = event->reply;
     struct quo_plan plan;
 
-    observe_clocks(service, peer, reply);
+    observe_clocks(service, op, peer, reply);
     if (op->is_answered && !op->is_repair)
         quo_count(&service->stats.late_replies, 1);
     if (reply->status == QUO_SKEW)
@@ -135,7 +140,7 @@ static void on_hinted(struct quo_service *service, struct quo_op *op, uint64_t p
         return;
     if (quo_msg_reply_decode(body, &reply) == QUO_OK && quo_status_on_wire(reply.status)) {
         event->status = (enum quo_status)reply.status;
-        observe_clocks(service, peer, &reply);
+        observe_clocks(service, op, peer, &reply);
         if (reply.status == QUO_WRONG_EPOCH)
             learn_epoch(service, op, &reply, &plan);
     }

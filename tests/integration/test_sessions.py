@@ -15,6 +15,7 @@ from cluster import BIN, PATIENCE, TIMEOUT_MS, Cluster, ClusterTest, wait_until
 
 CHANCE = drawn("sessions")
 PROXIES = 3
+POLL_SECONDS = 15
 SECRET = bytes(range(16))
 NAMESPACE = "cache"
 HASTY_MS = int(1000 * PATIENCE)  # for those who go on without an answer
@@ -383,6 +384,27 @@ def backdated(token, minutes):
     raw[46:48] = ((int.from_bytes(raw[46:48], "big") - 1 - minutes) % 65535 + 1).to_bytes(2, "big")
     signed = raw + hmac.digest(SECRET, raw, "sha256")[:16]
     return base64.urlsafe_b64encode(signed).decode().rstrip("=")
+
+
+class Idle(unittest.TestCase):
+    def test_a_quiet_session_stops_depending_on_a_node(self):
+        """The second proxy sees no token until it is too late to ask the node."""
+        with Cluster(proxies=2, proxy_settings=Outages.options["proxy_settings"]) as cluster:
+            client = cluster.client()
+            session = Session([client])
+            client.put("untouched", "x", "level=all", NAMESPACE)
+            session.get("none")
+            for number in range(30):
+                session.put(f"key-{number}", "x", "level=eventual",
+                            headers={"Prefer": "session=passive"})
+            session.token = backdated(session.token, minutes=10)
+            wait_until(cluster.owes_nothing, 120, "all replicas are equal")
+            time.sleep(POLL_SECONDS + 3)  # The session does nothing while the proxy asks.
+            session.clients = [cluster.client(1)]
+            with cluster.paused(cluster.nodes[:1]):
+                listing = session.request("GET", f"/v1/kv/{NAMESPACE}?level=session")[0]
+                self.assertEqual((listing.status, listing.receipt["r"]), (200, 2))
+                self.assertEqual(session.get("untouched").body, b"x")
 
 
 class Twins(ClusterTest):

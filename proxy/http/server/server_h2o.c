@@ -134,16 +134,17 @@ static void log_refused_map_once(const struct quo_http *http)
                 (unsigned)http->options.map->epoch, (unsigned long long)refused);
 }
 
-/* Logs, once per process, that clocks differ by more than replicas allow. */
-static void log_clock_skew_once(const struct quo_http *http)
+/* Logs that clocks differ by more than replicas allow, and then not again until they have agreed.
+ */
+static void log_clock_skew(const struct quo_http *http)
 {
-    static atomic_flag told = ATOMIC_FLAG_INIT;
+    static atomic_bool was_skewed;
     const char *node;
     int64_t ahead_ms;
+    const bool is_skewed = quo_http_count_skewed_clocks(http->options.sources, http->options.map,
+                                                        http->env, &node, &ahead_ms) > 0;
 
-    if (quo_http_count_skewed_clocks(http->options.sources, http->options.map, http->env, &node,
-                                     &ahead_ms) > 0 &&
-        !atomic_flag_test_and_set(&told))
+    if (!atomic_exchange(&was_skewed, is_skewed) && is_skewed)
         quo_log(QUO_LOG_ERROR, "clock.differs",
                 "node=%s ahead_seconds=%lld do=\"set the clock that is wrong, and keep all "
                 "synchronised\"",
@@ -157,7 +158,8 @@ static void refresh_health_state(struct quo_timed *timed, uint64_t now_us)
 
     quo_http_publish_quorum_shortage(http);
     log_refused_map_once(http);
-    log_clock_skew_once(http);
+    log_clock_skew(http);
+    quo_service_poll_equal(http->options.service);
     quo_record_reachable_nodes(&http->options.shared->sights, http->options.service,
                                http->options.map, now_us);
     quo_http_update_node_timings(http->options.service, http->options.nodes, http->options.map,

@@ -5,6 +5,7 @@
 
 #define ASK_AGAIN_US 5000000u
 #define REFRESH_US 55000000u
+#define POLL_US 15000000u
 #define TIMEOUT_MS 1000u
 
 static bool has_mixed_namespace(const struct quo_map *map)
@@ -17,16 +18,14 @@ static bool has_mixed_namespace(const struct quo_map *map)
 
 /* Both nodes of a pair know when they were equal, so one node's report may be old or missing. But
  * only a node itself knows of its displaced writes [S12]. */
-static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+static void learn_equal_moment(void *context, const struct quo_survey_answer *answers,
+                               uint32_t count)
 {
     struct quo_service *service = context;
     uint64_t gauges[QUO_GAUGE_COUNT], earliest_ms = UINT64_MAX, second_ms = UINT64_MAX;
 
     for (uint32_t i = 0; i < count; i++) {
-        /* A session that stays local would otherwise never notice that a quorum is near. */
-        if (quo_gauges_decode_reply(&answers[i], gauges))
-            quo_distance_record_round_trip(&service->liveness.peers[answers[i].node].distance,
-                                           answers[i].took_us);
+        (void)quo_gauges_decode_reply(&answers[i], gauges);
         const uint64_t told_ms = gauges[QUO_GAUGE_EQUAL_MS];
         const uint64_t ms = told_ms == QUO_GAUGE_UNKNOWN ? 0 : told_ms;
 
@@ -38,13 +37,28 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
         service->equal.ms = ms;
 }
 
+/* A session that stays local would otherwise never notice that a quorum is near. */
+static void learn_distances_too(void *context, const struct quo_survey_answer *answers,
+                                uint32_t count)
+{
+    struct quo_service *service = context;
+    uint64_t gauges[QUO_GAUGE_COUNT];
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (quo_gauges_decode_reply(&answers[i], gauges))
+            quo_distance_record_round_trip(&service->liveness.peers[answers[i].node].distance,
+                                           answers[i].took_us);
+    }
+    learn_equal_moment(service, answers, count);
+}
+
 static void ask_nodes_if_due(struct quo_service *service)
 {
     const uint64_t now_us = quo_mono_us(service->env);
 
     if (now_us >= service->equal.ask_us) {
         service->equal.ask_us = now_us + ASK_AGAIN_US;
-        quo_gauges_ask_all_nodes(service, TIMEOUT_MS, on_gauges);
+        quo_gauges_ask_all_nodes(service, TIMEOUT_MS, learn_distances_too);
     }
 }
 
@@ -58,6 +72,16 @@ void quo_service_refresh_equal(struct quo_service *service)
 {
     if (quo_mono_us(service->env) >= service->equal.ask_us + REFRESH_US)
         ask_nodes_if_due(service);
+}
+
+void quo_service_poll_equal(struct quo_service *service)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+
+    if (now_us >= service->equal.poll_us) {
+        service->equal.poll_us = now_us + POLL_US;
+        quo_gauges_ask_all_nodes(service, TIMEOUT_MS, learn_equal_moment);
+    }
 }
 
 void quo_equal_measure_distances(struct quo_service *service, const struct quo_plan *plan)

@@ -9,8 +9,9 @@ struct quo_plan;
 struct quo_service;
 
 struct quo_equal_moment {
-    uint64_t ms;     /* The wall clock, as the nodes have reported it; 0: it is not known. */
-    uint64_t ask_us; /* No survey begins before this monotonic time. */
+    uint64_t ms;      /* The wall clock, as the nodes have reported it; 0: it is not known. */
+    uint64_t ask_us;  /* No request begins a survey before this monotonic time. */
+    uint64_t poll_us; /* The next survey without a request is due then. */
 };
 
 /* Begins that survey if the distance of a replica is unknown, since its replies measure that too.

@@ -107,3 +107,19 @@ TEST(most_clocks_decide)
     assert_int_equal(zero_of(3600000, 30000, -30000), zero_ms + 30000);
     assert_int_equal(zero_of(30100, 3600000, 30000), zero_ms + 30000);
 }
+
+TEST(a_reply_that_was_held_up_makes_no_clock_seem_slow)
+{
+    struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "lock", NULL);
+    int64_t ahead_ms;
+
+    w.services[SLOW].skew_ms = 0;
+    read_through(SLOW, 0, QUO_VERDICT_ABSENT);
+    get.consistency.timeout_ms = 20000;
+    world_submit(&w, SLOW, &get, &a);
+    world_run_but(&w, QUO_MESSAGE_REPLY);
+    world_skip(&w, 8000);
+    world_run(&w);
+    assert_true(quo_node_clocks_get_offset(&clocks, 0, w.wall_ms, w.mono_us, &ahead_ms));
+    assert_true(ahead_ms > -1000);
+}
