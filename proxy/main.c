@@ -51,9 +51,12 @@ static void read_session_key(const struct quo_program *program)
         quo_program_fail_on_setting(program, "session_key",
                                     "must be an even number of hexadecimal digits, %u to %u",
                                     QUO_TOKEN_SECRET_DIGITS_MIN, QUO_TOKEN_SECRET_DIGITS_MAX);
-    if (!quo_sha256_short(quo_slice(common.secret.bytes, common.secret.size),
-                          &common.sources.session_digest))
+    uint8_t digest[QUO_SHA256_SIZE];
+    if (!quo_sha256(quo_slice(common.secret.bytes, common.secret.size), digest))
         quo_fail("out of memory");
+    /* The first part is published, so that proxies can be compared. The second stays secret. */
+    common.sources.session_digest = quo_get_u64(digest);
+    common.audit_seed = quo_get_u64(digest + sizeof(uint64_t));
 }
 
 static void read_origins(const struct quo_program *program)

@@ -408,6 +408,7 @@ static void make_server(bool new_replicas)
         .tasks = &quo_background_tasks,
         .store = node.store,
         .replica = node.identity.replica,
+        .name_seed = quo_random(quo_loop_env(node.loop)),
         .build = QUO_BUILD,
         .fill_program_gauges = fill_program_gauges,
         .render_metrics = render_metrics,
@@ -784,8 +785,9 @@ static void start(struct quo_node_arguments *arguments)
     if (node.loop == NULL)
         quo_fail("out of memory or descriptors");
     read_mark();
-    node.store = quo_node_open_store(quo_loop_mailbox(node.loop), &node.sizes, open_tables_max,
-                                     node.map->partition_count);
+    node.store =
+        quo_node_open_store(quo_loop_mailbox(node.loop), &node.sizes, open_tables_max,
+                            node.map->partition_count, quo_random(quo_loop_env(node.loop)));
     /* Connections wait to be accepted until the loop runs, and then the server is there. */
     make_acceptor();
     make_peers();

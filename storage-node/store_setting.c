@@ -87,7 +87,7 @@ static void log_engine_warning(const char *event, const char *sentence)
 
 struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
                                       const struct quo_node_sizes *sizes, uint32_t open_tables_max,
-                                      uint32_t partition_count)
+                                      uint32_t partition_count, uint64_t name_seed)
 {
     char path[QUO_NODE_STORE_PATH_MAX], why[WHY_MAX] = "out of memory";
     struct quo_engine_options options = {
@@ -118,7 +118,7 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
     store = engine;
     if (quo_node_uses_rocksdb() && sizes->record_cache_bytes > 0)
         store = quo_store_cached_new(
-            engine, QUO_MAX(sizes->record_cache_bytes, QUO_STORE_CACHED_BYTES_MIN));
+            engine, QUO_MAX(sizes->record_cache_bytes, QUO_STORE_CACHED_BYTES_MIN), name_seed);
     if (store == NULL)
         quo_fail("out of memory");
     return store;

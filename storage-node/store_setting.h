@@ -14,10 +14,10 @@
 bool quo_node_uses_rocksdb(void);
 const char *quo_node_store_path(char out[QUO_NODE_STORE_PATH_MAX]);
 
-/* Fails the program if the store cannot be opened. */
+/* Fails the program if the store cannot be opened. `name_seed` must be random. */
 struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
                                       const struct quo_node_sizes *sizes, uint32_t open_tables_max,
-                                      uint32_t partition_count);
+                                      uint32_t partition_count, uint64_t name_seed);
 /* Returns how many partitions the open store has yet to add to its key index. */
 uint32_t quo_node_count_unindexed_partitions(void);
 

@@ -162,6 +162,7 @@ uint8_t quo_map_prefer(const struct quo_map *map, uint32_t partition, const bool
     return (uint8_t)count;
 }
 
+/* Names that share this hash only share a partition, like the entries of one timeline. */
 static uint64_t place_of(uint32_t namespace_id, struct quo_slice key)
 {
     if (quo_collection_of(namespace_id) == QUO_COLLECTION_NONE)

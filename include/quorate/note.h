@@ -8,6 +8,9 @@
  *   version  the version at which the operation was decided
  *   value    u8 code | be64 digest of the request | be64 result
  *
+ * Two keys share their notes only if they agree in both hashes. That does not happen by chance, and
+ * a request is confused with another only if it has the same Idempotency-Key too.
+ *
  * For a slot (slot.h), the key is the counter's name, under the namespace id of counters.
  *
  * A note expires at once. So it is kept for as long as a delete in its namespace, which is at least

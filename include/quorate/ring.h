@@ -36,7 +36,8 @@ static inline bool quo_opid_is_keyed(const struct quo_opid *opid)
     return (opid->bytes[0] & 0x80u) != 0;
 }
 bool quo_opid_equal(const struct quo_opid *a, const struct quo_opid *b);
-/* XXH3_128 of the header's value, first bit set. */
+/* XXH3_128 of the header's value, first bit set. Whoever computes a value with the same hash gains
+ * nothing, because they could as well send the same value. */
 struct quo_opid quo_opid_of_key(struct quo_slice idempotency_key);
 struct quo_opid quo_opid_make(uint64_t hlc, uint64_t random);
 

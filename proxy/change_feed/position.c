@@ -27,6 +27,8 @@ static uint64_t get_u48(const uint8_t *bytes)
     return (uint64_t)quo_get_u16(bytes) << 32 | quo_get_u32(bytes + 2);
 }
 
+/* This catches a position that is used for other changes by mistake. It grants no rights, so a
+ * client that computes a collision only misleads itself. */
 static uint64_t hash_position(const struct quo_position_scope *scope, const uint8_t *bytes,
                               size_t len)
 {

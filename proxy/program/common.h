@@ -19,6 +19,7 @@ struct quo_proxy_common {
     struct quo_etcd *etcd;          /* NULL if the nodes keep the cluster's state. */
     struct quo_access *access;      /* NULL if all clients may do everything. */
     struct quo_token_secret secret; /* For session tokens. */
+    uint64_t audit_seed;            /* It is derived from that secret. */
     struct quo_origins origins, page_remote;
     struct quo_places places; /* The limits on client connections. */
     /* Each loop has its own listeners. */

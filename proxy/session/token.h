@@ -101,7 +101,9 @@ enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
 bool quo_token_secret_prepare(struct quo_token_secret *secret);
 void quo_token_secret_release(struct quo_token_secret *secret);
 
-/* Two keys that share the result only ask for more than they need. */
+/* The hash is part of the token's format, and anybody can compute two keys that share it. A session
+ * that uses both is held to the newer version for either, so its reads of the other key may fail.
+ * Other sessions and other keys are not affected (api/protocol/hashes.md). */
 struct quo_token_key quo_token_key(uint32_t namespace_id, struct quo_slice key);
 
 /* Finds what a read of the key must be as new as. Returns NULL if the key is not listed: then the

@@ -27,7 +27,8 @@ struct quo_tree {
 uint32_t quo_tree_leaf(struct quo_slice key);
 
 /* What a record adds to its leaf: XXH3_64 of its version and flags, seeded with that of its key; 0
- * for version none. */
+ * for version none. Keys that share a hash do not cancel each other out, because every write has a
+ * version of its own (api/protocol/hashes.md). */
 uint64_t quo_tree_hash(struct quo_slice key, struct quo_version version, uint8_t flags);
 
 /* Whether quo_tree_toggle of this leaf needs a page that is not there yet. */

@@ -35,10 +35,9 @@ static enum quo_status load_writes(struct quo_server *server,
                                    const struct quo_server_options *options, char *why,
                                    size_t why_size)
 {
-    (void)options;
     if (!server->fresh)
         quo_server_note_missing_promises(server);
-    enum quo_status status = quo_overlay_init(&server->displaced.table);
+    enum quo_status status = quo_overlay_init(&server->displaced.table, options->name_seed);
     if (status == QUO_OK)
         status = quo_tasks_scan_meta_prefix(server, QUO_DISPLACED_PREFIX, load_write, server);
     if (status != QUO_OK)

@@ -12,8 +12,14 @@ uint64_t quo_overlay_digest(struct quo_slice bytes)
     return XXH3_64bits(bytes.data, bytes.len);
 }
 
-enum quo_status quo_overlay_init(struct quo_overlay *overlay)
+uint64_t quo_overlay_hash(const struct quo_overlay *overlay, struct quo_slice key)
 {
+    return XXH3_64bits_withSeed(key.data, key.len, overlay->seed);
+}
+
+enum quo_status quo_overlay_init(struct quo_overlay *overlay, uint64_t seed)
+{
+    overlay->seed = seed;
     overlay->buckets = calloc(FIRST_BUCKETS, sizeof(struct quo_overlay_entry *));
     if (overlay->buckets == NULL)
         return QUO_NO_MEMORY;
@@ -39,7 +45,7 @@ struct quo_overlay_entry *quo_overlay_find(const struct quo_overlay *overlay, st
 {
     if (overlay->count == 0)
         return NULL;
-    uint64_t hash = quo_overlay_digest(key);
+    uint64_t hash = quo_overlay_hash(overlay, key);
     struct quo_overlay_entry *entry = *bucket_of(overlay, hash);
     while (entry != NULL && !(entry->hash == hash && quo_slice_equal(entry->key, key)))
         entry = entry->next;
@@ -71,7 +77,7 @@ void quo_overlay_insert(struct quo_overlay *overlay, struct quo_overlay_entry *e
 {
     if (overlay->count >= overlay->bucket_count)
         grow(overlay);
-    entry->hash = quo_overlay_digest(entry->key);
+    entry->hash = quo_overlay_hash(overlay, entry->key);
     struct quo_overlay_entry **bucket = bucket_of(overlay, entry->hash);
     entry->next = *bucket;
     *bucket = entry;

@@ -29,10 +29,12 @@ struct quo_overlay {
     struct quo_overlay_entry **buckets;
     size_t bucket_count; /* a power of two */
     size_t count;
+    uint64_t seed;
 };
 
-/* QUO_OK or QUO_NO_MEMORY. */
-enum quo_status quo_overlay_init(struct quo_overlay *overlay);
+/* QUO_OK or QUO_NO_MEMORY. Keys that share a hash are told apart, but thousands of them would slow
+ * every namespace down. So `seed` must be random and secret. */
+enum quo_status quo_overlay_init(struct quo_overlay *overlay, uint64_t seed);
 /* Forgets the entries. NULL buckets are fine. */
 void quo_overlay_free(struct quo_overlay *overlay);
 
@@ -43,7 +45,11 @@ void quo_overlay_insert(struct quo_overlay *overlay, struct quo_overlay_entry *e
 /* Requires that the entry is there. */
 void quo_overlay_remove(struct quo_overlay *overlay, struct quo_overlay_entry *entry);
 
-/* A digest of any bytes: tells records of one version apart. */
+/* Returns the hash that an entry with this key has in this table. */
+uint64_t quo_overlay_hash(const struct quo_overlay *overlay, struct quo_slice key);
+
+/* A digest of any bytes: tells records of one version apart. Anybody can compute collisions, so it
+ * must not stand for a name that a user chooses. */
 uint64_t quo_overlay_digest(struct quo_slice bytes);
 
 #endif

@@ -8,10 +8,10 @@
 #define SHORT_KEY 64u /* the structs of keys up to this many bytes are reused */
 #define SPARE_MAX 1024u
 
-enum quo_status quo_promises_init(struct quo_promises *promises)
+enum quo_status quo_promises_init(struct quo_promises *promises, uint64_t seed)
 {
     *promises = (struct quo_promises){.spare = NULL};
-    return quo_overlay_init(&promises->table);
+    return quo_overlay_init(&promises->table, seed);
 }
 
 void quo_promises_free(struct quo_promises *promises)

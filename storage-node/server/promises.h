@@ -36,7 +36,7 @@ struct quo_promises {
 };
 
 /* QUO_OK or QUO_NO_MEMORY. */
-enum quo_status quo_promises_init(struct quo_promises *promises);
+enum quo_status quo_promises_init(struct quo_promises *promises, uint64_t seed);
 /* Also accepts a zeroed table that was never initialised. */
 void quo_promises_free(struct quo_promises *promises);
 

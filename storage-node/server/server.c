@@ -68,7 +68,7 @@ static const struct quo_transport_events events = {
 
 /* Making and freeing */
 
-static enum quo_status allocate(struct quo_server *server, const struct quo_map *map)
+static enum quo_status allocate(struct quo_server *server, const struct quo_map *map, uint64_t seed)
 {
     server->partition_count = map->partition_count;
     server->partitions = calloc(map->partition_count, sizeof *server->partitions);
@@ -82,8 +82,8 @@ static enum quo_status allocate(struct quo_server *server, const struct quo_map 
         server->background == NULL || server->replaced == NULL)
         return QUO_NO_MEMORY;
     quo_follow_adopt_namespaces(server, map);
-    enum quo_status status = quo_overlay_init(&server->overlay);
-    return status == QUO_OK ? quo_promises_init(&server->horizon.promises) : status;
+    enum quo_status status = quo_overlay_init(&server->overlay, seed);
+    return status == QUO_OK ? quo_promises_init(&server->horizon.promises, seed) : status;
 }
 
 #define NO_MEMORY "out of memory"
@@ -135,7 +135,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
     server->memory_max = options->memory_max != 0 ? options->memory_max : QUO_NODE_MEMORY_MAX;
     server->keyed_max = options->keyed_max != 0 ? options->keyed_max : QUO_RING_KEYED_WANTED;
     quo_overload_init(server, options);
-    enum quo_status status = allocate(server, options->map);
+    enum quo_status status = allocate(server, options->map, options->name_seed);
     if (status == QUO_OK)
         status = quo_epochs_load_and_adopt_map(server, options->map, why, why_size);
     server->followed = server->stored =

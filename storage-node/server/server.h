@@ -42,6 +42,8 @@ struct quo_server_options {
     const struct quo_node_tasks *tasks; /* what it does by itself: &quo_background_tasks */
     struct quo_store *store;            /* borrowed; outlives the server */
     uint64_t replica;                   /* our id */
+    uint64_t
+        name_seed; /* A secret random number, so that nobody can choose keys that share a hash. */
     const char *build;         /* The release and commit, in static storage; may be NULL. */
     const struct quo_map *map; /* to adopt at start; borrowed for the call */
     /* Sets the gauges (gauge.h) that only the program around the server knows. May be NULL. */

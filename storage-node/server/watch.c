@@ -4,7 +4,8 @@
  *
  * A waiting read rereads the key when it is told, and now and then anyway. So a watch may be
  * dropped at any time: when it is old, when there are too many, or at a restart. Only a hash of
- * the key is kept, so that long keys take no more memory. At worst, a collision drops a watch.
+ * the key is kept, so that long keys take no more memory. At worst, a collision drops a watch,
+ * and nobody can bring one about, because the hash has a secret seed.
  */
 #include <stdlib.h>
 
@@ -54,10 +55,9 @@ static bool watch_matches_key(const struct quo_watch *watch, uint64_t hash, stru
     return watch->hash == hash && watch->len == key.len;
 }
 
-static void add_or_renew_watch(struct quo_watch_table *table, uint64_t peer, struct quo_slice key,
-                               uint64_t expires_us)
+static void add_or_renew_watch(struct quo_watch_table *table, uint64_t peer, uint64_t hash,
+                               struct quo_slice key, uint64_t expires_us)
 {
-    uint64_t hash = quo_overlay_digest(key);
     struct quo_watch *watch = malloc(sizeof *watch);
     if (watch == NULL)
         return;
@@ -102,7 +102,8 @@ void quo_handle_watch(struct quo_server *server, uint64_t peer, uint64_t id, str
                 is_prefix ? QUO_MIN(message.is_prefix, OF_COLLECTIONS_TOO) : message.partition);
     quo_put_u32(key + 2, message.ns);
     quo_slice_copy(key + QUO_STORAGE_KEY_PREFIX, message.key);
-    add_or_renew_watch(table, peer, quo_slice(key, QUO_STORAGE_KEY_PREFIX + message.key.len),
+    const struct quo_slice watched = quo_slice(key, QUO_STORAGE_KEY_PREFIX + message.key.len);
+    add_or_renew_watch(table, peer, quo_overlay_hash(&server->overlay, watched), watched,
                        now_us + (is_prefix ? QUO_WAIT_MAX_MS : QUO_WATCH_MS) * UINT64_C(1000));
 }
 
@@ -133,7 +134,7 @@ static void notify_prefix_watchers(struct quo_server *server, enum prefix_kind k
     for (size_t len = 0; len <= name.len; len++) {
         const struct quo_slice key = quo_slice(bytes, QUO_STORAGE_KEY_PREFIX + len);
         if (table->of_length[len] > 0)
-            notify_key_watchers(server, table, quo_overlay_digest(key), key);
+            notify_key_watchers(server, table, quo_overlay_hash(&server->overlay, key), key);
     }
 }
 
@@ -157,7 +158,7 @@ static void notify_watchers_of_change(struct quo_server *server,
     if (!is_plain && !QUO_MUTANT(WATCH_MISSES_RECORDS)) {
         const struct quo_slice head =
             quo_slice(changed->key.data, (size_t)(name.data + name.len - changed->key.data));
-        notify_key_watchers(server, &watches->keys, quo_overlay_digest(head), head);
+        notify_key_watchers(server, &watches->keys, quo_overlay_hash(&server->overlay, head), head);
     }
 }
 

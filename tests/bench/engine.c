@@ -213,7 +213,7 @@ static void open_store(void)
         die(why);
     if (settings.cache == 0)
         return;
-    store = quo_store_cached_new(store, QUO_MAX(settings.cache, QUO_STORE_CACHED_BYTES_MIN));
+    store = quo_store_cached_new(store, QUO_MAX(settings.cache, QUO_STORE_CACHED_BYTES_MIN), 0);
     if (store == NULL)
         die("out of memory");
 }

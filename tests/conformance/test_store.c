@@ -42,7 +42,7 @@ static struct quo_store *open_store(struct world *w)
     struct quo_store *engine = open_engine(w);
 
     assert_non_null(engine);
-    return w->engine->cached ? quo_store_cached_new(engine, CACHED_BYTES) : engine;
+    return w->engine->cached ? quo_store_cached_new(engine, CACHED_BYTES, 0) : engine;
 }
 
 static int setup(void **state)

@@ -187,7 +187,7 @@ static void open_store(struct sim_process *p)
     p->store = &p->disk->store;
     if (bytes == 0)
         return;
-    p->store = quo_store_cached_new(p->store, bytes);
+    p->store = quo_store_cached_new(p->store, bytes, 0);
     QUO_REQUIRE(p->store != NULL);
     static struct quo_store_ops judged_ops;
     cache_ops = p->store->ops;

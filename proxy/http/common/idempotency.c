@@ -122,6 +122,9 @@ static uint64_t method_code(enum quo_method method)
     }
 }
 
+/* The digest only catches a client that reuses its own Idempotency-Key for another request. With a
+ * collision, that client gets the first answer again instead of an error, and nothing is written.
+ */
 uint64_t quo_idempotency_digest(const struct quo_parsed *parsed, struct quo_slice body)
 {
     XXH3_state_t state;

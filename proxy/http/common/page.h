@@ -32,7 +32,8 @@ void quo_value_put_as_batch_line(struct quo_json_writer *w, struct quo_slice key
                                  const struct quo_record *record, uint64_t expires_ms);
 
 /* The ETag of an answer that is made of many records: a hash of what it shows, so that it is the
- * same from every proxy. Pure.
+ * same from every proxy. Nobody can aim at a collision, as long as every record adds a version that
+ * its writer cannot foresee. Pure.
  */
 
 struct quo_page_tag {

@@ -11,6 +11,8 @@
 #define HASH_AT 3u
 #define HEAD 11u
 
+/* This catches a cursor that is used for another listing by mistake. It grants no rights, so a
+ * client that computes a collision only misleads itself. */
 static uint64_t hash_of(const struct quo_list_scope *scope, uint16_t partition,
                         struct quo_slice after)
 {

@@ -166,7 +166,8 @@ static void check_and_remember_version(struct quo_service *service, const struct
                                        const struct quo_response *response)
 {
     struct quo_audit *audit = &service->audit;
-    const uint64_t hash = quo_name_of(QUO_AUDIT_SEED, op->ns, op->part[QUO_OP_KEY]).hash;
+    const uint64_t hash =
+        quo_name_of(QUO_AUDIT_SEED + audit->options.seed, op->ns, op->part[QUO_OP_KEY]).hash;
     const uint64_t now_us = quo_mono_us(service->env);
 
     if ((uint32_t)hash % audit->options.every != 0)

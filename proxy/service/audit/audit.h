@@ -16,7 +16,7 @@
 struct quo_service;
 
 #define QUO_AUDIT_KEYS 4096u
-/* The seed for hashing keys. It need not be secret: an attacker gains nothing from collisions. */
+/* This is added to the seed in the options. */
 #define QUO_AUDIT_SEED UINT64_C(0x6175646974)
 
 struct quo_audit_shown {

@@ -6,6 +6,7 @@
 uint32_t quo_affinity(const struct quo_map *map, const bool *is_up, uint32_t ns,
                       struct quo_slice key)
 {
+    /* Keys that share this hash only go to the same proposer. */
     const uint64_t hash = XXH3_64bits_withSeed(key.data, key.len, ns);
     uint32_t best = UINT32_MAX;
     uint64_t best_score = 0;

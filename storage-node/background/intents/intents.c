@@ -255,8 +255,7 @@ static enum quo_status load_held_keys(struct quo_server *server,
                                       size_t why_size)
 {
     struct intents_load opening = {.server = server, .status = QUO_OK};
-    (void)options;
-    if (quo_overlay_init(&server->background->intents.table) != QUO_OK)
+    if (quo_overlay_init(&server->background->intents.table, options->name_seed) != QUO_OK)
         return QUO_NO_MEMORY;
     /* The row comes first, because it would lose a key for which the table has no room. */
     enum quo_status status = quo_tasks_scan_meta_prefix(server, ROW, load_row, &opening);

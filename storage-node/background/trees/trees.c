@@ -38,7 +38,6 @@ static enum quo_status create_or_load_trees(struct quo_server *server,
                                             size_t why_size)
 {
     const bool fresh = server->fresh; /* the store never held a record */
-    (void)options;
     (void)why;
     (void)why_size;
     server->background->marked = !fresh;
@@ -53,7 +52,7 @@ static enum quo_status create_or_load_trees(struct quo_server *server,
     trees->open_pages = calloc(server->partition_count, sizeof *trees->open_pages);
     if (trees->partitions == NULL || trees->saved.changed == NULL || trees->open_pages == NULL)
         return QUO_NO_MEMORY;
-    enum quo_status status = quo_overlay_init(&trees->rebuild.table);
+    enum quo_status status = quo_overlay_init(&trees->rebuild.table, options->name_seed);
     if (status != QUO_OK)
         return status;
     trees->wanted = trees->saved.lags = true;

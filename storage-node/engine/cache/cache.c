@@ -26,7 +26,7 @@ struct bucket {
 };
 
 struct quo_cache {
-    uint64_t limit;
+    uint64_t limit, seed;
     uint64_t bytes; /* allocated: buckets, entries, spare chunks */
     uint64_t spare_bytes;
     uint64_t rationed_bytes; /* The entries of rationed spaces take these in the table. */
@@ -41,7 +41,7 @@ struct quo_cache {
 
 _Static_assert(sizeof(struct quo_cached) <= CHUNK_STEP, "every chunk holds a header");
 
-struct quo_cache *quo_cache_new(uint64_t bytes)
+struct quo_cache *quo_cache_new(uint64_t bytes, uint64_t seed)
 {
     struct quo_cache *cache;
     uint64_t wanted = bytes / BYTES_PER_BUCKET;
@@ -60,6 +60,7 @@ struct quo_cache *quo_cache_new(uint64_t bytes)
         return NULL;
     }
     cache->limit = bytes;
+    cache->seed = seed;
     cache->bucket_max = count;
     cache->bucket_count = cache->unsplit = QUO_MIN(count, (size_t)BUCKETS_AT_FIRST);
     cache->bytes = sizeof(*cache) + cache->bucket_count * sizeof(*cache->buckets);
@@ -153,9 +154,11 @@ static void split_bucket(struct quo_cache *cache)
     }
 }
 
-struct quo_cache_name quo_cache_name(uint8_t space, struct quo_slice key)
+struct quo_cache_name quo_cache_name(const struct quo_cache *cache, uint8_t space,
+                                     struct quo_slice key)
 {
-    return (struct quo_cache_name){XXH3_64bits_withSeed(key.data, key.len, space), space, key};
+    return (struct quo_cache_name){XXH3_64bits_withSeed(key.data, key.len, cache->seed + space),
+                                   space, key};
 }
 
 uint64_t *quo_cache_stamp(struct quo_cache *cache, uint64_t hash)

@@ -49,13 +49,15 @@ struct quo_cached {
 };
 
 /* A cache of at most `bytes`, all told, at least QUO_CACHE_BYTES_MIN. Returns NULL when out of
- * memory. */
-struct quo_cache *quo_cache_new(uint64_t bytes);
+ * memory. Keys that share a hash are told apart, but thousands of them would slow every namespace
+ * down. So `seed` must be random and secret. */
+struct quo_cache *quo_cache_new(uint64_t bytes, uint64_t seed);
 /* Requires that nothing is pinned, and that what quo_cache_make made is linked or dropped. Accepts
  * NULL. */
 void quo_cache_free(struct quo_cache *cache);
 
-struct quo_cache_name quo_cache_name(uint8_t space, struct quo_slice key);
+struct quo_cache_name quo_cache_name(const struct quo_cache *cache, uint8_t space,
+                                     struct quo_slice key);
 
 /* The stamp of the bucket of this hash, 0 at first; borrowed until the next link. A bucket that is
  * split hands its stamp to both halves, and one with this stamp is not split: */

@@ -76,11 +76,13 @@ static bool is_kept(enum quo_family family, struct quo_slice key)
 }
 
 /* One page reads many claims, so they are rationed together with the heads. */
-static struct quo_cache_name name_of_key(enum quo_family family, struct quo_slice key)
+static struct quo_cache_name name_of_key(const struct cached_store *s, enum quo_family family,
+                                         struct quo_slice key)
 {
     const bool is_claim = collection_of_key(key) == QUO_COLLECTION_TIMELINE;
 
-    return quo_cache_name((uint8_t)(family | (is_claim ? QUO_CACHE_SPACE_RATIONED : 0)), key);
+    return quo_cache_name(s->cache, (uint8_t)(family | (is_claim ? QUO_CACHE_SPACE_RATIONED : 0)),
+                          key);
 }
 
 static bool is_being_written(struct cached_store *s, const struct quo_cache_name *name)
@@ -147,7 +149,7 @@ static enum quo_status cached_get(struct quo_store *store, enum quo_family famil
 
     if (!is_kept(family, key))
         return s->below->ops->get(s->below, family, key, ret);
-    name = name_of_key(family, key);
+    name = name_of_key(s, family, key);
     if (is_being_written(s, &name)) {
         QUO_PROBE(CACHE_PASSED);
         s->passed++;
@@ -229,7 +231,7 @@ static void cached_load(struct quo_store *store, struct quo_load *load)
         .load = {.family = load->family, .key = load->key, .done = loaded, .context = loading},
         .store = s,
         .asked = load,
-        .name = name_of_key(load->family, load->key),
+        .name = name_of_key(s, load->family, load->key),
         .commits = s->commits,
     };
     s->loading++;
@@ -239,7 +241,8 @@ static void cached_load(struct quo_store *store, struct quo_load *load)
 static bool cached_range_now(struct quo_store *store, struct quo_range *range)
 {
     struct cached_store *s = self(store);
-    const struct quo_cache_name name = quo_cache_name(HEADS, quo_head_name_of_range(range));
+    const struct quo_cache_name name =
+        quo_cache_name(s->cache, HEADS, quo_head_name_of_range(range));
 
     if (name.key.len == 0)
         return false;
@@ -288,7 +291,7 @@ static void cached_range(struct quo_store *store, struct quo_range *range)
         *loading = (struct loading){.load = range->load,
                                     .store = s,
                                     .asked = &range->load,
-                                    .name = quo_cache_name(HEADS, head),
+                                    .name = quo_cache_name(s->cache, HEADS, head),
                                     .commits = s->commits};
         range->load.done = head_loaded;
         range->load.context = loading;
@@ -453,10 +456,11 @@ static void note(struct cached_store *s, struct quo_batch *batch, enum quo_famil
     if (family == QUO_FAMILY_DATA && head.len > 0 &&
         !(value != NULL && QUO_MUTANT(HEAD_SURVIVES_PUT)) &&
         !(value == NULL && QUO_MUTANT(HEAD_SURVIVES_DELETE)) && make_room_for_change(batch))
-        batch->changes[batch->count++] = (struct change){quo_cache_name(HEADS, head).hash, NULL};
+        batch->changes[batch->count++] =
+            (struct change){quo_cache_name(s->cache, HEADS, head).hash, NULL};
     if (!is_kept(family, key) || !make_room_for_change(batch))
         return;
-    const struct quo_cache_name name = name_of_key(family, key);
+    const struct quo_cache_name name = name_of_key(s, family, key);
     batch->changes[batch->count++] =
         (struct change){name.hash, quo_cache_make(s->cache, &name, value)};
 }
@@ -578,13 +582,13 @@ static const struct quo_store_ops cached_ops = {
     .close = cached_close,
 };
 
-struct quo_store *quo_store_cached_new(struct quo_store *below_it, uint64_t bytes)
+struct quo_store *quo_store_cached_new(struct quo_store *below_it, uint64_t bytes, uint64_t seed)
 {
     struct cached_store *s = calloc(1, sizeof(*s));
 
     if (s == NULL)
         return NULL;
-    s->cache = quo_cache_new(bytes);
+    s->cache = quo_cache_new(bytes, seed);
     if (s->cache == NULL) {
         free(s);
         return NULL;

@@ -25,8 +25,9 @@
 
 /* Takes `below` over and closes it when it is closed itself. Requires that nothing is under way
  * there, and that its handles are addresses of something aligned, as those of malloc are. `bytes`
- * bounds what it remembers. Returns NULL when out of memory; then `below` is still the caller's. */
-struct quo_store *quo_store_cached_new(struct quo_store *below, uint64_t bytes);
+ * bounds what it remembers, and `seed` is as in quo_cache_new. Returns NULL when out of memory;
+ * then `below` is still the caller's. */
+struct quo_store *quo_store_cached_new(struct quo_store *below, uint64_t bytes, uint64_t seed);
 
 struct quo_store_cached_figures {
     uint64_t hits, misses;

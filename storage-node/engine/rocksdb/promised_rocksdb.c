@@ -9,6 +9,7 @@
  * wrote every promise have left one for each key. */
 #define KEYS_MAX 1000000u
 
+/* A key that shares its bit with another only costs one more lookup when it is read. */
 static uint32_t filter_bit_for_key(struct quo_slice key)
 {
     return (uint32_t)XXH3_64bits(key.data, key.len) % QUO_PROMISED_KEYS;

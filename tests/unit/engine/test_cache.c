@@ -11,7 +11,7 @@ static struct quo_cache *cache;
 static int setup(void **state)
 {
     (void)state;
-    cache = quo_cache_new(LIMIT);
+    cache = quo_cache_new(LIMIT, 0);
     return cache == NULL;
 }
 
@@ -27,12 +27,12 @@ AROUND_EACH_TEST(setup, teardown);
 static struct quo_cache_name numbered(uint8_t *key, uint32_t number)
 {
     quo_put_u32(key, number);
-    return quo_cache_name(D, quo_slice(key, 4));
+    return quo_cache_name(cache, D, quo_slice(key, 4));
 }
 
 static void put(uint8_t space, const char *key, const char *value)
 {
-    struct quo_cache_name name = quo_cache_name(space, quo_slice_of(key));
+    struct quo_cache_name name = quo_cache_name(cache, space, quo_slice_of(key));
     struct quo_slice bytes = quo_slice_of(value == NULL ? "" : value);
     struct quo_cached *cached = quo_cache_make(cache, &name, value == NULL ? NULL : &bytes);
 
@@ -42,7 +42,7 @@ static void put(uint8_t space, const char *key, const char *value)
 
 static struct quo_cached *find(uint8_t space, const char *key)
 {
-    struct quo_cache_name name = quo_cache_name(space, quo_slice_of(key));
+    struct quo_cache_name name = quo_cache_name(cache, space, quo_slice_of(key));
     return quo_cache_find(cache, &name);
 }
 
@@ -105,7 +105,7 @@ TEST(refuses_what_is_too_long)
 {
     static uint8_t bytes[QUO_CACHE_VALUE_MAX + 1];
     struct quo_slice value = quo_slice(bytes, sizeof(bytes));
-    struct quo_cache_name name = quo_cache_name(D, quo_slice_of("k"));
+    struct quo_cache_name name = quo_cache_name(cache, D, quo_slice_of("k"));
     struct quo_cached *cached;
 
     assert_null(quo_cache_make(cache, &name, &value));
@@ -113,7 +113,7 @@ TEST(refuses_what_is_too_long)
     cached = quo_cache_make(cache, &name, &value);
     assert_non_null(cached);
     quo_cache_drop(cache, cached);
-    name = quo_cache_name(D, quo_slice(bytes, QUO_CACHE_KEY_MAX + 1));
+    name = quo_cache_name(cache, D, quo_slice(bytes, QUO_CACHE_KEY_MAX + 1));
     assert_null(quo_cache_make(cache, &name, NULL));
     quo_cache_drop(cache, NULL);
 }
@@ -206,7 +206,7 @@ int main(void)
 TEST(a_large_table_grows_with_its_entries)
 {
     const uint32_t count = 400000, held = 7;
-    struct quo_cache *large = quo_cache_new(UINT64_C(1) << 30);
+    struct quo_cache *large = quo_cache_new(UINT64_C(1) << 30, 0);
     uint8_t key[4];
 
     assert_in_range(quo_cache_figures(large).bytes, 1, 5u << 20);
@@ -254,4 +254,18 @@ TEST(rationed_entries_take_free_room_but_give_it_back)
     count_misses(D, most);
     count_misses(QUO_CACHE_SPACE_RATIONED, 20 * most);
     assert_int_equal(count_misses(D, most), 0);
+}
+
+/* Without a seed, XXH3 multiplies the second word of these keys by zero. */
+TEST(keys_that_are_computed_to_collide_do_not_under_a_secret_seed)
+{
+    uint8_t twins[2][32] = {{0xb8, 0xfe, 0x6c, 0x39, 0x23, 0xa4, 0x4b, 0xbe, 1},
+                            {0xb8, 0xfe, 0x6c, 0x39, 0x23, 0xa4, 0x4b, 0xbe, 2}};
+    const struct quo_slice one = quo_slice(twins[0], 32), other = quo_slice(twins[1], 32);
+    struct quo_cache *seeded = quo_cache_new(LIMIT, 12345);
+
+    assert_int_equal(quo_cache_name(cache, 0, one).hash, quo_cache_name(cache, 0, other).hash);
+    assert_int_not_equal(quo_cache_name(seeded, 0, one).hash,
+                         quo_cache_name(seeded, 0, other).hash);
+    quo_cache_free(seeded);
 }

@@ -35,7 +35,7 @@ static void put_promise(struct quo_promises *promises, const char *key, uint64_t
 TEST(test_record_ends_what_it_stands_for)
 {
     struct quo_promises promises;
-    assert_int_equal(quo_promises_init(&promises), QUO_OK);
+    assert_int_equal(quo_promises_init(&promises, 0), QUO_OK);
     expect_promised(&promises, "a", 0);
     put_promise(&promises, "a", 5, 1);
     put_promise(&promises, "b", 6, 2);
@@ -53,7 +53,7 @@ TEST(test_record_ends_what_it_stands_for)
 TEST(test_oldest_is_written_first_and_stays_until_then)
 {
     struct quo_promises promises;
-    assert_int_equal(quo_promises_init(&promises), QUO_OK);
+    assert_int_equal(quo_promises_init(&promises, 0), QUO_OK);
     assert_null(quo_promises_oldest(&promises));
     put_promise(&promises, "a", 5, 1);
     put_promise(&promises, "b", 6, 2);
@@ -80,7 +80,7 @@ TEST(test_oldest_is_written_first_and_stays_until_then)
 TEST(test_promise_that_was_raised_meanwhile_stays)
 {
     struct quo_promises promises;
-    assert_int_equal(quo_promises_init(&promises), QUO_OK);
+    assert_int_equal(quo_promises_init(&promises, 0), QUO_OK);
     put_promise(&promises, "a", 5, 1);
     quo_promises_mark_being_written(&promises, quo_promises_oldest(&promises), 11);
     put_promise(&promises, "a", 8, 2);
@@ -100,7 +100,7 @@ TEST(test_promise_that_was_raised_meanwhile_stays)
 TEST(test_what_did_not_come_to_the_disk_is_written_again)
 {
     struct quo_promises promises;
-    assert_int_equal(quo_promises_init(&promises), QUO_OK);
+    assert_int_equal(quo_promises_init(&promises, 0), QUO_OK);
     for (uint64_t i = 1; i <= 4; i++) {
         const char name[] = {(char)('a' + i), 0};
         put_promise(&promises, name, i, i);
@@ -128,7 +128,7 @@ TEST(test_partition_that_was_emptied)
 {
     struct quo_promises promises;
     uint8_t other[] = {0, 4, 0, 0, 0, 1, 'a'};
-    assert_int_equal(quo_promises_init(&promises), QUO_OK);
+    assert_int_equal(quo_promises_init(&promises, 0), QUO_OK);
     put_promise(&promises, "a", 5, 1);
     put_promise(&promises, "b", 5, 1);
     assert_true(quo_promises_put(&promises, quo_slice(other, sizeof other), at(6), 1));
@@ -144,7 +144,7 @@ TEST(test_table_is_bounded)
 {
     static char name[QUO_KEY_MAX + 1];
     struct quo_promises promises;
-    assert_int_equal(quo_promises_init(&promises), QUO_OK);
+    assert_int_equal(quo_promises_init(&promises, 0), QUO_OK);
     for (uint32_t i = 0; i < QUO_PROMISES_MAX; i++) {
         snprintf(name, sizeof name, "%u", (unsigned)i);
         put_promise(&promises, name, i + 1, i);

@@ -221,7 +221,7 @@ static void begin(uint64_t number)
     h.seed = number * 0x9e3779b97f4a7c15u + 1;
     h.below.ops = &below_ops;
     h.ours.on_hole = on_hole;
-    h.store = quo_store_cached_new(&h.below, 65536);
+    h.store = quo_store_cached_new(&h.below, 65536, 0);
     h.store->ops->watch_holes(h.store, &h.ours);
     h.asked = (struct quo_commit){.batch = h.store->ops->batch_new(h.store), .done = on_committed};
 }

@@ -439,7 +439,7 @@ static void begin(uint64_t number)
     seed = number * 0x9e3779b97f4a7c15u + 1;
     slow = (struct slow_store){.store.ops = &slow_ops, .block_percent = draw(2) * draw(60)};
     h = (struct history){.limit = limits[draw(QUO_COUNT(limits))]};
-    h.store = quo_store_cached_new(&slow.store, h.limit);
+    h.store = quo_store_cached_new(&slow.store, h.limit, 0);
     assert_non_null(h.store);
     h.gathers = h.store->ops->batch_new(h.store);
     h.commits = h.store->ops->batch_new(h.store);
@@ -537,7 +537,7 @@ TEST(nothing_is_made_without_memory)
     begin(1);
     for (uint64_t nth = 1; nth <= 3; nth++) {
         heap_fail(nth);
-        assert_null(quo_store_cached_new(&slow.store, h.limit));
+        assert_null(quo_store_cached_new(&slow.store, h.limit, 0));
         heap_fail(QUO_MIN(nth, 2));
         assert_null(h.store->ops->batch_new(h.store));
     }
