@@ -33,8 +33,9 @@ class Sessions(unittest.TestCase):
 
     def clients(self, name: str, url: str = "") -> dict[str, Any]:
         """Returns new clients by the prefix of their names. None has used level session."""
-        return {f"{name}/python/": self.enterContext(quorate.Quorate(url or self.url, timeout=LONG)),
-                f"{name}/node/": javascript.Client(self.node, url or self.url, timeout=LONG)}
+        url = url or self.url
+        return {f"{name}/python/": self.enterContext(quorate.Quorate(url, timeout=LONG)),
+                f"{name}/node/": javascript.Client(self.node, url, timeout=LONG)}
 
     def run_only(self, nodes: list[Any]) -> None:
         """Kills the other nodes, and then starts these."""
@@ -55,10 +56,12 @@ class Sessions(unittest.TestCase):
             q.add("social", f"{prefix}{i % 6}", 1, on_receipt=receipts.append, **PASSIVE)
         self.assertEqual({(one.w, one.dw) for one in receipts}, {(1, 1)})
         self.assertGreater([one.disk for one in receipts].count(1), WRITES)
-        q.batch([{**line, **PASSIVE} for i in range(2 * WRITES // 3, WRITES) for line in (
-            {"op": "put", "ns": "default", "key": f"{prefix}{i}", "value": str(i)},
-            {"op": "append", "ns": "social", "key": f"{prefix}{i % 6}", "value": str(i)},
-            {"op": "add", "ns": "social", "key": f"{prefix}{i % 6}", "by": 1})])
+        lines: list[dict[str, object]] = []
+        for i in range(2 * WRITES // 3, WRITES):
+            lines += [{"op": "put", "ns": "default", "key": f"{prefix}{i}", "value": str(i)},
+                      {"op": "append", "ns": "social", "key": f"{prefix}{i % 6}", "value": str(i)},
+                      {"op": "add", "ns": "social", "key": f"{prefix}{i % 6}", "by": 1}]
+        q.batch([dict(line, **PASSIVE) for line in lines])
         q.delete("default", f"{prefix}0", **PASSIVE)
         # This stands for a pause in which the other replicas get the writes.
         self.judge.get_many("default", [f"{prefix}{i}" for i in range(WRITES)], level="all")
