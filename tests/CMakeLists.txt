@@ -24,7 +24,7 @@ function(quo_add_test name)
     file(APPEND ${CMAKE_BINARY_DIR}/needs.txt "${name} ${needs}\n")
 endfunction()
 # What a test needs that starts clusters.
-set(QUO_CLUSTER quorate-proxy quorate-node test-clock chaos-relay)
+set(QUO_CLUSTER quorate-proxy quorate-node test-clock test-disk chaos-relay)
 
 # Tests search for less long under sanitizers. The names that compilers have for this differ.
 if(QUO_SANITIZE)
@@ -114,7 +114,7 @@ function(quo_heap_tests)
 endfunction()
 
 # These are preloaded into tests and the programs that they start, which have sanitizers or not.
-foreach(name clock jitter)
+foreach(name clock disk jitter)
     add_library(test-${name} MODULE support/${name}.c)
     set_target_properties(test-${name} PROPERTIES PREFIX ""
         LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

@@ -158,6 +158,7 @@ void quo_group_put(struct quo_group *group, enum quo_family family, struct quo_s
     store->ops->batch_put(store, group->commit.batch, family, key, value);
     group->puts++;
     group->bytes += key.len + value.len;
+    group->bulk_bytes += value.len > QUO_BULK_ABOVE ? value.len : 0;
 }
 
 void quo_group_delete(struct quo_group *group, enum quo_family family, struct quo_slice key)
@@ -261,6 +262,7 @@ static void committed(struct quo_commit *commit)
     QUO_INVARIANT(server->committing && server->groups == group);
     server->committing = false;
     quo_histogram_record(&server->stats.commit_time, quo_mono_us(server->env) - group->started_us);
+    quo_disk_turns_end_commit(&server->overload.disk, group->started_us, quo_mono_us(server->env));
     server->overload.behind_until_us = commit->is_behind ? quo_mono_us(server->env) + BEHIND_US : 0;
     if (commit->status == QUO_OK)
         succeed(server, group);
@@ -280,6 +282,7 @@ void quo_group_commit(struct quo_server *server)
         server->probe_at_us = group->started_us + QUO_PROBE_PAUSE_US;
     quo_horizon_write_due_in_group(group);
     QUO_TASKS_CALL(server, commit, group);
+    quo_disk_turns_begin_commit(&server->overload.disk, group->bulk_bytes, group->started_us);
     group->commit.sync = true;
     group->commit.done = committed;
     group->commit.context = group;

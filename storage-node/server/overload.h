@@ -5,7 +5,10 @@
 #define QUORATE_NODE_SERVER_OVERLOAD_H
 
 #include "api/fair_queue.h"
+#include "storage-node/server/disk_turns/disk_turns.h"
 #include "storage-node/server/server.h"
+
+struct quo_data_request;
 
 enum quo_resource { QUO_RESOURCE_COMMITS, QUO_RESOURCE_LOADS, QUO_RESOURCE_SCANS, QUO_RESOURCES };
 
@@ -15,6 +18,7 @@ struct quo_overload {
     uint32_t first;           /* The queue that was served first last time. */
     uint64_t behind_until_us; /* Until this time the engine counts as behind with its tables. */
     uint64_t warned_us[QUO_NAMESPACES_MAX]; /* When a proxy was last sent CONGESTED. */
+    struct quo_disk_turns disk;
     struct quo_fair_queue queues[QUO_RESOURCES];
 };
 
@@ -22,6 +26,10 @@ void quo_overload_init(struct quo_server *server, const struct quo_server_option
 /* Returns false if the frame may be handled now. Otherwise it has been queued or refused. */
 bool quo_overload_queue_or_refuse(struct quo_server *server, uint64_t peer,
                                   const struct quo_frame *frame);
+/* Returns false if a record that this node has fetched may be written now. Otherwise it has been
+ * queued or refused, as if another node had sent it. */
+bool quo_overload_queue_copy(struct quo_server *server, const struct quo_data_request *request,
+                             size_t value_len);
 /* Handles the requests whose turn has come, and refuses those that have waited too long. */
 void quo_overload_serve_queues(struct quo_server *server);
 /* Drops the reads and scans of a peer that has disconnected. Its writes stay, because applying them

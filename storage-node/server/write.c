@@ -220,7 +220,8 @@ bool quo_write_copy(struct quo_server *server, uint64_t id, const struct quo_ent
     request.record = bytes;
     if (!blind && !quo_replica_is_proposal(&record))
         return false;
-    quo_write_start(server, &request, record.value.len);
+    if (!quo_overload_queue_copy(server, &request, record.value.len))
+        quo_write_start(server, &request, record.value.len);
     return true;
 }
 

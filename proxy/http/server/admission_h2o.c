@@ -8,6 +8,7 @@
 #include "quorate/net.h"
 
 #define ANSWER_AVERAGE 8u /* The number of answers over which their size is averaged. */
+#define REFUSALS_PER_TURN 16u
 
 static struct quo_http_exchange *exchange_of_queue_item(struct quo_fair_item *item)
 {
@@ -40,9 +41,10 @@ static void remove_delayed_refusal(struct quo_http_queue *queue, struct quo_admi
 }
 
 /* Call this with 1 when an item enters the fair queue, and with -1 when it leaves. */
-static void count_queued_body(struct quo_http_queue *queue, const struct quo_fair_item *item,
+static void count_queued_item(struct quo_http_queue *queue, const struct quo_fair_item *item,
                               int sign)
 {
+    quo_windows_count_waiting(queue->windows, item, sign);
     if (item->bytes > QUO_COST_SMALL_MAX)
         queue->uploads[item->flow].queued += (uint32_t)sign;
 }
@@ -60,7 +62,7 @@ void quo_admission_release_request(struct quo_http_exchange *exchange, size_t an
         quo_windows_release_room(queue->windows, &admission->item);
     } else if (admission->state == QUO_ADMISSION_QUEUED) {
         quo_fair_remove(&queue->fair, &admission->item);
-        count_queued_body(queue, &admission->item, -1);
+        count_queued_item(queue, &admission->item, -1);
         free(admission->request);
     } else if (admission->state == QUO_ADMISSION_EARLY) {
         quo_fair_remove(&queue->early, &admission->item);
@@ -126,14 +128,19 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     quo_http_exchange_suspend(exchange);
 }
 
+/* [B14] Each refusal brings a new request. If a turn sent more than the next one reads, thousands
+ * of ready connections would pile up, and each answer of a node would wait behind them all. */
 static void send_delayed_refusals(struct quo_http_queue *queue, uint64_t now_us)
 {
+    uint32_t left = REFUSALS_PER_TURN;
     struct quo_fair_item *item;
 
     for (; queue->held_count > 0 && queue->tick < now_us / QUO_FAIR_SWEEP_US; queue->tick++) {
         while ((item = queue->held[queue->tick % QUO_HELD_TICKS]) != NULL) {
             struct quo_http_exchange *exchange = exchange_of_queue_item(item);
 
+            if (left-- == 0)
+                return;
             remove_delayed_refusal(queue, &exchange->admission);
             if (quo_http_exchange_resume(exchange, NULL))
                 send_overload_refusal(exchange);
@@ -181,7 +188,7 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
     if (!keep_request(exchange, &queue->fair, wait_us, "their queue in this proxy is full"))
         return;
     admission->state = QUO_ADMISSION_QUEUED;
-    count_queued_body(queue, &admission->item, 1);
+    count_queued_item(queue, &admission->item, 1);
     queue->windows->has_news = true;
     /* If its body had to wait, it was counted then. */
     if (is_line || admission->queued_us == 0)
@@ -235,9 +242,9 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
     item->cost = cost + *average_answer_size(queue, item);
     quo_windows_mark_flow_active(queue->windows, item, now_us);
     /* Its body is complete, so the next one may be read unless this one has to wait. */
-    if (item->is_large && queue->uploads[item->flow].first != NULL) {
+    if (item->is_large) {
         queue->uploads[item->flow].next_us = 0;
-        queue->windows->has_news = true;
+        queue->windows->has_news |= queue->uploads[item->flow].first != NULL;
     }
     if (!admission->has_turn && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
@@ -249,6 +256,7 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
     if (http->parsed.wait_ms == 0) {
         admission->state = QUO_ADMISSION_RUNNING;
         quo_windows_reserve_room(queue->windows, item);
+        quo_windows_charge_rate(queue->windows, item, now_us);
     }
     return true;
 }
@@ -262,7 +270,7 @@ static void serve_or_expire_request(struct quo_http *http, struct quo_fair_item 
     struct quo_http_request *request = exchange->admission.request;
 
     exchange->admission.state = QUO_ADMISSION_NONE;
-    count_queued_body(&http->server->queue, item, -1);
+    count_queued_item(&http->server->queue, item, -1);
     if (!quo_http_exchange_resume(exchange, NULL)) {
         free(request);
         return;

@@ -1,8 +1,10 @@
 /* This file opens, times out and closes connections, whichever protocol they speak. */
+#include <errno.h>
 #include <linux/tcp.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "proxy/http/server/server_h2o.h"
 #include "quorate/log.h"
@@ -11,6 +13,14 @@
 #define PREFACE_START_LEN 3u
 /* While the proxy stops, a client may send nothing and take nothing for at most this long. */
 #define PATIENCE_STOPPING_US 1000000u
+#define READ_BYTES_LEAST 4096u
+
+/* How the library's socket goes on behind its public part. */
+struct evloop_socket {
+    h2o_socket_t super;
+    int fd;
+    int flags;
+};
 
 struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket)
 {
@@ -98,6 +108,34 @@ static enum quo_http_version detect_http_version(const struct quo_connection *co
     return known == PREFACE_START_LEN ? QUO_HTTP_2 : QUO_HTTP_UNKNOWN;
 }
 
+static void set_library_reads(h2o_socket_t *socket, bool reads)
+{
+    struct evloop_socket *whole = (struct evloop_socket *)socket;
+
+    QUO_INVARIANT(whole->fd == h2o_socket_get_fd(socket));
+    whole->flags = reads ? whole->flags & ~H2O_SOCKET_FLAG_DONT_READ
+                         : whole->flags | H2O_SOCKET_FLAG_DONT_READ;
+}
+
+/* [B9] The library reads until the socket is empty. From a sender on the same machine, it would
+ * have a whole body in memory before anybody has seen its head. With TLS it still does. */
+const char *quo_connection_read_once(struct quo_connection *connection, const char *err)
+{
+    h2o_socket_t *socket = connection->socket;
+
+    if (err != NULL || connection->secure != NULL)
+        return err;
+    const h2o_iovec_t room = h2o_buffer_reserve(&socket->input, READ_BYTES_LEAST);
+    const ssize_t len = read(h2o_socket_get_fd(socket), room.base, room.len);
+    if (len == 0)
+        return h2o_socket_error_closed;
+    if (len < 0 && errno != EAGAIN && errno != EINTR)
+        return h2o_socket_error_io;
+    socket->bytes_read = (size_t)QUO_MAX(len, 0);
+    socket->input->size += socket->bytes_read;
+    return NULL;
+}
+
 static void on_first_bytes(h2o_socket_t *socket, const char *err)
 {
     struct quo_connection *connection = quo_connection_of_socket(socket);
@@ -105,21 +143,24 @@ static void on_first_bytes(h2o_socket_t *socket, const char *err)
     struct timeval now = {.tv_sec = (time_t)(now_ms / 1000),
                           .tv_usec = (suseconds_t)(now_ms % 1000 * 1000)};
 
-    if (err != NULL || connection->cut) {
+    if (quo_connection_read_once(connection, err) != NULL || connection->cut) {
         h2o_socket_close(socket);
         return;
     }
     connection->version = detect_http_version(connection);
-    if (connection->version == QUO_HTTP_1)
+    if (connection->version == QUO_HTTP_1) {
         quo_http1_begin_connection(connection);
-    else if (connection->version == QUO_HTTP_2)
+    } else if (connection->version == QUO_HTTP_2) {
+        set_library_reads(socket, true);
         quo_http2_begin_connection(connection, now);
+    }
 }
 
 void quo_connection_await_first_bytes(struct quo_connection *connection)
 {
     h2o_socket_t *socket = connection->socket;
 
+    set_library_reads(socket, connection->secure != NULL);
     h2o_socket_read_start(socket, on_first_bytes);
     if (socket->input->size > 0)
         on_first_bytes(socket, NULL);

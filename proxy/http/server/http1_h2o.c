@@ -563,6 +563,7 @@ static void on_socket_read(h2o_socket_t *socket, const char *err)
 {
     struct quo_http1 *self = socket->data;
 
+    err = quo_connection_read_once(self->connection, err);
     self->connection->read_us = quo_mono_us(self->connection->http->env);
     /* Requests that arrived before the connection was cut must no longer take effect. */
     if (self->connection->cut || (err != NULL && !is_answering(self))) {

@@ -108,12 +108,14 @@ struct quo_upload {
     uint16_t flow; /* The index of its namespace. */
     uint64_t since_us, expires_us, refuse_us;
     uint64_t waited_us;
+    uint64_t size; /* The bytes of its body, as far as they are known. */
 };
 
 struct quo_upload_lane {
     struct quo_upload *first, *last;
-    uint64_t next_us; /* The next one is not read before this time. */
-    uint32_t queued;  /* The large bodies that have been read, and wait in the fair queue. */
+    uint64_t next_us;          /* The next one is not read before this time. */
+    uint64_t crowded_until_us; /* Until this time bodies are read one by one. */
+    uint32_t queued; /* The large bodies that have been read, and wait in the fair queue. */
 };
 
 /* The requests that wait for their turn, and what decides whether there is one. */
@@ -198,6 +200,8 @@ void quo_uploads_serve(struct quo_http *http, uint64_t now_us);
 void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t *socket);
 struct quo_connection *quo_connection_of_request(h2o_req_t *request);
 struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket);
+/* A read callback of HTTP/1 calls this first, with its error. Returns the error after the read. */
+const char *quo_connection_read_once(struct quo_connection *connection, const char *err);
 /* Reads until the client's first bytes show its version of HTTP, and then begins to serve it. */
 void quo_connection_await_first_bytes(struct quo_connection *connection);
 /* Writes the client's address, "?" if there is none any more. Returns `out`. */

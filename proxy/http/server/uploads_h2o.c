@@ -9,10 +9,29 @@
 
 /* The next body is read after this time even if the previous one is not complete. */
 #define TURN_US 10000u
+/* That applies for so long after a body was in the queue. At other times bodies only begin no
+ * faster than a loop can pass them on, so that a crowd of slow senders hardly waits. */
+#define CROWDED_US 1000000u
+#define BYTES_PER_US 1024u
 
 static struct quo_upload_lane *lane_of(const struct quo_upload *upload)
 {
     return &upload->http->server->queue.uploads[upload->flow];
+}
+
+static bool is_turn_due(struct quo_upload_lane *lane, uint64_t now_us)
+{
+    if (lane->queued > 0)
+        lane->crowded_until_us = now_us + CROWDED_US;
+    return lane->queued == 0 && now_us >= lane->next_us;
+}
+
+static void take_turn(struct quo_upload_lane *lane, uint64_t size, uint64_t now_us)
+{
+    if (now_us < lane->crowded_until_us)
+        lane->next_us = now_us + TURN_US;
+    else
+        lane->next_us = QUO_MAX(lane->next_us + TURN_US, now_us) - TURN_US + size / BYTES_PER_US;
 }
 
 void quo_upload_end(struct quo_upload *upload)
@@ -57,8 +76,8 @@ enum quo_upload_state quo_upload_judge(struct quo_upload *upload, struct quo_con
                                            "this one has waited too long for its turn", problem);
         return upload->state;
     }
-    *upload =
-        (struct quo_upload){.http = http, .connection = connection, .state = QUO_UPLOAD_IS_READ};
+    *upload = (struct quo_upload){
+        .http = http, .connection = connection, .state = QUO_UPLOAD_IS_READ, .size = size};
     if (!quo_access_check_head(connection, head, size, problem) ||
         !http->ops->check_head(http, head, problem)) {
         upload->state = QUO_UPLOAD_IS_REFUSED;
@@ -67,7 +86,9 @@ enum quo_upload_state quo_upload_judge(struct quo_upload *upload, struct quo_con
             parsed->ask.timeout_ms != 0 ? parsed->ask.timeout_ms : parsed->ns->timeout_ms;
 
         upload->flow = (uint16_t)(parsed->ns - http->options.map->namespaces);
-        if (lane_of(upload)->first != NULL || lane_of(upload)->queued > 0)
+        if (lane_of(upload)->first == NULL && is_turn_due(lane_of(upload), quo_mono_us(http->env)))
+            take_turn(lane_of(upload), size, quo_mono_us(http->env));
+        else
             begin_waiting(upload, timeout_ms != 0 ? timeout_ms : QUO_TIMEOUT_DEFAULT_MS);
     }
     return upload->state;
@@ -88,7 +109,7 @@ static void stop_waiting(struct quo_upload *upload, enum quo_upload_state state,
 static void serve_lane(struct quo_http *http, uint32_t flow, bool sweeps, uint64_t now_us)
 {
     struct quo_upload_lane *lane = &http->server->queue.uploads[flow];
-    bool has_turn = now_us >= lane->next_us && lane->queued == 0;
+    bool has_turn = is_turn_due(lane, now_us);
     struct quo_upload *next;
 
     for (struct quo_upload *at = lane->first; at != NULL && (has_turn || sweeps); at = next) {
@@ -97,8 +118,8 @@ static void serve_lane(struct quo_http *http, uint32_t flow, bool sweeps, uint64
             stop_waiting(at, now_us >= at->expires_us ? QUO_UPLOAD_IS_REFUSED : QUO_UPLOAD_IS_READ,
                          now_us);
         } else if (has_turn && now_us < at->expires_us) {
-            has_turn = false;
-            lane->next_us = now_us + TURN_US;
+            take_turn(lane, at->size, now_us);
+            has_turn = is_turn_due(lane, now_us);
             stop_waiting(at, QUO_UPLOAD_IS_READ, now_us);
         }
     }

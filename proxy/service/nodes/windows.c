@@ -1,6 +1,7 @@
 #include "proxy/service/nodes/windows.h"
 
 #include "proxy/service/state.h"
+#include "quorate/testpoints.h"
 
 /* All windows of a loop share at most this. One namespace of weight 1 gets half of it. */
 #define SHARED_MAX (UINT64_C(4096) * QUO_COST_REQUEST)
@@ -10,6 +11,7 @@
 #define FLOOR_PER_US 2000u
 #define ACTIVE_US 1000000u /* A namespace counts as active for this long after a request. */
 #define PROBE_EVERY_US 10000u
+#define BUSY_PROBES_MAX 1000u
 /* A smaller window needs this long to show in the nodes' queues. */
 #define SHRINK_EVERY_US 100000u
 /* A window grows by this part of each request that ends, and opens fully when no node has reported
@@ -18,6 +20,12 @@
 #define REOPEN_US 1000000u
 /* Reports of two nodes this close together mean that a quorum is slow, and not just one node. */
 #define TOGETHER_US 200000u
+/* A namespace is light only up to this demand, and on its own only with so many requests. */
+#define LIGHT_MAX (8 * FLOOR)
+#define LIGHT_REQUESTS 128u
+/* The guaranteed rate may be used this far ahead, and what is used beyond twice that is forgiven.
+ */
+#define BURST_US (FLOOR * 1000000 / QUO_COST_GUARANTEED)
 
 struct quo_windows *quo_service_get_congestion_windows(struct quo_service *service)
 {
@@ -47,6 +55,54 @@ static uint64_t shared_window_size(const struct quo_windows *windows, uint64_t n
                                              : SHARED_MAX;
 }
 
+void quo_windows_count_waiting(struct quo_windows *windows, const struct quo_fair_item *item,
+                               int sign)
+{
+    const uint64_t cost = (uint64_t)((int64_t)item->cost * sign);
+
+    windows->of[item->flow].requests += (uint32_t)sign;
+    windows->of[item->flow].waiting += cost;
+    windows->waiting += cost;
+}
+
+/* Returns the time up to which the guaranteed rate is used up once the item has begun. */
+static uint64_t rate_used_until_us(const struct quo_window *window,
+                                   const struct quo_fair_item *item, uint64_t now_us)
+{
+    return QUO_MAX(window->guarantee_us, now_us) +
+           item->cost * UINT64_C(1000000) / QUO_COST_GUARANTEED;
+}
+
+void quo_windows_charge_rate(struct quo_windows *windows, const struct quo_fair_item *item,
+                             uint64_t now_us)
+{
+    struct quo_window *window = &windows->of[item->flow];
+
+    if (!item->is_large)
+        window->guarantee_us =
+            QUO_MIN(rate_used_until_us(window, item, now_us), now_us + 2 * BURST_US);
+}
+
+/* [B13] Slow nodes make a namespace need more room for the same rate. If it does not cause the
+ * load, holding it back would not help them. Its demand tells that better than its rate, since a
+ * flood gets little done on a machine that is short of processor time. */
+static bool is_light(const struct quo_windows *windows, const struct quo_fair_item *item,
+                     uint64_t now_us)
+{
+    const struct quo_window *window = &windows->of[item->flow];
+    const uint64_t own = window->used[0] + window->used[1] + window->waiting;
+    const uint64_t others = windows->used + windows->waiting - own;
+    const uint64_t heaviest = QUO_MAX(windows->heaviest, item->weight);
+
+    if (item->is_large || own >= LIGHT_MAX || QUO_MUTANT(LIGHT_HELD_BACK))
+        return false;
+    if (2 * own * heaviest <= others * item->weight)
+        return true;
+    return window->requests <= LIGHT_REQUESTS &&
+           (window->guarantee_us <= now_us || rate_used_until_us(window, item, now_us) <=
+                                                  now_us + BURST_US * item->weight / heaviest);
+}
+
 /* [B3] A window may hold as much as all windows together leave free, times its weight. So a
  * namespace that comes later always finds room. Large requests do not count against small ones, and
  * one of each size may always run, so that neither starves. */
@@ -58,7 +114,7 @@ bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_f
 
     /* On a busy machine the windows are hardly above their floors, so these follow the weights. */
     if (wanted * QUO_MAX(windows->heaviest, item->weight) <= FLOOR * item->weight ||
-        window->used[item->is_large] == 0)
+        window->used[item->is_large] == 0 || is_light(windows, item, now_us))
         return true;
     if (window->shrunk_us != 0 && now_us - window->shrunk_us < REOPEN_US && wanted > window->size)
         return false;
@@ -72,6 +128,14 @@ bool quo_windows_is_probe_due(const struct quo_windows *windows, uint64_t now_us
            now_us - windows->adjusted_us >= PROBE_EVERY_US + windows->distance_us;
 }
 
+/* A flood delays even the best round trip. If that raised the floor, the flood would delay the next
+ * ones further. Only a loop that has never been quiet has to believe it in the end. */
+static bool is_distance_credible(const struct quo_windows *windows, uint32_t distance_us)
+{
+    return distance_us < windows->distance_us || windows->busy_probes == 0 ||
+           (windows->distance_us == 0 && windows->busy_probes >= BUSY_PROBES_MAX);
+}
+
 /* The shared size shrinks while the nodes are delayed, and otherwise grows. It never grows far
  * beyond what is in use, since nothing has shown that the nodes could take more. */
 void quo_windows_resize_after_probe(struct quo_windows *windows, bool is_delayed,
@@ -80,7 +144,9 @@ void quo_windows_resize_after_probe(struct quo_windows *windows, bool is_delayed
     const uint64_t size = QUO_MIN(shared_window_size(windows, now_us), 4 * windows->used);
 
     windows->size = is_delayed ? size - size / 4 : size + size / 6;
-    windows->distance_us = distance_us;
+    if (is_distance_credible(windows, distance_us))
+        windows->distance_us = distance_us;
+    windows->busy_probes++;
     windows->adjusted_us = now_us;
     windows->has_news = true;
 }
@@ -88,6 +154,7 @@ void quo_windows_resize_after_probe(struct quo_windows *windows, bool is_delayed
 void quo_windows_reserve_room(struct quo_windows *windows, const struct quo_fair_item *item)
 {
     windows->of[item->flow].used[item->is_large] += item->cost;
+    windows->of[item->flow].requests++;
     windows->used += item->cost;
 }
 
@@ -96,8 +163,11 @@ void quo_windows_release_room(struct quo_windows *windows, const struct quo_fair
     struct quo_window *window = &windows->of[item->flow];
 
     window->used[item->is_large] -= item->cost;
+    window->requests--;
     window->size += item->cost / GROWTH_DIVISOR;
     windows->used -= item->cost;
+    if (windows->used <= FLOOR / 2 && windows->waiting == 0)
+        windows->busy_probes = 0;
     windows->has_news = true;
 }
 

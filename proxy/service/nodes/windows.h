@@ -17,14 +17,18 @@ struct quo_window {
     uint64_t shrunk_us;       /* 0 if it never has. */
     uint64_t warned_us;       /* When a node last reported congestion of writes. */
     uint64_t warned_by;
+    uint64_t waiting;      /* The cost of its requests that wait in the owner's queue. */
+    uint32_t requests;     /* Those that wait or are in progress. */
+    uint64_t guarantee_us; /* The time up to which its guaranteed rate is used up. */
 };
 
 /* Zero-initialise. */
 struct quo_windows {
-    uint64_t used;
+    uint64_t used, waiting;
     uint64_t shared_until_us;   /* Until this time several namespaces count as active. */
     uint64_t size;              /* During that time all windows share this much. */
     uint32_t distance_us;       /* The round trip to the nodes at best. */
+    uint64_t busy_probes;       /* The probes since the loop was last quiet. */
     uint64_t adjusted_us;       /* When quo_windows_resize_after_probe() was last called. */
     uint64_t heaviest_until_us; /* Until this time `heaviest` is valid. */
     uint16_t heaviest;          /* The highest weight among the active namespaces. */
@@ -40,6 +44,12 @@ void quo_windows_mark_flow_active(struct quo_windows *windows, const struct quo_
                                   uint64_t now_us);
 bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_fair_item *item,
                            uint64_t now_us);
+/* Call this with 1 when the item enters the owner's queue, and with -1 when it leaves. */
+void quo_windows_count_waiting(struct quo_windows *windows, const struct quo_fair_item *item,
+                               int sign);
+/* Charges a request that begins to the guaranteed rate of its namespace. */
+void quo_windows_charge_rate(struct quo_windows *windows, const struct quo_fair_item *item,
+                             uint64_t now_us);
 /* These are called when the item's work begins, and when it ends. */
 void quo_windows_reserve_room(struct quo_windows *windows, const struct quo_fair_item *item);
 void quo_windows_release_room(struct quo_windows *windows, const struct quo_fair_item *item);

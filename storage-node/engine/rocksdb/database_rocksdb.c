@@ -8,7 +8,7 @@
 #define BLOCK_BYTES 4096
 #define CACHE_SHARD_BYTES (16u << 20) /* a minimum: an old table's whole index must fit */
 #define CACHE_SHARD_BITS_MAX 6
-#define WRITE_BACK_BYTES (1u << 20)
+#define TABLE_PIECE_BYTES (512u << 10)
 #define ZSTD_LEVEL 1
 #define ZSTD_WINDOW_BITS (-14) /* RocksDB's default */
 #define INFO_LOG_FATAL 4       /* InfoLogLevel: the C header has no names for them */
@@ -107,8 +107,10 @@ static void set_db_options(rocksdb_options_t *options, const struct quo_engine_o
     rocksdb_options_set_max_background_flushes(options, 1);
     rocksdb_options_set_max_background_compactions(options,
                                                    (int)QUO_MAX(wanted->compaction_threads, 1u));
-    /* Writing a whole table to the disk at once would delay the syncs of the log. */
-    rocksdb_options_set_bytes_per_sync(options, WRITE_BACK_BYTES);
+    /* A sync of the log waits for what the disk has been given of tables, so they go there in
+     * pieces. A buffer is never quite full, and has to reach the second limit all the same. */
+    rocksdb_options_set_writable_file_max_buffer_size(options, TABLE_PIECE_BYTES);
+    rocksdb_options_set_bytes_per_sync(options, TABLE_PIECE_BYTES / 2);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
@@ -193,6 +195,9 @@ enum quo_status quo_database_build_options(struct quo_database *database,
     /* Later releases of RocksDB stop all writes if a compaction finds fewer records in a table than
      * it once had, which happens after a block is removed (table_block.h). */
     set_option_if_known(database->options, "compaction_verify_record_count=false");
+    /* Otherwise bytes_per_sync only starts the writes. A whole table then queues up in the disk,
+     * and the log's next sync waits behind it. */
+    set_option_if_known(database->options, "strict_bytes_per_sync=true");
     set_db_options(database->options, wanted);
     database->cache_bytes = wanted->block_cache_bytes;
     database->cache = make_block_cache(database->cache_bytes);

@@ -31,8 +31,10 @@ static uint32_t fill_with(uint16_t flow, uint16_t weight, uint32_t cost)
         .flow = flow, .weight = weight, .cost = cost, .is_large = cost > QUO_COST_SMALL_MAX};
     uint32_t count = 0;
 
-    for (; quo_windows_have_room(windows, &item, w.mono_us); count++)
+    for (; quo_windows_have_room(windows, &item, w.mono_us); count++) {
         quo_windows_reserve_room(windows, &item);
+        quo_windows_charge_rate(windows, &item, w.mono_us);
+    }
     return count;
 }
 
@@ -139,6 +141,26 @@ TEST(beside_another_namespace_a_window_follows_the_round_trips)
     world_skip(&w, 1000);
     assert_false(quo_windows_is_probe_due(windows, w.mono_us));
     assert_int_equal(held + fill_window(FEED), 2048);
+}
+
+TEST(the_delay_of_a_flood_is_not_taken_for_distance)
+{
+    const struct quo_fair_item waiting = {.flow = FEED, .cost = QUO_COST_REQUEST};
+    uint32_t held = play_rounds(0, 1, false, 100);
+
+    quo_windows_count_waiting(windows, &waiting, 1);
+    assert_int_equal(held = play_rounds(held, 1100, true, 20000), 64);
+    quo_windows_count_waiting(windows, &waiting, -1);
+    assert_int_equal(play_rounds(held, 2, true, 20000), 64 * 11);
+}
+
+TEST(a_loop_that_is_never_quiet_learns_the_distance_in_the_end)
+{
+    uint32_t held = play_rounds(0, 1, true, 0);
+
+    quo_windows_count_waiting(windows, &(struct quo_fair_item){.cost = QUO_COST_REQUEST}, 1);
+    assert_int_equal(held = play_rounds(held, 990, true, 20000), 64);
+    assert_int_equal(play_rounds(held, 20, true, 20000), 64 * 11);
 }
 
 static void write_eventually(struct kept_answer *answer)
